@@ -8,20 +8,18 @@ from orderbook.roles import Role
 
 
 class ClientConnection(Protocol):
-    """The connection of a client to a node, as the streams use it. ``server.api.websockets`` implements it."""
-
     principal: str
     role: Role
 
     @property
     def queued_bytes(self) -> int:
-        """The connection of a client to a node, as the streams use it. ``server.api.websockets`` implements it."""
+        """The size of the messages that wait until the client reads."""
         ...
 
     def send(self, data: bytes) -> bool:
-        """The connection of a client to a node, as the streams use it. ``server.api.websockets`` implements it."""
+        """Queue a message. Return False if the connection is closed, or is closed now because its queue is full."""
         ...
 
     def close(self, reason: str) -> None:
-        """The connection of a client to a node, as the streams use it. ``server.api.websockets`` implements it."""
+        """Send the queued messages and ``reason``, then disconnect. Only the first call has an effect."""
         ...
