@@ -11,10 +11,14 @@ from __future__ import annotations
 
 import json
 import re
+from collections import Counter
 from pathlib import Path
 from typing import Any
 
 _DECIMAL = re.compile(r"-?([0-9]+(\.[0-9]*)?|\.[0-9]+)([eE][-+]?[0-9]{1,9})?")
+_NOT_PUNCTUATION = bytes(byte for byte in range(256) if byte not in b'"[{,')
+MAX_CONTAINERS = 8192  # twice as many as the largest batch of orders has
+MAX_VALUES = 65_536
 _LONGEST = 19  # digits of the largest 64-bit integer
 
 
@@ -23,6 +27,29 @@ class RepeatedKey(ValueError):
 
     def __init__(self, key: str) -> None:
         super().__init__(f"the key {key[:80]!r} is repeated")
+
+
+class TooComplex(ValueError):
+    """The JSON document has more parts than any valid request."""
+
+    def __init__(self) -> None:
+        super().__init__(f"expected at most {MAX_CONTAINERS} objects and arrays, and at most {MAX_VALUES} values")
+
+
+def check_complexity(text: str | bytes) -> None:
+    """Raise TooComplex for JSON that would take much longer to validate than the largest valid request.
+
+    A megabyte has room for 340,000 empty objects. This function counts brackets and commas without parsing.
+    """
+    if len(text) <= MAX_CONTAINERS:
+        return
+    data = text.encode() if isinstance(text, str) else text
+    unescaped = data.replace(b"\\\\", b"").replace(b'\\"', b"")
+    punctuation = unescaped.translate(None, _NOT_PUNCTUATION).replace(b'""', b"")
+    outside_of_strings = b"".join(punctuation.split(b'"')[::2])
+    commas = outside_of_strings.count(b",")
+    if commas >= MAX_VALUES or len(outside_of_strings) - commas > MAX_CONTAINERS:
+        raise TooComplex
 
 
 def json_value(text: str) -> Any:
@@ -41,8 +68,7 @@ def check_keys(text: str | bytes, count: int) -> None:
 def _object(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     found = dict(pairs)
     if len(found) != len(pairs):
-        keys = [key for key, _ in pairs]
-        raise RepeatedKey(next(key for key in keys if keys.count(key) > 1))
+        raise RepeatedKey(Counter(key for key, _ in pairs).most_common(1)[0][0])
     return found
 
 

@@ -84,6 +84,30 @@ async def test_repeated_keys_are_rejected(http: CheckedClient, body: str) -> Non
     await served(http)
 
 
+def _keys(count: int) -> str:
+    return ",".join(f'"{number:x}":1' for number in range(count))
+
+
+EXPENSIVE_BODIES = {
+    "at most 8192 objects and arrays": '{"id":[' + "{}," * 8191 + "1]}",
+    "at most 65536 values": '{"id":{' + _keys(65_537) + "}}",
+    "2003 fields are unknown or invalid": "{" + _keys(2000) + "}",
+    "the key 'z' is repeated": '{"id":{' + _keys(60_000) + ',"z":1,"z":1},' + json.dumps(GOOD)[1:],
+}
+
+
+@pytest.mark.parametrize("message", EXPENSIVE_BODIES)
+async def test_bodies_that_are_expensive_to_validate_are_rejected(http: CheckedClient, message: str) -> None:
+    refused = await http.call("POST", "/v1/orders", expect=400, data=EXPENSIVE_BODIES[message], headers=JSON)
+    assert message in refused.error["message"]
+    await served(http)
+
+
+async def test_punctuation_in_names_does_not_count_as_objects_or_values(http: CheckedClient) -> None:
+    order = {**GOOD, "id": None, "time_in_force": "ioc", "trader": '"' + "{,[," * 60 + "\\"}
+    await http.call("POST", "/v1/orders", [order] * 600, 200)
+
+
 async def test_a_time_in_microseconds_is_rejected(http: CheckedClient) -> None:
     order = {**GOOD, "time_in_force": "gtd"}
     refused = await http.call("POST", "/v1/orders", {**order, "expires": 1_798_675_200_000_000}, 400)

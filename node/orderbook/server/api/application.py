@@ -37,7 +37,7 @@ from orderbook.streams.feeds.publisher import Feeds
 from orderbook.streams.orders.drop_copy import DropCopy
 from orderbook.streams.orders.entry import OrderStreamStatistics
 from orderbook.streams.topics.broker import TopicBroker
-from orderbook.strict import RepeatedKey, check_keys
+from orderbook.strict import RepeatedKey, TooComplex, check_complexity, check_keys
 from orderbook.tracing import TRACEPARENT, TRACESTATE, Context
 
 MAX_BODY_BYTES = 1 << 20
@@ -202,10 +202,11 @@ class _BodyParser:
         is_list = self._many is not None and data.lstrip()[:1] == b"["
         adapter = self._many if is_list and self._many is not None else self._one
         try:
+            check_complexity(data)
             body = adapter.validate_json(data)
             check_keys(data, count_keys(body if isinstance(body, list) else [body]))
         except ValidationError as error:
             raise invalid_by("body", error) from error
-        except RepeatedKey as error:
+        except (RepeatedKey, TooComplex) as error:
             raise invalid([("body", str(error))]) from error
         return body

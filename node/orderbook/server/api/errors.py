@@ -39,6 +39,7 @@ from orderbook.sessions.state import Outcome
 
 RETRY_AFTER = {"Retry-After": "1"}
 MAX_PROBLEMS = 10
+_MAX_DESCRIBED = 1000  # pydantic describes all problems or none, and takes several microseconds for each
 
 _logger = logging.getLogger("orderbook.http")
 _ALWAYS_INVALID = (
@@ -92,6 +93,8 @@ def invalid(problems: Iterable[tuple[str, str]]) -> ApiError:
 
 def invalid_by(place: str, error: ValidationError) -> ApiError:
     """Return the error for the problems that pydantic found in ``place``: "path", "query" or "body"."""
+    if error.error_count() > _MAX_DESCRIBED:
+        return invalid([(place, f"{error.error_count()} fields are unknown or invalid; see /openapi.json")])
     return invalid((_path(place, problem["loc"]), _message(problem)) for problem in error.errors()[:MAX_PROBLEMS])
 
 

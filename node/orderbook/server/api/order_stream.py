@@ -10,7 +10,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial
-from itertools import count
 from typing import Any
 
 from aiohttp import WSMsgType, web
@@ -26,7 +25,8 @@ from orderbook.streams.orders.drop_copy import DropCopy
 from orderbook.streams.orders.entry import OrderEntry, OrderStreamStatistics
 from orderbook.streams.orders.frames import MAX_REQUEST_BYTES, SUBPROTOCOL
 
-MESSAGES_A_TURN = 16
+BYTES_A_TURN = 16_000
+MESSAGE_BYTES = 1000  # the overhead of a message takes as long as this many bytes
 _ENDS = (WSMsgType.CLOSE, WSMsgType.CLOSING, WSMsgType.CLOSED)
 ORDER_STREAM_STATISTICS = web.AppKey("ORDER_STREAM_STATISTICS", OrderStreamStatistics)
 """The key of the statistics in the application that ``client_application`` returns."""
@@ -86,14 +86,18 @@ async def _read(
 ) -> None:
     """Pass messages to ``take`` until the client closes the stream.
 
-    Thousands may arrive at the same time, so only a few are processed before the event loop continues.
+    Thousands may arrive at the same time, so only a few are processed before the event loop continues. A large message
+    always waits for its turn, because a client can send one on each of many connections.
     """
     wanted = WSMsgType.TEXT if text else WSMsgType.BINARY
-    for number in count(1):
-        if number % MESSAGES_A_TURN == 0:
-            await turn()
+    used = 0
+    while True:
         message = await socket.receive()
         if message.type is wanted:
+            used += MESSAGE_BYTES + len(message.data)
+            if used > BYTES_A_TURN:
+                used = 0
+                await turn()
             take(message.data)
         elif message.type in _ENDS:
             return

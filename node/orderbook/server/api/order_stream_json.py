@@ -22,7 +22,7 @@ from orderbook.server.api.responses import Event
 from orderbook.sessions.state import Outcome
 from orderbook.streams.connection import ClientConnection
 from orderbook.streams.orders.frames import ReplyKind, RequestKind, pack, unpack_reply
-from orderbook.strict import RepeatedKey, check_keys
+from orderbook.strict import RepeatedKey, TooComplex, check_complexity, check_keys
 
 Number = Annotated[int, Field(ge=0, le=(1 << 63) - 1)]
 _OrderId = Annotated[int, Field(ge=1, le=(1 << 63) - 1)]
@@ -90,7 +90,7 @@ class Batch(f.Document):
     acked: Number = 0
     commands: Annotated[
         list[Annotated[Place | Cancel | Amend | CancelAllOrders, Field(discriminator="op")]],
-        Field(min_length=1, max_length=MAX_ORDERS),
+        Field(min_length=1, max_length=MAX_ORDERS, fail_fast=True),
     ]
 
 
@@ -130,7 +130,7 @@ class Done(f.Document):
     request: Number
 
 
-class RefusedReply(f.Document):
+class RejectedReply(f.Document):
     """The group rejected the request. `detail` is a number that belongs to `reason`."""
 
     type: Literal["rejected"]
@@ -147,7 +147,7 @@ class UnavailableReply(f.Document):
     reason: str
 
 
-class UncertainReply(f.Document):
+class OutcomeUnknownReply(f.Document):
     """The outcome is unknown: the request may have been executed, or may be later. Repeat it in the same session."""
 
     type: Literal["outcome_unknown"]
@@ -157,7 +157,7 @@ class UncertainReply(f.Document):
 
 Request = Annotated[OpenSession | Batch | KeepAlive | CloseSession, Field(discriminator="type")]
 Reply = Annotated[
-    Opened | BatchAnswer | Done | RefusedReply | UnavailableReply | UncertainReply, Field(discriminator="type")
+    Opened | BatchAnswer | Done | RejectedReply | UnavailableReply | OutcomeUnknownReply, Field(discriminator="type")
 ]
 _REQUESTS: TypeAdapter[OpenSession | Batch | KeepAlive | CloseSession] = TypeAdapter(Request)
 
@@ -169,12 +169,13 @@ class MalformedText(ValueError):
 def packed_request(text: str) -> bytes:
     """Convert a JSON request to a binary frame. Raises MalformedText."""
     try:
+        check_complexity(text)
         request = _REQUESTS.validate_json(text)
         commands = request.commands if isinstance(request, Batch) else ()
         check_keys(text, f.count_keys([request, *commands]))
     except ValidationError as error:
         raise MalformedText(str(invalid_by("message", error))) from error
-    except RepeatedKey as error:
+    except (RepeatedKey, TooComplex) as error:
         raise MalformedText(f"message: {error}") from error
     if isinstance(request, OpenSession):
         return pack(RequestKind.OPEN, request.request, request.timeout_ms, request.cancel_on_close)

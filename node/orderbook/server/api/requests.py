@@ -56,7 +56,7 @@ class NewOrder(f.Document):
         )
 
 
-NewOrders = Annotated[list[NewOrder], Field(min_length=1, max_length=MAX_ORDERS)]
+NewOrders = Annotated[list[NewOrder], Field(min_length=1, max_length=MAX_ORDERS, fail_fast=True)]
 
 
 class Amendment(f.Document):

@@ -43,6 +43,9 @@ from orderbook.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
 
 SUBPROTOCOL = "orderbook.v1.msgpack"
 MAX_REQUEST_BYTES = MAX_BODY_BYTES + 8192
+_SMALL_BYTES = 1024  # decoding such a request is fast, whatever it contains
+_MAX_CONTAINERS = 16
+_MAX_ELEMENTS = 64  # of an array or a map
 _MAX_NUMBER = (1 << 63) - 1
 
 
@@ -105,7 +108,9 @@ def pack(kind: RequestKind | ReplyKind, request: int, *fields: Any) -> bytes:
 def unpack_request(data: bytes) -> list[Any]:
     """Decode a request and check all fields. Return ``[kind, request, ...]``. Raises MalformedRequest."""
     try:
-        values = msgpack.unpackb(data)
+        values = msgpack.unpackb(data) if len(data) <= _SMALL_BYTES else _unpack_bounded(data)
+    except MalformedRequest:
+        raise
     except Exception as error:
         raise MalformedRequest(f"not msgpack: {error}") from error
     if type(values) is not list or len(values) < 2:
@@ -123,6 +128,22 @@ def unpack_request(data: bytes) -> list[Any]:
     if kind == _BATCH and len(values[6]) > MAX_BODY_BYTES:
         raise MalformedRequest(f"body can have at most {MAX_BODY_BYTES} bytes, not {len(values[6])}")
     return values
+
+
+def _unpack_bounded(data: bytes) -> Any:
+    """Decode a large request, but stop early if it consists of many small values, such as a million empty maps."""
+    containers = 0
+
+    def count(container: Any) -> Any:
+        nonlocal containers
+        containers += 1
+        if containers > _MAX_CONTAINERS:
+            raise MalformedRequest(f"a request may contain at most {_MAX_CONTAINERS} arrays and maps")
+        return container
+
+    return msgpack.unpackb(
+        data, list_hook=count, object_hook=count, max_array_len=_MAX_ELEMENTS, max_map_len=_MAX_ELEMENTS
+    )
 
 
 def _wrong_field(values: list[Any]) -> str:

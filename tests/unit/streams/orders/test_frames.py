@@ -80,3 +80,9 @@ def test_a_deeply_nested_value_is_malformed() -> None:
     for frame in frames_with_one_too_deep(values):
         with pytest.raises(MalformedRequest):
             unpack_request(frame)
+
+
+@pytest.mark.parametrize("appended", [[{}] * 100_000, [[[{}] * 40] * 40] * 40], ids=["long", "nested"])
+def test_a_request_with_very_many_values_is_malformed(appended) -> None:
+    with pytest.raises(MalformedRequest):
+        unpack_request(pack(RequestKind.CLOSE, 1, 12, appended))
