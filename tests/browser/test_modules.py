@@ -124,7 +124,7 @@ async def test_a_book_follows_its_changes_best_first_with_totals(page: Page) -> 
 @pytest.mark.parametrize(
     ("frames", "told"),
     [
-        ([levels(change("bid", 8, 3, 1))], "changes came before the levels"),
+        ([levels(change("bid", 8, 3, 1))], "a change arrived before the snapshot"),
         ([BOOK, levels(change("bid", 9, -11, -2))], "0 orders of -1 at 9"),
         ([BOOK, levels(change("ask", 12, -1, -1))], "-1 orders of -1 at 12"),
         ([BOOK, levels(change("bid", 9, -10, -1))], "1 orders of 0 at 9"),
