@@ -1,6 +1,6 @@
 """A replicated limit order book: typed streams, groups that agree through Raft, price-time priority matching.
 
-What programs import stands here; each name is loaded when it is first used.
+This module exports the public API. Each name is imported on first use.
 """
 
 from __future__ import annotations

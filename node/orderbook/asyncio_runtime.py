@@ -28,7 +28,7 @@ T = TypeVar("T")
 OnFailure = Callable[[BaseException], object]
 Deliver = Callable[..., None]
 _PR_SET_PDEATHSIG = 1
-FORKED_NICENESS = 10  # all members write their snapshots at the same time, and the event loops have priority
+FORKED_NICENESS = 10  # event loops have priority over a child that writes a snapshot
 
 
 class ForkedJobFailed(RuntimeError):
@@ -105,8 +105,8 @@ class AsyncioRuntime:
     def _deliver(self, callback: Callable[..., object], *args: Any) -> None:
         """Call ``callback`` on the event loop, from another thread. Does nothing if the loop is closed.
 
-        The loop wakes up at once and then waits for the interpreter's lock, so the calling thread does nothing after
-        this.
+        The loop wakes up at once and then waits for the interpreter's lock, so the calling thread should do no further
+        work after this call.
         """
         try:
             self._loop.call_soon_threadsafe(self._guarded, callback, args)
@@ -116,7 +116,7 @@ class AsyncioRuntime:
     def _guarded(self, callback: Callable[..., object], args: tuple[Any, ...]) -> None:
         try:
             callback(*args)
-        except Exception as error:  # noqa: BLE001 - whatever it is, the node must not go on without knowing
+        except Exception as error:  # noqa: BLE001 - every error must reach on_failure
             self._on_failure(error)
 
     def _ended(self, task: asyncio.Task[Any]) -> None:
@@ -153,7 +153,7 @@ class ThreadWorker:
             job, done = entry
             try:
                 result = job()
-            except BaseException as error:  # noqa: BLE001 - it belongs to the submitter
+            except BaseException as error:  # noqa: BLE001 - passed to the job's callback
                 self._deliver(done, None, error)
             else:
                 self._deliver(done, result, None)

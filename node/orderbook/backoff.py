@@ -9,12 +9,12 @@ from random import Random
 class Backoff:
     """The pauses between attempts, in seconds. Use one object for each operation, and ``reset`` it after a success.
 
-    Iterating gives the pauses from the shortest on, without end, and doesn't affect ``next``.
+    Iteration yields an endless series of pauses, starting with the shortest. It doesn't affect ``next``.
 
     Half of each pause is random. Clients that lost the same node therefore don't all return at the same moment.
 
     With the default ``growth``, the first attempt after an outage is late by less than half of the outage's duration.
-    Use 2 if the attempts are a burden for a server that others need.
+    Set ``growth`` to 2 to reduce the load on a shared server.
     """
 
     def __init__(self, random: Random, first: float = 0.02, longest: float = 1.0, growth: float = 1.25) -> None:

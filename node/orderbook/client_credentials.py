@@ -38,7 +38,7 @@ class ClientCredentials:
     tls: an SSL context, instead of ``ca``. The default, True, trusts the authorities of the system.
     server_name: the name in the nodes' certificates, if it differs from the host of the URL, as with a port-forward.
 
-    Raises ValueError for a contradiction, an invalid token, or a file that can't be read.
+    Raises ValueError for mutually exclusive arguments, an invalid token, or a file that can't be read.
     """
 
     def __init__(

@@ -73,7 +73,7 @@ def _outcome(data: bytes) -> str:
         value = unpack(data, arrays=tuple)
     except MemoryError:
         raise
-    except Exception:  # noqa: BLE001 - whichever error: it is refused
+    except Exception:  # noqa: BLE001 - any error means that the bytes are rejected
         return _REFUSED
     return _in_words(value)
 

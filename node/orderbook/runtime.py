@@ -3,8 +3,8 @@
 raft, storage, groups and streams get these from a ``Runtime`` instead of the standard library; a lint rule enforces it.
 They may use asyncio's ``sleep`` and ``timeout``, which follow the clock of the event loop.
 
-``orderbook.asyncio_runtime`` is the real implementation. The simulator's uses a virtual clock and a seed, so that the
-same seed repeats the same run.
+``orderbook.asyncio_runtime`` is the real implementation. The simulator's implementation uses a virtual clock and a
+seed, so that the same seed repeats the same run.
 """
 
 from __future__ import annotations
@@ -86,7 +86,7 @@ async def run_on(worker: Worker, job: Callable[[], T]) -> T:
         if error is not None:
             future.set_exception(error)
         else:
-            future.set_result(result)  # type: ignore[arg-type]  # a job of type T that raised nothing gave a T
+            future.set_result(result)  # type: ignore[arg-type]  # without an error, the result is a T
 
     worker.submit(job, done)
     return await future

@@ -80,7 +80,7 @@ class StateMachine(Protocol):
         ...
 
     def tick(self, context: ApplyContext) -> list[Event]:
-        """Execute a limited part of what is due. The leader proposes further ticks while more is due."""
+        """Do a bounded amount of due work, such as expiring orders. The leader proposes further ticks for the rest."""
         return []
 
     def next_deadline(self) -> int | None:

@@ -68,7 +68,7 @@ def open_book(context: EntryContext) -> OrderBook:
 
 
 def _bodies(context: EntryContext, batches: int, batch: int) -> list[bytes]:
-    """Return the encoded entries. A private book follows them, so that few cancels name an order that was filled."""
+    """Return the encoded entries. They are applied to a scratch book, so that few cancels target filled orders."""
     flow = OrderFlow(seed=1)
     book = open_book(context)
     bodies = []

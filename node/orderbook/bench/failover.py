@@ -29,12 +29,12 @@ from orderbook.sessions.errors import GroupError
 from orderbook.streams.orders.client import BatchAnswer, OrderStream
 from orderbook.streams.websockets import WebSocketFeedSource
 
-BEFORE_KILL_SECONDS = (0.5, 1.5)  # of load; a random time between these
+BEFORE_KILL_SECONDS = (0.5, 1.5)  # range of the random time under load before each kill
 AFTER_ANSWER_SECONDS = 0.5  # of load
 ROUND_SECONDS = 120.0
 CALIBRATION_COMMANDS = 200_000
 CALIBRATION_WINDOW = 16  # batches in flight
-MAX_LEVELS = 1000  # the order flow never has as many
+MAX_LEVELS = 1000  # more price levels than the order flow ever creates
 
 
 class FailoverBench:

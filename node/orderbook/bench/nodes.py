@@ -79,7 +79,11 @@ async def define_pairs(runtime: Runtime, http: aiohttp.ClientSession, addresses:
 
 
 class NodeSample(NamedTuple):
-    """``lag_entries`` is that of the slowest follower (0 on followers), ``stall_seconds`` the longest of 15 s."""
+    """The metrics of one node at one moment.
+
+    ``lag_entries`` is the lag of the slowest follower; only the leader reports it. ``stall_seconds`` is the longest
+    stall of the event loop in the last 15 to 30 s.
+    """
 
     rss_bytes: int
     fds: int
@@ -142,7 +146,7 @@ class Trend(NamedTuple):
 
     @classmethod
     def of(cls, values: Sequence[float], interval: float) -> Self:
-        """Summarize at least one value. ``interval`` is the time between two of them, in seconds."""
+        """Summarize a non-empty series. ``interval`` is the time between samples, in seconds."""
         middle = (len(values) - 1) / 2
         mean = sum(values) / len(values)
         variance = sum((place - middle) ** 2 for place in range(len(values)))

@@ -60,7 +60,7 @@ class OrderFlow:
 
     @property
     def resting(self) -> int:
-        """The number of resting orders, up to the followed events."""
+        """The number of resting orders, according to the events passed to ``follow`` so far."""
         return len(self._resting)
 
     def _order(self, side: int, price: int, quantity: int) -> Row:

@@ -29,7 +29,7 @@ class OrderLedger:
         self._entries: dict[int, list[Event]] = {}  # by log index, not answered yet
         self._reading: tuple[int, list[Event]] | None = None
         self._first_id = first_id
-        self._accepted = bytearray(1 << 16)  # by order id minus first_id: how often, at most 2
+        self._accepted = bytearray(1 << 16)  # by order id minus first_id: times accepted, capped at 2
         self._differing = 0
         self._duplicated = 0
 

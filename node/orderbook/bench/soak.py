@@ -7,7 +7,7 @@
 
 Meanwhile a second client reads all events of the log. At the end, the answers are compared with these events
 (``order_ledger``), and the states of the nodes with each other. Each sample is written at once as a line of JSON, so
-that an interrupted run leaves all of them.
+that no sample is lost if the run is interrupted.
 """
 
 from __future__ import annotations

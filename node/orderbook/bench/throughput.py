@@ -129,9 +129,9 @@ async def measure(runtime: Runtime, group: LocalGroup, load: Load) -> dict[str, 
 
 
 def prepared_batches(seed: int, flows: int, count: int, batch: int) -> list[list[Row]]:
-    """Return the batches of flow ``seed`` out of ``flows`` that trade in one group.
+    """Return the batches of one order flow. ``seed`` is its number, and ``flows`` the total number of flows.
 
-    A private book follows the flow, so that few cancels name an order that was filled.
+    The batches are applied to a scratch book as they are generated, so that few cancels target filled orders.
     """
     context = EntryContext()
     book = open_book(context)

@@ -37,7 +37,7 @@ _AFTER_RECOVERY = (
     "and add each one with: orderbook members --add NAME"
 )
 
-ALMOST_FULL = 0.8  # as the alert OrderBookFilling
+ALMOST_FULL = 0.8  # the threshold of the alert OrderBookFilling
 
 
 def status(
@@ -356,9 +356,9 @@ def recover(
 def set_log_time_back(node: Nodes = DEFAULT_NODES, patience: Patience = 15.0, as_json: AsJson = False) -> None:
     """Set log time back to the members' clocks.
 
-    Log time is the time by which orders expire. If the clocks were ahead, it stands still until they reach it again.
-    Orders that expired meanwhile stay cancelled. The command changes nothing if log time is not ahead, and is safe to
-    repeat.
+    Log time is the clock that decides when orders expire. If the clocks were ahead, it stands still until they reach it
+    again. Orders that expired meanwhile stay cancelled. The command changes nothing if log time is not ahead, and is
+    safe to repeat.
 
     Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
@@ -375,7 +375,7 @@ def set_log_time_back(node: Nodes = DEFAULT_NODES, patience: Patience = 15.0, as
 
 
 def log_time_problem(documents: Iterable[dict[str, Any]]) -> str:
-    """Return a warning if log time is ahead of the clocks, by the leader's answer to /v1/group, or an empty text."""
+    """Return a warning if the leader's answer to /v1/group shows log time ahead of the clocks, otherwise ""."""
     ahead_ms = max((document.get("log_time_ahead_ms") or 0 for document in documents), default=0)
     if ahead_ms <= NORMAL_DRIFT_MS:
         return ""
@@ -386,7 +386,7 @@ def log_time_problem(documents: Iterable[dict[str, Any]]) -> str:
 
 
 def full_book_problem(documents: Iterable[dict[str, Any]]) -> str:
-    """Return a warning if the order book is almost full, by the answers to /v1/group, or an empty text."""
+    """Return a warning if an answer to /v1/group shows that the order book is almost full, otherwise ""."""
     filled = max((document.get("book_filled") or 0.0 for document in documents), default=0.0)
     if filled <= ALMOST_FULL:
         return ""

@@ -105,7 +105,7 @@ def option_parser(parse: Callable[[Any], Any]) -> Callable[[Any], Any]:
 
 
 def with_strict_values(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Have the numbers and paths among the parameters of ``command`` parsed by ``orderbook.strict``. Return it."""
+    """Make ``command`` parse its number and path parameters with ``orderbook.strict``, and return it."""
     signed = inspect.unwrap(command, stop=lambda one: hasattr(one, "__signature__"))  # as inspect.signature does
     annotations: dict[str, Any] = inspect.get_annotations(signed, eval_str=True)
     signed.__annotations__ = annotations  # typer would otherwise evaluate the text again and get other objects
@@ -137,7 +137,7 @@ def _set_parser(kind: Any, option: Any) -> None:
 
 
 def _number(kind: type[int] | type[float], low: float | None, high: float | None, given: Any) -> int | float:
-    """Raises ValueError. ``given`` is a number already if it is the option's default."""
+    """Parse a number and check its range. Defaults arrive as numbers and are not checked. Raises ValueError."""
     if not isinstance(given, str):
         return kind(given)
     value = whole_number(given) if kind is int else float(decimal(given))

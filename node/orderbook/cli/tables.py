@@ -45,7 +45,7 @@ def show(what: RenderableType) -> None:
 
 
 def show_values(document: Mapping[str, Any]) -> None:
-    """Print each value of a document on a line of its own."""
+    """Print each value of a document on a separate line."""
     for name, value in document.items():
         print(f"{name}: {_text(value)}")
 

@@ -13,9 +13,9 @@ the request goes to another one. Each method returns the JSON document of the an
     ├─ Unavailable      no node executed it within ``patience`` seconds; safe to retry
     └─ OutcomeUnknown   it may have been executed; repeat it only with the same idempotency key
 
-Until ``patience`` is over, requests are retried if that is safe. Reads always are. Orders and other changes have an
-idempotency key, so the group executes them once, however often they arrive. The few changes without a key are retried
-only if they were not executed.
+A request is retried for up to ``patience`` seconds if that is safe. Retrying a read is always safe. Orders and other
+changes have an idempotency key, so the group executes them once, however often they arrive. The few changes without a
+key are retried only if they were not executed.
 
 If a node limits the rate of this client (status 429), the client waits as long as the node requests, and doesn't try
 another node in the meantime.
@@ -42,11 +42,11 @@ from orderbook.sessions.idempotency_keys import MAX_KEY_BYTES, is_key
 Document = dict[str, Any]
 
 KEY_HEADER = "Idempotency-Key"
-RETRY_AFTER_BOUNDS = (0.05, 10.0)  # seconds, whatever a node or a proxy in front of it asks for
+RETRY_AFTER_BOUNDS = (0.05, 10.0)  # seconds; the Retry-After header is clamped to this range
 ANSWER_BYTES = 64 << 20  # far more than the largest answer of a node
 _CHUNK_BYTES = 1 << 16
 _REJECTED_BY_GROUP = 422  # final for all attempts with the same key; other rejections come from a single node
-_NOT_EXECUTED_CODES = ("snapshot_failed",)  # with status 500, which otherwise leaves the outcome unknown
+_NOT_EXECUTED_CODES = ("snapshot_failed",)  # for any other code, status 500 means outcome unknown
 _NOT_SENT = (aiohttp.ClientConnectorError, aiohttp.InvalidURL)
 _TLS_CONTEXT = re.compile(r" ssl:(<[^>]*>|\w+)")  # in messages of aiohttp; it contains a memory address
 
@@ -419,7 +419,7 @@ class _Request:
 
 
 def _outcome_unknown(why: str, request: _Request) -> OutcomeUnknown:
-    """The error contains the idempotency key. Without it, the caller could not repeat the request safely."""
+    """Return an error that includes the idempotency key, which the caller needs for a safe retry."""
     return OutcomeUnknown(f"{why}; the request may have been executed. Repeat it only with the key {request.key}")
 
 

@@ -167,8 +167,8 @@ class ClientStreams:
         patience: the time in seconds to wait for unreachable nodes before events are given up as lost.
 
         ``consume(Order)`` returns the orders that all clients send, before their execution. Other types return the
-        messages that members produce. Both need the role admin. ``name`` selects a topic that is not named like its
-        type.
+        messages that members produce. Both need the role admin. ``name`` selects the topic if its name differs from the
+        type's name.
         """
         stream: Feed[Any] | RemoteConsumer[Any]
         if item_type in FEEDS:

@@ -143,7 +143,7 @@ class Network:
         name: identifies the member in all its groups, and must stay the same after a restart. The default is the last
             part of ``data_dir``.
         advertise: the host:port at which other members can reach this one, if it differs from ``host``:``port``.
-        key: a secret that members must know to exchange streams. Without it, the network's id is enough.
+        key: a secret that members must know to exchange streams. It defaults to the network's id.
         tracer: receives spans for orders, see ``server.open_telemetry``.
         """
         directory = Path(data_dir)
@@ -174,7 +174,7 @@ class Network:
         tls: a context to use instead of ``ca``.
         tracer: receives a span for each batch of orders. The spans of the nodes are its children.
 
-        Raises ValueError if a URL is invalid, a file can't be read, or arguments exclude each other.
+        Raises ValueError if a URL is invalid, a file can't be read, or mutually exclusive arguments are given.
         """
         file = Path(token_file) if token_file is not None else None
         authorities = Path(ca) if ca is not None else None

@@ -1,15 +1,13 @@
 """``network.streams`` of a member: ``produce`` and ``consume`` by type.
 
-==============  =================================================
-====================================================== type            ``produce``
-``consume`` ==============  =================================================
-====================================================== Order           the group executes each order once and returns
-the orders that any member sends, before their
-                the outcome                                        execution
-Fill, Event     not possible                                       from the group's log; can be resumed BookDelta
-not possible                                       snapshots and changes of the book; can be resumed any other type
-sent to the other members                          from the other members, in order, at most once ==============
-=================================================  ======================================================
+==============  =========================================  ========================================================
+type            ``produce``                                ``consume``
+==============  =========================================  ========================================================
+Order           executed once; ``send`` gives the outcome  the orders that any member sends, before their execution
+Fill, Event     not possible                               from the group's log; can be resumed
+BookDelta       not possible                               snapshots and changes of the book; can be resumed
+any other type  sent to the other members                  from the other members, in order, at most once
+==============  =========================================  ========================================================
 """
 
 from __future__ import annotations

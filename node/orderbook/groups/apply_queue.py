@@ -1,8 +1,9 @@
 """Committed entries that wait to be applied.
 
 On a follower, a write to the log has priority, because the leader waits for its acknowledgement, and the writing thread
-needs the interpreter. So entries wait for one write or one tick at most, unless a client of this member waits for them.
-Before it applies entries, the follower also lets other processes use the processor. One of them may be the leader.
+needs the interpreter. Applying is therefore postponed until one write finishes or one tick passes. It is not postponed
+if a client of this member is waiting for an answer. Before it applies entries, the follower also lets other processes
+use the processor. One of them may be the leader.
 """
 
 from __future__ import annotations

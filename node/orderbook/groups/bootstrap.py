@@ -7,9 +7,9 @@ pure function of these views; ``BootstrapProtocol`` sends and receives them. A n
 - none of them has a group,
 - all of them report the same list of (name, id).
 
-All members then compute the same incarnation and the same first configuration, so no message has to decide. A late
-member finds an existing group. If the first configuration names it, it adopts this configuration. Otherwise it waits to
-be added.
+All members then compute the same incarnation and the same first configuration, so they need no further round of
+agreement. A late member finds an existing group. If the first configuration names it, it adopts this configuration.
+Otherwise it waits to be added.
 
 Two groups can't start side by side if there are only ``initial_size`` names with one process each, and announcements of
 a node arrive in order. A new id of a name means a new data directory, and all members see the ids of a name in the same
@@ -39,8 +39,8 @@ from orderbook.runtime import Runtime, Timer
 class View(NamedTuple):
     """What a node announces. ``incarnation`` is empty while it has no group.
 
-    An empty ``sees``, without even the node itself, is a question. The receivers answer with their own views, and with
-    what they know of the sender's log.
+    ``sees`` normally includes the node itself. An empty ``sees`` requests a reply. The receivers answer with their own
+    views, and with what they know of the sender's log.
     """
 
     member: Member

@@ -30,7 +30,7 @@ MAX_OPEN = 1024  # entries that wait to be committed; further ones are not trace
 
 
 class EntrySpans:
-    """``last_index`` is the end of the log at the start of the process."""
+    """Records the spans of entries. ``last_index`` is the end of the log at the start of the process."""
 
     def __init__(self, tracer: Tracer, monotonic: Callable[[], float], last_index: int) -> None:
         self.ignored = 0  # contexts of clients that were malformed or too large

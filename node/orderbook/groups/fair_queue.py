@@ -15,7 +15,7 @@ MOST_REMEMBERED = 1024  # accounts of principals without waiting work
 class Account(Generic[T]):
     """The waiting work of a principal, and the seconds that it has ``used``.
 
-    ``pace`` and ``ahead`` belong to the user of the queue.
+    ``pace`` and ``ahead`` are maintained by the caller.
     """
 
     __slots__ = ("ahead", "items", "pace", "used")
@@ -97,9 +97,9 @@ class FairQueue(Generic[T]):
 class Budgets:
     """Divides ``total`` between the principals, without a fixed limit for each.
 
-    A principal may hold as much as is still free afterwards. So a single one can hold half of the total. Nine that want
-    as much as possible get a tenth each, and a tenth is left for the next one. This is the dynamic threshold of
-    Choudhury and Hahne (1998).
+    After an allocation, a principal may hold no more than the amount that remains free. So a single one can hold half
+    of the total. Nine that want as much as possible get a tenth each, and a tenth is left for the next one. This is the
+    dynamic threshold of Choudhury and Hahne (1998).
     """
 
     def __init__(self, total: int) -> None:

@@ -102,7 +102,7 @@ class Group:
     # --- recovery from a lost majority --------------------------------------------------------------------------------
 
     async def recover(self, survivor: Member, last_term: int, last_index: int) -> bytes:
-        """Continue a group that has lost its majority with this member alone. Return the new incarnation.
+        """Recover from a lost majority, with this member as the only voter. Return the new incarnation.
 
         The module ``recovery`` describes the procedure. A request can be repeated, during the recovery or later, and
         returns the same incarnation. Raises RecoveryRefused and NotBootstrapped. If the member is stopped meanwhile,

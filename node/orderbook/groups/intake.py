@@ -70,7 +70,7 @@ class Intake:
             self._queue.over(applied.origin, applied.request, seconds)
 
     def tick(self, now: float) -> None:
-        """Reject requests that have waited for half of their time, before the clients repeat them."""
+        """Reject requests that have waited for half of their timeout, before the clients repeat them."""
         late = self._queue.late(now - self._longest_wait)
         if late:
             self._reject(late, "overloaded")
@@ -81,7 +81,7 @@ class Intake:
         self.proposals.stop()
 
     def _reject_others(self) -> None:
-        """Return the requests of other members, because this member isn't the leader."""
+        """Reject the requests of other members, because this member isn't the leader."""
         self._has_others = False
         self._reject(self._queue.take_others(self._own), "no_leader")
 

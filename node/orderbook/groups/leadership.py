@@ -49,7 +49,7 @@ LARGE_BYTES = 10_000
 
 
 class Leadership:
-    """All methods may be called on any member. They propose nothing if it isn't the leader.
+    """Appends entries as the leader. On other members, the methods are safe to call and propose nothing.
 
     ``state`` returns the present replicated state, which is another object after a snapshot was installed.
     """
@@ -82,9 +82,9 @@ class Leadership:
         """Append requests and return their places in the log, or a reason of ``Unavailable``.
 
         A new leader accepts requests when its first entry is committed and the initial commands of the state machine
-        are in its log. So every order finds its pair defined. The first leader of a group also waits until it knows the
-        time. Otherwise the second entry would advance log time from 0 to now, and let all sessions and idempotency keys
-        expire.
+        are in its log. So every order finds its pair defined. The first leader of a group also waits until a majority
+        of the voters has reported its clocks. Otherwise the second entry would advance log time from 0 to now, and let
+        all sessions and idempotency keys expire.
         """
         if self._leads() and not self._is_ready():
             return "no_leader"
@@ -158,9 +158,10 @@ class Leadership:
         return True
 
     def replace_lost_member(self, new: Member) -> None:
-        """Replace the member that has the name of ``new``, an unassigned node. Its disk was lost or is outdated.
+        """Let the unassigned node ``new`` replace the member of the same name, which has a lost or outdated disk.
 
-        Does nothing while the old member answers or another change is in progress. ``new`` announces itself again.
+        Does nothing while the old member answers or another change is in progress. The next announcement of ``new``
+        triggers another attempt.
         """
         node = self._node
         active = [peer.id for peer in node.progress() if peer.recent_active]
@@ -224,7 +225,7 @@ class Housekeeping:
     def __init__(self, state: ReplicatedState, check_every: int) -> None:
         self._state = state
         self._check_every = check_every
-        self.term = 0  # the term that ``due`` is about
+        self.term = 0  # the term for which entries are selected
         self.initial_done = False  # the initial commands were returned, and ``retry`` wasn't called since
         self._proposed: set[int] = set()  # types that were proposed and aren't applied yet
         self._last_check = 0
@@ -244,7 +245,7 @@ class Housekeeping:
             self._last_check = self._state.index
 
     def retry(self) -> None:
-        """Return all entries again, because one of them could not be proposed."""
+        """Make ``due`` return all entries again, because one of them could not be proposed."""
         self.initial_done = False
         self._proposed.clear()
 
@@ -389,7 +390,8 @@ class LeaderClocks:
 
     Elapsed time is the time for which the group has run with a leader. A new leader continues from the value in the
     replicated state. While the whole group is suspended, elapsed time must stand still, so a tick counts for at most
-    ``longest_tick`` seconds, which is an election timeout. A leader that alone is suspended for longer gets replaced.
+    ``longest_tick`` seconds, which is an election timeout. If only the leader is suspended for longer, the other
+    members elect a new one.
 
     ``now`` is monotonic time in seconds; all other times are in milliseconds.
     """
@@ -436,7 +438,7 @@ class CommitNotifier:
     sent at once if
 
     - no append is likely, because the last commit was longer than ``hold`` ago;
-    - another member waits for it, because its client sent the entry, or because the entry is a housekeeping entry;
+    - another member needs it: the entry came from that member's client, or is a housekeeping entry;
     - an entry is large. Applying it takes long, and the followers should start at the same time as the leader.
 
     ``wake`` schedules a turn of the replica, which sends the message.

@@ -1,9 +1,9 @@
 """Requests that wait to be appended to the log, in the order of a fair queue.
 
-Entries in the log are applied in their order, so the log can't be fair. Therefore it is kept short: requests are let
-through only while those in progress take less than ``most_ahead`` seconds to apply. A new request waits for these, and
-not for everything that others have sent. The time of a commit is added to this limit; otherwise the leader would have
-nothing to apply while it waits for disks and networks.
+Entries can't be reordered once they are in the log. For fairness, the unapplied part of the log is kept short: requests
+are let through only while those in progress take less than ``most_ahead`` seconds to apply. A new request waits for
+these, and not for everything that others have sent. The time of a commit is added to this limit; otherwise the leader
+would have nothing to apply while it waits for disks and networks.
 
 The duration of a request is estimated from its size and from earlier requests of the same principal. When it was
 applied, the principal is charged for the real duration.
@@ -28,7 +28,7 @@ Done = Callable[[Applied | None, GroupError | None], None]
 
 
 def _ignore(applied: Applied | None, error: GroupError | None) -> None:
-    """For requests of other members, which answer their clients themselves."""
+    """Do nothing. The member that forwarded the request answers its client."""
 
 
 class Pending:

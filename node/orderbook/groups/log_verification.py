@@ -1,9 +1,10 @@
 """Checks whether the log of a restarted member still holds everything that the member has acknowledged.
 
-A disk can be older than before, for example after it was restored from a backup. The member then lacks entries that it
-has acknowledged, and its votes. If it took part, a leader without acknowledged orders could be elected. Therefore the
-other members remember how far its log reached. The leader knows this exactly. The other members know the *marks* that
-each member writes to the log regularly. A member that starts asks them, and takes part only if its log is complete.
+A disk can revert to an earlier state, for example after it was restored from a backup. The member then lacks entries
+that it has acknowledged, and its votes. If it took part, the group could elect a leader that lacks acknowledged orders.
+Therefore the other members remember how far its log reached. The leader knows this exactly. The other members know the
+*marks* that each member writes to the log regularly. A member that starts asks them, and takes part only if its log is
+complete.
 
 A loss isn't noticed if no reachable member knows of it; docs/reliability.md describes this limit.
 """
@@ -35,7 +36,7 @@ class KnownLog(NamedTuple):
 
 
 def known_log_from_wire(fields: Any) -> KnownLog | None:
-    """Raises ValueError. None means that the sender wasn't asked."""
+    """Decode a ``KnownLog``, or return None if the sender wasn't asked for one. Raises ValueError."""
     if fields is None:
         return None
     if type(fields) is not list or [type(field) for field in fields] != [int, int, int] or min(fields) < 0:
@@ -107,8 +108,8 @@ class LogVerification:
     """Collects the answers of the other members after a restart.
 
     ``take_part`` is called once: after the answer of a leader, after the answers of all ``others``, or ``patience``
-    seconds after the first answer. If an answer shows that the log lacks entries, ``withdraw`` is called instead, or
-    later. Then ``leave`` is called when a leader answers, because it can replace this member by a new one.
+    seconds after the first answer. If an answer shows that the log lacks entries, ``withdraw`` is called, even after
+    ``take_part``. ``leave`` follows as soon as a leader answers, because only a leader can replace this member.
     """
 
     def __init__(
@@ -144,7 +145,8 @@ class LogVerification:
     def asks(self, peer: str) -> bool:
         """Return whether the answer of ``peer`` still matters.
 
-        Before the member takes part, it asks every peer, because the leader may have joined after this log ended.
+        Before the member takes part, it asks every peer, because the leader may be too new to appear in this member's
+        log.
         """
         return bool(self.problem) or not self._takes_part or peer in self._unanswered
 

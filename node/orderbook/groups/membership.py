@@ -59,7 +59,7 @@ class GroupSetup(NamedTuple):
 
 
 class Membership:
-    """Create it with ``enter``."""
+    """One member id's participation in a group. Create it with ``enter``."""
 
     def __init__(self, setup: GroupSetup, store: Store, log_worker: Worker, identity: Identity) -> None:
         self.identity = identity
@@ -347,7 +347,7 @@ class Membership:
     def _announce_without_leader(self) -> None:
         """Announce this member regularly while it has no leader.
 
-        It may have been removed while it was down. The member that was the leader then may not know that any more.
+        The member may have been removed while it was down. The announcement prompts the current leader to notify it.
         """
         every = self._setup.options.announce_without_leader_every
         self._announcing = self._runtime.call_later(every, self._announce_without_leader)
@@ -356,7 +356,7 @@ class Membership:
                 self._announce(peer)
 
     def _announce(self, peer: str) -> None:
-        """Send this member's identity, and ask what the peer knows of its log while that matters."""
+        """Send this member's identity. During log verification, also ask how far this member's log had reached."""
         view = self._own_view()
         if self._verification is not None and self._verification.asks(peer):
             view = view._replace(sees=())

@@ -74,7 +74,7 @@ class Proposals:
         self._queue.add(pending)
 
     def forward(self, waiting: list[Pending], leader: int, send: Callable[[list[bytes]], bool]) -> None:
-        """Send requests to the leader, another member, in as few frames as possible. 0 means that there is none."""
+        """Forward requests to the leader in as few frames as possible. A leader id of 0 means that none is known."""
         for frame in _in_frames(waiting):
             if leader and send([pending.encoded for pending in frame]):
                 for pending in frame:
@@ -117,13 +117,13 @@ class Proposals:
                     self._finish(pending, None, Unavailable("superseded"))
 
     def leader_changed(self, leader: int) -> None:
-        """End the requests without a place that were sent to another leader. They may be in its log."""
+        """End the requests that a previous leader has not confirmed. They may be in its log."""
         for pending in list(self._pending.values()):
             if pending.leader not in (0, leader) and not pending.term:
                 self._finish(pending, None, OutcomeUnknown("the leader changed"))
 
     def leader_lost(self, leader: int) -> None:
-        """End the requests without a place after the connection to the leader broke. They may be in its log."""
+        """End the unconfirmed requests after the connection to the leader broke. They may be in its log."""
         for pending in list(self._pending.values()):
             if pending.leader == leader and not pending.term:
                 self._finish(pending, None, OutcomeUnknown("the connection to the leader broke"))

@@ -76,8 +76,9 @@ def recovered_entries(
 ) -> list[Entry]:
     """Return the entries that an interrupted recovery still has to append; none for any other directory.
 
-    After a recovery, the identity has this member as the only voter, but its incarnation is not the one of a new group
-    of one member. The entries are missing if no configuration in the log or the snapshot contains the member id.
+    A recovered directory is recognized by its identity: this member is the only voter, but the incarnation differs from
+    the one that bootstrapping a single-member group would produce. The entries are missing if no configuration in the
+    log or the snapshot contains the member id.
     """
     first = decode_configuration(identity.configuration)
     alone = [member.id for member in first.voters] == [identity.member_id]

@@ -131,7 +131,7 @@ class Replica:
         self.snapshots.stop()
 
     def withdraw(self, phase: Phase) -> None:
-        """Take no part any more, because the log or the state is wrong: no answers, no votes, no snapshots."""
+        """Stop answering, voting and writing snapshots, because the log or the state is wrong."""
         self.phase = phase
         if self.leads:
             self.node.step_down()
@@ -281,7 +281,7 @@ class Replica:
     # --- the turn -----------------------------------------------------------------------------------------------------
 
     def wake(self) -> None:
-        """Schedule a turn in the next iteration of the loop, unless there is one."""
+        """Schedule a turn in the next iteration of the loop, unless one is already scheduled."""
         if not self._turn_scheduled:
             self._turn_scheduled = True
             self.runtime.call_soon(self._scheduled_turn)

@@ -10,7 +10,7 @@ from orderbook.packing import unpack
 
 
 class Settings(NamedTuple):
-    """Times are in milliseconds of elapsed time, in which the group has a leader."""
+    """Times are in milliseconds of elapsed time, which advances only while the group has a leader."""
 
     max_sessions: int = 10_000
     max_kept_results: int = 1_024  # results per session that are kept for repeated requests
@@ -50,9 +50,9 @@ PROGRAM_BYTES = 128 << 20  # memory of a member without any state
 class Shares(NamedTuple):
     """The memory limit of each part of the replicated state, in bytes.
 
-    Without a setting, a part gets a share of the smallest member's memory, without the program itself. All shares are
-    about a quarter. Writing or restoring a snapshot needs as much again, and the log, the feeds and the requests need
-    the rest.
+    By default each part gets a fixed share of the smallest member's memory, after subtracting ``PROGRAM_BYTES``.
+    Together the shares are about a quarter of it. Writing or restoring a snapshot needs as much again, and the log, the
+    feeds and the requests need the rest.
     """
 
     machine: int
@@ -91,7 +91,7 @@ def changed(settings: Settings, body: bytes) -> Settings | None:
 
 
 def restored(values: list[Any]) -> Settings:
-    """Return the settings of a snapshot. Raises ValueError if no CONFIGURE entry can result in them."""
+    """Return the settings of a snapshot. Raises ValueError if they are out of range or inconsistent."""
     settings = Settings(*values)
     if changed(settings, encode_changes(settings._asdict())) is None:
         raise ValueError("min_session_timeout_ms is greater than max_session_timeout_ms")

@@ -1,8 +1,8 @@
 """Snapshots of the replicated state: written, sent to other members, and installed.
 
-A forked child writes the snapshot of a moment, while the member goes on. When the snapshot is durable, the log before
-it is removed, except for a tail for slow followers. The log after a snapshot that was sent to a member is kept until
-this member has caught up, but for at most two newer snapshots.
+A forked child writes a point-in-time copy of the state while the member keeps running. When the snapshot is durable,
+the log before it is removed, except for a tail for slow followers. After a snapshot transfer, the entries that follow
+the snapshot are kept until the receiver has caught up, but for at most two newer snapshots.
 
 To install a snapshot, the member reads the file on a worker thread. Then it builds the new state in slices, so that it
 can answer heartbeats meanwhile.
@@ -37,7 +37,7 @@ SendChunk = Callable[[int, SnapshotInfo, int, bytes], None]  # receiver, snapsho
 
 
 class SnapshotOwner(Protocol):
-    """The member whose snapshots these are."""
+    """The member that owns the snapshots."""
 
     node: RawNode
     state: ReplicatedState
@@ -360,10 +360,10 @@ class SnapshotSchedule:
     """Distributes the snapshots of the members over the log.
 
     If all members wrote a large state at the same time, the whole group would be slow. So each member takes a snapshot
-    every ``every`` entries, at its own distance from the others. It takes one earlier if the log has grown by
-    ``every_bytes``. For this limit, the first snapshot comes earlier by the member's part of the distance.
+    every ``every`` entries, at an offset that differs from member to member. It takes one earlier if the log has grown
+    by ``every_bytes``. The byte count also starts at a different offset on each member.
 
-    ``members`` are the ids of all voters. Other members use the places of the first voter.
+    ``members`` are the ids of all voters. Learners use the offset of the first voter.
     """
 
     def __init__(self, every: int, every_bytes: int, own: int, members: Sequence[int]) -> None:

@@ -110,7 +110,7 @@ class ReplicatedState:
 
     @property
     def last_change_index(self) -> int:
-        """The last entry except for marks, consistency checks and their results."""
+        """The index of the last entry that is not a mark, a consistency check or the result of a check."""
         return self._before_skipped if self._last_skipped == self.index else self.index
 
     def _skip_as_change(self) -> None:
@@ -338,7 +338,7 @@ class ReplicatedState:
         return applied
 
     def _set_log_time_back(self, envelope: Envelope, context: ApplyContext, before: list[Event]) -> Applied:
-        """``detail`` of the answer is the difference in milliseconds, or 0 if log time wasn't ahead."""
+        """Set log time back. The answer's ``detail`` is the correction in milliseconds, or 0 if none was needed."""
         problem = Outcome.OK if envelope.stamp else Outcome.CLOCKS_UNKNOWN
         if envelope.header.role != Role.ADMIN:
             problem = Outcome.NOT_PERMITTED

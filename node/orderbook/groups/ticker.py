@@ -81,8 +81,8 @@ class FailureDetector:
 class ApplyLag:
     """Decides whether a member applies entries as fast as the group commits them.
 
-    Under load, a member never has applied everything that is committed. It keeps up if it has applied what was
-    committed ``ticks`` ticks ago. Until it has followed a leader for so long, it must have applied everything.
+    Under load, the applied index always trails the commit index. A member keeps up if it has applied what was
+    committed ``ticks`` ticks ago. If it has followed a leader for fewer ticks, it must have applied everything.
     """
 
     def __init__(self, ticks: int) -> None:

@@ -48,7 +48,7 @@ class Source(IntEnum):
     STATIC = 3
 
 
-# The number of names up to which a source may add another one. Configured names are always added.
+# A source may add a name only while the book has fewer names than this. Configured names are always added.
 _NAMES_UP_TO = {Source.SHARED: MAX_NAMES, Source.ANSWERED: 2 * MAX_NAMES}
 
 
@@ -131,7 +131,7 @@ class AddressBook:
             self.learn(name, address, source)
 
     def answered(self, name: str, address: str) -> None:
-        """Store that ``name`` answered at this address. All other names lose it."""
+        """Record that ``name`` answered at this address, and remove the address from all other names."""
         source = self._unnamed.pop(address, Source.ANSWERED)
         for other in self.names():
             if other != name and address in self._names[other]:

@@ -1,16 +1,16 @@
 """Decides which process owns a name, and which connection to a peer is kept.
 
-Two processes can have the same name, for example after a data directory was copied, or while a machine that was given
-up still runs. If both acted as one member, they would vote twice, and one would acknowledge entries that the other
-doesn't have. Two rules prevent this:
+Two processes can have the same name, for example after a data directory was copied, or while a machine that was
+presumed lost is still running. If both acted as one member, they would vote twice, and one would acknowledge entries
+that the other doesn't have. Two rules prevent this:
 
 1. The process that connected first keeps the name as long as it answers. When another process connects with the same
    name, the first one gets a PING. If it sends anything within ``takeover_after`` seconds, the new connection is
    refused (NAME_TAKEN). Otherwise the new process takes over the name.
 2. A process opens its channels only once it owns its name. This is the case when it is connected to all peers that it
-   knows, or ``takeover_after`` seconds after its first connection. If a peer refuses its name before, it ends all its
-   connections and tries again after a pause. Without this rule, two processes that start at the same time and reach
-   different peers first would each keep some of them.
+   knows, or ``takeover_after`` seconds after its first connection. If a peer refuses the name before then, the process
+   ends all its connections and tries again after a pause. Without this rule, two processes that start at the same time
+   and reach different peers first would each keep some of them.
 
 During a network partition, some peers may see only one of the processes, and the others only the other. When the
 partition ends, the peers that see both report the conflict.
@@ -49,7 +49,7 @@ _logger = logging.getLogger("orderbook.network")
 
 
 class Claim(NamedTuple):
-    """A connection, as far as the choice depends on it."""
+    """The properties of a connection that decide whether it is kept."""
 
     id: bytes
     process: bytes

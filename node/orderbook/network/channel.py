@@ -112,7 +112,7 @@ class MemberChannel:
         return link.is_proven(self._key, opening)
 
     def attach(self, link: Link) -> None:
-        """The peer of a live link has proven the key."""
+        """Connect this channel to a live link after its peer has proven the key."""
         number = link.proven[self.group]
         link.statistics.proven = True
         link.routes[number] = self._deliver

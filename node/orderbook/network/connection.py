@@ -261,7 +261,7 @@ class Connection:
     # --- the end ------------------------------------------------------------------------------------------------------
 
     def tick(self) -> None:
-        """Call this every ``ping_every`` seconds. Counting ticks makes a stall of this process harmless."""
+        """Call this every ``ping_every`` seconds. Timeouts count ticks, so a local stall can't trigger them."""
         self._silent += 1
         self._stalled += self._writing
         if self._silent > self._options.silent_pings:

@@ -1,4 +1,4 @@
-"""Decides which connections a port keeps if it has more than slots.
+"""Decides which connections a port keeps when it has more connections than slots.
 
 ================  ====================================================================================================
 a connection      its slot
@@ -9,8 +9,8 @@ unauthenticated   One of the others, of which one address has at most half. If a
                   oldest connection is evicted. If all slots are taken, the oldest connection is.
 ================  ====================================================================================================
 
-A new connection is therefore always accepted, and can authenticate until this many newer ones have arrived. If it
-authenticates while no authenticated slot is free, it is served, but can still be evicted.
+A new connection is therefore always accepted. It has time to authenticate until newer connections fill the slots and
+evict it. If it authenticates while no authenticated slot is free, it is served, but can still be evicted.
 
 All clients behind an ingress share its address. The addresses of an IPv6 /64 count as one, because a single host can
 use all of them.
@@ -57,7 +57,7 @@ class ConnectionSlots(Generic[Connection]):
 
 
 class _Pool(Generic[Connection]):
-    """Connections by age, in total and of each holder."""
+    """Connections in the order of their arrival, overall and per holder (an address or a principal)."""
 
     def __init__(self, slots: int, slots_of_one: int) -> None:
         self._slots = slots

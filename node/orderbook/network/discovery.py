@@ -135,7 +135,7 @@ class Discovery:
         return self._book.entries()
 
     def connected(self, name: str, address: str) -> bool:
-        """A connected peer listens at ``address``. Return whether this is new and should be sent to the others."""
+        """Record the address of a connected peer. Return True if it is new and should be sent to the other peers."""
         is_new = self._book.learn(name, address, Source.ANSWERED)
         self._dial_missing()
         return is_new

@@ -27,7 +27,7 @@ class LinkOwner(Protocol):
     def own_hello(self, dial: int) -> Hello: ...
 
     async def wait_for_previous(self, link: Link) -> None:
-        """If another process had the peer's name, wait until it has answered or its time is over."""
+        """If another process has used the peer's name, wait until that process responds or times out."""
         ...
 
     def before_proving(self, link: Link) -> tuple[Reason, str] | None:
@@ -55,7 +55,7 @@ class LinkOwner(Protocol):
         ...
 
     def settled(self, link: Link) -> None:
-        """The peer owns its name: its channels are open."""
+        """Handle SETTLED: the peer has established that its name is unique, and has opened its channels."""
         ...
 
     def name_refused(self, link: Link, detail: str) -> None:
@@ -80,7 +80,10 @@ class _Ended(Exception):
 
 
 class Link:
-    """``peer`` is None until HELLO has arrived. ``routes`` has the receiver of each channel, by the peer's number."""
+    """One connection to a peer.
+
+    ``peer`` is None until HELLO has arrived. ``routes`` maps the peer's channel numbers to their receivers.
+    """
 
     def __init__(self, owner: LinkOwner, connection: Connection, remote: str, dial: int) -> None:
         self.connection = connection
@@ -113,20 +116,20 @@ class Link:
 
     @property
     def place(self) -> Place:
-        """Where the peer listens, by its own account, and its machine."""
+        """The listening address and the machine that the peer reported."""
         if self.peer is None:
             return Place(self.remote, "")
         return _place(self.peer, self.remote.rpartition(":")[0] if self.dialled else self.remote)
 
     @property
     def seen_place(self) -> Place:
-        """The same with the host of this connection, because two processes may send the same host name."""
+        """Like ``place``, but with the connection's remote host, since two processes may report the same host name."""
         assert self.peer is not None
         return _place(_without_host(self.peer), self.connection.remote_host)
 
     @property
     def own_place(self) -> Place:
-        """Where the peer sees this process."""
+        """The place of this process, with the connection's local host."""
         return _place(_without_host(self._own), self.connection.local_host)
 
     @property
@@ -165,7 +168,7 @@ class Link:
     # --- the handshake ------------------------------------------------------------------------------------------------
 
     async def shake_hands(self) -> bool:
-        """Return whether the link is live. If not, it has ended."""
+        """Perform the handshake. Return True if the link is live, and False if the connection has ended."""
         try:
             await (self._introduce_itself() if self.dialled else self._answer())
             self._owner.admitted(self)
@@ -253,7 +256,7 @@ class Link:
     # --- while it is live ---------------------------------------------------------------------------------------------
 
     async def run(self) -> None:
-        """Read until the connection ends, and pass frames to ``routes``. Their exceptions are not caught."""
+        """Read until the connection ends, and pass frames to ``routes``. Exceptions of the receivers propagate."""
         arrived: Iterable[tuple[int, bytes]] = tuple(self._unread)
         self._unread.clear()
         name = self.name
@@ -328,7 +331,7 @@ def _problem_between(own: Hello, peer: Hello) -> tuple[Reason, str] | None:
 
 
 def _place(hello: Hello, seen: str) -> Place:
-    """``seen`` is the host of the process that sent ``hello``, in case ``hello`` has none."""
+    """Return the place of the sender of ``hello``. If its address has no host, use ``seen``."""
     host, _, port = hello.address.rpartition(":")
     if not host:
         host = f"[{seen}]" if ":" in seen and not seen.startswith("[") else seen

@@ -34,8 +34,8 @@ PONG       either    the reply to PING
   administrators.
 - An opening is (channel number, group id, proof). A process never uses a number twice.
 - ``proof = HMAC-SHA256(group key, [label, role of the prover, group id, SHA-256 of the dialler's HELLO, SHA-256 of the
-  acceptor's HELLO])``. The two HELLOs contain both nonces, so a proof can't be replayed, and both names, the network
-  and the versions, so none of these can be changed in transit. The role prevents reflection. Proofs are compared in
+  acceptor's HELLO])``. The HELLOs contain both nonces, so a proof can't be replayed. They also contain the names, the
+  network and the versions, so these can't be changed in transit. The role prevents reflection. Proofs are compared in
   constant time.
 - Both sides prove the key, and a channel is open only if both proofs are correct. An attacker between two honest peers
   can still relay their handshake; mutual TLS prevents that.

@@ -380,7 +380,7 @@ class Peers:
             _logger.warning("a peer shares no group with this node; check the group key", extra={"fields": fields})
 
     def _open_channels(self) -> None:
-        """This process owns its name."""
+        """Open the channels, now that this process owns its name."""
         for link in list(self._live.values()):
             link.connection.send_control(ControlKind.SETTLED)
             self.settled(link)

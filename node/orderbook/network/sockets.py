@@ -1,4 +1,4 @@
-"""WebSockets of aiohttp, accepted and dialled, with two more functions.
+"""Adds ``abort`` and ``write_now`` to aiohttp's server and client WebSockets.
 
 ``abort`` closes the connection at once. aiohttp's ``close`` waits until everything is written, which never happens if
 the peer doesn't read. ``write_now`` writes a message from a callback. Waking a task to write it would delay each

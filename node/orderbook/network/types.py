@@ -15,7 +15,7 @@ class NetworkOptions:
     ping_every: float = 1.0
     silent_pings: int = 3  # a connection ends after this many pings without a message from the peer
     stalled_pings: int = 10  # and if the peer doesn't read a waiting message for this many pings
-    takeover_after: float = 0.5  # after this silence, another process may take over the name; an election timeout
+    takeover_after: float = 0.5  # a process that is silent for this long can lose its name to another one
     dial_timeout: float = 2.0  # for connecting, and again for the handshake
     linger: float = 0.5  # for sending the reason before a connection is closed
     forget_after: float = 600.0  # for a peer that is neither configured nor reachable

@@ -3,9 +3,9 @@
 Votes and append responses must survive a crash, so they are sent only after their own write is reported as durable.
 
 A report names the last entry of a write by index and term, which is ambiguous: an entry can be written, be truncated by
-one leader and be sent again by another. A late report of the first write would then cover the second one, although a
-crash could still lose it. Writes are therefore kept in order, and a report counts only up to the first entry that a
-later write replaces. If only the second of two equal writes is reported, the report is matched to the first one. The
+one leader and be sent again by another. A late report of the first write could then be mistaken for a report of the
+second, which isn't durable yet. Writes are therefore kept in order, and a report counts only up to the first entry that
+a later write replaces. If only the second of two equal writes is reported, the report is matched to the first one. The
 next report corrects this, at the latest the one for the next leader's no-op.
 """
 
@@ -40,7 +40,7 @@ class Durability:
     def take_entries(self) -> tuple[Entry, ...]:
         """Return the entries to write next, each once.
 
-        While a snapshot is being installed there are none, because the entries follow it.
+        While a snapshot is being installed, return nothing: the entries must be written after it.
         """
         if self.handed >= self._log.last_index or self.snapshot is not None:
             return ()
@@ -50,7 +50,7 @@ class Durability:
         return entries
 
     def persisted(self, index: int, term: int) -> bool:
-        """Record that the write with this entry is durable up to it, and all earlier writes too.
+        """Record that all writes up to and including this entry are durable.
 
         Return True if ``stable`` advanced.
         """
@@ -100,8 +100,8 @@ class Durability:
     def take_hard_state(self, term: int, vote: int) -> HardState | None:
         """Return the hard state to write next, once, or None if term and vote are unchanged.
 
-        A new commit index alone isn't worth a sync. The written one never exceeds the durable log, so that after a
-        crash it covers no lost entry.
+        A new commit index alone isn't worth a sync. The stored commit index never exceeds the last durable entry, so it
+        can't refer to an entry that a crash has lost.
         """
         handed_term, handed_vote, _ = self._handed_hard_state
         if term == handed_term and vote == handed_vote:

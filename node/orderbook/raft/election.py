@@ -4,8 +4,9 @@ A pre-vote asks whether a real vote could be won, and changes no state on any no
 therefore can't raise the term of a working group. A voter that received a message of its leader within an election
 timeout ignores candidates, unless the leader requested the election.
 
-In a real vote both sides wait for their disks. The candidate sends its requests when its own vote is durable; otherwise
-it could crash and then count old responses for a shorter log. A voter responds when its vote is durable.
+In a real vote, both the candidate and the voters write to disk before they send anything. The candidate sends its
+requests when its own vote is durable; otherwise it could crash and then count old responses for a shorter log. A voter
+responds when its vote is durable.
 """
 
 from __future__ import annotations
@@ -84,7 +85,7 @@ class Election:
             state.send(sender, PreVoteReply(state.term, False))
 
     def answer_vote(self, sender: int, request: Vote) -> None:
-        """Vote for ``sender`` if this node hasn't voted in this term and the log isn't behind (section 5.4.1)."""
+        """Vote for ``sender`` if its log is up to date and this node's vote is still free (section 5.4.1)."""
         state = self._state
         free = state.vote == sender or (state.vote == 0 and state.leader == 0)
         if not free or not self._may_support(request):

@@ -1,7 +1,7 @@
 """The follower: appends, heartbeats and snapshots of the leader (paper, sections 5.3 and 7).
 
 An append response confirms entries that are durable, so it waits for the disk. A heartbeat response doesn't. Waiting
-responses are merged: each report of the disk causes one response, for everything that is durable by then.
+responses are merged: each completed write causes one response, for everything that is durable by then.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ class Follower:
         self._matched = 0  # equal to the leader's log up to here; its response waits for the disk
         self._confirmed = 0  # index of the last response to this leader
         self.leader_commit = 0  # greatest commit index received; the log may end before it
-        self._matched_term = -1  # term of the leader to whose log the last append could be matched
+        self._matched_term = -1  # term in which an append last matched this log
 
     @property
     def log_matches_leader(self) -> bool:
@@ -86,7 +86,7 @@ class Follower:
         self._confirm(state.log.commit)
 
     def release(self) -> None:
-        """Send the response that waited for the disk, as far as the log is durable."""
+        """Send the deferred append response for the entries that are durable by now."""
         state = self._state
         index = min(self._matched, state.durability.stable)
         if not index or not state.leader or not state.durability.knows_term(state.term):

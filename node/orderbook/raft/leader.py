@@ -42,7 +42,7 @@ class Leader:
         self._heartbeat_elapsed = 0
         self._removed: list[int] = []  # removed members, to be notified when the change is committed
         self._transfer_elapsed = 0
-        self._announced = 0 if state.config.hold_commit else state.log.commit  # followers are sent it without entries
+        self._announced = 0 if state.config.hold_commit else state.log.commit  # may be sent without entries
 
         self._flushed = (0, 0)  # (last index, _announced) at which there was nothing more to send
         self._shared_append: tuple[int, Append, int] | None = None  # for followers at the same index

@@ -81,9 +81,9 @@ class Log:
         return self._ends[-1] - (self._ends[place - 1] if place > 0 else self._start)
 
     def tail(self, last: int, max_bytes: int) -> int:
-        """Return the index after which the entries up to ``last`` fit into ``max_bytes``.
+        """Return the lowest index ``i`` such that the entries ``i + 1 .. last`` fit into ``max_bytes``.
 
-        If the entry at ``last`` is too large, return ``last``. The log must contain ``last``, or end at ``offset``.
+        If the entry at ``last`` is too large, return ``last``. ``last`` must be in the log or equal ``offset``.
         """
         place = last - self.offset
         if place == 0:
@@ -101,7 +101,7 @@ class Log:
         self.last_index += len(entries)
 
     def first_missing(self, entries: Sequence[Entry]) -> int:
-        """Return the position in ``entries`` of the first one that isn't in the log, or their number if all are."""
+        """Return the position of the first of ``entries`` that the log lacks, or ``len(entries)`` if it has all."""
         if not entries or entries[0].index > self.last_index:
             return 0
         for position, entry in enumerate(entries):

@@ -1,8 +1,8 @@
 """Configurations: valid changes, joint consensus, the history in the log, the encoding.
 
 A change of at most one voter is a single step, because the old and the new majority overlap (dissertation, section
-4.1). Other changes go through a joint configuration, in which decisions need both majorities. The leader leaves it as
-soon as it is committed (section 4.3; paper, section 6).
+4.1). Other changes go through a joint configuration, in which decisions need both majorities. The leader ends the joint
+configuration as soon as that entry is committed (section 4.3; paper, section 6).
 
 A configuration becomes active when it is appended, not when it is committed. If it is truncated, the previous one
 becomes active again.

@@ -72,10 +72,10 @@ class RawNode:
     ) -> None:
         """Create a follower from its durable state.
 
-        ``configuration`` was active at ``configuration_index``, where the log starts: the snapshot's, or the first one
-        of the group. Later ones are read from ``entries``. Entries may start before the snapshot, because the log keeps
-        a tail for slow followers. Entries that end before the snapshot or contradict it are dropped. ``applied`` is the
-        last index in the restored state machine. Raises ValueError if the state is inconsistent.
+        ``configuration`` is the snapshot's configuration, or the group's first one. ``configuration_index`` is the
+        index of its entry. Later ones are read from ``entries``. Entries may start before the snapshot, because the log
+        keeps a tail for slow followers. Entries that end before the snapshot or contradict it are dropped. ``applied``
+        is the last index in the restored state machine. Raises ValueError if the state is inconsistent.
         """
         state = recovered_state(config, hard_state, configuration, configuration_index, snapshot, entries, applied)
         self.id = config.id
@@ -345,7 +345,7 @@ class RawNode:
 
     @property
     def quorum(self) -> JointQuorum:
-        """The ids of the voters, in the joint state of both majorities."""
+        """The ids of the voters. A joint configuration includes both the old and the new voters."""
         return self._state.active.quorum
 
     @property

@@ -24,7 +24,7 @@ _PROBE, _REPLICATE, _SNAPSHOT = ProgressState
 
 
 class ProgressStatus(NamedTuple):
-    """The status of a follower. ``match`` is durable there; its lag is the leader's last index minus ``match``."""
+    """The status of a follower. ``match`` is its last durable entry that agrees with the leader's log."""
 
     id: int
     match: int
@@ -146,7 +146,7 @@ class Progress:
         self.pending_snapshot = index
 
     def snapshot_done(self, index: int) -> None:
-        """Probe again after sending a snapshot at ``index``, or 0 if that failed.
+        """Probe again after a snapshot transfer. ``index`` is the snapshot's index, or 0 if the transfer failed.
 
         The first append waits for the next heartbeat response.
         """

@@ -2,8 +2,8 @@
 
 The leader records its commit index and sends a heartbeat. When a quorum has responded, the node was still the leader
 after the read arrived, so the read has to see nothing beyond that index. A new leader knows the commit index only after
-it has committed an entry of its term; reads wait until then. All reads that arrive between two heartbeat rounds share
-the second one.
+it has committed an entry of its term; reads wait until then. One heartbeat round confirms all reads that arrived since
+the previous round.
 
 A follower sends one request to the leader for all reads since its last request. Reads that get no index are reported as
 failed, and the caller repeats them until their deadline.

@@ -239,9 +239,9 @@ class Roles:
     def _on_removed(self, message: Removed) -> None:
         """Accept the removal, unless this node knows a later valid configuration. Term and sender don't matter.
 
-        A removed member no longer receives entries. Its log may contain the configuration that removed it without the
-        information that it is committed. It may also contain later configurations that will never be committed, because
-        their term is earlier than that of the last committed entry.
+        A removed member no longer receives entries. Its log may contain the configuration that removed it, while its
+        commit index never reaches that entry. It may also contain later configurations that will never be committed,
+        because their term is earlier than that of the last committed entry.
         """
         state = self._state
         active = state.active

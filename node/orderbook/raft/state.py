@@ -1,6 +1,6 @@
 """The state that the parts of a node share: term, vote, role, log, configurations and election timer.
 
-``Election``, ``Leader``, ``Follower`` and the reads each work on this state. Only ``Roles`` changes the role.
+``Election``, ``Leader``, ``Follower`` and the reads each work on this state. ``Roles`` initiates all role changes.
 """
 
 from __future__ import annotations
@@ -63,8 +63,8 @@ class State:
         """Whether this node may campaign.
 
         It must be a voter with a complete log, not be removed and not abstain. A change that removes its vote counts
-        only when it is committed. Until then the group may need this node's log to elect a leader. It then leads
-        without a vote of its own and commits the change (dissertation, section 4.2.2).
+        only when it is committed. Until then the group may need this node's log to elect a leader. If elected, it
+        commits the change without counting itself toward the quorum (dissertation, section 4.2.2).
         """
         if self.abstains or self.removal_reported or self.durability.snapshot:
             return False
@@ -91,8 +91,8 @@ class State:
     def shorten_election_timeout(self) -> None:
         """End the leader's lease and reduce the election timeout to a few ticks.
 
-        Each voter gets two other ticks, so that two nodes rarely campaign at once. The next message from the
-        leader restores the normal timeout.
+        Each voter draws from a different range of two ticks, so that two nodes rarely campaign at once. The next
+        message from the leader restores the normal timeout.
         """
         voters = [voter for voter in sorted(self.active.voters) if voter != self.leader]
         place = voters.index(self.id) if self.id in voters else len(voters)

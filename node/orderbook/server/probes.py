@@ -9,7 +9,7 @@
 
 Each check returns 200, or 503 with a reason. They work before the node belongs to a group.
 
-This port has no authentication. ``Scraper`` limits the time that its clients can make a node spend on metrics.
+This port has no authentication. ``Scraper`` therefore limits the time that the node spends on scrapes.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ class NodeHealth:
 
 
 def probe_application(runtime: Runtime, health: NodeHealth, names: HostNames | None = None) -> web.Application:
-    """Return the application of this port. Its module's docstring lists the routes. ``names`` are those of the node."""
+    """Return the application for probes and metrics. ``names`` are the accepted values of the Host header."""
     known = names if names is not None else HostNames()
 
     @web.middleware

@@ -9,7 +9,7 @@ Rules:
 3. If the session ends, for example because the client was disconnected for too long, the client waits for the answers
    to everything that it has sent. Then it opens a new session for the batches that were certainly not executed. The
    others fail with ``OutcomeUnknown``, and are never sent again.
-4. Batches wait for any length of time, but only up to ``max_waiting_bytes``. Further ones fail with
+4. Waiting batches never time out, but their total size is limited to ``max_waiting_bytes``. Further ones fail with
    ``Unavailable("overloaded")``.
 
 A session can also be continued by another process, see ``resume``.
@@ -119,9 +119,9 @@ class SessionClient:
         self._next_number = 1
         self._acked = 0
         self._is_resumed = False
-        self._flight: deque[_Batch] = deque()  # from the first batch without an answer on
+        self._flight: deque[_Batch] = deque()  # sent batches, starting with the oldest unanswered one
         self._queue: deque[_Batch] = deque()  # not numbered yet
-        self._attempt = 1  # counts how often the flight was sent; answers to earlier attempts start no retry
+        self._attempt = 1  # incremented for each resend; errors of earlier attempts trigger no retry
         self._opening = False
         self._lost: RequestRejected | None = None  # why the session has ended, while answers are outstanding
         self._ended: GroupError | None = None  # the error of all further batches
@@ -170,7 +170,7 @@ class SessionClient:
         self._schedule_keep_alive()
 
     def acknowledge(self, number: int) -> None:
-        """Let the group forget the results up to a command. Only for resumed sessions; others do it on their own."""
+        """Allow the group to drop the results up to command ``number``. Only resumed sessions need to call this."""
         self._acked = max(self._acked, number)
 
     def stop(self) -> None:
@@ -205,7 +205,7 @@ class SessionClient:
     # --- sending ------------------------------------------------------------------------------------------------------
 
     def _is_blocked(self) -> bool:
-        """Whether nothing may be sent now, because a retry is scheduled or there is no session."""
+        """Whether sending is blocked: a retry is scheduled, or the session is being opened or has ended."""
         return self._retry is not None or self._opening or self._ended is not None or self._lost is not None
 
     def _advance(self) -> None:
@@ -366,7 +366,7 @@ class SessionClient:
         self._keeping_alive = self._runtime.call_later(self.timeout_ms / 6000, self._keep_alive)
 
     def _keep_alive(self) -> None:
-        """Check the session every sixth of its timeout. Send a request if there was no answer for a third of it."""
+        """Send a keep-alive if no answer has arrived for a third of the timeout. Runs six times per timeout."""
         session = self.session
         if self._ended is not None or not session:
             return

@@ -12,9 +12,9 @@ length          header: msgpack array [origin, request, session, first, commands
 rest            body
 ==============  ============================================================================================
 
-The member that accepts a request encodes everything after the first 17 bytes. The leader adds these. So the body is
-encoded once, by the client, and only copied afterwards. ``metadata`` is a trace context or nil, and doesn't affect the
-state.
+The member that accepts a request encodes everything after the first 17 bytes. The leader prepends those 17 bytes. So
+the body is encoded once, by the client, and only copied afterwards. ``metadata`` is a trace context or nil, and doesn't
+affect the state.
 
 Log time is used for dates, elapsed time for durations (see ``groups.state``).
 """
@@ -141,7 +141,8 @@ def decode_entry(payload: bytes) -> Envelope:
 def metadata_of(payload: bytes) -> dict[str, str] | None:
     """Return the metadata of an entry, or None.
 
-    Without metadata, the last byte of the header is nil. UTF-8 doesn't use this byte, so checking it is enough.
+    A header without metadata ends with msgpack's nil byte. That byte never occurs in UTF-8, so the last byte shows
+    whether the header needs to be decoded.
     """
     if len(payload) < _HEADER_START:
         return None

@@ -1,4 +1,4 @@
-"""Errors of a group. A request ends with an answer or with one of these, and never without a result.
+"""Errors of a group. Every request ends with an answer or with one of these errors.
 
 GroupError
  ├── RequestRejected    not executed; repeating it has the same result
@@ -60,7 +60,7 @@ class Unavailable(GroupError):
 
 
 class OutcomeUnknown(GroupError):
-    """There was no answer. The request may have been executed, or may still be."""
+    """No answer arrived. The request may have been executed, or may be executed later."""
 
 
 class NotBootstrapped(GroupError):

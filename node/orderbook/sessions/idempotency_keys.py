@@ -16,7 +16,7 @@ from orderbook.sessions.state import HASH_MASK, KeptResult, mix
 MAX_KEY_BYTES = 256
 MAX_DIGEST_BYTES = 64
 
-EXPIRED_PER_ENTRY = 1_000  # expired keys that an entry drops; the next entries drop the others
+EXPIRED_PER_ENTRY = 1_000  # maximum number of expired keys that one log entry removes
 EXPIRED_BYTES_PER_ENTRY = 4 << 20  # size of their results
 
 
@@ -36,7 +36,7 @@ class _Share:
 
 
 class IdempotencyKeys:
-    """``hash`` covers all keys. ``size`` is the size of the results in bytes."""
+    """The stored results of keyed requests. ``hash`` covers all keys; ``size`` is the bytes of all results."""
 
     def __init__(self) -> None:
         self.hash = 0
@@ -75,7 +75,7 @@ class IdempotencyKeys:
             self._drop(principal, key)
 
     def _greatest(self, newest: str, *, by_size: bool) -> tuple[str, _Share]:
-        """Return the principal with the most keys or bytes. ``newest`` comes last among equals."""
+        """Return the principal with the most keys or bytes. In a tie, prefer one other than ``newest``."""
 
         def rank(item: tuple[str, _Share]) -> tuple[int, bool, str]:
             name, share = item

@@ -3,18 +3,18 @@
 A log entry opens a session for a principal. Its commands are numbered from 1 without gaps, and arrive in batches. A
 batch
 
-- is executed if its first number follows the last one;
+- is executed if its first command directly follows the last executed command;
 - is answered with the stored result if it was executed before and has the same bytes;
 - is rejected otherwise: if there is a gap, if the bytes differ, or if its result is no longer stored.
 
-All of this is replicated state. A session ends when its client sends nothing for its timeout. This is measured by
-elapsed time, which stands still while the group has no leader.
+All of this is replicated state. A session ends when its client has been idle for the session's timeout. This is
+measured by elapsed time, which stands still while the group has no leader.
 
 The client acknowledges results (``acked``), which are then dropped. There are also limits for the number and the size
 of the results. If a session exceeds its own limits, it loses its oldest results, but keeps the newest one. So a client
 with one batch in flight always gets its answer. If all sessions together exceed the total limit, the principal with the
-most results loses its oldest ones. It can lose the newest ones too, if it has more than a quarter of the total. So no
-principal can displace the results of others.
+most results loses its oldest ones. A principal that uses more than a quarter of the total limit can also lose its
+newest results. So no principal can displace the results of others.
 """
 
 from __future__ import annotations
@@ -32,9 +32,9 @@ import msgpack
 from orderbook.state_machine import Event
 
 HASH_MASK = (1 << 62) - 1
-CLOSED_PER_ENTRY = 256  # expired sessions that an entry closes; the next entries close the others
+CLOSED_PER_ENTRY = 256  # maximum number of expired sessions that one log entry closes
 CLOSED_BYTES_PER_ENTRY = 4 << 20  # size of the results that are dropped with them
-MOST_CHANGED = 250  # sessions that are not in the hash yet; hashing them takes a millisecond
+MOST_CHANGED = 250  # changed sessions after which the hash is updated; that takes a millisecond
 EVENT_BYTES = 250  # approximate memory of an event
 
 
@@ -154,7 +154,7 @@ class Sessions:
         self._changed: dict[int, Session] = {}  # changed since the last ``hash``
         self._deadlines: list[
             tuple[int, int]
-        ] = []  # a heap of (deadline, id); a deadline may be outdated, but is never too late
+        ] = []  # a heap of (deadline, id); a stored deadline may be earlier than the real one, never later
 
     def open(self, session: Session) -> None:
         self.by_id[session.id] = session

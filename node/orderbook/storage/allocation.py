@@ -7,8 +7,8 @@ one slice at most.
 
 The ballast reserves space for a full disk, in two files without content. One has the size of a segment, so that a
 member with a full disk can continue its log while it transfers the leadership and compacts. The other one has room for
-a snapshot, without which the log can't be compacted. A file is deleted when the file system can't grow for a file of
-its kind, which also frees an inode and its part of a quota. It is created again when the disk has that much space above
+a snapshot, without which the log can't be compacted. If a segment or a snapshot doesn't fit on the disk, the matching
+ballast file is deleted. This also frees an inode and quota. It is created again when the disk has that much space above
 the watermark. The member counts as full while a ballast file is missing or less than the watermark is free.
 """
 

@@ -1,8 +1,8 @@
 """The real file system. No other module of the deterministic packages imports ``os``.
 
 ``write_durable`` is a single system call on Linux, ``pwritev2`` with ``RWF_DSYNC``, and ``pwrite`` with ``fdatasync``
-elsewhere. On the SSD used for the measurement this took 0.08 ms instead of 0.12 ms. It also releases the interpreter's
-lock once instead of twice, and a busy event loop returns the lock slowly.
+elsewhere. On the measured SSD, the single call took 0.08 ms and the two calls 0.12 ms. The single call also releases
+the GIL only once, which matters because reacquiring it is slow while the event loop is busy.
 
 The directory lock is a ``flock`` on a file with the process id. A forked child shares it, so another process can't open
 the directory until a child that writes a snapshot has ended.

@@ -5,8 +5,8 @@ for writes to the log. These are reported through ``on_failure``, because after 
 is unknown.
 
 If the file system can't grow when a segment is allocated, writes wait until the cause is removed. Writes into an
-allocated segment need no space. There the same errors end the log like any other (``wal``, rule 5). A read-only file
-system therefore ends the member. This is intended, because it can be repaired only while no process has files open on
+allocated segment need no space. If such a write fails anyway, the error is fatal (``wal``, rule 5). A read-only file
+system therefore stops the member. This is intended, because it can be repaired only while no process has files open on
 it.
 """
 
@@ -37,7 +37,7 @@ class DirectoryLocked(StorageError):
 
 
 class LogCorrupt(StorageError):
-    """The log lost entries that it had confirmed. Opening it would break promises to the group."""
+    """The log lost entries that this member had acknowledged. Using it could lose committed entries."""
 
     ADVICE = (
         "The log wasn't changed. If the other members form a majority, set this directory aside and start the node: it "

@@ -5,12 +5,12 @@ for the simulated one.
 
 - ``File.write`` is visible to all readers at once. After a power failure any of its sectors may be lost.
 - ``File.sync`` and ``File.write_durable`` return when the data and the file size survive a power failure. If they raise
-  an error, any part may be lost, and calling them again proves nothing.
+  an error, any part may be lost, even if a later call succeeds.
 - The effect of ``create``, ``rename`` and ``unlink`` on a directory survives a power failure only after
   ``sync_directory``. ``rename`` replaces its target atomically.
 - An unlinked file can still be read through open handles.
 
-Paths are strings with ``/``. Errors are ``OSError``; see ``errors`` for those of a file system that can't grow.
+Paths are strings with ``/``. Errors are ``OSError``; ``errors`` classifies those that mean a full or read-only disk.
 """
 
 from __future__ import annotations

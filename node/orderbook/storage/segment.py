@@ -11,9 +11,9 @@ hard state, the last entry before this segment, and the size of the previous seg
 of the previous segment. If the segment follows an installed snapshot, ``base`` is the snapshot's position and
 ``restarts_log`` is set: earlier segments are invalid.
 
-A segment is allocated before it is needed, filled with zeros, with a durable name. Its first write contains the header
-and the first records. A segment with only zeros hasn't been used yet. Any other content proves that the previous
-segment was durable as a whole.
+A segment is allocated in advance: it is filled with zeros, and its directory entry is synced. Its first write contains
+the header and the first records. A segment with only zeros hasn't been used yet. Any other content proves that the
+previous segment was durable as a whole.
 """
 
 from __future__ import annotations

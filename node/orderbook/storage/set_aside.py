@@ -1,8 +1,8 @@
 """Move the contents of a directory aside, so that its node can return as a new member.
 
 The directory may be a mount point, which can't be renamed. Its files are therefore moved into ``aside-0001``, or the
-next free number, inside it. A note is written first, so that the next start completes an interrupted move; an
-incomplete log must never be opened. The note contains the incarnation of the group. It is kept as
+next free number, inside it. A marker file is written first, so that the next start completes an interrupted move; an
+incomplete log must never be opened. The marker contains the incarnation of the group. It is kept as
 ``aside-0001.incarnation``, because a new member in this directory may join only that group.
 """
 

@@ -9,8 +9,8 @@ Rules:
    it fails, the file is deleted and not synced again, not even by the next process, because the page cache may show
    data that isn't on the disk.
 4. If any step fails, including the sync of the directory, the file is deleted under both names. Otherwise a complete
-   file that isn't in the list would never be removed. After a crash the name may be back; the next start then adds the
-   snapshot to the list or deletes it as too old.
+   file that isn't in the list would never be removed. After a crash the deleted file may reappear; the next start then
+   adds the snapshot to the list or deletes it as too old.
 5. Writing a snapshot may use the ballast, because it allows the log to be compacted.
 6. All methods block; only ``all`` may be read at any time. One thread at a time may write or receive, and any number
    may read. A writer may run in a forked child, which shares only files with its parent. ``committed`` adds the result
@@ -185,7 +185,7 @@ class Snapshots:
             raise SnapshotGone(f"snapshot {info.name} was replaced by newer ones") from None
 
     def read(self, info: SnapshotInfo) -> Iterator[bytes]:
-        """Yield the chunks, each after checking it. Raises SnapshotGone before the first one or not at all."""
+        """Yield the chunks, each after checking it. SnapshotGone can be raised only before the first chunk."""
         file = self._open(info)
         try:
             frames = read_frames(file, self._path(info.name))

@@ -7,8 +7,8 @@ The caller has these duties:
 2. On the event loop, ``write`` each ``Ready``. Send votes and acknowledgements that depend on it after ``on_durable``.
 3. End the process after ``on_failure``. Nothing more is written or acknowledged.
 4. To take a snapshot, use ``snapshot_writer`` in a forked child or on a separate worker. Then call
-   ``snapshot_committed`` there or on the loop, and ``compact``. All methods with "snapshot" or "receive" in their names
-   block, except ``snapshots`` and ``reset_to_snapshot``. One thread at a time may write or receive.
+   ``snapshot_committed`` on that worker or on the loop, and ``compact``. All methods with "snapshot" or "receive" in
+   their names block, except ``snapshots`` and ``reset_to_snapshot``. One thread at a time may write or receive.
 5. Read ``health`` about once a second. This also checks the free space.
 6. Call ``close``, then close the worker. The directory is released after the last write.
 """
@@ -143,7 +143,7 @@ class Store:
         self._identity = identity
 
     def write(self, hard_state: HardStateTuple | None, entries: Entries, on_durable: Callable[[], None]) -> None:
-        """Write both without blocking, and call ``on_durable`` on the loop when they are durable.
+        """Write hard state and entries without blocking, and call ``on_durable`` on the loop when they are durable.
 
         Callbacks run in the order of the calls. Entries must be consecutive. The first one may replace an earlier entry
         and everything after it. Raises ValueError if there is a gap.
@@ -219,7 +219,7 @@ class Store:
         self._log.restart_after((info.index, info.term), hard_state, on_durable)
 
     def close(self, on_closed: Callable[[], None] | None = None) -> None:
-        """Start no more writes and call no more ``on_durable``. Release the lock after the present write.
+        """Stop writing and stop calling ``on_durable``. Release the lock when the write in progress has finished.
 
         ``on_closed`` is called on the loop when another store can open the directory. Close the worker after that.
         """

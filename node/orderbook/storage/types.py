@@ -23,9 +23,9 @@ class Identity(NamedTuple):
     """The member that owns a directory. It is stored in each segment."""
 
     name: str  # stable, for example the pod's name
-    member_id: int  # 1 .. 2^63-1, drawn with the directory
+    member_id: int  # 1 .. 2^63-1, chosen at random when the directory is created
     incarnation: bytes  # 16 bytes; empty until the group has started
-    configuration: bytes  # the first one of the group, encoded; empty until it has started
+    configuration: bytes  # the group's first configuration, encoded; empty until the group has started
 
 
 class SnapshotInfo(NamedTuple):
@@ -76,12 +76,12 @@ class Recovered(NamedTuple):
     hard_state: HardStateTuple
     snapshot: SnapshotInfo | None  # the newest valid one
     entries: list[EntryTuple]
-    truncated: str | None  # what was dropped or skipped, for the log
+    truncated: str | None  # a log message that describes what was dropped or skipped
     base: Position = (0, 0)
 
 
 class StoreOptions(NamedTuple):
-    """Sizes in bytes and times in seconds. The defaults match the memory budget in docs/performance.md."""
+    """Options of a store. Sizes are in bytes and times in seconds."""
 
     segment_bytes: int = 64 * MIB
     write_bytes: int = 8 * MIB  # maximum size of a combined write

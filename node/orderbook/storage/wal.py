@@ -5,8 +5,8 @@ Rules:
 1. One write is in progress at a time. Entries that arrive meanwhile are combined into the next write. When a write is
    durable, its ``on_durable`` callbacks run in the order of the calls.
 2. The loop never blocks: a worker does everything that accesses the disk. Records are still encoded on the loop. This
-   takes microseconds, and leaves the worker one system call, so that it needs the interpreter's lock of a busy loop
-   only once.
+   takes microseconds, and leaves the worker one system call, so that the worker competes with the loop for the GIL only
+   once.
 3. The first record of a segment is written when the previous segment is durable. Rule 1 ensures this.
 4. Hard state is written before the entries of the same write. An interrupted write may leave a newer hard state than
    was acknowledged, never an older one.
@@ -109,7 +109,7 @@ class WriteAheadLog:
         self._written_at = float("-inf")  # end of the last write
         self._writing_since: float | None = None
         self._growth: Health = "ok"  # result of the last attempt to extend the next segment
-        self._waiting_for_space = False  # it failed, and the free space wasn't checked since
+        self._waiting_for_space = False  # allocation failed, and the free space wasn't checked since
         self._space: Health = "ok"  # at the last check
         self._space_checked_at: float | None = None
         self._space_check_due = False
@@ -372,8 +372,8 @@ class WriteAheadLog:
     def _slice_due(self) -> bool:
         """Report whether the next segment should be extended now.
 
-        It is extended twice as fast as the current one fills. Without recent writes it is completed at once. Between
-        single orders there is only time for what is necessary.
+        It is extended twice as fast as the current one fills. Without recent writes it is completed at once. While
+        writes keep arriving, extending it faster would delay them.
         """
         active, options = self._active, self._options
         if active is None or self._waiting_for_space:

@@ -9,11 +9,11 @@ A file contains one JSON object per line, or LOBSTER messages (``lobster.py``):
 
 ``type``, ``time_in_force`` (or ``tif``), ``post_only``, ``self_trade``, ``expires`` and ``trader`` are optional, as are
 the ``quantity`` of a cancel and the ``price`` and ``quantity`` of an amend. Unknown keys are ignored. ``t`` is the time
-of the line in seconds. ``expires`` is in milliseconds: of ``t`` in ``match``, since 1970 in a group.
+of the line in seconds. ``expires`` is in milliseconds. ``match`` compares it with ``t``; a group counts it from 1970.
 
 A line is invalid if it is not such an object, or if its meaning is unclear: a repeated key, a known key in another
-spelling (``timeInForce``), or an invalid time. An invalid value, on the other hand, is an error of the order: it is
-replaced by -1, which no field allows, and the book rejects the command with the matching reason.
+spelling (``timeInForce``), or an invalid time. An invalid value, on the other hand, affects only its command: the value
+is replaced by -1, which no field allows, and the book rejects the command with the matching reason.
 """
 
 from __future__ import annotations
@@ -190,7 +190,7 @@ def _check_spelling(number: int, keys: Iterable[str]) -> None:
 
 
 def _values(document: dict[str, Any]) -> Callable[[str], Any]:
-    """Return a function that looks up a key: None if it is missing, INVALID if no field has values of its type."""
+    """Return a function that looks up a key: None if it is missing, INVALID if its value is unsupported."""
 
     def value(key: str) -> Any:
         found = document.get(key)

@@ -20,7 +20,7 @@ class Line(NamedTuple):
 
 
 class InvalidLine(ValueError):
-    """A line is not a command, so the file can't be executed as it was meant."""
+    """A line of the file is not a valid command."""
 
     def __init__(self, number: int, problem: str) -> None:
         super().__init__(f"line {number}: {problem}")
@@ -28,7 +28,7 @@ class InvalidLine(ValueError):
 
 
 class EntryContext:
-    """The log position, time and user of a line. Each line is applied as an entry of its own, by an admin."""
+    """The log position, time and user of a line. Each line is applied as a separate entry, by an admin."""
 
     machine_version = 1
     machine_bytes = 1 << 50

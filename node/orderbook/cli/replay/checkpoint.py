@@ -1,7 +1,7 @@
 """Save the progress of a replay in a file, so that it can be resumed exactly where it was interrupted.
 
-The file is replaced atomically and synced to disk: after the events of the recorded batches were written, and before
-the group is allowed to forget their answers. It is deleted when the replay is complete.
+The file is replaced atomically and synced to disk. This happens after the events of the recorded batches were written,
+and before the group is allowed to forget their answers. It is deleted when the replay is complete.
 """
 
 from __future__ import annotations
@@ -26,7 +26,11 @@ class CheckpointError(ValueError):
 
 @dataclass
 class Checkpoint:
-    """Commands up to the number ``recorded`` are done. Their events are the first ``events_bytes`` of ``events``."""
+    """The progress of a replay.
+
+    Commands up to the number ``recorded`` are done. Their events fill the first ``events_bytes`` bytes of the file
+    ``events``.
+    """
 
     source: str  # digest of the file, its format and the pairs, which determine the batches
     incarnation: str

@@ -128,7 +128,7 @@ class Replay:
         self._saved_at = runtime.monotonic()
 
     async def run(self, batches: Iterator[Batch], pace: Pace) -> None:
-        """Send all batches after the checkpoint. If this raises GroupError, the answers until then are recorded."""
+        """Send all batches after the checkpoint. Answers received before a GroupError are still recorded."""
         try:
             for batch in batches:
                 if batch.last <= self._checkpoint.recorded:

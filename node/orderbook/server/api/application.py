@@ -63,10 +63,10 @@ def client_application(
 ) -> web.Application:
     """Create the application. By default, every client is an admin, and the order stream is the only WebSocket.
 
-    ``sockets``, with the same ``access``, lets the caller close the WebSockets. ``credentials`` and ``names`` appear in
-    the status of this node. ``max_queued_bytes`` limits the data that waits for one client of a stream.
-    ``drop_copy`` sends incoming orders to members, and ``streams`` lets admins subscribe to the topics of members.
-    The body of a request must arrive within ``body_seconds``. Pages from the origins ``page_nodes`` may use the API.
+    To close the WebSockets later, pass ``sockets``; it must use the same ``access``. ``credentials`` and ``names``
+    appear in the status of this node. ``max_queued_bytes`` limits the data that waits for one client of a stream.
+    ``drop_copy`` sends incoming orders to members, and ``streams`` lets admins subscribe to the topics of members. The
+    body of a request must arrive within ``body_seconds``. Pages from the origins ``page_nodes`` may use the API.
     """
     access = access if access is not None else OpenAccess()
     sockets = sockets if sockets is not None else ClientSockets(runtime, access)
@@ -93,7 +93,7 @@ def client_application(
         return json.dumps(openapi.document(ROUTES, [route.canonical for route in served])).encode()
 
     async def describe(_request: web.Request) -> web.Response:
-        # Generated at the first request, in a thread: it would delay the start of the node, or its orders.
+        # Generated at the first request, in a thread, so that it delays neither the node's start nor orders.
         return web.Response(body=await asyncio.to_thread(description), content_type="application/json")
 
     application.router.add_get("/openapi.json", describe, allow_head=False)

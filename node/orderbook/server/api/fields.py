@@ -21,7 +21,7 @@ class Document(BaseModel):
 
 
 def count_keys(documents: Iterable[BaseModel]) -> int:
-    """Return the number of keys in the JSON objects that the documents were parsed from, without nested objects."""
+    """Count the top-level keys of the JSON objects from which the documents were parsed."""
     return sum([len(document.model_fields_set) for document in documents])
 
 

@@ -47,7 +47,7 @@ def _at(index: int, **document: Any) -> Response:
 
 
 def _fill(event: Event, sequence: tuple[int, int], principal: Principal) -> dict[str, Any]:
-    """Return a fill with the names of traders that the principal may see."""
+    """Return a fill as a document, without the trader names that the principal may not see."""
     seen: Event | None = event
     if principal.role != Role.ADMIN:
         own = private(event, principal.name) if principal.role == Role.TRADER else None

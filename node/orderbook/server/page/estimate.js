@@ -2,7 +2,7 @@
 // Prices are in ticks and quantities in lots. A value is a price times a quantity.
 
 const WORSE_PERCENT = 5; // worse than the best price; exchanges limit market orders in a similar way
-const AWAY_PERCENT = 50; // away from the best price, where the order can't trade yet; probably a wrong number of digits
+const AWAY_PERCENT = 50; // from the best price, on the passive side; probably a missing or extra digit
 
 /** Return {filled, value, worst, left, fate} of an order as /v1/orders takes it: the quantity that trades at once, its
  *  value and its worst price; then the quantity that doesn't, and whether that is "open", "cancelled" or "rejected". */

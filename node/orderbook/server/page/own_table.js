@@ -16,7 +16,7 @@ export class OwnTable {
     this.count = byId("own-count");
     this.body = byId("own").tBodies[0];
     this.region = this.body.closest(".scroll");
-    this.rows = new Map(); // id -> row, in the order in which they stand
+    this.rows = new Map(); // id -> row, in display order
     this.moved = -Infinity;
   }
 

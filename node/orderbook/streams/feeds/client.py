@@ -307,7 +307,7 @@ class Feed(Generic[T]):
     # --- missing events -----------------------------------------------------------------------------------------------
 
     def _check_gap(self) -> None:
-        """If no node can be expected to have the next events, continue at the node with the oldest ones."""
+        """If all nodes report a gap, or ``patience`` runs out, continue at the node with the oldest events."""
         if self._oldest_at:  # this node did not answer
             self._gaps.pop(self._oldest_at, None)
             self._oldest_at = ""
@@ -326,7 +326,7 @@ class Feed(Generic[T]):
         self._put(error, first)
 
     def _on_rejected(self, address: str, rejection: SubscriptionRejected) -> None:
-        """End the feed if all nodes reject it. Wait ``patience`` seconds for a pair that may just be defined."""
+        """End the feed if all nodes reject it. Retry an unknown pair for ``patience`` seconds; it may be new."""
         now = self._runtime.monotonic()
         if not self._rejected_by:
             self._rejected_since = now

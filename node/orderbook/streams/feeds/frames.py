@@ -37,7 +37,7 @@ from orderbook.streams.orders.frames import SUBPROTOCOL
 
 MSGPACK_SUBPROTOCOL = SUBPROTOCOL
 JSON_SUBPROTOCOL = "orderbook.v1.json"
-OLDEST = "oldest"  # requests all events that the node has, instead of a sequence
+OLDEST = "oldest"  # sent in place of a sequence, to request all events that the node has
 _MAX_NUMBER = (1 << 63) - 1
 
 

@@ -6,12 +6,12 @@ the leader.
 
 Rules:
 
-1. A subscriber is *behind* until it was sent everything that this node has applied. Then it is *live*.
+1. A subscriber is *behind* until it has been sent everything that this node has applied. Then it is *live*.
 2. All live subscribers are at the same position of the log. Therefore each entry is encoded only once for all
    subscribers with the same view, in the loop iteration after it was applied.
 3. Subscribers that are behind are served in time slices, from ``RecentEvents``, and not faster than they read.
-4. A subscriber may request events that this node has not applied yet, because it was connected to a faster node. It is
-   behind until they are there.
+4. A subscriber may request events that this node has not applied yet, because it was connected to a faster node. It
+   counts as behind until this node has applied them.
 5. A subscription without a sequence starts with the next event of the group. A node that is still catching up does not
    know this position, and rejects the subscription as unavailable.
 6. A live subscriber that does not read is disconnected when its connection is full. One that is behind is disconnected
@@ -45,11 +45,11 @@ _SERVING = (Phase.MEMBER, Phase.RESTORING)
 class FeedOptions(NamedTuple):
     """Limits and timings of the feeds of a node. Durations are in seconds."""
 
-    retained_entries: int = 200_000  # log indexes whose events are kept for subscribers that resume
+    retained_entries: int = 200_000  # events of this many log entries are kept for subscribers that resume
     retained_bytes: int = 256 << 20
     mark_every: float = 0.5  # between two MARK frames
     leaderless: float = 5.0  # disconnect subscribers when there was no leader for this time
-    slice: float = 0.005  # for subscribers that are behind, before other callbacks of the loop run
+    slice: float = 0.005  # time per loop iteration for serving subscribers that are behind
     live_slice: float = 0.05  # for live subscribers; those that are not served in this time are behind
     ahead_bytes: int = 4 << 20  # queued for a subscriber that is behind; far less than its connection can hold
     paced: float = 0.02  # how often to check whether such a subscriber has read
@@ -77,7 +77,7 @@ class FeedStatistics:
 
 
 class SubscriberStatistics(NamedTuple):
-    """The state of one subscriber. ``lag`` is the number of log indexes that it was not sent yet."""
+    """The state of one subscriber. ``lag`` is the number of log indexes still to be sent to it."""
 
     principal: str
     kind: FeedKind
@@ -393,7 +393,7 @@ class Feeds:
         self._schedule()
 
     def _fall_behind(self, subscription: Subscription, index: int) -> None:
-        """Continue a live subscriber from a log index as one that is behind."""
+        """Mark a live subscriber as behind. It continues from the log index ``index``."""
         subscription.live = False
         subscription.position = (index, 0)
         self._live.pop(subscription.key.shared(), None)

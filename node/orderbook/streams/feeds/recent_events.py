@@ -1,7 +1,7 @@
 """The events of the newest log entries, from which a node serves its feeds.
 
 They are limited by the number of log indexes and by memory. They are not a part of the replicated state: after a start,
-a node fills them from its log, and after it has installed a snapshot, they begin behind the snapshot.
+a node fills them from its log, and after it has installed a snapshot, they begin after the snapshot.
 
 ``record`` runs for each applied entry. It costs one append, independent of the number of events.
 """

@@ -39,7 +39,7 @@ class DropCopy:
         self._left = max_rate
 
     def attach(self, connection: ClientConnection, on_message: Callable[[bytes], None]) -> CopiedConnection:
-        """Copy the orders of a connection. Call its ``on_message`` instead of the one that is passed here."""
+        """Wrap a connection to copy its orders. Pass its messages to ``on_message`` of the returned object."""
         return CopiedConnection(self, self._topics.produce(Order), connection, on_message)
 
     def allow(self, orders: int) -> int:

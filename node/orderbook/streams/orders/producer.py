@@ -59,7 +59,7 @@ class OrderOutcome(NamedTuple):
 
     @property
     def order_id(self) -> int | None:
-        """The id of the order, also if the book has assigned it. None if the command has no single order."""
+        """The id of the order, even if the book assigned it. None if the command has no single order."""
         first = self.events[0].fields
         return first[2] if first[0] in (c.ACCEPTED, c.REJECTED, c.CANCELLED, c.AMENDED) else None
 
@@ -91,7 +91,7 @@ class OrderProducer:
         orders = network.streams.produce(Order)
         outcome = await orders.send(Order(1, "ETH/USDC", Side.BID, price=300000, quantity=10))
 
-    Each order is executed once and in the order of the calls, also if nodes fail. To send many orders quickly, await
+    Each order is executed once and in the order of the calls, even if nodes fail. To send many orders quickly, await
     their outcomes later:
 
         outcomes = await asyncio.gather(*(orders.send(order) for order in many))

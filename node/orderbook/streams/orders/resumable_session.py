@@ -1,15 +1,16 @@
-"""A session that outlives the process which opened it: its caller keeps session and numbers in a file and goes on.
+"""A session that another process can resume. The caller stores the session id and the command numbers in a file.
 
-What makes this exact:
+These rules ensure that each batch is executed exactly once:
 
 - A batch has the same number and the same bytes whenever it is sent, in this process or a later one. The group runs it
   once; a repeat is answered from the kept results.
 - A result is dropped by the group only after ``acknowledge``, which the caller calls when it has recorded it durably.
-  So every batch behind that is answered, by whichever process asks.
-- A session that has ended is never replaced by another: what was run in it can't be known then. All that waits ends in
-  ``SessionLost``.
+  Any process can therefore get the results of all later batches.
+- A session that has ended is never replaced by another: the caller could not find out which commands it executed. All
+  waiting batches fail with ``SessionLost``.
 
-Batches are sent in order; what is unavailable, lost or early is sent again, in order, until ``close``.
+Batches are sent in order; a batch that was not accepted, got no answer or overtook another one is sent again, in order,
+until ``close``.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ TIMEOUT_MS = 3_600_000
 
 
 class SessionLost(OutcomeUnknown):
-    """The group can't tell any more what ran in this session; the message says why."""
+    """The group no longer stores which commands this session executed. The message contains the reason."""
 
 
 class _Sent:
@@ -40,8 +41,8 @@ class _Sent:
         self.commands = commands
         self.body = body
         self.future = future
-        self.round = 0  # of the newest sending
-        self.doubt = False  # a sending of it had no answer: it may have been run
+        self.round = 0  # of the latest attempt
+        self.doubt = False  # an attempt got no answer, so the batch may have been executed
 
 
 class ResumableSession:
@@ -62,7 +63,7 @@ class ResumableSession:
         self._keeping = runtime.call_later(TIMEOUT_MS / 6000, self._keep_alive)
 
     async def open(self) -> None:
-        """Open a session; try until the group does. Raises RequestRejected."""
+        """Open a session, retrying until the group answers. Raises RequestRejected."""
         while not self.session:
             opened: asyncio.Future[Opened | None] = asyncio.get_running_loop().create_future()
 
@@ -85,18 +86,18 @@ class ResumableSession:
                 await asyncio.sleep(self._backoff.next())
 
     def resume(self, session: int, acked: int, timeout_ms: int) -> None:
-        """Go on with a session that was opened before, behind the last number whose result is recorded.
+        """Resume an existing session after the last command with a recorded result.
 
-        ``timeout_ms`` as it was granted to who opened it: without a word for so long the group ends the session.
+        ``timeout_ms`` is the idle timeout that the group granted when the session was opened.
         """
         self.session = session
         self.acked = acked
         self._keep_within(timeout_ms)
 
     def submit(self, first: int, commands: int, body: bytes) -> asyncio.Future[BatchAnswer]:
-        """Have the batch of numbers ``first`` .. ``first + commands - 1`` run once; batches come in order.
+        """Execute the commands ``first`` .. ``first + commands - 1`` once. Submit batches in order.
 
-        The future ends in SessionLost or RequestRejected where the group says no.
+        If the group rejects the batch, the future raises SessionLost or RequestRejected.
         """
         future: asyncio.Future[BatchAnswer] = asyncio.get_running_loop().create_future()
         if self._lost is not None:
@@ -121,7 +122,7 @@ class ResumableSession:
             self._resend()
 
     async def close(self, *, end: bool) -> None:
-        """Send nothing more. With ``end`` the group forgets the session, if it can be told now."""
+        """Send nothing more. With ``end``, also close the session if the group is reachable."""
         self._keeping.cancel()
         if self._retry is not None:
             self._retry.cancel()
@@ -137,7 +138,7 @@ class ResumableSession:
     def _send(self, sent: _Sent) -> None:
         self.retries += sent.round > 0
         round = sent.round = self._round
-        answered = self._flight[0].first  # what comes before it had been, when this was sent
+        answered = self._flight[0].first  # all earlier commands were answered before this attempt
 
         def done(answer: Any, error: GroupError | None) -> None:
             if (
@@ -193,7 +194,7 @@ class ResumableSession:
 
 
 def _final(error: RequestRejected, session: int, first: int) -> GroupError:
-    """What a refusal means for all that comes after it."""
+    """Return the error for all batches after a rejected one."""
     if error.outcome is Outcome.SESSION_UNKNOWN:
         return SessionLost(f"session {session} has ended: it expired, or the group began anew")
     if error.outcome is Outcome.SEQUENCE_GAP:

@@ -1,7 +1,8 @@
 """Topics between the members of a network: messages of any type, from all producers to all consumers.
 
 The name of a topic is the qualified name of its type, unless the application chooses another one. A consumer is
-subscribed to all producers of its topic, on all connected members and its own, as they come and go.
+subscribed to all producers of its topic, on its own member and on all connected ones, including producers that start
+later.
 
 Delivery:
 
@@ -38,7 +39,7 @@ from orderbook.streams.topics.producer import ConsumerId, Producer
 
 T = TypeVar("T")
 RETRY_SECONDS = 0.05
-MAX_PENDING = 10_000  # control frames that wait for a full connection, before it is replaced by a new one
+MAX_PENDING = 10_000  # waiting control frames at which a congested connection may be replaced
 _RELAYED = 0  # the number of the consumer in frames to a client
 
 

@@ -95,7 +95,7 @@ class RemoteConsumer(Generic[T]):
         self._conditions.check()
 
     def unsubscribe(self, consumer: Consumer[Any], producer: ProducerId, reason: str) -> None:
-        """Disconnect from the node, unless only one producer is unwanted because it sends malformed messages."""
+        """Disconnect from the node. Stay connected if the reason is a malformed message from one producer."""
         self._is_reading = self._is_reading and reason == "malformed"
 
     def remove(self, consumer: Consumer[Any]) -> None:

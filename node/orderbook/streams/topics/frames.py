@@ -15,7 +15,7 @@ MESSAGE      producer, consumer, sequence, message     the sequence of a produce
 END          producer, consumer, reason                my producer sends no more messages to your consumer
 ===========  ========================================  =============================================================
 
-Each member numbers its producers and consumers, and never reuses a number, also not after a restart.
+Each member numbers its producers and consumers, and never reuses a number, not even after a restart.
 
 Compatibility: a later version may append fields and add kinds. Receivers ignore both.
 """
