@@ -164,8 +164,8 @@ class Actor:
     async def _reclaim(self, manifest: Manifest, namespace: str, uid: str, version: str) -> str:
         """Take over the fields of others, so that the following apply removes them.
 
-        A conflict is retried, because controllers often update the status of a new object, unless the object must not
-        have changed since ``version``. Returns the resourceVersion for the apply, or "" if it may be any.
+        A conflict is retried, because controllers often update the status of a new object. It is not retried if
+        ``version`` is given as a precondition. Returns the resourceVersion for the apply, or "" if it may be any.
         """
         key = ObjectKey(manifest["apiVersion"], manifest["kind"], manifest["metadata"]["name"])
         for attempts_left in reversed(range(RECLAIM_ATTEMPTS)):

@@ -1,8 +1,8 @@
 """All actions of the operator. ``plan`` creates them, and ``act`` carries them out.
 
-Each action names the state that it was decided for: the uid of the object to delete, the resourceVersion of the object
-to replace, or the index of the configuration. If this state has changed, the action is rejected. Repeating an action
-has no effect.
+Each action carries the observed state as a precondition: the uid of the object to delete, the resourceVersion of the
+object to replace, or the index of the configuration. If this state has changed, the action is rejected. Repeating an
+action has no effect.
 
 Actions in ``DISRUPTIVE`` interrupt a pod or change the members. After one of them the group must be observed again.
 """

@@ -1,9 +1,9 @@
 """Settings of pods and Services that the administrator of the operator allows.
 
-Users with permission to create an ``OrderBookGroup`` may often not create pods, but the operator does it for them. Some
-fields of the spec could therefore give a user more rights: another image or a variable such as ``LD_PRELOAD`` runs
-other code, and labels and annotations can make an admission webhook mount a Secret. These fields are checked against
-the lists here, the value ``allow`` of the chart.
+Users with permission to create an ``OrderBookGroup`` often lack the permission to create pods, but the operator creates
+pods for them. Some fields of the spec could therefore give a user more rights: another image or a variable such as
+``LD_PRELOAD`` runs other code, and labels and annotations can make an admission webhook mount a Secret. These fields
+are checked against the lists here, the value ``allow`` of the chart.
 """
 
 from __future__ import annotations

@@ -26,8 +26,8 @@ certificates are not waited for. The renewal of a certificate by the same CA nee
 
 If the authority Secret is deleted, the operator creates a new one. The old CA stays in ca.crt until the same steps are
 done. The old token keys are lost, which revokes all tokens. If the credentials are deleted or damaged, the oldest
-available CA issues new ones, since all nodes trust it. Only if both Secrets are lost, nodes cannot connect until they
-have loaded the new files.
+available CA issues new ones, since all nodes trust it. Connections are interrupted only if both Secrets are lost, until
+the nodes have loaded the new files.
 
 A new token key signs when all nodes have it. The old one is then retired, and removed when the last token it may have
 signed has expired.
@@ -85,7 +85,7 @@ class CertificateAuthority(NamedTuple):
 
 
 class TokenKey(NamedTuple):
-    """A key that signs tokens. ``retired`` is the time since when it does not, or None."""
+    """A key that signs tokens. ``retired`` is the time at which it stopped signing, or None."""
 
     created: int
     key: Ed25519PrivateKey
@@ -108,7 +108,7 @@ class Authority:
 
     @property
     def signing_keys(self) -> tuple[TokenKey, ...]:
-        """Return the key that signers, and its successor until all nodes have it."""
+        """Return the current signing key, and its successor if some nodes have not loaded that yet."""
         return tuple(key for key in self.token_keys if key.retired is None)
 
 

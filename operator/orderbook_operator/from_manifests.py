@@ -194,7 +194,10 @@ def parse_secret(secret: Manifest, *, ours: bool) -> ObservedSecret:
 
 
 def parse_identity(secret: Manifest, *, whole: bool = True) -> Identity:
-    """Parse the identity Secret. Raises InvalidObject unless ``whole`` is False, for a Secret that is only deleted."""
+    """Parse the identity Secret. Raises InvalidObject.
+
+    If ``whole`` is False, only the metadata is read, which is enough to delete the Secret.
+    """
     metadata, data = secret["metadata"], secret.get("data") or {}
     if not whole:
         return Identity(metadata["uid"], metadata["resourceVersion"], b"", 0)
@@ -246,8 +249,8 @@ def _volume_of(claim: Manifest) -> str:
 def _only_node(claim: Manifest, volume: Manifest | None) -> str:
     """Return the only node that can mount the volume of a claim, or "" if there are others or this is unknown.
 
-    The scheduler notes the first node on every claim, but all nodes of a zone may be able to mount the volume. Only if
-    the volume itself requires this node, under any label, the volume cannot move.
+    The scheduler notes the first node on every claim, but all nodes of a zone may be able to mount the volume. The
+    volume is pinned only if its own node affinity names this node alone, whichever label it uses.
     """
     selected = selected_node(claim)
     affinity = ((volume or {}).get("spec") or {}).get("nodeAffinity") or {}

@@ -1,6 +1,6 @@
 """Runs a task for each group, which waits until the group is due and reconciles it.
 
-A wake-up tells only that something has changed, and not what. Several wake-ups result in one reconciliation. A failure
+A wake-up carries no information about what has changed. Several wake-ups result in one reconciliation. A failure
 is counted, logged and retried after a growing delay, and never ends the task of this group or of another one.
 
 Tasks run only while this operator is active. The set of known groups is always kept up to date, so that the operator
@@ -30,7 +30,7 @@ from orderbook_operator.schedule import Schedule
 
 TIMEOUT_SECONDS = 60.0
 MAX_CONCURRENT = 8
-MAX_PER_NAMESPACE = 4  # so that groups with nodes that do not answer delay other namespaces less
+MAX_PER_NAMESPACE = 4  # unresponsive groups in one namespace must not take all slots
 
 _logger = logging.getLogger("orderbook.operator.groups")
 _current: ContextVar[dict[str, object]] = ContextVar("current_reconciliation", default={})  # noqa: B039 - never mutated

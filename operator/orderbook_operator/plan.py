@@ -1,8 +1,8 @@
 """The decisions of the operator: from an observation of a group to the next actions. Pure.
 
 ``plan`` is called after every change and every few seconds. It keeps no state, so the operator can be stopped between
-any two actions and continues from what it finds. Each action names the state that it was decided for, such as a uid, a
-resourceVersion or the index of a configuration. If that state has changed, the action is rejected.
+any two actions and continues from what it finds. Each action carries the observed state as a precondition, such as a
+uid, a resourceVersion or the index of a configuration. If that state has changed, the action is rejected.
 
 Invariants, tested with random observations and in a simulation that kills the operator after every action:
 

@@ -1,7 +1,7 @@
 """The HTTP server for probes and metrics.
 
 =========  ===========================================================================================================
-/livez     fails if the event loop is blocked, or if no attempt for the lease or no reconciliation has ended for
+/livez     fails if the event loop is blocked, or if lease attempts or reconciliations have stalled for
            ``STALLED_SECONDS``. Failed reconciliations do not matter, since a restart would not help
 /readyz    fails if a part of the cluster cannot be watched. Such a watch is repaired automatically
 /metrics   see ``metrics``

@@ -168,7 +168,7 @@ def _stopped_members(observed: Observation) -> list[Wait]:
 
 
 def _name_conflicts(observed: Observation) -> list[Wait]:
-    """Return members with two processes. The one that does not run on the machine of the pod must be stopped."""
+    """Report member names that two processes use. The process outside the pod's machine must be stopped."""
     found = []
     for conflict in sorted({conflict for node in observed.nodes.values() for conflict in node.conflicts}):
         pod = observed.pod(conflict.name)

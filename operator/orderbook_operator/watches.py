@@ -1,11 +1,11 @@
 """Watches: they wake the task of a group when something about it changes in the cluster.
 
-kopf does the watching, in a thread with an event loop of its own: when kopf ends, it cancels every other task of its
-loop. One refused request would end it, and with it all watches. So every failed request is repeated without end, after
-longer and longer delays: a namespace that was deleted, or lost its Role, stops no watch of another one.
+kopf does the watching, in a separate thread and event loop, because when kopf ends, it cancels every other task of its
+loop. A single rejected request would end kopf and all its watches, so every failed request is retried indefinitely,
+with increasing delays. A namespace that was deleted or lost its Role therefore does not affect the others.
 
-``why_broken`` returns the namespaces that are not watched now. A list wakes every group that is known in its namespace,
-because objects that were deleted since the last event have no event of their own.
+``why_broken`` returns the namespaces that are not watched now. Each list request wakes all known groups of its
+namespace, because deletions during an interrupted watch produce no events.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ LONGEST_DELAY = 30.0
 REQUEST_SECONDS = 30.0
 CONNECT_SECONDS = 10.0
 START_SECONDS = 60.0  # until kopf has asked for objects of every kind
-END_SECONDS = 10.0  # its watches can miss that they are cancelled, and never end
+END_SECONDS = 10.0  # kopf's watches can miss their cancellation and never end
 
 _PLURALS = tuple(kind.plural for kind in WATCHED)
 _OF_A_GROUP = {names.GROUP_LABEL: kopf.PRESENT}
@@ -61,7 +61,7 @@ _logger = logging.getLogger("orderbook.operator.watches")
 
 
 class Woken(Protocol):
-    """What events are for; see ``groups.Groups``."""
+    """The receiver of wake-ups; see ``groups.Groups``."""
 
     def wake(self, namespace: str, name: str) -> None: ...
 
@@ -69,7 +69,7 @@ class Woken(Protocol):
 
 
 class Answer(NamedTuple):
-    """An answer of the API server. ``why`` says what is wrong with it, and is empty if nothing is."""
+    """An answer of the API server. ``why`` describes the error, and is empty on success."""
 
     namespace: str  # "" is all namespaces
     plural: str
@@ -95,7 +95,7 @@ async def part_changed(namespace: str | None, labels: Mapping[str, str], memo: k
 
 @kopf.on.login()
 async def log_in(memo: kopf.Memo, **context: Any) -> kopf.AiohttpSession:
-    """Open a session that reports each answer, and turns a refusal into a failed connection, which kopf repeats."""
+    """Open a session that reports each answer, and raises rejections as connection errors, which kopf retries."""
 
     async def ask(request: ClientRequest, send: ClientHandlerType) -> ClientResponse:
         try:
@@ -192,7 +192,7 @@ class Watches:
         self._places = {namespace: _Place(namespace) for namespace in namespaces or ("",)}
 
     async def run(self) -> None:
-        """Keep all of them open, until cancelled."""
+        """Keep all watches open until this task is cancelled."""
         delays, reported = iter(self._delays), ""
         while True:
             why = await self._why_not_defined() or await self._watch()
@@ -223,7 +223,7 @@ class Watches:
             return error.message
 
     async def _watch(self) -> str:
-        """Run kopf in a thread until it ends, and return why it did."""
+        """Run kopf in a thread until it ends, and return the reason."""
         ended, ending, stop = Future[str](), Future[None](), threading.Event()
         loop = asyncio.get_running_loop()
 
@@ -239,7 +239,7 @@ class Watches:
         def work() -> None:
             try:
                 asyncio.run(_operator(self._places, memo, self._delays, stop))
-            except Exception as error:  # noqa: BLE001 - whatever it is, it is reported, and kopf is started again
+            except Exception as error:  # noqa: BLE001 - every error is reported, and kopf is restarted
                 ended.set_result(str(error) or repr(error))
             else:
                 ended.set_result("kopf ended")
@@ -283,7 +283,7 @@ async def _operator(namespaces: Collection[str], memo: kopf.Memo, delays: Backof
     for kind in WATCHED:
         if kind is not GROUP:
             settings.watching.label_selectors[kind.plural] = names.GROUP_LABEL
-    unused: Any = names.FIELD_MANAGER  # of peering, which is off; made up by kopf it would need an entry in /etc/passwd
+    unused: Any = names.FIELD_MANAGER  # for peering, which is off; kopf's default needs an entry in /etc/passwd
     is_everywhere = "" in namespaces
     # Why kopf ended is logged once; asyncio would also log a traceback for each watch.
     asyncio.get_running_loop().set_exception_handler(lambda _, context: _logger.debug(context["message"]))

@@ -22,8 +22,10 @@ def service_account(group: OrderBookGroup) -> dict[str, Any]:
 
 
 def peer_service(group: OrderBookGroup) -> dict[str, Any]:
-    """Return the headless Service for discovery. It includes pods that are not ready, because members must connect
-    before."""
+    """Return the headless Service for discovery.
+
+    It includes pods that are not ready, because members must connect to each other to become ready.
+    """
     return {
         "apiVersion": "v1",
         "kind": "Service",
@@ -65,8 +67,11 @@ def _port(name: str, number: int) -> dict[str, Any]:
 
 
 def disruption_budget(group: OrderBookGroup, voters: int) -> dict[str, Any] | None:
-    """Return the budget: one pod with at least three voters, none with two. A single pod has no budget, so that it can
-    be drained."""
+    """Return the PodDisruptionBudget.
+
+    It allows one eviction in a group of three or more voters, and none in a group of two. A single pod has no budget,
+    so that it can be drained.
+    """
     if voters < 2:
         return None
     return {

@@ -155,7 +155,7 @@ def _secrets(group: OrderBookGroup) -> list[tuple[str, str, str]]:
 
 
 def _volumes(group: OrderBookGroup) -> list[dict[str, Any]]:
-    """Return the volumes. Pods start only when the Secrets exist. Only the group of the node can read the files."""
+    """Return the volumes. Pods start only when the Secrets exist. The files are not world-readable."""
     return [
         {"name": name, "secret": {"secretName": secret, "optional": False, "defaultMode": 0o440}}
         for name, _, secret in _secrets(group)

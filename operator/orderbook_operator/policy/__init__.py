@@ -1,1 +1,1 @@
-"""What ``plan`` is made of: one concept a module, each a pure function of the observation."""
+"""The policies that ``plan`` combines. Each module covers one concern with pure functions of the observation."""

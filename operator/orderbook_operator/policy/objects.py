@@ -101,7 +101,7 @@ def _voters(observed: Observation) -> int:
 
 
 def _apply(observed: Observation, key: ObjectKey, manifest: Manifest, *, if_unchanged: bool = False) -> Plan:
-    """Apply the manifest if the object differs. ``if_unchanged`` rejects the change if the object changes before."""
+    """Apply the manifest if the object differs. ``if_unchanged`` makes its resourceVersion a precondition."""
     live = observed.objects.get(key)
     if key in observed.foreign or (live is not None and "deletionTimestamp" in live["metadata"]):
         return NOTHING

@@ -1,7 +1,7 @@
 """What a group may use only with the permission of a Secret's owner, or of the operator's administrator.
 
-Users with permission only to create an ``OrderBookGroup`` have fewer rights than the operator. To not pass its rights
-on:
+Users with permission only to create an ``OrderBookGroup`` have fewer rights than the operator. The operator prevents
+privilege escalation in three ways:
 
 - It mounts a Secret of the spec only if this has the label ``names.MOUNTABLE``.
 - It compares fields that could give a pod or a Service more rights with the lists in ``allowed``.

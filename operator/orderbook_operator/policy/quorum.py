@@ -5,8 +5,8 @@ conditions are needed: a ready pod may lag, and a member that has caught up may 
 
 A pod may be disrupted only if the other voters that are up are a quorum. During a joint configuration two quorums are
 needed, and the leader's answer does not separate them, so nothing may be disrupted. A group of one voter is exempt,
-since it could never be updated otherwise, unless its claim is being deleted: the claim goes with the pod, and with it
-the only copy of the data.
+since it could never be updated otherwise. The exemption does not apply while its claim is being deleted, because
+stopping the pod would destroy the only copy of the data.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from orderbook_operator.observation import Member, Observation, ObservedGroup, O
 
 
 def quorum(voters: int) -> int:
-    """Return how many of this number of voters are a quorum."""
+    """Return the size of a majority of the voters."""
     return voters // 2 + 1
 
 

@@ -23,8 +23,8 @@ waits until the result of the previous one is visible:
 6. The StatefulSet gets its full size. The other nodes start with the new incarnation, move old data aside, and are
    added as new members.
 
-Removing the annotation stops the recovery until the survivor is in the new incarnation. From then on, the stored
-consent applies, and the recovery is completed: the old members must not start while it is half done.
+Until the survivor has entered the new incarnation, removing the annotation cancels the recovery. From then on, the
+stored consent applies, and the recovery is completed: the old members must not start while it is half done.
 """
 
 from __future__ import annotations
