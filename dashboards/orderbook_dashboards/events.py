@@ -31,7 +31,7 @@ def leader_changes() -> Event:
 
 
 def restarts() -> Event:
-    """Mark restarts by the age of the process. The series of a new pod have new labels, so no series shows a change."""
+    """Mark restarts by the age of the process. ``changes`` would miss them, because a new pod starts new series."""
     started = greatest("namespace, group, pod", of_group("process_start_time_seconds"))
     return Event(
         "Restarts",

@@ -61,7 +61,7 @@ def complete(
     panel.targets = [_target(query, letter(place), mode) for place, query in enumerate(queries)]
     defaults = panel.field_config.defaults
     defaults.unit, defaults.thresholds = unit, thresholds(limits)
-    colours = dashboard.FieldColorModeId  # a number has the colour of its limit, a line its own
+    colours = dashboard.FieldColorModeId  # numbers are coloured by threshold, lines by series
     defaults.color = dashboard.FieldColor(mode=colours.THRESHOLDS if mode is Mode.NOW else colours.PALETTE_CLASSIC)
     return panel
 

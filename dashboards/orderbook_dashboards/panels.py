@@ -30,7 +30,7 @@ def graph(
     stacked: bool = False,
     empty: str | None = None,
 ) -> dashboard.Panel:
-    """Return a graph over time, with limits as dashed lines. ``empty`` is shown without data."""
+    """Return a graph over time, with limits as dashed lines. ``empty`` is shown if the queries return nothing."""
     limit_lines = common.GraphTresholdsStyleMode.DASHED if len(limits) > 1 else common.GraphTresholdsStyleMode.OFF
     stacking = common.StackingMode.NORMAL if stacked else common.StackingMode.NONE
     builder = (
@@ -120,7 +120,7 @@ def timeline(
     width: int = 12,
     empty: str | None = None,
 ) -> dashboard.Panel:
-    """Return a timeline with the state of each series. ``empty`` is shown without data."""
+    """Return a timeline with the state of each series. ``empty`` is shown if the query returns nothing."""
     builder = (
         timeline_builders.Panel()
         .merge_values(True)

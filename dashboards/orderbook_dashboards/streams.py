@@ -188,7 +188,7 @@ def _http() -> list[dashboard.Panel]:
         graph(
             "Requests by route",
             "reqps",
-            "'none' stands for unknown addresses. WebSockets are not included.",
+            "'none' stands for paths that match no route. WebSockets are not included.",
             Query(total("route", requests), "{{route}}"),
         ),
         graph(
@@ -201,7 +201,7 @@ def _http() -> list[dashboard.Panel]:
         graph(
             "Latency by route, p99",
             "s",
-            "At the selected pods. Requests that wait for events take as long as the client asked for.",
+            "At the selected pods. Reads with min_index include the wait until that index is applied.",
             Query(quantile(0.99, bucket, "route"), "{{route}}"),
             limits=above(0.25, 1),
         ),

@@ -115,7 +115,7 @@ def _latency() -> list[dashboard.Panel]:
         ),
         buckets(
             "Matching time",
-            "Time in which the leader applies one log entry, which contains a whole batch of orders.",
+            "Time that the leader takes to apply one log entry, which contains a whole batch of orders.",
             Query(total("le", _APPLY_BUCKETS), "{{le}}"),
             width=12,
         ),
@@ -216,7 +216,7 @@ def _requests() -> list[dashboard.Panel]:
         graph(
             "Requests by outcome",
             "count:batches/s",
-            "At the selected pods. Unavailable: not executed, clients retry. Otherwise the outcome is unknown.",
+            "At the selected pods. Unavailable: not executed, clients retry. Outcome unknown: possibly executed.",
             Query(total("outcome", rate(of_member("orderbook_proposals_ended_total"))), "{{outcome}}"),
         ),
         graph(
@@ -244,8 +244,8 @@ def _requests() -> list[dashboard.Panel]:
         graph(
             "Memory for orders and stored results",
             "percentunit",
-            "Used share of the limit. When the book is full, new orders are rejected as book_full. Of the stored "
-            "results, the oldest are deleted.",
+            "Used share of the limit. When the book is full, new orders are rejected as book_full. When stored "
+            "results reach their limit, the oldest are deleted.",
             Query(_part("orderbook_book_bytes", "orderbook_book_max_bytes", ""), BY_GROUP + " open orders"),
             Query(
                 _part("orderbook_stored_results_bytes", "orderbook_stored_results_max_bytes", ", kind"),

@@ -51,7 +51,10 @@ def pair() -> dashboard.VariableModel:
 
 
 def of_operator() -> list[dashboard.VariableModel]:
-    """Return selectors for the operator. Their names differ, because links would pass on the namespace of a group."""
+    """Return the selectors for the operator's namespace and pod.
+
+    They have separate names, because links between dashboards would otherwise set them to a group's namespace.
+    """
     leading = "orderbook_operator_leading"
     return [
         _choice("operator_namespace", "Operator namespace", leading, "namespace"),
