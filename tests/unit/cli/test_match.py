@@ -41,6 +41,13 @@ def test_the_tutorials_orders(tmp_path: Path) -> None:
     assert book == {"ETH/USDC": {"bids": [[300500, 5, 1], [299000, 8, 1]], "asks": [[301000, 5, 1]]}}
 
 
+def test_a_large_order_is_finished_before_the_next_line(tmp_path: Path) -> None:
+    line = '{"op":"place","pair":"A/B","side":"%s","price":10,"quantity":%d,"trader":"x"}\n'
+    events, book = match(tmp_path, line % ("ask", 1) * 11_000 + line % ("bid", 11_000) + line % ("bid", 7))
+    assert [event["line"] for event in events if event["event"] == "fill"] == [11_001] * 11_000
+    assert book == {"A/B": {"bids": [[10, 7, 1]], "asks": []}}
+
+
 def test_terms_cancels_and_amends(tmp_path: Path) -> None:
     lines = [
         '{"op":"place","id":1,"pair":"A/B","side":"ask","price":10,"quantity":9,"trader":"x","tif":"gtd","expires":2000}',

@@ -49,6 +49,7 @@ class Matcher:
         self.counts = dict.fromkeys(EventKind, 0)
         self.lines = 0
         self._context = EntryContext()
+        self._ticks = 0  # entries between the lines
         self._known: set[str] | None = None if pairs is not None else set()
         for pair in pairs or ():
             self._define(pair)
@@ -69,8 +70,13 @@ class Matcher:
             self.book.apply(context, encode_commands([DefinePair(PairSpec(line.pair))]), 1)
         if line.time_ms is not None:
             context.now_ms = context.elapsed_ms = max(context.now_ms, line.time_ms)
-        context.index = line.number
-        events = self.book.apply(context, pack([line.row]), 1)
+        context.index = line.number + self._ticks
+        events = list(self.book.apply(context, pack([line.row]), 1))
+        # The work of an entry is bounded. Finish large orders and mass cancels with ticks, as a leader does.
+        while (deadline := self.book.next_deadline()) is not None and deadline <= context.now_ms:
+            self._ticks += 1
+            context.index += 1
+            events += self.book.tick(context)
         self.lines += 1
         for event in events:
             self.counts[event[0]] += 1

@@ -82,7 +82,8 @@ def replay(
     replay, run the same command again.
 
     A rejected command is an event, and the next one is executed. The file of --events contains only events that the
-    commands caused, and not, for example, the expiry of an order.
+    commands caused, and not, for example, the expiry of an order. A batch matches at most 8,192 resting orders. Further
+    fills are missing in the file, and meanwhile the pair rejects orders as pair_busy; use a smaller --batch then.
 
     Exit codes: 0 done, 1 rejected, 2 invalid line or arguments, 3 unavailable, 4 outcome unknown: the session expired
     while the replay was interrupted, 5 an output could not be written, 130 interrupted. After 3, 5 and 130 the replay
