@@ -239,12 +239,14 @@ def _member(observed: Observation, group: ObservedGroup, member: ObservedMember)
 
 
 def _lag(observed: Observation, group: ObservedGroup, member: ObservedMember) -> Lag:
-    """Return how far the member is behind. It is stuck if it has not caught up within ``progressDeadline``."""
+    """Return how far the member is behind. It is stuck if its pod has not been ready for ``progressDeadline``."""
     if member.member == group.leader or (member.active and member.caught_up):
         return "none"
     pod = observed.pod(member.name)
-    patience = observed.resource.spec.progress_deadline.seconds
-    return "stuck" if pod is None or observed.now - pod.created > patience else "catching_up"
+    if pod is None:
+        return "stuck"
+    not_ready_seconds = 0.0 if pod.ready else observed.now - max(pod.created, pod.ready_changed)
+    return "stuck" if not_ready_seconds > observed.resource.spec.progress_deadline.seconds else "catching_up"
 
 
 def _tag(image: str) -> str:

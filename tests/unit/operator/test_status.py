@@ -338,6 +338,11 @@ def test_a_member_that_does_not_catch_up_in_time_is_stuck():
     assert new_status["members"][1]["lag"] == "stuck"
 
 
+def test_the_member_of_an_old_pod_that_has_just_fallen_behind_is_not_stuck():
+    observed = changed(converged(), down(1), OLD_POD, pod(1, ready_changed=converged().now - 5))
+    assert reported(observed).status["members"][1]["lag"] == "catching_up"
+
+
 def test_the_last_known_members_are_kept_without_a_leader():
     observed = converged()
     before = reported(observed).status
