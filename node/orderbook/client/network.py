@@ -109,7 +109,7 @@ class ClientStreams:
             self._runtime,
             session,
             read=lambda answer: answer,
-            is_connected=lambda: stream.connections > 0,
+            is_connected=lambda: stream.is_connected,
             on_close=stream.close,
             refusal=lambda: stream.refusal,
             tracer=self._tracer,

@@ -129,6 +129,8 @@ async def test_cancel_on_disconnect_applies_when_a_connection_breaks(tmp_path):
         await orders._on_close()  # breaks the connection
         (event,) = await take(watching, 1)
         assert (event.view.order_id, event.document()["reason"]) == (1, "session_closed")
+        with pytest.raises(TimeoutError):
+            await orders.when(0.01).subscribed()
 
 
 async def test_members_can_watch_the_orders_of_clients_and_members(tmp_path):

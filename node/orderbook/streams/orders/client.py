@@ -88,7 +88,7 @@ class OrderStream:
         self._queue: deque[bytes] = deque()
         self._queued = asyncio.Event()
         self._idle: DialledSocket | None = None  # the connection, while the queue is empty
-        self._online = False
+        self.is_connected = False
         self._unavailable_since: float | None = None
         self._task = runtime.spawn(self._run(), "order stream")
 
@@ -123,7 +123,7 @@ class OrderStream:
         self._request(RequestKind.CLOSE, done, session)
 
     def _request(self, kind: RequestKind, done: Answered, *fields: Any) -> None:
-        if not self._online:
+        if not self.is_connected:
             done(None, self.refusal or Unavailable("not_online"))
             return
         number = self._next_request
@@ -166,7 +166,7 @@ class OrderStream:
                 if failure is not None:
                     self._warn(f"TLS connection to {address} failed: {describe_tls_error(failure)}")
             finally:
-                self._online = False
+                self.is_connected = False
                 self._fail_all("the connection to the node broke")
                 self._failed_attempts += 1
                 if self._refused_by_node is not None and self._failed_attempts >= len(self._addresses):
@@ -192,7 +192,7 @@ class OrderStream:
         self.connections += 1
         self._queue.clear()
         self._unavailable_since = None
-        self._online = True
+        self.is_connected = True
         tasks = [asyncio.ensure_future(self._write(socket)), asyncio.ensure_future(self._check(socket))]
         self.on_connected()
         try:
