@@ -1,7 +1,7 @@
-"""Bytes that are almost right: what our own encoders wrote, changed in a few places.
+"""Strategies that mutate valid encodings in a few places.
 
-A parser of length-prefixed or checksummed bytes refuses noise at once; what is right for the most part gets further.
-Every change is drawn by hypothesis, so a failure shrinks to few of them.
+A parser of length-prefixed or checksummed data rejects random bytes at once, so mostly valid input reaches more of its
+code. Hypothesis draws every mutation and can therefore shrink a failure to a few of them.
 """
 
 from __future__ import annotations
@@ -14,10 +14,10 @@ from hypothesis import strategies as st
 
 T = TypeVar("T")
 MAX_NOISE = 300
-GROWTH_BYTES = 1 << 20  # what any decoder may take, and
-GROWTH_FACTOR = 200  # times as many bytes as it was given: an empty array is one byte there and 64 here
+GROWTH_BYTES = 1 << 20  # memory that a decoder may use for any input
+GROWTH_FACTOR = 200  # additional bytes per input byte: an empty array takes 1 byte encoded and 64 decoded
 
-Change = Callable[[bytes, bytes], bytes]  # (the bytes, other right ones of the same kind) -> changed ones
+Change = Callable[[bytes, bytes], bytes]  # (input, another valid input of the same kind) -> mutated input
 
 
 def _place(data: bytes, at: int) -> int:
@@ -63,7 +63,7 @@ def _repeat(at: int, length: int, times: int) -> Change:
 
 
 def _swap(at: int, length: int, to: int) -> Change:
-    """Two pieces of the same length change places."""
+    """Swap two slices of the same length."""
 
     def change(data: bytes, _: bytes) -> bytes:
         first, second = sorted((_place(data, at), _place(data, to)))
@@ -76,25 +76,25 @@ def _swap(at: int, length: int, to: int) -> Change:
 
 
 def _splice(at: int, to: int) -> Change:
-    """The beginning of these, the end of others."""
+    """Join the start of the input to the end of the other input."""
     return lambda data, other: data[: _place(data, at)] + other[_place(other, to) :]
 
 
 PLACES = st.integers(0, 1 << 16)
 LENGTHS = st.integers(1, 64)
-TELLING = st.sampled_from(
+EDGE_CASES = st.sampled_from(
     [
         *(b"\0", b"\xff", b"\x7f", b"\x80", b"\xc0", b"\xc1", b"\xc3", b"\xff" * 4, bytes(4), bytes(8)),
         *(b"\xdd\xff\xff\xff\xff", b"\xc6\xff\xff\xff\xff", b"\xcf" + b"\xff" * 8, b"\xd3\x80" + bytes(7)),
         *(b"\x91" * 40, b"\xd4\xff\0", b"\xcb\x7f\xf8" + bytes(6), b"\xa1\xff", b"\x90", b"\x81\x90\x01"),
     ]
 )
-"""What parsers stumble over: the ends of ranges, lengths beyond the end, nesting, values of other types of msgpack."""
+"""Bytes that often break parsers: boundary values, excessive lengths, deep nesting and unexpected msgpack types."""
 
 CHANGES: st.SearchStrategy[Change] = st.one_of(
     st.builds(_flip, PLACES, st.integers(0, 7)),
-    st.builds(_overwrite, PLACES, TELLING | st.binary(min_size=1, max_size=8)),
-    st.builds(_insert, PLACES, TELLING | st.binary(min_size=1, max_size=16)),
+    st.builds(_overwrite, PLACES, EDGE_CASES | st.binary(min_size=1, max_size=8)),
+    st.builds(_insert, PLACES, EDGE_CASES | st.binary(min_size=1, max_size=16)),
     st.builds(_cut, PLACES, LENGTHS),
     st.builds(_truncate, PLACES),
     st.builds(_repeat, PLACES, LENGTHS, st.integers(2, 50)),
@@ -104,18 +104,21 @@ CHANGES: st.SearchStrategy[Change] = st.one_of(
 
 
 @st.composite
-def almost(draw: st.DrawFn, right: Sequence[bytes]) -> bytes:
-    """One of ``right`` changed in a few places, or, one time in eight, noise."""
+def mutated(draw: st.DrawFn, valid: Sequence[bytes]) -> bytes:
+    """Draw one of ``valid`` with a few mutations or, one time in eight, random bytes."""
     if draw(st.integers(0, 7)) == 0:
         return draw(st.binary(max_size=MAX_NOISE))
-    data = draw(st.sampled_from(right))
+    data = draw(st.sampled_from(valid))
     for change in draw(st.lists(CHANGES, min_size=1, max_size=4)):
-        data = change(data, draw(st.sampled_from(right)))
+        data = change(data, draw(st.sampled_from(valid)))
     return data
 
 
-def in_proportion(job: Callable[[bytes], T], data: bytes) -> T | None:
-    """``job(data)``; None where it refuses (ValueError). It must not take memory out of proportion to ``data``."""
+def with_memory_limit(job: Callable[[bytes], T], data: bytes) -> T | None:
+    """Return ``job(data)``, or None if it raises ValueError.
+
+    Fail if its peak memory use exceeds a limit that is linear in the size of ``data``.
+    """
     tracemalloc.start()
     try:
         try:
@@ -125,7 +128,7 @@ def in_proportion(job: Callable[[bytes], T], data: bytes) -> T | None:
         finally:
             _, peak = tracemalloc.get_traced_memory()
             allowed = GROWTH_BYTES + GROWTH_FACTOR * len(data)
-            assert peak <= allowed, f"{peak} bytes were taken for {len(data)}"
+            assert peak <= allowed, f"{peak} bytes were allocated for an input of {len(data)} bytes"
     finally:
         tracemalloc.stop()
 
@@ -140,4 +143,4 @@ ANYTHING: st.SearchStrategy[Any] = st.recursive(
     lambda inner: st.lists(inner, max_size=4) | st.dictionaries(st.text(max_size=3), inner, max_size=3),
     max_leaves=10,
 )
-"""What msgpack can say."""
+"""Arbitrary values that msgpack can encode."""

@@ -1,8 +1,8 @@
-"""A damaged data directory: refused with file and offset, cut off at the write nobody was told of, or as it was.
+"""A damaged data directory is rejected with file and offset, truncated at its last write, or opened unchanged.
 
-A real directory on a real disk is changed in a few places: bytes, lengths, whole files. What opens must hold a log that
-this member once had: nothing else is ever served. What a write had confirmed is missing only where its last
-synced bytes were hit (docs/reliability.md, what is not promised).
+The tests damage bytes, lengths and whole files on a real disk. If the directory opens, it must contain a log that this
+member once had. An acknowledged write may be missing only if the damage is in the last synced bytes (see
+docs/reliability.md).
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from fuzz.mutation import almost, in_proportion
+from fuzz.mutation import mutated, with_memory_limit
 from orderbook.storage import Disk, StorageError, UnknownFormat
 from orderbook.storage.errors import LogCorrupt, SnapshotCorrupt
 from orderbook.storage.snapshot_file import FrameEncoder, read_frames, read_info
@@ -26,8 +26,8 @@ LAST = 60
 OPTIONS = SMALL._replace(segment_bytes=1 << 12)
 
 
-def directory_of(root: Path, snapshot: int = 0) -> Path:
-    """Three segments of entries by ones and twos, in a term that rises; closed properly."""
+def write_directory(root: Path, snapshot: int = 0) -> Path:
+    """Write three segments with two entries per write and rising terms, and close the log cleanly."""
     directory = root / "as-written"
     member = Member(Disk(), OPTIONS, directory=str(directory))
     for index in range(1, LAST, 2):
@@ -42,12 +42,12 @@ def directory_of(root: Path, snapshot: int = 0) -> Path:
 
 @pytest.fixture(scope="module")
 def plain(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return directory_of(tmp_path_factory.mktemp("plain"))
+    return write_directory(tmp_path_factory.mktemp("plain"))
 
 
 @pytest.fixture(scope="module")
 def snapshotted(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return directory_of(tmp_path_factory.mktemp("snapshotted"), snapshot=31)
+    return write_directory(tmp_path_factory.mktemp("snapshotted"), snapshot=31)
 
 
 Damage = Callable[[Path], None]
@@ -97,12 +97,15 @@ def damages(draw: st.DrawFn) -> Damage:
 
 
 def term_of(index: int) -> int:
-    """Of an entry as ``directory_of`` wrote it; two go together."""
+    """Return the term of an entry of ``write_directory``. Both entries of a write have the same term."""
     return 1 + (index - 1 + index % 2) // 20
 
 
 def check_opening(directory: Path) -> None:
-    """It opens with what it once had, or refuses by name; either way a second opening says the same."""
+    """Check that the directory opens with a log it once had, or fails with an error that names it.
+
+    A second attempt must have the same outcome.
+    """
     try:
         member = Member(Disk(), OPTIONS, identify=False, directory=str(directory))
     except LogCorrupt as error:
@@ -142,7 +145,7 @@ def check_opening(directory: Path) -> None:
 
 
 @pytest.mark.parametrize("kind", ["plain", "snapshotted"])
-def test_a_damaged_directory_opens_with_what_it_had_or_is_refused_by_name(
+def test_a_damaged_directory_opens_with_a_valid_log_or_is_rejected(
     kind: str, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
     written: Path = request.getfixturevalue(kind)
@@ -183,7 +186,7 @@ def test_one_flipped_bit_loses_nothing_silently(kind: str, tmp_path: Path, reque
         found = member.recovered
         member.close()
         last = found.entries[-1][0]
-        assert last == LAST or (last >= LAST - 2 and found.truncated is not None), "only the last write, and it is told"
+        assert last == LAST or (last >= LAST - 2 and found.truncated is not None), "unreported or excessive loss"
 
     flip()
 
@@ -191,8 +194,8 @@ def test_one_flipped_bit_loses_nothing_silently(kind: str, tmp_path: Path, reque
 # --- snapshot files ---------------------------------------------------------------------------------------------------
 
 
-class Held:
-    """A file whose bytes are here."""
+class MemoryFile:
+    """A file in memory."""
 
     def __init__(self, data: bytes) -> None:
         self._data = data
@@ -216,19 +219,19 @@ SNAPSHOTS = [snapshot_file(b"state" * 100, b"more" * 50), snapshot_file(), snaps
 
 
 @settings(max_examples=200, deadline=None)
-@given(almost(SNAPSHOTS))
-def test_a_damaged_snapshot_file_is_refused_before_a_wrong_chunk_is_handed_out(data: bytes) -> None:
+@given(mutated(SNAPSHOTS))
+def test_a_damaged_snapshot_file_is_rejected_before_a_wrong_chunk_is_returned(data: bytes) -> None:
     def read(data: bytes) -> list[bytes]:
-        return list(read_frames(Held(data), "a snapshot"))  # type: ignore[arg-type]
+        return list(read_frames(MemoryFile(data), "a snapshot"))  # type: ignore[arg-type]
 
     try:
-        chunks = in_proportion(read, data)  # SnapshotCorrupt is a ValueError
+        chunks = with_memory_limit(read, data)  # SnapshotCorrupt is a ValueError
     except UnknownFormat:
         assert data[8:12] != b"\1\0\0\0"
         return
     if chunks is None:
         with pytest.raises(SnapshotCorrupt):
-            read_info(Held(data), "a snapshot", whole=True)  # type: ignore[arg-type]
+            read_info(MemoryFile(data), "a snapshot", whole=True)  # type: ignore[arg-type]
     else:
-        assert snapshot_file(*chunks[1:])[16:] == data[16:]  # four bytes of the prologue mean nothing
-        assert read_info(Held(data), "a snapshot", whole=True).index == 31  # type: ignore[arg-type]
+        assert snapshot_file(*chunks[1:])[16:] == data[16:]  # four bytes of the prologue are unused
+        assert read_info(MemoryFile(data), "a snapshot", whole=True).index == 31  # type: ignore[arg-type]

@@ -1,4 +1,4 @@
-"""What people and other programs hand us: tokens, files of commands, configuration. Refused by name, or taken."""
+"""Mutated tokens, command files and configuration are either accepted or rejected with a documented error."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from fuzz.mutation import ANYTHING, almost, in_proportion
+from fuzz.mutation import ANYTHING, mutated, with_memory_limit
 from orderbook.book.codec import pack
 from orderbook.cli.match.files import read_instruments, read_json_lines
 from orderbook.cli.match.lobster import read_lobster
@@ -25,31 +25,31 @@ NOW = 1_700_000_000.0
 KEY = Ed25519PrivateKey.from_private_bytes(bytes(range(32)))
 JWKS = public_jwks([KEY])
 TOKENS = [mint(KEY, subject, role, "group", 600, NOW).encode() for subject, role in (("bob", "trader"), ("x", "admin"))]
-PATIENT = [HealthCheck.function_scoped_fixture]
+SUPPRESSED_CHECKS = [HealthCheck.function_scoped_fixture]
 
 
 @settings(max_examples=150, deadline=None)
-@given(almost(TOKENS))
-def test_a_changed_token_is_refused_by_name_and_never_says_more_than_was_signed(data: bytes) -> None:
+@given(mutated(TOKENS))
+def test_a_mutated_token_is_rejected_or_has_the_signed_claims(data: bytes) -> None:
     keys = TokenKeys.parse(JWKS)
     try:
-        claims = in_proportion(lambda data: keys.verify(data.decode("latin-1"), "group", NOW), data)
+        claims = with_memory_limit(lambda data: keys.verify(data.decode("latin-1"), "group", NOW), data)
     except TokenRefused:
         return
-    assert claims is not None, "a token is refused by TokenRefused alone"
+    assert claims is not None, "an invalid token must raise TokenRefused"
     assert (claims.subject, claims.role.name.lower()) in (("bob", "trader"), ("x", "admin"))
 
 
 @settings(max_examples=100, deadline=None)
-@given(almost([JWKS.encode()]) | ANYTHING.map(lambda value: json.dumps(value, default=repr).encode()))
-def test_a_changed_key_file_is_refused_by_name_or_still_holds_keys(data: bytes) -> None:
-    keys = in_proportion(lambda data: TokenKeys.parse(data.decode("latin-1")), data)
+@given(mutated([JWKS.encode()]) | ANYTHING.map(lambda value: json.dumps(value, default=repr).encode()))
+def test_a_mutated_key_file_is_rejected_or_contains_keys(data: bytes) -> None:
+    keys = with_memory_limit(lambda data: TokenKeys.parse(data.decode("latin-1")), data)
     assert keys is None or keys.ids
 
 
 @settings(max_examples=60, deadline=None)
-@given(almost([private_pem(KEY).encode()]))
-def test_a_changed_private_key_is_refused_by_name_or_a_key(data: bytes) -> None:
+@given(mutated([private_pem(KEY).encode()]))
+def test_a_mutated_private_key_is_rejected_or_usable(data: bytes) -> None:
     with suppress(ValueError):
         read_private_key(data.decode("latin-1")).public_key()
 
@@ -65,8 +65,8 @@ MESSAGES = [
 ]
 
 
-def every_row_goes_into_the_log(lines: Iterable[Line]) -> None:
-    """Until the file is refused; the book answers every row, and nothing else."""
+def apply_lines(lines: Iterable[Line]) -> None:
+    """Apply the lines up to the first invalid one. Each must produce events, and only for its own command."""
     market = Market()
     with suppress(InvalidLine):
         for line in lines:
@@ -74,21 +74,21 @@ def every_row_goes_into_the_log(lines: Iterable[Line]) -> None:
 
 
 @settings(max_examples=150, deadline=None)
-@given(almost(COMMANDS))
-def test_a_changed_file_of_commands_is_refused_with_its_line_or_answered_by_the_book(data: bytes) -> None:
-    every_row_goes_into_the_log(read_json_lines(data.splitlines(keepends=True)))
+@given(mutated(COMMANDS))
+def test_a_mutated_command_file_is_rejected_or_executed(data: bytes) -> None:
+    apply_lines(read_json_lines(data.splitlines(keepends=True)))
 
 
 @settings(max_examples=150, deadline=None)
-@given(almost(MESSAGES))
-def test_a_changed_lobster_file_is_refused_with_its_line_or_answered_by_the_book(data: bytes) -> None:
-    every_row_goes_into_the_log(read_lobster(data.splitlines(keepends=True), "ETH/USDC"))
+@given(mutated(MESSAGES))
+def test_a_mutated_lobster_file_is_rejected_or_executed(data: bytes) -> None:
+    apply_lines(read_lobster(data.splitlines(keepends=True), "ETH/USDC"))
 
 
 @settings(max_examples=80, deadline=None)
-@given(almost([b'{"ETH/USDC":{"tick":"0.01","lot":"0.001"},"BTC/USDC":{"tick":"1","lot":"1"}}']))
-def test_a_changed_file_of_instruments_is_refused_by_name_or_read(data: bytes) -> None:
-    in_proportion(lambda data: read_instruments(data.decode("latin-1")), data)
+@given(mutated([b'{"ETH/USDC":{"tick":"0.01","lot":"0.001"},"BTC/USDC":{"tick":"1","lot":"1"}}']))
+def test_a_mutated_instruments_file_is_rejected_or_parsed(data: bytes) -> None:
+    with_memory_limit(lambda data: read_instruments(data.decode("latin-1")), data)
 
 
 CONFIGURATION = b"""
@@ -107,15 +107,15 @@ addresses = ["10.0.0.1:7400"]
 """
 
 
-def test_the_configuration_that_is_changed_here_is_right(tmp_path: Path) -> None:
+def test_the_original_configuration_is_valid(tmp_path: Path) -> None:
     file = tmp_path / "node.toml"
     file.write_bytes(CONFIGURATION)
     assert load(file, {}).raft.snapshot_every == 1000
 
 
-@settings(max_examples=100, deadline=None, suppress_health_check=PATIENT)
-@given(data=almost([CONFIGURATION]))
-def test_a_changed_configuration_file_is_refused_by_name_or_taken(data: bytes, tmp_path: Path) -> None:
+@settings(max_examples=100, deadline=None, suppress_health_check=SUPPRESSED_CHECKS)
+@given(data=mutated([CONFIGURATION]))
+def test_a_mutated_configuration_file_is_rejected_or_loaded(data: bytes, tmp_path: Path) -> None:
     file = tmp_path / "node.toml"
     file.write_bytes(data)
     try:
@@ -124,14 +124,14 @@ def test_a_changed_configuration_file_is_refused_by_name_or_taken(data: bytes, t
         assert str(error)
 
 
-@settings(max_examples=60, deadline=None, suppress_health_check=PATIENT)
+@settings(max_examples=60, deadline=None, suppress_health_check=SUPPRESSED_CHECKS)
 @given(
     variable=st.sampled_from(
         ["RAFT__TICK", "PAIRS", "INITIAL_SIZE", "AUTH__MODE", "RAFT", "KEY_FILE", "STORAGE__X__Y"]
     ),
     text=st.text(st.characters(exclude_characters="\0", codec="utf-8"), max_size=30),
 )
-def test_any_text_in_the_environment_is_refused_by_name_or_taken(variable: str, text: str, tmp_path: Path) -> None:
+def test_any_value_of_an_environment_variable_is_rejected_or_loaded(variable: str, text: str, tmp_path: Path) -> None:
     file = tmp_path / "node.toml"
     file.write_bytes(CONFIGURATION)
     try:
@@ -140,7 +140,7 @@ def test_any_text_in_the_environment_is_refused_by_name_or_taken(variable: str, 
         assert str(error)
 
 
-def test_a_variable_that_names_a_section_and_one_within_it_are_refused_by_name(tmp_path: Path) -> None:
+def test_a_variable_that_names_a_whole_section_is_rejected(tmp_path: Path) -> None:
     file = tmp_path / "node.toml"
     file.write_bytes(CONFIGURATION)
     with pytest.raises(ConfigurationError, match="raft"):

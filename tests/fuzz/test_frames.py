@@ -1,4 +1,4 @@
-"""Frames of every hop: whatever bytes arrive, they are read, passed over, or refused by name. Nothing else happens."""
+"""Every frame decoder either decodes its input, ignores it, or raises a documented error."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from fuzz.mutation import ANYTHING, almost, in_proportion
+from fuzz.mutation import ANYTHING, mutated, with_memory_limit
 from orderbook.book.commands import Order, PlaceOrder, Side
 from orderbook.groups.bootstrap import View, view_from_wire
 from orderbook.groups.frames import FrameKind, MalformedFrame, pack_frame, unpack_frame, unpack_raft_frame
@@ -53,16 +53,16 @@ HEADER = Header(7, 9, 3, 1, 1, 0, "alice", 2, {"traceparent": "00-1-2-01"})
 ENTRY = stamp(encode_request(EntryType.COMMANDS, HEADER, msgpack.packb([PlaceOrder(ORDER).encoded()])), 1_000_000)
 
 
-class Hop(NamedTuple):
-    """``read`` takes any bytes; ``refusals`` are what it may raise; ``right`` is what it takes."""
+class Decoder(NamedTuple):
+    """A decoding function, the errors that it may raise, and examples of valid input."""
 
     read: Callable[[bytes], Any]
-    refusals: tuple[type[Exception], ...]
-    right: Sequence[bytes]
+    errors: tuple[type[Exception], ...]
+    valid: Sequence[bytes]
 
 
 def member_frame(data: bytes) -> Any:
-    """As a replica reads what another member sends."""
+    """Decode a frame from another member, as a replica does."""
     frame = unpack_frame(data)
     if frame is not None and frame.kind == FrameKind.RAFT:
         return unpack_raft_frame(frame)
@@ -72,7 +72,7 @@ def member_frame(data: bytes) -> Any:
 
 
 def control_message(data: bytes) -> Any:
-    """As a connection reads what its peer says, whichever kind is wanted."""
+    """Decode a control message of any kind, as a peer connection does."""
     kind, fields = messages.unpack_control(data)
     readers: dict[int, Callable[[Any], Any]] = {
         ControlKind.HELLO: messages.hello_from,
@@ -97,8 +97,8 @@ def record(channel: int, body: bytes) -> bytes:
 PLACED = (1, 0, 1, "ETH/USDC", 1, 300, 5, "bob")
 HELLO = Hello(1, 1, "the network", "node-1", bytes(8), bytes(32), "10.0.0.1:7400", 1)
 
-HOPS = {
-    "members": Hop(
+DECODERS = {
+    "members": Decoder(
         member_frame,
         (MalformedFrame, ValueError),
         [
@@ -113,12 +113,12 @@ HOPS = {
             pack_frame(FrameKind.LOG_END, INCARNATION, 1, 2, 3, 4),
         ],
     ),
-    "records": Hop(
+    "records": Decoder(
         lambda data: list(messages.records(data)),
         (MalformedMessage,),
         [record(0, b"control") + record(1, b"frame"), record(7, bytes(100)), record(1, b"")],
     ),
-    "handshake": Hop(
+    "handshake": Decoder(
         control_message,
         (MalformedMessage,),
         [
@@ -131,7 +131,7 @@ HOPS = {
             messages.pack_control(ControlKind.REFUSE, "busy", "too many"),
         ],
     ),
-    "datums": Hop(
+    "datums": Decoder(
         topic_frames.unpack_topic_frame,
         (MalformedTopicFrame,),
         [
@@ -141,8 +141,8 @@ HOPS = {
             pack_topic_frame(TopicFrameKind.END, 1, 2, "slow_consumer"),
         ],
     ),
-    "topic message": Hop(CODEC.decode, (MalformedTopicMessage,), [CODEC.encode(ORDER)]),
-    "feeds": Hop(
+    "topic message": Decoder(CODEC.decode, (MalformedTopicMessage,), [CODEC.encode(ORDER)]),
+    "feeds": Decoder(
         feed_frames.unpack_feed_frame,
         (MalformedFeedFrame,),
         [
@@ -154,7 +154,7 @@ HOPS = {
             pack_feed_frame(FeedFrameKind.RESET, INCARNATION, 9),
         ],
     ),
-    "requests": Hop(
+    "requests": Decoder(
         order_frames.unpack_request,
         (MalformedRequest,),
         [
@@ -164,7 +164,7 @@ HOPS = {
             order_frames.pack(RequestKind.CLOSE, 4, 3),
         ],
     ),
-    "replies": Hop(
+    "replies": Decoder(
         order_frames.unpack_reply,
         (ValueError,),
         [
@@ -174,7 +174,7 @@ HOPS = {
             order_frames.pack(ReplyKind.UNAVAILABLE, 4, "not_leader"),
         ],
     ),
-    "json requests": Hop(
+    "json requests": Decoder(
         lambda data: order_stream_json.packed_request(data.decode("utf-8", "surrogatepass")),
         (MalformedText, UnicodeDecodeError),
         [
@@ -185,62 +185,62 @@ HOPS = {
             b'{"type":"close","request":4,"session":3}',
         ],
     ),
-    "envelopes": Hop(
+    "envelopes": Decoder(
         decode_entry, (MalformedEnvelope, UnknownFormat), [ENTRY, stamp(encode_request(EntryType.TICK, HEADER), 5)]
     ),
-    "configurations": Hop(
+    "configurations": Decoder(
         decode, (ValueError,), [encode(CONFIGURATION), encode(Configuration(MEMBERS[:2], MEMBERS[:1], MEMBERS[2:]))]
     ),
 }
 
 
-@pytest.mark.parametrize("name", HOPS)
-def test_what_our_own_encoders_write_is_read(name: str) -> None:
-    hop = HOPS[name]
-    for data in hop.right:
-        assert hop.read(data) is not None
+@pytest.mark.parametrize("name", DECODERS)
+def test_valid_input_is_decoded(name: str) -> None:
+    decoder = DECODERS[name]
+    for data in decoder.valid:
+        assert decoder.read(data) is not None
 
 
-@pytest.mark.parametrize("name", HOPS)
-def test_almost_right_bytes_are_read_or_refused_by_name(name: str) -> None:
-    hop = HOPS[name]
+@pytest.mark.parametrize("name", DECODERS)
+def test_mutated_input_is_decoded_or_rejected(name: str) -> None:
+    decoder = DECODERS[name]
 
     @settings(max_examples=100, deadline=None)
-    @given(almost(hop.right))
+    @given(mutated(decoder.valid))
     def read(data: bytes) -> None:
-        with suppress(hop.refusals):
-            hop.read(data)
+        with suppress(decoder.errors):
+            decoder.read(data)
 
     read()
 
 
-@pytest.mark.parametrize("name", [name for name in HOPS if name not in ("records", "json requests", "envelopes")])
-def test_values_of_any_type_in_any_place_are_read_or_refused_by_name(name: str) -> None:
-    hop = HOPS[name]
+@pytest.mark.parametrize("name", [name for name in DECODERS if name not in ("records", "json requests", "envelopes")])
+def test_any_value_in_any_field_is_decoded_or_rejected(name: str) -> None:
+    decoder = DECODERS[name]
 
     @settings(max_examples=80, deadline=None)
-    @given(st.lists(st.integers(0, 14) | ANYTHING, max_size=9), st.sampled_from(hop.right), st.integers(0, 9))
-    def read(values: list[Any], right: bytes, kept: int) -> None:
-        known = msgpack.unpackb(right)
+    @given(st.lists(st.integers(0, 14) | ANYTHING, max_size=9), st.sampled_from(decoder.valid), st.integers(0, 9))
+    def read(values: list[Any], valid: bytes, kept: int) -> None:
+        known = msgpack.unpackb(valid)
         known = list(known.values()) if isinstance(known, dict) else known
-        with suppress(hop.refusals):
-            hop.read(msgpack.packb([*known[:kept], *values]))
+        with suppress(decoder.errors):
+            decoder.read(msgpack.packb([*known[:kept], *values]))
 
     read()
 
 
-@pytest.mark.parametrize("name", HOPS)
-def test_no_bytes_take_memory_out_of_proportion(name: str) -> None:
-    hop = HOPS[name]
+@pytest.mark.parametrize("name", DECODERS)
+def test_memory_use_is_linear_in_the_input_size(name: str) -> None:
+    decoder = DECODERS[name]
 
     @settings(max_examples=20, deadline=None)
-    @given(almost(hop.right))
+    @given(mutated(decoder.valid))
     def read(data: bytes) -> None:
-        def refused(data: bytes) -> Any:
-            with suppress(hop.refusals):
-                return hop.read(data)
+        def read_or_none(data: bytes) -> Any:
+            with suppress(decoder.errors):
+                return decoder.read(data)
             return None
 
-        in_proportion(refused, data)
+        with_memory_limit(read_or_none, data)
 
     read()

@@ -1,4 +1,4 @@
-"""Entries of the log: whatever stands in one, every node says and becomes the same, and goes on."""
+"""All replicas produce the same result and reach the same state for any log entry, valid or not."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import msgpack
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from fuzz.mutation import ANYTHING, almost, in_proportion
+from fuzz.mutation import ANYTHING, mutated, with_memory_limit
 from orderbook.book.commands import CancelOrder, DefinePair, Order, PairSpec, PlaceOrder, Side
 from orderbook.book.machine import OrderBook
 from orderbook.groups.settings import Settings, changed
@@ -22,8 +22,8 @@ from unit.groups.log_writer import LogWriter
 PAIR = "ETH/USDC"
 
 
-def begun() -> LogWriter:
-    """Two replicas with a pair, a session and orders that rest."""
+def prepared_log() -> LogWriter:
+    """Return the log of two replicas with a pair, a session and resting orders."""
     log = LogWriter(ReplicatedState(OrderBook()), ReplicatedState(OrderBook()))
     log.role = Role.ADMIN
     log.write(EntryType.PLAIN_COMMANDS, OrderBook().encode([DefinePair(PairSpec(PAIR))]), commands=1)
@@ -38,7 +38,7 @@ def body_of(*ids: int) -> bytes:
 
 
 BODIES = [body_of(11, 12, 13), body_of(14), OrderBook().encode([CancelOrder(1), CancelOrder(2)])]
-OF_ENTRIES = [
+ENTRY_BODIES = [
     *BODIES,
     msgpack.packb(["key", bytes(32), BODIES[0]]),
     msgpack.packb([5_000, True]),
@@ -50,11 +50,11 @@ TYPES = st.sampled_from([type for type in EntryType if type is not EntryType.SET
 
 
 @settings(max_examples=150, deadline=None)
-@given(st.lists(st.tuples(TYPES, almost(OF_ENTRIES), st.integers(0, 4), st.booleans()), min_size=1, max_size=6))
-def test_entries_with_almost_right_bodies_are_answered_alike(
+@given(st.lists(st.tuples(TYPES, mutated(ENTRY_BODIES), st.integers(0, 4), st.booleans()), min_size=1, max_size=6))
+def test_mutated_bodies_have_the_same_result_on_every_replica(
     steps: Sequence[tuple[EntryType, bytes, int, bool]],
 ) -> None:
-    log = begun()
+    log = prepared_log()
     for type, body, commands, in_session in steps:
         applied = log.write(type, body, session=2 if in_session else 0, first=1, commands=commands)
         assert len({state.state_hash for state in log.states}) == 1
@@ -66,31 +66,31 @@ def test_entries_with_almost_right_bodies_are_answered_alike(
 
 @settings(max_examples=150, deadline=None)
 @given(st.data())
-def test_almost_right_entries_end_alike_on_every_replica(data: st.DataObject) -> None:
-    """What no member can have encoded is refused by name, by all alike, before anything changed."""
-    log = begun()
-    entry = data.draw(almost([payload for _, payload in log.entries]))
+def test_mutated_entries_have_the_same_result_on_every_replica(data: st.DataObject) -> None:
+    """If an entry is malformed, all replicas raise the same error before they change their state."""
+    log = prepared_log()
+    entry = data.draw(mutated([payload for _, payload in log.entries]))
     before = log.states[0].state_hash
-    ends: list[Any] = []
+    results: list[Any] = []
     for state in log.states:
         try:
-            ends.append(state.apply(log.index + 1, entry))
+            results.append(state.apply(log.index + 1, entry))
         except (MalformedEnvelope, UnknownFormat) as error:
-            ends.append((type(error), str(error)))
+            results.append((type(error), str(error)))
             assert state.state_hash == before
-    assert ends[0] == ends[1]
+    assert results[0] == results[1]
     assert log.states[0].state_hash == log.states[1].state_hash
 
 
 @settings(max_examples=40, deadline=None)
-@given(almost(BODIES), st.integers(0, 5))
-def test_a_body_takes_no_memory_out_of_proportion(body: bytes, commands: int) -> None:
-    log = begun()
-    in_proportion(lambda body: log.write(EntryType.PLAIN_COMMANDS, body, commands=commands), body)
+@given(mutated(BODIES), st.integers(0, 5))
+def test_memory_use_is_linear_in_the_body_size(body: bytes, commands: int) -> None:
+    log = prepared_log()
+    with_memory_limit(lambda body: log.write(EntryType.PLAIN_COMMANDS, body, commands=commands), body)
 
 
 @settings(max_examples=100, deadline=None)
-@given(almost(OF_ENTRIES) | ANYTHING.map(msgpack.packb))
+@given(mutated(ENTRY_BODIES) | ANYTHING.map(msgpack.packb))
 def test_settings_are_changed_as_a_whole_or_not_at_all(body: bytes) -> None:
     new = changed(Settings(), body)
     assert new is None or {type(value) for value in new} == {int}
@@ -98,15 +98,15 @@ def test_settings_are_changed_as_a_whole_or_not_at_all(body: bytes) -> None:
 
 @settings(max_examples=60, deadline=None)
 @given(st.data())
-def test_chunks_of_a_snapshot_with_wrong_values_are_read_or_refused_by_name(data: st.DataObject) -> None:
-    """A node reads only chunks whose checksums are right, so these a faulty member wrote.
+def test_mutated_snapshot_chunks_are_restored_or_rejected(data: st.DataObject) -> None:
+    """A node verifies checksums first, so only a faulty member can produce such chunks.
 
-    What is read has the contents that were written, and nothing in it contradicts anything else.
+    If the restore succeeds, the book must be consistent and equal to the original.
     """
-    log = begun()
+    log = prepared_log()
     chunks = list(log.states[0].snapshot())
     place = data.draw(st.integers(0, len(chunks) - 1))
-    damaged = [*chunks[:place], data.draw(almost(chunks)), *chunks[place + 1 :]]
+    damaged = [*chunks[:place], data.draw(mutated(chunks)), *chunks[place + 1 :]]
     state = ReplicatedState(OrderBook())
     try:
         for _ in state.restore(damaged):
@@ -117,6 +117,6 @@ def test_chunks_of_a_snapshot_with_wrong_values_are_read_or_refused_by_name(data
     check_structure(state.machine)
 
 
-def test_the_entries_that_are_changed_here_are_right() -> None:
-    for _, payload in begun().entries:
+def test_the_original_entries_are_valid() -> None:
+    for _, payload in prepared_log().entries:
         assert decode_entry(payload).stamp

@@ -1,18 +1,21 @@
-"""Is there an order of all operations that explains what every client saw, and contradicts no clock?
+"""A linearizability checker.
 
-That is linearizability (Herlihy and Wing), decided by search: Wing and Gong's algorithm with Lowe's two improvements
-("Testing for linearizability"). An operation is placed just in time: only when one has to return, it and those that it
-depends on are given their places. And what was searched once is not searched again: a configuration is the moment, the
-state of the model, and which open operations have their places already.
+A history is linearizable (Herlihy and Wing) if some sequential order of its operations explains every answer and
+respects real time. The checker searches for this order with Wing and Gong's algorithm and Lowe's two improvements
+("Testing for linearizability"):
 
-An operation whose fate is not known (its client gave up) has no return: it may have its place anywhere after its
-call, or none. One that surely was not executed does not belong into the history at all.
+- Just-in-time linearization: an operation, and those that it depends on, are placed in the order only when it returns.
+- Memoization: each configuration is searched once. A configuration consists of the position in the history, the state
+  of the model, and the open operations that are already placed.
 
-Two more rules make the search short, and lose nothing:
+An operation with an unknown outcome never returns. It may be placed anywhere after its call, or left out. The history
+must not contain operations that are certain not to have been executed.
 
-- A read that is open and fits here takes its place at once: whatever order explains the history with it later explains
-  it with it here. (Not so a write that happens to leave the state as it is: its effect may be needed later.)
-- One whose fate is not known takes no place where it would leave the state as it is.
+Two more rules shorten the search without changing its result:
+
+- If an open read matches the current state, it is placed at once. Any valid order that places it later stays valid.
+  This does not hold for a write that leaves the current state unchanged, because its effect may be needed later.
+- An operation with an unknown outcome is not placed where it would leave the state unchanged.
 """
 
 from __future__ import annotations
@@ -27,7 +30,7 @@ MOST_CONFIGURATIONS = 300_000
 
 
 class Unknown:
-    """The answer of an operation that got none."""
+    """The placeholder for the answer of an operation with an unknown outcome."""
 
     def __repr__(self) -> str:
         return "UNKNOWN"
@@ -37,7 +40,7 @@ UNKNOWN = Unknown()
 
 
 class Operation(NamedTuple):
-    """What one client did, on one clock for all: from ``invoked`` to ``returned``, NEVER where it got no answer."""
+    """One call of a client. All clients use the same clock. If the outcome is unknown, ``returned`` is NEVER."""
 
     client: str
     call: Any
@@ -51,55 +54,56 @@ class Operation(NamedTuple):
 
 
 class Model(Protocol[State]):
-    """What the operations mean, one after the other."""
+    """The sequential specification of the operations."""
 
     def start(self) -> State:
-        """The state before the first one."""
+        """Return the initial state."""
         ...
 
     def step(self, state: State, call: Any, answer: Any) -> State | None:
-        """The state after ``call``; None if it would not give ``answer`` here. UNKNOWN is given by every call."""
+        """Return the state after ``call``, or None if ``answer`` is wrong in this state. UNKNOWN always matches."""
         ...
 
     def is_read(self, call: Any) -> bool:
-        """It leaves every state as it is."""
+        """Return whether ``call`` leaves every state unchanged."""
         ...
 
 
 class NotLinearizable(AssertionError):
-    """No order explains the history. ``stuck`` is the operation up to whose return some order still does."""
+    """No order explains the history. ``stuck`` is the first operation that returns and cannot be placed."""
 
     def __init__(self, stuck: Operation, before: Sequence[Operation], open_then: Sequence[Operation]) -> None:
-        lines = ["no order of these operations explains what the clients saw", "  the longest one that does:"]
+        lines = ["no order of these operations explains what the clients saw", "  longest valid prefix:"]
         lines += [f"    {operation}" for operation in before[-20:]]
-        lines += ["  then this one returns, and fits nowhere:", f"    {stuck}", "  while these are open:"]
+        lines += ["  operation that cannot be placed:", f"    {stuck}", "  concurrent operations:"]
         super().__init__("\n".join([*lines, *(f"    {operation}" for operation in open_then)]))
         self.stuck = stuck
 
 
 class Undecided(Exception):
-    """The search was given up after so many configurations."""
+    """The search exceeded its limit of configurations."""
 
 
 class _Configuration(NamedTuple):
-    position: int  # events that are behind
+    position: int  # number of calls and returns processed
     state: Any
-    placed: int  # bit n: the open operation n has its place
+    placed: int  # bit n is set if the open operation n is placed
 
 
 def linearize(history: Iterable[Operation], model: Model[Any], most: int = MOST_CONFIGURATIONS) -> list[Operation]:
-    """An order that explains the history. Raises NotLinearizable, Undecided, ValueError for times that run backwards.
+    """Return a sequential order that explains the history.
 
-    Operations of unknown fate that have no place in the order were not needed to explain it.
+    The order may omit operations with an unknown outcome. Raises NotLinearizable if no order exists, Undecided after
+    ``most`` configurations, and ValueError if an operation returns before it is invoked.
     """
     return _Search(list(history), model, most).run()
 
 
 def by_part(history: Iterable[Operation], part_of: Callable[[Any], Hashable]) -> dict[Hashable, list[Operation]]:
-    """The history of each part alone, by ``part_of(call)``.
+    """Partition the history by ``part_of(call)``.
 
-    Linearizability is local: the whole is linearizable if every part is, and the other way round. That holds only
-    where each operation touches one part and what it answers depends on nothing of another.
+    A history is linearizable if and only if every part is. This requires that each operation reads and writes only one
+    part.
     """
     parts: dict[Hashable, list[Operation]] = {}
     for operation in history:
@@ -111,11 +115,11 @@ class _Search:
     def __init__(self, history: list[Operation], model: Model[Any], most: int) -> None:
         for operation in history:
             if operation.returned < operation.invoked:
-                raise ValueError(f"it returns before it is invoked: {operation}")
+                raise ValueError(f"operation returns before it is invoked: {operation}")
         self._history = history
         self._model = model
         self._most = most
-        self._events = sorted(  # of one moment, calls first: they overlap
+        self._events = sorted(  # at equal times calls sort first, so the operations count as concurrent
             [(operation.invoked, 0, number) for number, operation in enumerate(history)]
             + [
                 (operation.returned, 1, number)
@@ -124,10 +128,10 @@ class _Search:
             ]
         )
         self._open = self._open_at_returns()
-        self._came: dict[_Configuration, tuple[_Configuration, int] | None] = {}
+        self._predecessors: dict[_Configuration, tuple[_Configuration, int] | None] = {}
 
     def _open_at_returns(self) -> dict[int, list[int]]:
-        """For each return, the operations that are open then: the one that returns, others by their returns."""
+        """Map the position of each return to the operations that are open then, sorted by return time."""
         found = {}
         open_now: dict[int, None] = {}
         for position, (_, is_return, number) in enumerate(self._events):
@@ -140,7 +144,7 @@ class _Search:
 
     def run(self) -> list[Operation]:
         first = _Configuration(0, self._model.start(), 0)
-        self._came[first] = None
+        self._predecessors[first] = None
         stack = [first]
         furthest = (0, first)
         while stack:
@@ -152,10 +156,10 @@ class _Search:
                 furthest = (position, found)
             for number, state in self._choices(position, found.state, placed):
                 following = _Configuration(position, state, placed | 1 << number)
-                if following not in self._came:
-                    self._came[following] = (found, number)
+                if following not in self._predecessors:
+                    self._predecessors[following] = (found, number)
                     stack.append(following)
-            if len(self._came) > self._most:
+            if len(self._predecessors) > self._most:
                 raise Undecided(f"after {self._most} configurations of {len(self._history)} operations")
         position, found = furthest
         stuck = self._history[self._events[position][2]]
@@ -163,7 +167,7 @@ class _Search:
         raise NotLinearizable(stuck, self._order(found), open_then)
 
     def _advance(self, found: _Configuration) -> tuple[int, int]:
-        """Up to the next return of an operation that has no place yet."""
+        """Skip to the next return of an operation that is not placed yet."""
         position, placed = found.position, found.placed
         while position < len(self._events):
             _, is_return, number = self._events[position]
@@ -175,7 +179,7 @@ class _Search:
         return position, placed
 
     def _choices(self, position: int, state: Any, placed: int) -> list[tuple[int, Any]]:
-        """What may have its place next, the likeliest last: the search goes on with that one."""
+        """Return the operations that can be placed next. The likeliest is last, so the search tries it first."""
         choices = []
         for number in self._open[position]:
             if placed >> number & 1:
@@ -193,10 +197,10 @@ class _Search:
 
     def _order(self, found: _Configuration) -> list[Operation]:
         order = []
-        step = self._came[found]
+        step = self._predecessors[found]
         while step is not None:
             found, number = step
             order.append(self._history[number])
-            step = self._came[found]
+            step = self._predecessors[found]
         order.reverse()
         return order

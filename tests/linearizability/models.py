@@ -1,4 +1,4 @@
-"""What clients of the simulated and of the real groups do, one operation after the other, as plainly as can be said."""
+"""Sequential models of the state machines, for histories of simulated and real groups."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from property.book.naive import BID, NaiveBook, Resting
 
 
 class Observed(NamedTuple):
-    """The call of a reader; its answer is the whole of what the model says."""
+    """A read. Its answer is the whole observable state of the model."""
 
 
 class _ObservedModel:
@@ -22,7 +22,7 @@ Registers = tuple[tuple[str, int], ...]
 
 
 class RegisterModel(_ObservedModel):
-    """Batches of ``[key, "put", value]`` and ``[key, "add", n]``: each answers with the value that the key then has."""
+    """Executes batches of ``[key, "put", value]`` and ``[key, "add", n]``. Each command returns the new value."""
 
     def start(self) -> Registers:
         return ()
@@ -31,22 +31,23 @@ class RegisterModel(_ObservedModel):
         if isinstance(call, Observed):
             return state if answer is UNKNOWN or answer == state else None
         values = dict(state)
-        said = []
+        results = []
         for key, verb, number in call:
             values[key] = number if verb == "put" else values.get(key, 0) + number
-            said.append((key, values[key]))
-        return tuple(sorted(values.items())) if answer is UNKNOWN or answer == tuple(said) else None
+            results.append((key, values[key]))
+        return tuple(sorted(values.items())) if answer is UNKNOWN or answer == tuple(results) else None
 
 
 RestingOrder = tuple[int, int, int, int, int, str, bool, int]
 
 
 class BookModel(_ObservedModel):
-    """Batches of the book's positional commands for one pair, without expiry; answers in ``market.short``'s words.
+    """Executes batches of positional commands for one pair, without expiry. Answers use the format of ``market.short``.
 
-    The state is the resting orders by side, price and place in the queue. In which order they came to different levels
-    is left out: it changes nothing but the order of what a cancel of all cancels, and that is not compared.
-    A reader sees how many orders rest, and the best ``depth`` levels of each side as (price, quantity, orders).
+    The state is the resting orders, sorted by side, price and queue position. It omits the arrival order across price
+    levels. That order affects only the sequence of events in a mass cancel, which is not compared.
+
+    A read returns the number of resting orders and the best ``depth`` levels of each side as (price, quantity, orders).
     """
 
     def __init__(self, depth: int = 3) -> None:
@@ -59,8 +60,8 @@ class BookModel(_ObservedModel):
         if isinstance(call, Observed):
             return state if answer is UNKNOWN or answer == self.observed(state) else None
         book = _book_of(state)
-        said = [line for row in call for line in book.run(tuple(row), 0)]
-        if answer is not UNKNOWN and _without_arrivals(answer) != _without_arrivals(said):
+        results = [line for row in call for line in book.run(tuple(row), 0)]
+        if answer is not UNKNOWN and _sort_mass_cancels(answer) != _sort_mass_cancels(results):
             return None
         return _state_of(book)
 
@@ -77,11 +78,11 @@ class BookModel(_ObservedModel):
         return (len(state), *sides)
 
 
-def _without_arrivals(said: Sequence[str]) -> list[str]:
-    """What is cancelled together, sorted."""
+def _sort_mass_cancels(results: Sequence[str]) -> list[str]:
+    """Sort the events of each mass cancel, so that they don't depend on the arrival order."""
     lines: list[str] = []
-    together = 0  # lines at the end that may belong to a cancel of all
-    for line in said:
+    together = 0  # number of trailing lines that may belong to a mass cancel
+    for line in results:
         if line.startswith("cancelled_all"):
             lines[len(lines) - together :] = sorted(lines[len(lines) - together :])
         lines.append(line)

@@ -1,4 +1,4 @@
-"""Real time and places in a log: what began after something else had ended comes after it, there too."""
+"""The log must respect real time: if an operation starts after another one has ended, it comes later in the log."""
 
 from __future__ import annotations
 
@@ -7,9 +7,10 @@ from typing import NamedTuple
 
 
 class Timed(NamedTuple):
-    """An operation that was answered. ``index``: its place in the log, and for a read the place that it saw.
+    """An answered operation. All times come from one clock, in any unit.
 
-    Times are of one clock, in any unit. A write stands behind all places below its own; a read has seen its own."""
+    A write has the ``index`` of its entry and follows all lower indexes. A read has the last ``index`` that it saw.
+    """
 
     invoked: float
     returned: float
@@ -19,7 +20,7 @@ class Timed(NamedTuple):
 
 
 def contradiction(operations: Iterable[Timed]) -> str | None:
-    """The first operation that real time and the log order differently, in words; None if there is none."""
+    """Describe the first operation that the log and real time order differently, or return None."""
     timed = list(operations)
     ended = sorted((each.returned, each.index, each.name) for each in timed)
     began = sorted((each.invoked, each.index if each.is_read else each.index - 1, each.name) for each in timed)

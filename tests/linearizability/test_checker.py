@@ -1,4 +1,4 @@
-"""The checker tells good histories from bad ones: known ones, all small ones against brute force, and mutated ones."""
+"""The checker classifies known histories, small random ones and corrupted ones correctly."""
 
 import itertools
 from random import Random
@@ -11,7 +11,7 @@ PUT, GET = "put", "get"
 
 
 class Register:
-    """One register that begins as 0."""
+    """One register with the initial value 0."""
 
     def start(self):
         return 0
@@ -37,39 +37,39 @@ def get(client, value, invoked, returned):
     return Operation(client, GET, value, invoked, returned)
 
 
-def explains(*history):
+def find_order(*history):
     try:
         return linearize(history, Register())
     except NotLinearizable:
         return None
 
 
-# --- histories that are known -----------------------------------------------------------------------------------------
+# --- known histories --------------------------------------------------------------------------------------------------
 
 
 GOOD = {
-    "nothing": [],
-    "one after the other": [put("a", 1, 0, 1), get("b", 1, 2, 3)],
-    "a read beside a write sees it": [put("a", 1, 0, 10), get("b", 1, 1, 2)],
-    "a read beside a write does not see it": [put("a", 1, 0, 10), get("b", 0, 1, 2)],
-    "two writes side by side, the later call first": [put("a", 1, 0, 5), put("b", 2, 1, 5), get("c", 1, 6, 7)],
-    "a write without an answer that happened": [lost_put("a", 1, 0), get("b", 1, 1, 2)],
-    "a write without an answer that did not": [lost_put("a", 1, 0), get("b", 0, 1, 2)],
+    "an empty history": [],
+    "sequential operations": [put("a", 1, 0, 1), get("b", 1, 2, 3)],
+    "a read sees a concurrent write": [put("a", 1, 0, 10), get("b", 1, 1, 2)],
+    "a read misses a concurrent write": [put("a", 1, 0, 10), get("b", 0, 1, 2)],
+    "concurrent writes in reverse call order": [put("a", 1, 0, 5), put("b", 2, 1, 5), get("c", 1, 6, 7)],
+    "an unanswered write that was executed": [lost_put("a", 1, 0), get("b", 1, 1, 2)],
+    "an unanswered write that was not executed": [lost_put("a", 1, 0), get("b", 0, 1, 2)],
     "a write without an answer that happens much later": [
         lost_put("a", 1, 0),
         put("b", 2, 1, 2),
         get("b", 2, 3, 4),
         get("b", 1, 5, 6),
     ],
-    "the end of one and the beginning of another at one moment": [put("a", 1, 0, 1), get("b", 0, 1, 2)],
-    "reads beside a write that turn once": [put("a", 1, 0, 9), get("b", 0, 1, 2), get("c", 1, 3, 4), get("b", 1, 5, 6)],
+    "a return and a call at the same time": [put("a", 1, 0, 1), get("b", 0, 1, 2)],
+    "old, then new value during a write": [put("a", 1, 0, 9), get("b", 0, 1, 2), get("c", 1, 3, 4), get("b", 1, 5, 6)],
 }
 BAD = {
-    "a value that nobody wrote": [get("a", 7, 0, 1)],
+    "a value that was never written": [get("a", 7, 0, 1)],
     "a stale read": [put("a", 1, 0, 1), get("b", 0, 2, 3)],
     "a lost write": [put("a", 1, 0, 1), put("a", 2, 2, 3), get("b", 1, 4, 5)],
     "a write that is seen before it begins": [get("b", 1, 0, 1), put("a", 1, 2, 3)],
-    "reads that turn back": [put("a", 1, 0, 9), get("b", 1, 1, 2), get("c", 0, 3, 4)],
+    "new, then old value during a write": [put("a", 1, 0, 9), get("b", 1, 1, 2), get("c", 0, 3, 4)],
     "two readers that see two writes in two orders": [
         put("a", 1, 0, 1),
         put("b", 2, 0, 1),
@@ -89,19 +89,19 @@ BAD = {
 
 
 @pytest.mark.parametrize("name", GOOD)
-def test_a_good_history_is_explained(name):
-    order = explains(*GOOD[name])
+def test_a_linearizable_history_is_accepted(name):
+    order = find_order(*GOOD[name])
     assert order is not None
     assert_explains(order, GOOD[name])
 
 
 @pytest.mark.parametrize("name", BAD)
-def test_a_bad_history_is_refused(name):
-    assert explains(*BAD[name]) is None
+def test_a_non_linearizable_history_is_rejected(name):
+    assert find_order(*BAD[name]) is None
 
 
 def assert_explains(order, history):
-    """Every operation with an answer is in it once, each fits its place, and no clock contradicts it."""
+    """Check that the order contains each answered operation once, matches the model and respects real time."""
     model, state = Register(), 0
     for place, operation in enumerate(order):
         state = model.step(state, operation.call, operation.answer)
@@ -111,25 +111,25 @@ def assert_explains(order, history):
     assert len(order) == len(set(map(id, order)))
 
 
-def test_the_refusal_says_which_operation_fits_nowhere():
-    with pytest.raises(NotLinearizable) as refusal:
+def test_the_error_names_the_operation_that_cannot_be_placed():
+    with pytest.raises(NotLinearizable) as raised:
         linearize(BAD["a lost write"], Register())
-    assert refusal.value.stuck == get("b", 1, 4, 5)
-    assert "b [4.000000, 5.000000] 'get' -> 1" in str(refusal.value)
+    assert raised.value.stuck == get("b", 1, 4, 5)
+    assert "b [4.000000, 5.000000] 'get' -> 1" in str(raised.value)
 
 
-def test_times_that_run_backwards_are_no_history():
+def test_a_return_before_its_call_is_rejected():
     with pytest.raises(ValueError, match="before it is invoked"):
         linearize([put("a", 1, 5, 4)], Register())
 
 
-def test_a_search_that_is_too_long_is_given_up_and_says_so():
+def test_a_search_beyond_the_limit_is_undecided():
     history = [put(f"c{number}", number, 0, 10) for number in range(12)] + [get("z", 99, 11, 12)]
     with pytest.raises(Undecided, match="after 500 configurations of 13 operations"):
         linearize(history, Register(), most=500)
 
 
-def test_parts_are_judged_alone():
+def test_a_history_is_partitioned_by_key():
     history = [Operation("a", ("x", 1), "ok", 0, 1), Operation("a", ("y", 2), "ok", 2, 3)]
     assert by_part(history, lambda call: call[0]) == {"x": history[:1], "y": history[1:]}
 
@@ -137,14 +137,14 @@ def test_parts_are_judged_alone():
 # --- against brute force ----------------------------------------------------------------------------------------------
 
 
-def explained_by_trying_all(history):
-    """Every order of every choice of the operations without an answer."""
+def linearizable_by_brute_force(history):
+    """Try every order with every subset of the unanswered operations."""
     model = Register()
-    sure = [operation for operation in history if operation.returned < NEVER]
+    answered = [operation for operation in history if operation.returned < NEVER]
     lost = [operation for operation in history if operation.returned == NEVER]
     for count in range(len(lost) + 1):
         for chosen in itertools.combinations(lost, count):
-            for order in itertools.permutations([*sure, *chosen]):
+            for order in itertools.permutations([*answered, *chosen]):
                 if any(b.returned < a.invoked for a, b in itertools.combinations(order, 2)):
                     continue
                 state = model.start()
@@ -169,24 +169,24 @@ def any_history(random, size):
 
 
 @pytest.mark.parametrize("seed", range(8))
-def test_it_says_what_trying_all_orders_says(seed):
+def test_the_checker_agrees_with_brute_force(seed):
     random = Random(seed)
     good = 0
     for _ in range(150):
         history = any_history(random, random.randrange(1, 7))
-        order = explains(*history)
-        assert (order is not None) == explained_by_trying_all(history), history
+        order = find_order(*history)
+        assert (order is not None) == linearizable_by_brute_force(history), history
         if order is not None:
             good += 1
             assert_explains(order, history)
-    assert 20 < good < 130, "both kinds of histories were tried"
+    assert 20 < good < 130, "the sample must contain valid and invalid histories"
 
 
-# --- real histories, and what becomes of them when one answer is changed ---------------------------------------------
+# --- generated histories and their corruptions ------------------------------------------------------------------------
 
 
 class Counter:
-    """Adds; each answers with the sum: every change of an answer is a lie."""
+    """Each call adds a number and returns the sum, so a changed answer makes the history invalid."""
 
     def start(self):
         return 0
@@ -198,8 +198,8 @@ class Counter:
         return False
 
 
-def real_history(random, size):
-    """What clients of a counter see whose operations happen at one moment somewhere between call and return."""
+def valid_history(random, size):
+    """Generate a history of a counter in which each operation takes effect between its call and its return."""
     now, total = 0.0, 0
     moments = []
     for number in range(size):
@@ -215,9 +215,9 @@ def real_history(random, size):
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_a_real_history_is_good_and_with_one_changed_answer_bad(seed):
+def test_one_changed_answer_invalidates_a_history(seed):
     random = Random(seed)
-    history = real_history(random, 80)
+    history = valid_history(random, 80)
     assert len(linearize(history, Counter())) >= sum(operation.returned < NEVER for operation in history)
     place = random.choice([place for place, operation in enumerate(history) if operation.returned < NEVER])
     changed = list(history)
@@ -227,17 +227,17 @@ def test_a_real_history_is_good_and_with_one_changed_answer_bad(seed):
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_a_real_history_with_one_operation_left_out_is_bad(seed):
-    """As if a write had been done that nobody asked for, or an answer were of an operation that was lost."""
+def test_one_missing_operation_invalidates_a_history(seed):
+    """The remaining answers then include a write that no client requested."""
     random = Random(seed)
-    history = real_history(random, 60)
-    sure = [operation for operation in history if operation.returned < NEVER]
-    gone = random.choice(sure[:-15])  # others see its sum
+    history = valid_history(random, 60)
+    answered = [operation for operation in history if operation.returned < NEVER]
+    gone = random.choice(answered[:-15])  # later answers include its amount
     with pytest.raises(NotLinearizable):
         linearize([operation for operation in history if operation is not gone], Counter())
 
 
-def test_a_long_history_with_little_beside_each_other_is_quick():
-    history = real_history(Random(1), 4000)
+def test_a_long_history_with_little_concurrency_needs_a_short_search():
+    history = valid_history(Random(1), 4000)
     order = linearize(history, Counter(), most=20_000)
     assert len(order) > 3500

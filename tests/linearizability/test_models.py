@@ -1,4 +1,4 @@
-"""The models mean what the machines do: one client after another, on the real machines."""
+"""The models behave like the real state machines in sequential histories."""
 
 from random import Random
 
@@ -17,7 +17,7 @@ def place(id, side, price, quantity, trader="alice"):
     return [1, id, PAIR, side, price, quantity, trader, None, None, None, None, None]
 
 
-def test_registers_answer_with_what_they_then_hold():
+def test_registers_return_their_new_values():
     model = RegisterModel()
     state = model.step((), [["k", "put", 3], ["k", "add", 4]], (("k", 3), ("k", 7)))
     assert state == (("k", 7),)
@@ -27,7 +27,7 @@ def test_registers_answer_with_what_they_then_hold():
     assert model.step(state, Observed(), ()) is None
 
 
-def test_a_book_fills_and_shows_what_is_left():
+def test_a_fill_reduces_the_resting_quantity():
     model = BookModel()
     state = model.step((), [place(1, BID, 100, 5)], ("accepted 1 rests 5",))
     assert state is not None
@@ -35,11 +35,11 @@ def test_a_book_fills_and_shows_what_is_left():
     after = model.step(state, [place(2, 2, 99, 2, "bob")], ("accepted 2 rests 0", "fill 1x2 2@100"))
     assert after is not None
     assert model.step(after, Observed(), (1, ((100, 3, 1),), ())) == after
-    assert model.step(after, [[2, 1, None]], ("cancelled 1 5 requested",)) is None, "two of them are filled"
+    assert model.step(after, [[2, 1, None]], ("cancelled 1 5 requested",)) is None, "2 of the 5 lots are filled"
     assert model.step(after, [[2, 1, None]], ("cancelled 1 3 requested",)) == ()
 
 
-def test_in_which_order_different_levels_began_is_forgotten():
+def test_arrival_order_matters_only_within_a_price_level():
     model = BookModel()
     one = model.step((), [place(1, BID, 100, 5), place(2, BID, 99, 5)], UNKNOWN)
     other = model.step((), [place(2, BID, 99, 5), place(1, BID, 100, 5)], UNKNOWN)
@@ -50,7 +50,7 @@ def test_in_which_order_different_levels_began_is_forgotten():
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_the_book_says_what_the_engine_says(seed):
+def test_the_book_model_agrees_with_the_engine(seed):
     random, market, model = Random(seed), Market(), BookModel(depth=1000)
     state = model.start()
     for number in range(120):

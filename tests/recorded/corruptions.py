@@ -1,4 +1,4 @@
-"""Lies about a history: each makes of a true one another that can't be. Oracles that let one pass have no teeth."""
+"""Corruptions that turn a valid history into an impossible one, to test that the oracles detect them."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def drop_an_acknowledged_fill(history: History) -> History:
 
 
 def swap_two_answers(history: History) -> History:
-    one, other = _two_alike(history)
+    one, other = _two_with_different_answers(history)
     swapped = _changed(history, one, events=other.events, index=other.index)
     return _changed(swapped, other, events=one.events, index=one.index)
 
@@ -30,7 +30,7 @@ def change_the_quantity_of_a_fill(history: History) -> History:
 
 
 def answer_a_strong_read_from_the_past(history: History) -> History:
-    """The last one, with what the first one that saw anything else had seen."""
+    """Give the last strong read the answer of the earliest read that saw different levels."""
     last = max((read for read in history.reads if read.strong), key=lambda read: read.invoked)
     alike = sorted((read for read in history.reads if read.pair == last.pair), key=lambda read: read.index)
     old = next(read for read in alike if read.levels != last.levels and read.returned < last.invoked)
@@ -38,8 +38,8 @@ def answer_a_strong_read_from_the_past(history: History) -> History:
     return history._replace(reads=tuple(stale if read is last else read for read in history.reads))
 
 
-def let_a_late_command_be_an_early_one(history: History) -> History:
-    """It traded with an order that was placed later than it returned."""
+def backdate_a_command(history: History) -> History:
+    """Move a command back in time, so that it returns before its maker was placed."""
     write = _middle(history, "fill", from_the_end=True)
     first = min(other.invoked for other in history.writes)
     return _changed(history, write, invoked=first - 2.0, returned=first - 1.0)
@@ -51,7 +51,7 @@ def lose_an_acknowledged_command(history: History) -> History:
 
 
 def run_a_command_twice(history: History) -> History:
-    """Behind the last entry, with the events of the first time."""
+    """Append a copy of a command's events after the last entry."""
     twice = _middle(history, "accepted").events
     again = [{**event, "sequence": [history.index + 1, place]} for place, event in enumerate(twice)]
     longer = _consumed(history, lambda events: [*(e for e in events if e["sequence"][0] <= history.index), *again])
@@ -59,12 +59,12 @@ def run_a_command_twice(history: History) -> History:
     return longer._replace(index=history.index + 1, consumed=consumed)
 
 
-def run_what_was_unavailable(history: History) -> History:
+def mark_an_executed_write_unavailable(history: History) -> History:
     return _changed(history, _middle(history, "fill"), outcome="unavailable", index=0, events=())
 
 
 def lose_an_event(history: History) -> History:
-    """Of one consumer, and none that begins an entry: its neighbours don't show it."""
+    """Remove one event of a multi-event entry from one consumer."""
     return _consumed_by_one(history, lambda events, place: [*events[:place], *events[place + 1 :]])
 
 
@@ -83,10 +83,10 @@ BY_CLIENTS: tuple[Corruption, ...] = (
     swap_two_answers,
     change_the_quantity_of_a_fill,
     answer_a_strong_read_from_the_past,
-    let_a_late_command_be_an_early_one,
-    run_what_was_unavailable,
+    backdate_a_command,
+    mark_an_executed_write_unavailable,
 )
-"""Both oracles have to refuse these."""
+"""Both oracles must detect these corruptions."""
 
 OF_THE_LOG: tuple[Corruption, ...] = (
     lose_an_acknowledged_command,
@@ -95,18 +95,18 @@ OF_THE_LOG: tuple[Corruption, ...] = (
     repeat_an_event,
     swap_two_events,
 )
-"""Clients see nothing of these: the black box can't know."""
+"""These corruptions don't change any answer to a client, so only ``check_log`` can detect them."""
 
 
 def _middle(history: History, kind: str, *, from_the_end: bool = False) -> Write:
-    """An answered write with such an event, the one in the middle of the history."""
+    """Return the middle one of the answered writes with an event of this kind, or the last with ``from_the_end``."""
     found = [write for write in history.writes if write.answered and any(e["event"] == kind for e in write.events)]
-    assert found, f"nobody was answered {kind}"
+    assert found, f"no answer contains an event of kind {kind}"
     return max(found, key=lambda write: write.index) if from_the_end else found[len(found) // 2]
 
 
-def _two_alike(history: History) -> tuple[Write, Write]:
-    """Two single orders of one pair, one of which traded otherwise than the other."""
+def _two_with_different_answers(history: History) -> tuple[Write, Write]:
+    """Return two single-command writes of one pair with different numbers of events."""
     single = [write for write in history.writes if write.answered and len(write.rows) == 1]
     return next(
         (one, other)
@@ -121,13 +121,13 @@ def _changed(history: History, write: Write, **changes: object) -> History:
 
 
 def _consumed(history: History, change: Callable[[list[Document]], list[Document]]) -> History:
-    """All consumers read otherwise."""
+    """Apply ``change`` to the events of all consumers."""
     consumed = tuple(one._replace(events=tuple(change(list(one.events)))) for one in history.consumed)
     return history._replace(consumed=consumed)
 
 
 def _consumed_by_one(history: History, change: Callable[[list[Document], int], list[Document]]) -> History:
-    """One consumer reads otherwise where an entry has more than one event: ``change`` gets the place of its first."""
+    """Apply ``change`` to the events of the first consumer, at the position of two events of the same entry."""
     first, *others = history.consumed
     events = list(first.events)
     place = next(

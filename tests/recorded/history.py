@@ -1,7 +1,7 @@
-"""What ``recorder`` wrote down, read back. Nothing is judged here.
+"""Parses the output of ``recorder``.
 
-A command is in its positional form, an event is the JSON document that clients get, with its ``sequence``; times are
-seconds of one clock.
+Commands are in positional form. Events are the JSON documents that clients receive, including ``sequence``. Times are
+in seconds and come from one clock.
 """
 
 from __future__ import annotations
@@ -14,18 +14,20 @@ from orderbook.book import to_json
 
 Sequence = tuple[int, int]  # (log index, ordinal)
 Document = dict[str, Any]
-OF_ORDERS = (
+ORDER_EVENTS = (
     "accepted",
     "rejected",
     "fill",
     "cancelled",
     "amended",
-)  # kinds of events that these clients' commands have
+)  # the kinds of events that the recorder's commands produce
 
 
 class Write(NamedTuple):
-    """Commands of one pair in one entry of the log. ``outcome``: answered, unavailable or outcome_unknown; ``index``
-    and ``events`` are of an answer."""
+    """Commands for one pair in one log entry.
+
+    ``outcome`` is answered, unavailable or outcome_unknown. Only an answered write has ``index`` and ``events``.
+    """
 
     client: str
     pair: str
@@ -45,8 +47,11 @@ class Write(NamedTuple):
 
 
 class Read(NamedTuple):
-    """Of all levels of one pair: ``levels`` of both sides, bids first, as (price, quantity, orders), best first. A weak
-    one asked for a state of ``min_index`` at least."""
+    """A read of all price levels of one pair.
+
+    ``levels`` contains the bids and then the asks as (price, quantity, orders), best first. A weak read requested a
+    state at ``min_index`` or later.
+    """
 
     client: str
     pair: str
@@ -63,17 +68,16 @@ class Read(NamedTuple):
 
 
 class Consumed(NamedTuple):
-    """What one consumer read, in the order in which it did: from ``begin`` on, up to ``end``. ``holes``: what it was
-    told of those."""
+    """The events that one consumer received from ``begin`` to ``end``, in order, and the gaps its feed reported."""
 
     begin: Sequence
     end: Sequence
     events: tuple[Document, ...]
-    holes: tuple[str, ...]
+    gaps: tuple[str, ...]
 
 
 class History(NamedTuple):
-    """``index``: of a strong read that began when everything else had ended."""
+    """A complete recording. ``index`` comes from a strong read that started after all other operations had ended."""
 
     writes: tuple[Write, ...]
     reads: tuple[Read, ...]
@@ -81,31 +85,31 @@ class History(NamedTuple):
     index: int
 
     def counts(self) -> dict[str, int]:
-        """How many operations of each kind and outcome; and how many began while others were under way."""
+        """Count the operations by kind and outcome, and those that started while another was in progress."""
         found = {"reads": len(self.reads), "strong reads": sum(read.strong for read in self.reads)}
         for outcome in ("answered", "unavailable", "outcome_unknown"):
             found[f"writes {outcome}"] = sum(write.outcome == outcome for write in self.writes)
         found["fills answered"] = sum(event["event"] == "fill" for write in self.writes for event in write.events)
-        newest, found["begun beside others"] = -1.0, 0
+        newest, found["concurrent operations"] = -1.0, 0
         for operation in sorted((*self.writes, *self.reads), key=lambda operation: operation.invoked):
-            found["begun beside others"] += operation.invoked < newest
+            found["concurrent operations"] += operation.invoked < newest
             newest = max(newest, operation.returned)
         return found
 
 
 class Unfinished(AssertionError):
-    """The recorder did not come to its end."""
+    """The output of the recorder is incomplete."""
 
 
 def parse(text: str) -> History:
-    """Raises Unfinished."""
+    """Parse the output of the recorder. Raise Unfinished if the ``begin`` or ``end`` line is missing."""
     lines = [json.loads(line) for line in text.splitlines() if line.startswith("{")]
     if not lines or "begin" not in lines[0] or "end" not in lines[-1]:
-        raise Unfinished(f"a history without beginning or end: {text[:200]} ... {text[-3000:]}")
+        raise Unfinished(f"the history lacks its begin or end line: {text[:200]} ... {text[-3000:]}")
     begin, end = lines[0]["begin"], lines[-1]["end"]
     operations = [line["operation"] for line in lines if "operation" in line]
     consumed = tuple(
-        Consumed(tuple(first), tuple(last), tuple(_events(lines, number)), tuple(_holes(lines, number)))
+        Consumed(tuple(first), tuple(last), tuple(_events(lines, number)), tuple(_gaps(lines, number)))
         for number, (first, last) in enumerate(zip(begin["consumers"], end["consumers"], strict=True))
     )
     writes = tuple(_write(one) for one in operations if "rows" in one)
@@ -119,7 +123,7 @@ def _events(lines: Iterable[Document], consumer: int) -> Iterable[Document]:
             yield to_json(tuple(fields), sequence=(index, ordinal))
 
 
-def _holes(lines: Iterable[Document], consumer: int) -> Iterable[str]:
+def _gaps(lines: Iterable[Document], consumer: int) -> Iterable[str]:
     return (line["broken"][1] for line in lines if "broken" in line and line["broken"][0] == consumer)
 
 

@@ -1,12 +1,16 @@
-"""Can what recorded clients saw be so? Two oracles answer, and neither believes the group.
+"""Two independent checks of a recorded history.
 
-- ``check_log`` holds it against the log, as the consumers' events tell of it: each acknowledged command stands there
-  once, with the events of its answer; an uncertain one at most once; one that was Unavailable nowhere; there is nothing
-  else. A naive matcher that runs the commands in the order of the log says the same events. Real time never contradicts
-  the log's order, and a read saw the state at its index, a strong one with all that had ended before. The consumers
-  read every event, once, in order.
-- ``check_black_box`` looks for an order of all operations that explains what clients saw, pair by pair: an order's
-  commands concern one pair, ids are disjoint. It knows nothing of indexes and events.
+``check_log`` reconstructs the log from the events that the consumers received, and checks these properties:
+
+- Each consumer received every event once and in order.
+- An acknowledged command is in the log once, with the events of its answer. A command with an unknown outcome is in it
+  at most once. The log contains no other commands, in particular none that failed with Unavailable.
+- A naive matcher produces the same events when it executes the commands in log order.
+- The log order respects real time.
+- A read saw the state at its index. A strong read saw all operations that had ended before it started.
+
+``check_black_box`` checks linearizability from the answers alone, without log indexes or feeds. It checks each pair
+separately, because all commands for an order concern one pair and order ids are unique.
 """
 
 from __future__ import annotations
@@ -20,18 +24,18 @@ from linearizability.models import Observed
 from linearizability.real_time import Timed, contradiction
 from process.histories import HttpBookModel, in_words
 from property.book.naive import ASK, BID, NaiveBook
-from recorded.history import OF_ORDERS, Document, History, Read, Write
+from recorded.history import ORDER_EVENTS, Document, History, Read, Write
 
 DEPTH = 1000
-Log = Mapping[int, list[Document]]  # by index, the events of an entry that are of orders
+Log = Mapping[int, list[Document]]  # log index -> the order events of that entry
 
 
 class HistoryBroken(AssertionError):
-    """A client or a consumer was told what is not so."""
+    """A client or a consumer received a wrong result."""
 
 
 def check(history: History) -> None:
-    """Both oracles. Raises HistoryBroken, NotLinearizable, Undecided."""
+    """Run both oracles. Raises HistoryBroken, NotLinearizable or Undecided."""
     check_log(history)
     check_black_box(history)
 
@@ -40,14 +44,17 @@ def check(history: History) -> None:
 
 
 def check_black_box(history: History) -> None:
-    """Raises NotLinearizable, Undecided."""
+    """Check that the history of each pair is linearizable. Raises NotLinearizable or Undecided."""
     for operations in operations_by_pair(history).values():
         linearize(operations, HttpBookModel(DEPTH))
 
 
 def operations_by_pair(history: History) -> dict[str, list[Operation]]:
-    """What surely was not executed is left out; what has no answer has no return; a weak read promises no place in
-    time."""
+    """Convert the history to operations for the checker.
+
+    Unavailable writes are omitted because they were not executed, and weak reads because they may be stale. A write
+    with an unknown outcome never returns.
+    """
     found: dict[str, list[Operation]] = {}
     for write in history.writes:
         if write.outcome != "unavailable":
@@ -65,7 +72,7 @@ def operations_by_pair(history: History) -> dict[str, list[Operation]]:
 
 
 def check_log(history: History) -> None:
-    """Raises HistoryBroken."""
+    """Compare the history with the log. Raises HistoryBroken."""
     log = _log(history)
     places = _places(history, log)
     _check_matching(history, log, places)
@@ -73,11 +80,11 @@ def check_log(history: History) -> None:
 
 
 def _log(history: History) -> Log:
-    """What all consumers have read alike."""
+    """Reconstruct the log, and check that all consumers received the same events without gaps."""
     logs = []
     for number, consumed in enumerate(history.consumed):
-        if consumed.holes:
-            raise HistoryBroken(f"consumer {number} was told of a hole: {consumed.holes}")
+        if consumed.gaps:
+            raise HistoryBroken(f"the feed of consumer {number} reported gaps: {consumed.gaps}")
         if consumed.end <= (history.index, 0):
             raise HistoryBroken(f"consumer {number} ended at {consumed.end}, before {history.index}")
         log: dict[int, list[Document]] = {}
@@ -87,7 +94,7 @@ def _log(history: History) -> Log:
             if ordinal != (last[1] + 1 if index == last[0] else 0) or index < last[0]:
                 raise HistoryBroken(f"consumer {number} read {place} after {last}")
             last = place
-            if event["event"] in OF_ORDERS:
+            if event["event"] in ORDER_EVENTS:
                 log.setdefault(index, []).append(event)
         logs.append({index: entry for index, entry in log.items() if index <= history.index})
     for number, log in enumerate(logs[1:], start=1):
@@ -100,26 +107,28 @@ def _log(history: History) -> Log:
 
 
 def _places(history: History, log: Log) -> dict[int, Write]:
-    """Whose each entry is. An operation of unknown fate is told by what it did to which orders: its client did nothing
-    else to them afterwards."""
+    """Map each log index to the write that produced its entry.
+
+    A write with an unknown outcome is identified by its order ids, which its client never uses again.
+    """
     places: dict[int, Write] = {}
     for write in history.writes:
         if not write.answered:
             continue
         if write.index in places:
-            raise HistoryBroken(f"{write} and {places[write.index]} have one place")
+            raise HistoryBroken(f"{write} and {places[write.index]} have the same log index")
         if write.index not in log:
-            raise HistoryBroken(f"{write} was answered, and is in no log")
+            raise HistoryBroken(f"{write} was answered, but is missing from the log")
         if log[write.index] != list(write.events):
             raise HistoryBroken(f"{write} was answered {write.events}; the log has {log[write.index]}")
         places[write.index] = write
-    uncertain = [write for write in history.writes if write.outcome == "outcome_unknown"]
+    unknown = [write for write in history.writes if write.outcome == "outcome_unknown"]
     for index in sorted(log.keys() - places.keys()):
-        found = [write for write in uncertain if _orders_of(write) == _orders_in(log[index])]
+        found = [write for write in unknown if _orders_of(write) == _orders_in(log[index])]
         if not found:
-            raise HistoryBroken(f"nobody has done what is at {index}, or was told that it surely wasn't: {log[index]}")
+            raise HistoryBroken(f"entry {index} matches no write that may have been executed: {log[index]}")
         places[index] = found[0]
-        uncertain.remove(found[0])
+        unknown.remove(found[0])
     return places
 
 
@@ -128,8 +137,11 @@ def _orders_of(write: Write) -> list[int]:
 
 
 def _orders_in(entry: list[Document]) -> list[int]:
-    """Which order each of its commands was about: the first event of a command is its own, and names it; a cancel that
-    is the rest of an order which was not to rest comes behind that order's own."""
+    """Return the order id of each command in the entry.
+
+    The first event of a command names its order. A cancellation that was not requested, such as that of an IOC
+    remainder, belongs to the preceding command.
+    """
     found: list[int] = []
     for event in entry:
         own = event["event"] == "cancelled" and event["reason"] == "requested"
@@ -139,7 +151,7 @@ def _orders_in(entry: list[Document]) -> list[int]:
 
 
 def _check_matching(history: History, log: Log, places: Mapping[int, Write]) -> None:
-    """Run the commands in the order of the log through the naive matcher; look at the books where reads did."""
+    """Replay the log in the naive matcher, and compare the events of each entry and the result of each read."""
     books: dict[str, NaiveBook] = {}
     reads = sorted(history.reads, key=lambda read: read.index)
     seen = 0
@@ -150,19 +162,19 @@ def _check_matching(history: History, log: Log, places: Mapping[int, Write]) -> 
         book = books.setdefault(write.pair, NaiveBook())
         expected = tuple(line for row in write.rows for line in book.run(row, 0))
         if words(log[index]) != expected:
-            raise HistoryBroken(f"{write} did {words(log[index])} at {index}; by the rules it would be {expected}")
+            raise HistoryBroken(f"{write} produced {words(log[index])} at {index}; expected {expected}")
     for read in reads[seen:]:
         if read.index > history.index:
-            raise HistoryBroken(f"{read} saw what came after all had ended, at {history.index}")
+            raise HistoryBroken(f"{read} is beyond the final index {history.index}")
         _check_read(read, books)
 
 
 def _check_read(read: Read, books: Mapping[str, NaiveBook]) -> None:
     if read.index < read.min_index:
-        raise HistoryBroken(f"{read} asked for {read.min_index} at least")
+        raise HistoryBroken(f"{read} is older than its min_index {read.min_index}")
     expected = _levels(books.get(read.pair, NaiveBook()))
     if read.levels != expected:
-        raise HistoryBroken(f"{read} saw {read.levels}; there was {expected}")
+        raise HistoryBroken(f"{read} saw {read.levels}; expected {expected}")
 
 
 def _levels(book: NaiveBook) -> tuple[Any, ...]:
@@ -178,7 +190,7 @@ def _levels(book: NaiveBook) -> tuple[Any, ...]:
 
 
 def _check_real_time(history: History) -> None:
-    """What began after something else had ended has a later place; a strong read sees all that had ended."""
+    """Check that the indexes of answered writes and strong reads respect real time."""
     timed = [
         Timed(each.invoked, each.returned, each.index, False, str(each)) for each in history.writes if each.answered
     ]

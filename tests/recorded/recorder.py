@@ -1,25 +1,26 @@
-"""Clients of a group that write down what they saw: a program for any process that reaches the group's nodes, such as a
-pod of the group's own image (``python3 -c`` with this text: nothing here comes from the tests).
+"""Runs clients against a group and prints their history.
 
     recorder.py FIRST_ID PAIR...
 
-All clients trade in all the pairs, at few prices: half of them over HTTP, each call on a connection of its own, so that
-behind a Service it reaches any of the nodes; the other half in sessions, in batches. Ids are disjoint by client, and
-everything about an order but its fills is done by its own client. They slow down as the history grows, for whoever
-looks for an order of it all. Two consumers read every event. All times are of this process's monotonic clock.
+This file imports nothing from the tests, so that a pod with the group's image can run it with ``python3 -c``. It reads
+the nodes, the CA and the token from the same environment variables as ``orderbook``.
 
-Where the nodes are, and with which authority and token, the environment says as it does for ``orderbook``. Each line of
-standard output is a JSON object, by its only key:
+All clients trade all pairs at a few prices. Half of them use HTTP with a new connection for each call, so that a
+Service spreads the calls over the nodes. The others send batches in sessions. Each client has a separate range of order
+ids and changes only its own orders. The clients slow down over time to keep the linearizability search short. Two
+consumers read every event. All times come from the monotonic clock of this process.
+
+Each line of standard output is a JSON object with one of these keys:
 
 =========  =============================================================================================================
-begin      the pairs, and where each consumer begins: (log index, ordinal)
-operation  one call: who, when, what and what came of it (``Client.tell``)
-event      consumer, log index, ordinal, the event's fields
-broken     consumer, why: what it read has a hole
-end        the log index of a strong read after everything else, and where each consumer stands then
+begin      the pairs, and the initial position of each consumer as (log index, ordinal)
+operation  the client, times, request and outcome of one call (see ``Client.emit``)
+event      consumer, log index, ordinal and the fields of the event
+broken     consumer, and the reason for a gap in its feed
+end        the log index of a final strong read, and the final position of each consumer
 =========  =============================================================================================================
 
-SIGTERM ends it: what is under way gets its answer, and the consumers catch up. No ``end`` line: they didn't.
+On SIGTERM, the recorder waits for pending calls and lets the consumers catch up. If that fails, it prints no ``end``.
 """
 
 from __future__ import annotations
@@ -51,18 +52,18 @@ from orderbook.streams.websockets import WebSocketFeedSource
 
 CLIENTS = 6
 CONSUMERS = 2
-IDS = 1_000_000  # of a client
-PAUSE_SECONDS = 0.1  # between two calls of a client, on average, at the beginning
-SLOWER = 150  # after so many calls it is twice as long, after twice as many three times
+IDS = 1_000_000  # order ids per client
+PAUSE_SECONDS = 0.1  # initial mean pause between two calls of a client
+SLOWDOWN_CALLS = 150  # the mean pause grows by PAUSE_SECONDS over this many calls
 PRICES = range(99, 104)
 DEPTH = 1000
-EARLIER = 6  # how many orders back a client cancels and amends
+RECENT_ORDERS = 6  # a client cancels and amends only this many of its latest orders
 ATTEMPT_SECONDS = 1.5
 CONNECT_SECONDS = 2.0
 PATIENCE_SECONDS = 60.0
-HASTES_SECONDS = (0.005, 0.02, 0.1, 0.3)  # of every third client, at times: what it gives up has an unknown fate
-PATIENT_CALLS = 20  # of such a client, after it gave one up
-MOST_UNCERTAIN = 5  # of a client
+SHORT_TIMEOUTS_SECONDS = (0.005, 0.02, 0.1, 0.3)  # every third client uses these to cause unknown outcomes
+PATIENT_CALLS = 20  # calls with the normal timeout after an unknown outcome
+MAX_UNKNOWN_OUTCOMES = 5  # after this many, a client stops using short timeouts
 LAST_SECONDS = 120.0
 
 PLACE, CANCEL, AMEND = 1, 2, 3
@@ -72,10 +73,10 @@ TIMES_IN_FORCE = {GTC: "gtc", IOC: "ioc", FOK: "fok"}
 
 
 class World:
-    """What all clients and consumers share."""
+    """The state that all clients and consumers share."""
 
     def __init__(self, stack: AsyncExitStack) -> None:
-        self.runtime = AsyncioRuntime(_end_at_once)
+        self.runtime = AsyncioRuntime(_exit_on_failure)
         self.addresses = os.environ["ORDERBOOK_NODES"].split(",")
         token_file, ca = os.environ.get("ORDERBOOK_TOKEN_FILE"), os.environ.get("ORDERBOOK_CA")
         self.credentials = ClientCredentials(token_file=Path(token_file) if token_file else None, ca=_path(ca))
@@ -84,7 +85,7 @@ class World:
         self._stack = stack
 
     async def http(self, *, one_call: bool = False) -> aiohttp.ClientSession:
-        """``one_call``: a connection is used for one call only."""
+        """Open an HTTP session. With ``one_call``, each call uses a new connection."""
         connector = aiohttp.TCPConnector(force_close=one_call)
         timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_SECONDS)
         return await self._stack.enter_async_context(aiohttp.ClientSession(connector=connector, timeout=timeout))
@@ -96,7 +97,7 @@ class World:
         attempt: float = ATTEMPT_SECONDS,
         patience: float = PATIENCE_SECONDS,
     ) -> ApiClient:
-        """``first``: the number of the address to ask first, counted round."""
+        """Create an API client that starts with the address at position ``first``, modulo the number of addresses."""
         addresses = self.addresses_from(first)
         return ApiClient(self.runtime, http, addresses, self.credentials, attempt_timeout=attempt, patience=patience)
 
@@ -104,7 +105,7 @@ class World:
         first %= len(self.addresses)
         return self.addresses[first:] + self.addresses[:first]
 
-    def tell(self, **line: Any) -> None:
+    def emit(self, **line: Any) -> None:
         print(json.dumps(line, separators=(",", ":")), flush=True)
 
 
@@ -112,14 +113,14 @@ def _path(text: str | None) -> Path | None:
     return Path(text) if text else None
 
 
-def _end_at_once(error: BaseException) -> None:
-    """Something failed where nobody waits for it: a history that goes on without it would be no history."""
+def _exit_on_failure(error: BaseException) -> None:
+    """Exit after a background task has failed, because the history would be incomplete."""
     print(f"recorder: {error!r}", file=sys.stderr, flush=True)
     os._exit(1)
 
 
 class Consumer:
-    """Reads all events, and tells of each."""
+    """Prints every event of the feed."""
 
     def __init__(self, world: World, number: int, http: aiohttp.ClientSession) -> None:
         self.number = number
@@ -133,40 +134,40 @@ class Consumer:
 
     @property
     def place(self) -> tuple[int, int]:
-        """What it reads next."""
-        assert self.feed.token is not None, "it is subscribed"
+        """The sequence of the next event."""
+        assert self.feed.token is not None, "the feed is not subscribed"
         return self.feed.token.next
 
     async def read(self) -> None:
         while True:
             try:
                 async for event in self.feed:
-                    self._world.tell(event=[self.number, *event.sequence, event.fields])
-            except FeedBroken as hole:
-                self._world.tell(broken=[self.number, repr(hole)])
+                    self._world.emit(event=[self.number, *event.sequence, event.fields])
+            except FeedBroken as gap:
+                self._world.emit(broken=[self.number, repr(gap)])
             else:
                 return
 
     async def reached(self, index: int) -> None:
-        while self.place <= (index, 0):  # noqa: ASYNC110 - nobody is told
+        while self.place <= (index, 0):  # noqa: ASYNC110 - the position has no notification
             await asyncio.sleep(0.02)
 
 
 class Client:
-    """Does one thing after another until all is ended. Subclasses say how commands get to the group."""
+    """Runs one operation at a time until the recording ends. Subclasses implement ``execute``."""
 
     def __init__(self, world: World, number: int, first_id: int, pairs: list[str], http: aiohttp.ClientSession) -> None:
         self._world = world
         self._name = f"c{number}"
         self._random = Random(f"{first_id}-{number}")
         self._next_id = first_id + number * IDS
-        self._orders: dict[str, list[int]] = {pair: [] for pair in pairs}  # the last ones, but those in doubt
+        self._orders: dict[str, list[int]] = {pair: [] for pair in pairs}  # recent ids with known outcomes
         self._http = http
         self._number = number
-        self._reading = world.api(http, number + 1)  # where there are several addresses: not where it writes
-        self._given_up = 0 if number % 3 == 0 else MOST_UNCERTAIN
+        self._reading = world.api(http, number + 1)  # reads start at another address than writes, if there is one
+        self._given_up = 0 if number % 3 == 0 else MAX_UNKNOWN_OUTCOMES
         self._patient_until = 0
-        self._index = 0  # the newest that it saw
+        self._index = 0  # the highest log index seen
         self._done = 0
 
     async def run(self) -> None:
@@ -180,7 +181,7 @@ class Client:
             else:
                 await self._write(pair, self._draw(pair))
             self._done += 1
-            pause = PAUSE_SECONDS * (1 + self._done / SLOWER)
+            pause = PAUSE_SECONDS * (1 + self._done / SLOWDOWN_CALLS)
             try:
                 async with asyncio.timeout(2 * pause * self._random.random()):
                     await self._world.ended.wait()
@@ -188,11 +189,14 @@ class Client:
                 continue
 
     async def execute(self, rows: list[Any], patience: float) -> tuple[int, list[Any]]:
-        """The log index and the events of the commands. Raises Unavailable, OutcomeUnknown after ``patience``."""
+        """Execute the commands, and return their log index and events.
+
+        Raises Unavailable or OutcomeUnknown after ``patience`` seconds.
+        """
         raise NotImplementedError
 
     def _draw(self, pair: str) -> list[Any]:
-        """One command, in its positional form."""
+        """Return a list with one random command in positional form."""
         random, orders = self._random, self._orders[pair]
         kind = random.random()
         if orders and kind < 0.2:
@@ -200,7 +204,7 @@ class Client:
         if orders and kind < 0.35:
             return [(AMEND, random.choice(orders), random.choice(PRICES), random.choice((None, 3, 6)))]
         self._next_id += 1
-        self._orders[pair] = [*orders, self._next_id][-EARLIER:]
+        self._orders[pair] = [*orders, self._next_id][-RECENT_ORDERS:]
         side, price, quantity = random.choice((1, 2)), random.choice(PRICES), random.randrange(1, 9)
         time_in_force = random.choice((GTC, GTC, GTC, GTC, IOC, FOK))
         post_only = time_in_force == GTC and random.random() < 0.1
@@ -208,10 +212,10 @@ class Client:
         return [(PLACE, *order)]
 
     def _patience(self) -> float:
-        """Seconds until it gives the next write up."""
-        if self._given_up >= MOST_UNCERTAIN or self._done < self._patient_until:
+        """Return the timeout of the next write, in seconds."""
+        if self._given_up >= MAX_UNKNOWN_OUTCOMES or self._done < self._patient_until:
             return PATIENCE_SECONDS
-        return self._random.choice(HASTES_SECONDS)
+        return self._random.choice(SHORT_TIMEOUTS_SECONDS)
 
     async def _write(self, pair: str, rows: list[Any]) -> None:
         invoked = self._world.runtime.monotonic()
@@ -225,10 +229,10 @@ class Client:
             outcome = "outcome_unknown"
             self._given_up += 1
             self._patient_until = self._done + PATIENT_CALLS
-            for row in rows:  # whatever came of it can be told by its id then
+            for row in rows:  # never use these ids again, so that the oracle can identify the entry by them
                 self._orders[pair] = [id for id in self._orders[pair] if id != row[1]]
         self._index = max(self._index, index)
-        self.tell(pair, invoked, outcome, index, rows=rows, events=events)
+        self.emit(pair, invoked, outcome, index, rows=rows, events=events)
 
     async def _read(self, pair: str, consistency: str, min_index: int | None) -> None:
         invoked = self._world.runtime.monotonic()
@@ -238,10 +242,13 @@ class Client:
             return
         self._index = max(self._index, book["index"])
         levels = [book["bids"], book["asks"]]
-        self.tell(pair, invoked, "answered", book["index"], consistency=consistency, min_index=min_index, levels=levels)
+        self.emit(pair, invoked, "answered", book["index"], consistency=consistency, min_index=min_index, levels=levels)
 
-    def tell(self, pair: str, invoked: float, outcome: str, index: int, **what: Any) -> None:
-        """``what`` is ``rows`` and ``events`` of a write; ``consistency``, ``min_index`` and ``levels`` of a read."""
+    def emit(self, pair: str, invoked: float, outcome: str, index: int, **what: Any) -> None:
+        """Print an operation.
+
+        ``what`` is ``rows`` and ``events`` for a write, or ``consistency``, ``min_index`` and ``levels`` for a read.
+        """
         self._world.operations += 1
         line = {
             "number": self._world.operations,
@@ -252,11 +259,11 @@ class Client:
             "outcome": outcome,
             "index": index,
         }
-        self._world.tell(operation={**line, **what})
+        self._world.emit(operation={**line, **what})
 
 
 class HttpClient(Client):
-    """One command a call, under an idempotency key."""
+    """Sends one command per request, with an idempotency key."""
 
     async def execute(self, rows: list[Any], patience: float) -> tuple[int, list[Any]]:
         ((kind, id, *fields),) = rows
@@ -272,15 +279,15 @@ class HttpClient(Client):
             else:
                 changes = {"price": fields[0], "quantity": fields[1]}
                 document = await api.amend(id, {name: it for name, it in changes.items() if it is not None})
-        except ApiRejected as refusal:
-            if refusal.code != "rejected":
+        except ApiRejected as rejection:
+            if rejection.code != "rejected":
                 raise
-            document = refusal.document
+            document = rejection.document
         return document["index"], document["events"]
 
 
 class SessionTrader(Client):
-    """Batches of one pair, in a session over one connection at a time."""
+    """Sends batches for one pair in a session, over one connection at a time."""
 
     def follow(self, stream: OrderStream) -> None:
         self._session = SessionClient(self._world.runtime, stream)
@@ -297,7 +304,7 @@ class SessionTrader(Client):
 
         def done(answer: BatchAnswer | None, error: GroupError | None) -> None:
             if answered.done():
-                return  # nobody waits any longer
+                return  # the caller has timed out
             if answer is not None:
                 answered.set_result(answer)
             else:
@@ -308,7 +315,7 @@ class SessionTrader(Client):
             async with asyncio.timeout(patience):
                 index, first, events = await answered
         except TimeoutError:
-            raise OutcomeUnknown("given up") from None
+            raise OutcomeUnknown("timed out") from None
         return index, [to_json(tuple(event or ()), sequence=(index, first + n)) for n, event in enumerate(events)]
 
 
@@ -320,7 +327,7 @@ async def record(first_id: int, pairs: list[str]) -> None:
         consumers = [Consumer(world, number, await world.http()) for number in range(CONSUMERS)]
         for consumer in consumers:
             await consumer.feed.when(LAST_SECONDS).subscribed()
-        world.tell(begin={"pairs": pairs, "consumers": [consumer.place for consumer in consumers]})
+        world.emit(begin={"pairs": pairs, "consumers": [consumer.place for consumer in consumers]})
         reading = [asyncio.create_task(consumer.read()) for consumer in consumers]
         clients = [await _client(world, number, first_id, pairs) for number in range(CLIENTS)]
         await asyncio.gather(*(client.run() for client in clients))
@@ -331,7 +338,7 @@ async def record(first_id: int, pairs: list[str]) -> None:
         for consumer in consumers:
             await consumer.feed.close()
         await asyncio.gather(*reading)
-        world.tell(end={"index": index, "consumers": [consumer.place for consumer in consumers]})
+        world.emit(end={"index": index, "consumers": [consumer.place for consumer in consumers]})
 
 
 async def _client(world: World, number: int, first_id: int, pairs: list[str]) -> Client:

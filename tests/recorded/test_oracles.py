@@ -1,4 +1,4 @@
-"""Recorded clients of real processes, the oracles that believe them, and the same oracles before lies."""
+"""The oracles accept a history recorded from real processes, and reject its corruptions."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from recorded.oracles import HistoryBroken, check, check_black_box, check_log
 
 PAIRS = ["ETH/USDC", "BTC/USDC"]
 SECONDS = 250.0
-SOME = 60  # operations between two faults
+OPERATIONS = 60  # operations between two faults
 
 
 class RecorderProcess:
@@ -30,7 +30,7 @@ class RecorderProcess:
         self._output = output
 
     async def more(self, operations: int) -> None:
-        """Until so many more of them have ended."""
+        """Wait until this many more operations have ended."""
         wanted = self._ended() + operations
         while self._ended() < wanted:
             assert self._process.returncode is None, self._output.read_text()[-3000:]
@@ -63,32 +63,32 @@ async def recording(running: Running, output: Path) -> AsyncIterator[RecorderPro
         await recorded.kill()
 
 
-async def test_a_true_history_is_believed_and_no_lie_about_it(tmp_path: Path) -> None:
+async def test_a_real_history_is_accepted_and_every_corruption_is_detected(tmp_path: Path) -> None:
     async with (
         asyncio.timeout(SECONDS),
         running_group(tmp_path, pairs=PAIRS) as running,
         recording(running, tmp_path / "history.jsonl") as recorded,
     ):
-        await recorded.more(SOME)
+        await recorded.more(OPERATIONS)
         leader = await running.leader()
         await running.group.kill(leader)
-        await recorded.more(SOME)
+        await recorded.more(OPERATIONS)
         await running.group.start_node(leader)
-        await recorded.more(SOME)
+        await recorded.more(OPERATIONS)
         await running.settled()
         history = await recorded.end()
     check(history)
     counts = history.counts()
     assert counts["fills answered"] and counts["strong reads"], counts
-    for lie in (*BY_CLIENTS, *OF_THE_LOG):
+    for corrupt in (*BY_CLIENTS, *OF_THE_LOG):
         with pytest.raises(HistoryBroken):
-            check_log(lie(history))
-    for lie in BY_CLIENTS:
+            check_log(corrupt(history))
+    for corrupt in BY_CLIENTS:
         with pytest.raises(NotLinearizable):
-            check_black_box(lie(history))
+            check_black_box(corrupt(history))
 
 
-def test_a_history_without_an_end_is_none() -> None:
+def test_a_history_without_an_end_line_is_rejected() -> None:
     begin = '{"begin":{"pairs":["ETH/USDC"],"consumers":[[1,0],[1,0]]}}\n'
     with pytest.raises(Unfinished):
         parse(begin)
