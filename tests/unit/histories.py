@@ -1,4 +1,4 @@
-"""Histories of steps for properties about what follows from many of them."""
+"""A strategy for property tests that need long sequences of steps."""
 
 from __future__ import annotations
 
@@ -10,5 +10,5 @@ Step = TypeVar("Step")
 
 
 def histories(step: st.SearchStrategy[Step], most: int) -> st.SearchStrategy[list[Step]]:
-    """Lists of every length up to ``most``. Without a least length, those of hypothesis have five elements or so."""
+    """Draw lists of every length up to ``most``. By default, hypothesis draws about five elements."""
     return st.integers(0, most).flatmap(lambda length: st.lists(step, min_size=length, max_size=length))

@@ -1,4 +1,4 @@
-"""The examples that hypothesis makes are the same in every run."""
+"""Hypothesis generates the same examples in every run."""
 
 import sys
 from pathlib import Path
@@ -21,7 +21,7 @@ def examples() -> list[int]:
     return drawn
 
 
-def test_examples_depend_on_no_module_that_another_test_has_imported(
+def test_examples_do_not_depend_on_modules_imported_by_other_tests(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     before = examples()

@@ -12,7 +12,7 @@ import orderbook
 import orderbook_operator
 
 ROOT = Path(orderbook.__file__).parent
-PURE = {  # these decide, and import nothing else of this project
+PURE = {  # packages without I/O, and the project packages that they may import
     "book": {"packing"},
     "raft": {"packing"},
     "packing": set(),
@@ -29,7 +29,7 @@ PURE = {  # these decide, and import nothing else of this project
 
 
 def imported(file: Path) -> set[str]:
-    """The packages of ours that a module names in an import."""
+    """Return the project packages that a module imports."""
     names: set[str] = set()
     for node in ast.walk(ast.parse(file.read_text())):
         if isinstance(node, ast.ImportFrom) and node.module == "orderbook":
@@ -50,12 +50,12 @@ def layers() -> dict[str, set[str]]:
     return found
 
 
-def test_no_package_imports_one_that_stands_on_it() -> None:
-    order = list(TopologicalSorter(layers()).static_order())  # raises CycleError, which names the circle
+def test_packages_have_no_import_cycles() -> None:
+    order = list(TopologicalSorter(layers()).static_order())  # raises CycleError, which names the cycle
     assert order.index("raft") < order.index("groups") < order.index("server") < order.index("embed")
 
 
-def test_a_client_loads_nothing_of_a_member() -> None:
+def test_a_client_imports_no_server_code() -> None:
     program = """
 import sys
 from importlib import import_module
@@ -71,15 +71,15 @@ print(*{name.split(".")[1] for name in sys.modules if name.startswith("orderbook
     assert loaded & {"groups", "raft", "storage", "server", "embed", "bench", "cli"} == set()
 
 
-def test_one_module_makes_all_http_servers() -> None:
-    """The others would decompress what strangers send."""
+def test_one_module_creates_all_http_servers() -> None:
+    """A server with aiohttp's defaults would decompress unauthenticated requests."""
     makers = ("AppRunner", "ServerRunner", "TCPSite", "run_app")
     files = [*ROOT.rglob("*.py"), *Path(orderbook_operator.__file__).parent.rglob("*.py")]
     found = [file.name for file in files if any(maker in file.read_text() for maker in makers)]
     assert found == ["http_server.py"]
 
 
-def test_what_decides_imports_nothing_but_what_it_may() -> None:
+def test_pure_packages_import_only_allowed_packages() -> None:
     found = layers()
     assert {package: found[package] - allowed for package, allowed in PURE.items()} == {
         package: set() for package in PURE

@@ -103,7 +103,7 @@ def test_devices_and_standard_output_may_be_named_twice(files: dict[str, Path]) 
     assert run("match", files["FILE"], "--events", "-", "--book", "-").exit_code == 0
 
 
-def test_a_file_that_can_not_be_written_has_an_exit_code_of_its_own(files: dict[str, Path]) -> None:
+def test_an_unwritable_file_has_a_separate_exit_code(files: dict[str, Path]) -> None:
     program = [sys.executable, "-m", "orderbook", "match", files["FILE"], "--events", "/dev/full"]
     result = subprocess.run(program, capture_output=True, text=True, check=False)
     assert (result.returncode, result.stderr.splitlines()[-1:]) == (

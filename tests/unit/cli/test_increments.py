@@ -22,7 +22,7 @@ def test_a_price_off_tick_is_rejected_with_the_nearest_ones() -> None:
     assert "3005.00, 3005.05" in str(raised.value)
 
 
-def test_below_the_smallest_quantity_there_is_one_nearest() -> None:
+def test_below_the_smallest_quantity_only_that_one_is_suggested() -> None:
     with pytest.raises(OffIncrement, match=r"nearest: 0\.001$"):
         UNITS.lots("0.0004")
 

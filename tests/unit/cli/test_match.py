@@ -30,7 +30,7 @@ def rejections(events: list[dict[str, Any]]) -> list[tuple[int, str]]:
     return [(event["line"], event["reason"]) for event in events if event["event"] == "rejected"]
 
 
-def test_the_tutorials_orders(tmp_path: Path) -> None:
+def test_the_orders_of_the_tutorial_match(tmp_path: Path) -> None:
     events, book = match(tmp_path, TUTORIAL)
     assert [event["event"] for event in events] == ["accepted"] * 4 + ["fill"]
     fill = events[-1]
@@ -48,7 +48,7 @@ def test_a_large_order_is_finished_before_the_next_line(tmp_path: Path) -> None:
     assert book == {"A/B": {"bids": [[10, 7, 1]], "asks": []}}
 
 
-def test_terms_cancels_and_amends(tmp_path: Path) -> None:
+def test_order_options_cancels_and_amends_are_executed(tmp_path: Path) -> None:
     lines = [
         '{"op":"place","id":1,"pair":"A/B","side":"ask","price":10,"quantity":9,"trader":"x","tif":"gtd","expires":2000}',
         '{"op":"amend","id":1,"quantity":7}',

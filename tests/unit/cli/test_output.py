@@ -1,4 +1,4 @@
-"""The exit code of a program whose output can't be written."""
+"""The exit code of a program that can't write its output."""
 
 from __future__ import annotations
 

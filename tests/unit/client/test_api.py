@@ -228,7 +228,7 @@ async def test_the_outcome_stays_unknown_if_the_retries_fail(nodes) -> None:
 
 @pytest.mark.parametrize("status", [400, 401, 403, 404])
 async def test_a_later_rejection_by_a_node_leaves_the_outcome_unknown(nodes, status: int) -> None:
-    """The client reported that nothing was changed, but the order was in the book."""
+    """Regression: the client reported that nothing was changed, but the order was in the book."""
     client = await nodes(FakeNode("a", "breaks"), FakeNode("b", (status, error("refused"))))
     with pytest.raises(OutcomeUnknown, match="said refused"):
         await client.place({"pair": "A/B"})
@@ -256,7 +256,7 @@ async def test_the_outcome_of_a_write_is_unknown_after_a_server_error(nodes, ans
 
 
 async def test_aiohttp_does_not_repeat_writes(nodes) -> None:
-    """aiohttp repeats DELETE and PUT. The client took the answer to the repeat for the first one."""
+    """aiohttp repeats DELETE and PUT by default. The client would mistake the second answer for the first."""
     client = await nodes(FakeNode("a", "breaks", NOT_READY), patience=0.1)
     with pytest.raises(OutcomeUnknown):
         await client.cancel(1)

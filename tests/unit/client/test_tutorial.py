@@ -42,7 +42,7 @@ async def test_the_tutorial_runs_and_prints_the_documented_output(tmp_path, monk
     printed, ran = "", 0
     for line, kind, text in blocks(PAGE.read_text()):
         if kind == "python":
-            assert printed == "", f"line {line}: the page does not say that the block before prints {printed!r}"
+            assert printed == "", f"line {line}: the previous block prints undocumented output {printed!r}"
             printed = await run(text, line, names)
             ran += 1
         else:

@@ -37,7 +37,7 @@ async def until(condition: Callable[[], Any], what: str) -> None:
             while not condition():  # noqa: ASYNC110 - the condition has no event
                 await asyncio.sleep(0.005)
     except TimeoutError:
-        raise AssertionError(f"never came true: {what}") from None
+        raise AssertionError(f"timed out waiting for: {what}") from None
 
 
 class RealMembers:
@@ -103,5 +103,5 @@ class RealMembers:
     async def equal(self) -> None:
         """Wait until all members have applied the same entries, and compare their state hashes."""
         states = [group.replica.state for group in self.groups.values() if group.replica is not None]
-        await until(lambda: len({state.index for state in states}) == 1, "all have applied the same")
+        await until(lambda: len({state.index for state in states}) == 1, "all members have applied the same entries")
         assert len({state.state_hash for state in states}) == 1

@@ -58,7 +58,9 @@ async def test_a_membership_change_that_another_leader_overwrote_is_unavailable(
     leader = members.leader()
     old, channel = members.groups[leader], members.channels[leader]
     channel.cut()
-    change = members.runtime.spawn(_told(change_members(old, *split(members, leader), timeout=SECONDS)), "change")
+    change = members.runtime.spawn(
+        _unavailable_reason(change_members(old, *split(members, leader), timeout=SECONDS)), "change"
+    )
     others = [group for name, group in members.groups.items() if name != leader]
     await until(lambda: any(group.replica.leads for group in others if group.replica), "the others to elect a leader")
     await until(lambda: all(group.is_online for group in others), "their leader to have committed")
@@ -67,7 +69,7 @@ async def test_a_membership_change_that_another_leader_overwrote_is_unavailable(
     assert status(old).configuration_index == 0
 
 
-async def _told(asked: object) -> str:
+async def _unavailable_reason(asked: object) -> str:
     """Return the reason of the Unavailable that is raised."""
     with pytest.raises(Unavailable) as caught:
         await asked  # type: ignore[misc]  # a coroutine of any kind
@@ -98,7 +100,7 @@ async def test_a_quarantined_member_rejects_administration(members: Members) -> 
     assert group.replica is not None
     group.replica.phase = Phase.QUARANTINED
     for asked in (change_members(group, [], [], 0), transfer_leadership(group, "a"), snapshot(group)):
-        assert await _told(asked) == "quarantined"
+        assert await _unavailable_reason(asked) == "quarantined"
     assert status(group).phase == "quarantined"
 
 

@@ -78,7 +78,7 @@ async def test_a_member_is_online_only_while_every_condition_holds(tmp_path: Pat
     await members.online()
     replica = members.a_follower().replica
     assert replica is not None
-    await until(lambda: replica.is_online, "it has applied all")
+    await until(lambda: replica.is_online, "the member has applied all entries")
     conditions: list[tuple[object, str, object, str]] = [
         (replica, "phase", Phase.RESTORING, "restoring"),
         (replica.node._state, "leader", 0, "no_leader"),
@@ -151,7 +151,7 @@ async def test_a_member_with_a_slow_disk_is_online_under_load(tmp_path: Path, mo
         looks[0] = looks[0] + 1 if slow.is_online else 0
         return looks[0] > 20
 
-    await until(stays_online, "it keeps up, though something is always on its way to it")
+    await until(stays_online, "the member stays online under continuous load")
     assert await slow.execute(order(next(ids)))
     ended.set()
     await asyncio.gather(*loads)

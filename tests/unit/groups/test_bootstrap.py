@@ -45,7 +45,7 @@ def test_a_group_of_one_starts_alone():
 
 
 @pytest.mark.parametrize(
-    ("own", "others", "says"),
+    ("own", "others", "message"),
     [
         (empty(A, A), (), r"waiting for exactly 3 members to start a group; found 1 \(a\)"),
         (empty(A, A, B), (empty(B, A, B),), r"found 2 \(a, b\)"),
@@ -55,11 +55,11 @@ def test_a_group_of_one_starts_alone():
         (empty(A, *THREE), (empty(B, *THREE), empty(C, *THREE, D)), "waiting until c find the same members"),
     ],
 )
-def test_otherwise_a_node_waits_and_reports_why(own, others, says):
+def test_otherwise_a_node_waits_and_reports_why(own, others, message):
     waiting = decision(own, *others)
     assert isinstance(waiting, Wait)
     assert waiting.reason
-    with pytest.raises(AssertionError, match=says):
+    with pytest.raises(AssertionError, match=message):
         raise AssertionError(waiting.reason)
 
 
@@ -157,7 +157,7 @@ GOOD = begun(A)._replace(sees=THREE).to_wire()
 
 
 @pytest.mark.parametrize(
-    ("position", "value", "says"),
+    ("position", "value", "message"),
     [
         (0, 5, "a member must be"),
         (1, "11", "a member must be"),
@@ -180,10 +180,10 @@ GOOD = begun(A)._replace(sees=THREE).to_wire()
         (6, [1, 2, True], "a known log must be"),
     ],
 )
-def test_each_field_of_a_view_is_checked(position, value, says):
+def test_each_field_of_a_view_is_checked(position, value, message):
     fields = list(GOOD)
     fields[position] = value
-    with pytest.raises(ValueError, match=says):
+    with pytest.raises(ValueError, match=message):
         view_from_wire(fields)
 
 

@@ -48,7 +48,7 @@ def test_two_groups_never_start_side_by_side_and_every_member_joins(first_seed):
             if name not in groups:  # it lost its directory after the group had started
                 assert groups and process.bootstrap.waits_for.startswith("waiting to be added to the group"), seed
         began_early += len(groups) < len(world.names)
-    assert began_early, "no seed of these tried a loss after the beginning"
+    assert began_early, "no seed lost a directory after the bootstrap"
 
 
 # --- one member -------------------------------------------------------------------------------------------------------
@@ -84,7 +84,7 @@ class Newcomer:
         self.bootstrap.start()
         self.wire.take()
 
-    def hear(self, view):
+    def receive_view(self, view):
         self.bootstrap.on_frame(view.member.name, unpack_frame(pack_announcement(view)))
 
     def raft_frame(self, incarnation=SOME, receiver=C.id):
@@ -111,11 +111,11 @@ def test_a_node_announces_itself_regularly():
 
 def test_a_changed_view_is_announced_at_once():
     newcomer = Newcomer()
-    newcomer.hear(View(A, 3, b"", (), (A,)))
+    newcomer.receive_view(View(A, 3, b"", (), (A,)))
     sent = newcomer.wire.take()
     assert [peer for peer, _ in sent] == ["a", "b"]
     assert sent[0][1].fields[0][5] == [["a", 11], ["c", 33]]
-    newcomer.hear(View(A, 3, b"", (), (A, C)))
+    newcomer.receive_view(View(A, 3, b"", (), (A, C)))
     assert newcomer.wire.take() == []
     newcomer.bootstrap.on_disconnected("a")
     assert newcomer.wire.take()[0][1].fields[0][5] == [["c", 33]]
@@ -123,9 +123,9 @@ def test_a_changed_view_is_announced_at_once():
 
 def test_it_reports_what_it_waits_for():
     newcomer = Newcomer()
-    newcomer.hear(View(A, 3, b"", (), (A,)))
+    newcomer.receive_view(View(A, 3, b"", (), (A,)))
     assert newcomer.bootstrap.waits_for == "waiting for exactly 3 members to start a group; found 2 (a, c)"
-    newcomer.hear(begun(A))
+    newcomer.receive_view(begun(A))
     assert newcomer.bootstrap.waits_for == f"waiting to be added to the group of incarnation {SOME.hex()}"
 
 
@@ -134,8 +134,8 @@ def test_no_group_starts_with_nodes_that_have_a_configured_incarnation():
     late = Newcomer(A, peers=("b", "c"))
     for member, other in ((B, C), (C, B)):
         given = Newcomer(member, given=SOME, peers=("a",))
-        given.hear(View(A, 3, b"", (), (A, B, C)))
-        given.hear(View(other, 3, b"", (), ()))
+        given.receive_view(View(A, 3, b"", (), (A, B, C)))
+        given.receive_view(View(other, 3, b"", (), ()))
         given.runtime.advance(1.0)
         for _, frame in given.wire.take():
             late.bootstrap.on_frame(member.name, frame)
@@ -146,25 +146,25 @@ def test_no_group_starts_with_nodes_that_have_a_configured_incarnation():
 def test_a_starting_member_announces_its_view_so_that_the_others_start_too():
     newcomer = Newcomer()
     everyone = (A, B, C)
-    newcomer.hear(View(A, 3, b"", (), everyone))
+    newcomer.receive_view(View(A, 3, b"", (), everyone))
     newcomer.wire.take()
-    newcomer.hear(View(B, 3, b"", (), everyone))
+    newcomer.receive_view(View(B, 3, b"", (), everyone))
     assert newcomer.joined == [(first_incarnation(GROUP, everyone), everyone)]
-    told = {peer: frame.fields[0] for peer, frame in newcomer.wire.take()}
-    assert set(told) == {"a", "b"}
-    assert told["a"][5] == [list(member) for member in everyone]
-    assert told["a"][3] == b""
+    announced = {peer: frame.fields[0] for peer, frame in newcomer.wire.take()}
+    assert set(announced) == {"a", "b"}
+    assert announced["a"][5] == [list(member) for member in everyone]
+    assert announced["a"][3] == b""
 
 
 def test_a_waiting_node_joins_with_the_first_frame_of_its_group():
     newcomer = Newcomer()
-    newcomer.hear(begun(A))
+    newcomer.receive_view(begun(A))
     newcomer.raft_frame(incarnation=b"o" * 16)
     newcomer.raft_frame(receiver=77)
     assert newcomer.joined == []
     newcomer.raft_frame()
     newcomer.raft_frame()
-    newcomer.hear(begun(B, first=(A, B, C)))
+    newcomer.receive_view(begun(B, first=(A, B, C)))
     assert newcomer.joined == [(SOME, ())]
 
 
@@ -176,7 +176,7 @@ def test_frames_of_an_unknown_group_are_ignored():
 
 def test_with_a_configured_incarnation_other_groups_are_ignored():
     newcomer = Newcomer(given=b"o" * 16)
-    newcomer.hear(begun(A))
+    newcomer.receive_view(begun(A))
     newcomer.raft_frame()
     assert newcomer.joined == []
 
@@ -192,7 +192,7 @@ def test_an_announcement_with_another_name_is_rejected():
 def test_after_stop_nothing_is_sent_or_decided():
     newcomer = Newcomer()
     newcomer.bootstrap.stop()
-    newcomer.hear(begun(A, first=(A, B, C)))
+    newcomer.receive_view(begun(A, first=(A, B, C)))
     newcomer.runtime.advance(5.0)
     assert newcomer.wire.take() == []
     assert newcomer.joined == []

@@ -13,12 +13,12 @@ Work = tuple[str, float]  # principal, and seconds that the work takes
 
 
 def served(queue: FairQueue[Work], times: int) -> list[str]:
-    whose = []
+    principals = []
     for _ in range(times):
         account, (principal, seconds) = queue.take()
         queue.charge(account, seconds)
-        whose.append(principal)
-    return whose
+        principals.append(principal)
+    return principals
 
 
 def filled(**seconds: float) -> FairQueue[Work]:
@@ -30,7 +30,7 @@ def filled(**seconds: float) -> FairQueue[Work]:
     return queue
 
 
-def test_work_of_one_keeps_its_order() -> None:
+def test_the_work_of_one_principal_keeps_its_order() -> None:
     queue: FairQueue[int] = FairQueue()
     for number in range(5):
         queue.put("alice", number)
@@ -43,11 +43,11 @@ def test_work_of_one_keeps_its_order() -> None:
 
 
 def test_principals_get_equal_time() -> None:
-    whose = Counter(served(filled(cheap=0.001, dear=0.01), 220))
-    assert whose == {"cheap": 200, "dear": 20}
+    principals = Counter(served(filled(cheap=0.001, dear=0.01), 220))
+    assert principals == {"cheap": 200, "dear": 20}
 
 
-def test_a_light_principal_waits_for_one_item_of_each_other() -> None:
+def test_a_light_principal_waits_for_one_item_of_every_other_principal() -> None:
     queue = filled(mallory=0.01, trudy=0.01)
     served(queue, 100)
     for _ in range(5):
@@ -65,12 +65,12 @@ def test_idle_time_gives_no_credit() -> None:
 
 def test_sending_single_items_gives_no_advantage() -> None:
     queue = filled(alice=1.0)
-    whose = []
+    principals = []
     for _ in range(100):
-        if "bob" not in whose[-1:]:
+        if "bob" not in principals[-1:]:
             queue.put("bob", ("bob", 1.0))
-        whose += served(queue, 1)
-    assert 45 <= whose.count("bob") <= 55
+        principals += served(queue, 1)
+    assert 45 <= principals.count("bob") <= 55
 
 
 def test_dropping_keeps_the_order() -> None:
@@ -83,7 +83,7 @@ def test_dropping_keeps_the_order() -> None:
         account, number = queue.take()
         queue.charge(account, 1.0)
         left.append(number)
-    assert left == [4, 3, 5], "each in turn, the oldest first"
+    assert left == [4, 3, 5], "principals take turns, oldest item first"
 
 
 def test_accounts_without_waiting_work_are_removed(monkeypatch: pytest.MonkeyPatch) -> None:

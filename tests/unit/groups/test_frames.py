@@ -44,7 +44,7 @@ def test_a_missing_or_wrong_field_names_the_kind(kind):
 @pytest.mark.parametrize(
     "values", [[], 5, [1, INCARNATION, 1], ["x", INCARNATION, 1, 2], [2, b"short", 1, 2], [2, INCARNATION, -1, 2]]
 )
-def test_a_malformed_front_is_rejected(values):
+def test_a_malformed_header_is_rejected(values):
     with pytest.raises(MalformedFrame):
         unpack_frame(msgpack.packb(values))
 
@@ -59,7 +59,7 @@ def test_the_maximum_size_is_accepted(monkeypatch):
 
 
 @given(st.binary(max_size=300))
-def test_any_bytes_are_a_frame_or_a_named_error(data):
+def test_any_bytes_are_decoded_or_raise_a_documented_error(data):
     try:
         frame = unpack_frame(data)
     except MalformedFrame:
@@ -67,7 +67,7 @@ def test_any_bytes_are_a_frame_or_a_named_error(data):
     assert frame is None or frame.kind in list(FrameKind)
 
 
-def test_a_value_too_deep_to_be_shown_is_malformed() -> None:
+def test_a_deeply_nested_value_is_malformed() -> None:
     values = [FrameKind.LOG_END, INCARNATION, 4, 5, *SAMPLES[FrameKind.LOG_END]]
     assert unpack_frame(msgpack.packb(values))
     for frame in frames_with_one_too_deep(values):

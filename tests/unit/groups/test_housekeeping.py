@@ -38,7 +38,7 @@ def test_nothing_is_proposed_without_a_reason(leader):
     assert leader.due() == []
 
 
-def test_the_first_leader_of_a_group_begins_log_time_once_it_knows_the_time():
+def test_the_first_leader_starts_log_time_once_the_clocks_are_known():
     housekeeping = Housekeeping(ReplicatedState(Counter()), 100)
     housekeeping.start_term(1)
     assert housekeeping.due(0, 0, None, 0) == []
@@ -162,7 +162,7 @@ def test_the_memory_of_the_smallest_member_becomes_a_setting(leader):
     assert leader.due(memory=leader.state.settings.member_memory) == []
     entry = HousekeepingEntry(EntryType.CONFIGURE, msgpack.packb({"member_memory": 2 << 30}))
     assert leader.due(memory=2 << 30) == [entry]
-    assert leader.due(memory=2 << 30) == [], "it is on its way"
+    assert leader.due(memory=2 << 30) == [], "the entry is already proposed"
     before = leader.state.shares.machine
     leader.log.configure(member_memory=2 << 30)
     leader.housekeeping.applied(EntryType.CONFIGURE)

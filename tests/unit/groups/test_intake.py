@@ -71,7 +71,7 @@ def scene() -> Scene:
     return Scene()
 
 
-def test_a_leader_appends_requests_and_reports_their_places(scene: Scene) -> None:
+def test_a_leader_appends_requests_and_reports_their_log_positions(scene: Scene) -> None:
     scene.accept("alice", 1)
     scene.intake.forwarded(OTHER, [encoded("bob", OTHER, 1), encoded("bob", OTHER, 2)])
     for sender, request in ((ME, 1), (OTHER, 1), (OTHER, 2)):

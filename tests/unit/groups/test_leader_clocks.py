@@ -42,13 +42,13 @@ def test_log_time_is_the_leaders_clock_near_the_median_of_the_voters(machine, me
     assert machine.tick(median_ms=median)[0] == stamp
 
 
-def test_log_time_runs_on_between_two_ticks(machine):
+def test_log_time_advances_between_two_ticks(machine):
     machine.tick(median_ms=900_000)
     machine.passes(0.04)
     assert machine.clocks.read(machine.now)[0] == 900_540
 
 
-def test_elapsed_time_goes_on_from_the_replicated_state_as_long_as_the_leader_runs():
+def test_elapsed_time_continues_from_the_replicated_state_while_the_leader_runs():
     machine = Machine(elapsed_ms=5_000)
     for _ in range(20):
         machine.passes(0.05)
@@ -75,7 +75,7 @@ def test_a_jump_of_the_wall_clock_does_not_count(machine):
     assert machine.clocks.read(machine.now)[1] == pytest.approx(100, abs=1)
 
 
-def test_entries_of_an_earlier_leader_that_are_applied_only_now_take_elapsed_time_along(machine):
+def test_late_entries_of_an_earlier_leader_advance_elapsed_time(machine):
     machine.passes(0.05)
     assert machine.tick(state_ms=9_000)[1] == 9_000
     machine.passes(0.05)

@@ -49,7 +49,7 @@ class Scene:
     def tick(self) -> None:
         self.leadership.tick(self.runtime.monotonic())
 
-    def hear(self, member: int, *, behind_ms: int = 0, version: int = 1) -> None:
+    def receive_report(self, member: int, *, behind_ms: int = 0, version: int = 1) -> None:
         self.leadership.add_report(member, self.runtime.wall_ms() - behind_ms, version, None, 0)
 
     def proposed(self) -> list[int]:
@@ -65,7 +65,7 @@ def scene() -> Scene:
 def test_requests_are_rejected_before_log_time_starts(scene: Scene) -> None:
     """Otherwise the next entry would advance log time from 0 to now, and let keys and sessions expire."""
     assert scene.leadership.propose([REQUEST]) == "no_leader"
-    scene.hear(2)
+    scene.receive_report(2)
     scene.tick()
     term, index = scene.leadership.propose([REQUEST])[0]
     entry = scene.cluster[1].ready().entries[-1]
@@ -75,7 +75,7 @@ def test_requests_are_rejected_before_log_time_starts(scene: Scene) -> None:
 def test_entries_contain_log_time_and_elapsed_time(scene: Scene) -> None:
     scene.state.elapsed_ms = 7_000  # from the log of the previous leader
     for member in (2, 3):
-        scene.hear(member, behind_ms=60_000)
+        scene.receive_report(member, behind_ms=60_000)
     scene.tick()
     scene.runtime.advance(0.25)
     scene.leadership.propose([REQUEST])
@@ -85,7 +85,7 @@ def test_entries_contain_log_time_and_elapsed_time(scene: Scene) -> None:
 
 
 def test_elapsed_time_excludes_suspensions(scene: Scene) -> None:
-    scene.hear(2)
+    scene.receive_report(2)
     scene.tick()
     scene.runtime.advance(3_600.0)
     scene.leadership.propose([REQUEST])
@@ -96,7 +96,7 @@ def test_elapsed_time_excludes_suspensions(scene: Scene) -> None:
 def test_it_reports_how_far_log_time_is_ahead(scene: Scene) -> None:
     scene.state.now_ms = scene.runtime.wall_ms() + 60_000
     assert scene.leadership.log_time_ahead_ms() is None, "too few clocks are known"
-    scene.hear(2)
+    scene.receive_report(2)
     scene.tick()
     scene.runtime.advance(0.25)
     assert scene.leadership.log_time_ahead_ms() == 59_750
@@ -111,7 +111,7 @@ def test_a_machine_version_is_raised_when_all_have_run_it_for_long_enough(scene:
     LogWriter(scene.state).configure(version_soak_ms=1_000)
     scene.tick()
     for member in (2, 3):
-        scene.hear(member, version=2)
+        scene.receive_report(member, version=2)
     scene.runtime.advance(3_600.0)  # all members were suspended
     for seconds, raised in ((0.0, False), (0.45, False), (0.1, True)):
         scene.runtime.advance(seconds)
@@ -137,7 +137,7 @@ def test_with_a_full_disk_transfers_become_less_frequent(scene: Scene) -> None:
     for scene.disk.health in ("ok", "full"):  # there was space for a moment
         scene.runtime.advance(1.0)
         scene.tick()
-    assert given[-1] == scene.runtime.monotonic(), "the next time is as the first"
+    assert given[-1] == scene.runtime.monotonic(), "free space resets the backoff"
 
 
 @pytest.mark.parametrize(("behind", "successor"), [(2, 3), (3, 2)])

@@ -1,4 +1,4 @@
-"""Which requests are let through, and when."""
+"""Which requests are admitted to the log, and when."""
 
 from __future__ import annotations
 
@@ -103,7 +103,7 @@ def test_a_failed_request_makes_room(scene: Scene) -> None:
     assert scene.taken() == ["mallory"] * 3
 
 
-def test_an_ended_request_is_not_let_through(scene: Scene) -> None:
+def test_an_ended_request_is_not_admitted(scene: Scene) -> None:
     for pending in scene.add("alice", 2):
         pending.ended = True
     scene.add("alice")

@@ -59,7 +59,7 @@ def restore(members: RealMembers, name: str) -> None:
         (KnownLog(11, 11, 3), 4, 10, True),
     ],
 )
-def test_which_logs_lack_entries(known, term, last_index, lacks):
+def test_a_log_that_lacks_acknowledged_entries_is_detected(known, term, last_index, lacks):
     assert lacks_entries(known, term, last_index) is lacks
 
 
@@ -91,7 +91,7 @@ async def test_without_the_leader_the_group_waits_for_the_member_with_the_missin
     id = members.groups[restored_name].identity.member_id
     marks = members.groups[lags].replica.state.marks
     placed_at = leader.replica.state.index
-    await until(lambda: marks.get(id, 0) >= placed_at, "the one that will lag knows how far the other one was")
+    await until(lambda: marks.get(id, 0) >= placed_at, "the member that will lag has the other's log position")
     await members.close(lags)
     await place(leader, *range(2, 12))
     await members.close(restored_name)
@@ -103,7 +103,7 @@ async def test_without_the_leader_the_group_waits_for_the_member_with_the_missin
     assert lags in restored.waits_for and "old copy" in restored.waits_for
     assert f"; start {has_them}" in restored.waits_for
     waits = f"waiting for a leader; not reachable: {has_them}"
-    await until(lambda: status(members.groups[lags]).waits_for == waits, "the one that lags says whom it needs")
+    await until(lambda: status(members.groups[lags]).waits_for == waits, "the lagging member names the missing one")
     assert all(not group.replica.leader for group in members.groups.values())
     await members.start(has_them)
     await members.online()

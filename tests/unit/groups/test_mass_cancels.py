@@ -21,7 +21,7 @@ async def test_the_leader_continues_until_all_orders_are_cancelled(members):
     await members.online()
     parts, cancelled = [], []
     leader, follower = members.leader(), members.a_follower()
-    await until(lambda: len(leader.replica.state.marks) == 3, "the members log no more marks, which would go on, too")
+    await until(lambda: len(leader.replica.state.marks) == 3, "no more marks, which would also continue the cancel")
 
     def look(applied) -> None:
         gone = [event[2] for event in applied.events if event[0] == EventKind.CANCELLED]
@@ -35,7 +35,7 @@ async def test_the_leader_continues_until_all_orders_are_cancelled(members):
     )
     done = (await leader.execute(CancelAll("alice")))[-1]
     assert done == (EventKind.CANCELLED_ALL, 0, "alice", "", CANCELS_PER_ENTRY, True)
-    await until(lambda: follower.machine.query(OrderCount()) == 0, "the last order has left")
+    await until(lambda: follower.machine.query(OrderCount()) == 0, "the last order is cancelled")
     assert cancelled == list(range(1, count + 1))
     assert len(parts) >= 3 and EntryType.TICK in parts
     assert (await leader.query(OrderCount(), Consistency.STRONG)).value == 0

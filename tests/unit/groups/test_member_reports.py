@@ -12,7 +12,7 @@ VOTERS = JointQuorum((1, 2, 3))
 JOINT = JointQuorum((1,), (1, 2, 3))  # the group is being reduced to the leader
 
 
-def heard_clocks(clocks, own=1, at=0.0):
+def reported_clocks(clocks, own=1, at=0.0):
     reports = MemberReports(own)
     for member, clock in clocks.items():
         reports.add(member, clock, at, 1, 0, None)
@@ -35,7 +35,7 @@ def heard_clocks(clocks, own=1, at=0.0):
     ],
 )
 def test_the_median_of_the_voters_clocks(own, others, median):
-    assert heard_clocks(others).median_clock(own, 0.0, VOTERS) == median
+    assert reported_clocks(others).median_clock(own, 0.0, VOTERS) == median
 
 
 def test_a_group_of_one_takes_its_own_clock():
@@ -43,32 +43,32 @@ def test_a_group_of_one_takes_its_own_clock():
 
 
 def test_with_two_voters_the_earlier_clock_counts():
-    assert heard_clocks({2: 10_000}).median_clock(99_000, 0.0, JointQuorum((1, 2))) == 10_000
+    assert reported_clocks({2: 10_000}).median_clock(99_000, 0.0, JointQuorum((1, 2))) == 10_000
     assert MemberReports(1).median_clock(99_000, 0.0, JointQuorum((1, 2))) == 0
 
 
 def test_in_a_joint_configuration_the_earlier_median_of_both_halves_counts():
-    reports = heard_clocks({2: 10_000, 3: 10_000, 4: 70_000, 5: 70_000})
+    reports = reported_clocks({2: 10_000, 3: 10_000, 4: 70_000, 5: 70_000})
     for joint in (JOINT, JointQuorum((1, 4, 5), (1, 2, 3)), JointQuorum((1, 2, 3), (1, 4, 5))):
         assert reports.median_clock(99_000, 0.0, joint) == 10_000
     assert MemberReports(1).median_clock(99_000, 0.0, JOINT) == 0
 
 
-def test_clocks_run_on_between_two_reports():
-    reports = heard_clocks({2: 10_000, 3: 10_000}, at=5.0)
+def test_clocks_advance_between_two_reports():
+    reports = reported_clocks({2: 10_000, 3: 10_000}, at=5.0)
     assert reports.median_clock(99_000, 7.5, VOTERS) == 12_500
     reports.add(2, 50_000, 8.0, 1, 0, None)
     assert reports.median_clock(99_000, 8.0, VOTERS) == 50_000
 
 
-def test_only_voters_count_even_if_the_leader_is_none():
-    reports = heard_clocks({2: 10_000, 3: 10_000, 4: 99_000, 5: 99_000})
+def test_only_voters_count_even_if_the_leader_is_not_a_voter():
+    reports = reported_clocks({2: 10_000, 3: 10_000, 4: 99_000, 5: 99_000})
     assert reports.median_clock(99_000, 0.0, VOTERS) == 10_000
     assert reports.median_clock(99_000, 0.0, JointQuorum((2, 3))) == 10_000
 
 
 def test_a_new_term_keeps_the_clocks():
-    reports = heard_clocks({2: 10_000, 3: 10_000})
+    reports = reported_clocks({2: 10_000, 3: 10_000})
     reports.start_term()
     assert reports.median_clock(99_000, 0.0, VOTERS) == 10_000
 
@@ -87,13 +87,13 @@ def test_a_minority_of_wrong_clocks_does_not_affect_the_median(clocks, data):
     wrong, sound = clocks
     by_member = dict(enumerate(data.draw(st.permutations([*wrong, *sound])), start=1))
     leader = data.draw(st.sampled_from(sorted(by_member)))
-    heard = data.draw(st.lists(st.sampled_from(sorted(by_member)), unique=True))
-    reports = heard_clocks({member: by_member[member] for member in heard if member != leader}, own=leader)
+    received = data.draw(st.lists(st.sampled_from(sorted(by_member)), unique=True))
+    reports = reported_clocks({member: by_member[member] for member in received if member != leader}, own=leader)
     median = reports.median_clock(by_member[leader], 0.0, JointQuorum(tuple(by_member)))
     assert median <= 11_000
-    if len({*heard, leader}) == len(by_member):
+    if len({*received, leader}) == len(by_member):
         assert median >= 9_000
-    if len({*heard, leader}) <= len(by_member) // 2:
+    if len({*received, leader}) <= len(by_member) // 2:
         assert median == 0
 
 
@@ -184,15 +184,15 @@ def test_the_newest_checks_without_a_result_are_kept():
 SOAK = 1_000
 
 
-def version_of(heard, log_ms, members=(1, 2, 3), own=2):
+def version_of(received, log_ms, members=(1, 2, 3), own=2):
     reports = MemberReports(1)
-    for member, version, at in heard:
+    for member, version, at in received:
         reports.add(member, 0, 0.0, version, at, None)
     return reports.supported_version(members, own, log_ms, SOAK)
 
 
 @pytest.mark.parametrize(
-    ("heard", "log_ms", "version"),
+    ("received", "log_ms", "version"),
     [
         ([(2, 2, 0), (3, 2, 0)], 1_000, 2),
         ([(2, 2, 0), (3, 2, 0)], 999, 0),
@@ -206,11 +206,11 @@ def version_of(heard, log_ms, members=(1, 2, 3), own=2):
         ([(2, 2, 0), (3, 2, 0), (4, 1, 0)], 1_000, 2),  # a former member doesn't count
     ],
 )
-def test_a_version_needs_the_support_of_all_members_for_a_time(heard, log_ms, version):
-    assert version_of(heard, log_ms) == version
+def test_a_version_needs_the_support_of_all_members_for_a_time(received, log_ms, version):
+    assert version_of(received, log_ms) == version
 
 
-def test_a_group_of_one_needs_nobody():
+def test_a_group_of_one_needs_no_reports():
     assert version_of([], 0, members=(1,)) == 2
 
 

@@ -134,7 +134,7 @@ async def test_a_snapshot_with_a_wrong_index_is_not_restored(members, monkeypatc
         await restored_state(worker, store, info, OrderBook())
 
 
-async def test_a_group_of_one_needs_nobody(members):
+async def test_a_group_of_one_needs_no_peers(members):
     await members.start("a", size=1)
     await members.online()
     assert (await members.groups["a"].execute(order(1)))[0][2] == 1
@@ -151,7 +151,7 @@ async def test_a_follower_restarts_in_an_idle_group(members):
     def rests() -> bool:
         return not node.holds_commit() and not any(peer.inflight_appends for peer in node.progress())
 
-    await until(rests, "the leader has told all")
+    await until(rests, "the leader has nothing left to send")
     await members.close(name)
     again = await members.open(name)
     await until(lambda: again.is_online, "it follows the leader again")
@@ -209,7 +209,7 @@ def submit(group, *commands) -> list[tuple[Applied | None, GroupError | None]]:
 
 
 async def test_a_member_that_waits_for_a_snapshot_is_not_online(members):
-    """The snapshot would replace the log at the place of the request, so its outcome would be unknown."""
+    """The snapshot would replace the request's log entry, so its outcome would be unknown."""
     await members.start("a", "b", "c")
     await members.online()
     name = members.a_follower().identity.name
@@ -217,7 +217,7 @@ async def test_a_member_that_waits_for_a_snapshot_is_not_online(members):
     leader = members.leader()
     for number in range(1, 500):
         await leader.execute(order(number))
-    await until(lambda: leader.replica.node.first_index > 1, "the log was cut")
+    await until(lambda: leader.replica.node.first_index > 1, "the log is compacted")
     behind = await members.open(name)
     held = Held(behind, FrameKind.SNAPSHOT_CHUNK)
     await until(lambda: behind.replica.leader and held.frames, "the leader sends a snapshot")
@@ -234,7 +234,7 @@ async def test_a_member_that_waits_for_a_snapshot_is_not_online(members):
 async def test_a_configured_incarnation_is_never_started_again(members):
     await members.start("a", size=1, incarnation=b"i" * 16)
     await until(lambda: "waiting for a member of incarnation" in members.groups["a"].waits_for, "it waits")
-    assert members.groups["a"].replica is None, "one member would be enough to begin a group"
+    assert members.groups["a"].replica is None, "one member would be enough to bootstrap a group"
 
 
 async def test_a_survivor_recovers_the_group(members):
@@ -357,7 +357,7 @@ async def test_recovery_is_rejected_if_a_reachable_learner_has_a_longer_log(memb
 
 
 async def test_a_removed_member_never_starts_another_group(members):
-    """In a group of one, the removed member sees as many empty members as are needed: itself."""
+    """With an initial size of 1, the removed member alone would be enough for a bootstrap."""
     await members.start("a", size=1)
     await members.online()
     first = members.groups["a"]
@@ -370,7 +370,9 @@ async def test_a_removed_member_never_starts_another_group(members):
     await members.close("a")
     await members.close("b")
     again = await members.open("a", size=1)
-    await until(lambda: again.replica is not None or "waiting for a member" in again.waits_for, "it looks around")
+    await until(
+        lambda: again.replica is not None or "waiting for a member" in again.waits_for, "the node looks for a group"
+    )
     assert again.replica is None
     assert incarnation.hex() in again.waits_for
 
@@ -399,7 +401,7 @@ async def test_an_unfinished_snapshot_is_removed_at_once(members, end):
 
     def fork(job, done):
         def ended(error):
-            assert unfinished(), "the child left something"
+            assert unfinished(), "the child must leave an unfinished file"
             done(error)
             began.set()
 
@@ -425,7 +427,7 @@ async def test_a_removed_member_waits_for_its_snapshot(members):
     real_fork = members.runtime.fork
     members.runtime.fork = lambda job, done: forked.append((job, done))
     gone.replica.snapshots.take()
-    await until(lambda: forked, "the child is under way")
+    await until(lambda: forked, "the child is running")
     members.runtime.fork = real_fork
     await set_voters(members, *stay)
     await until(lambda: gone.replica is None or gone.replica.phase is Phase.STOPPED, "it stops")
@@ -448,7 +450,7 @@ async def test_a_member_learns_of_its_removal_after_a_restart(members):
     await set_voters(members, *stay)
     back = await members.open(name)
     await until(lambda: back.replica is None and back.identity.member_id != old.id, "it comes back as a new member")
-    assert (members.root / name / "aside-0001").is_dir(), "what it had is kept"
+    assert (members.root / name / "aside-0001").is_dir(), "the old data must be kept"
 
 
 async def test_a_learner_learns_of_its_removal_after_a_restart(members):
@@ -465,4 +467,4 @@ async def test_a_learner_learns_of_its_removal_after_a_restart(members):
     await change_members(leader, voters, [], leader.replica.node.configuration_index, SECONDS)
     back = await members.open("d")
     await until(lambda: back.replica is None and back.identity.member_id != added.id, "it comes back as a new member")
-    assert (members.root / "d" / "aside-0001").is_dir(), "what it had is kept"
+    assert (members.root / "d" / "aside-0001").is_dir(), "the old data must be kept"

@@ -1,4 +1,4 @@
-"""The options reach the parts that they are for."""
+"""Each option is passed to the component that uses it."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ async def test_the_size_of_the_log_triggers_snapshots(members: RealMembers, repl
     group = members.groups["a"]
     for id in range(1, 100):
         await group.execute(order(id))
-    await until(lambda: replica.node.first_index > 1, "the log is cut")
+    await until(lambda: replica.node.first_index > 1, "the log is compacted")
     assert group.storage.snapshot_index > replica.node.first_index
     kept = replica.node._state.log.entries(replica.node.first_index, group.storage.snapshot_index)
     assert 500 < sum(len(entry.payload) for entry in kept) <= 1_000

@@ -5,7 +5,7 @@ import pytest
 from orderbook.groups.reads import Reads
 
 
-class Desk:
+class Scene:
     def __init__(self, **options):
         self.asked = []
         self.ended = {}
@@ -20,136 +20,136 @@ class Desk:
 
 
 @pytest.fixture
-def desk():
-    return Desk()
+def scene():
+    return Scene()
 
 
-def test_reads_share_a_round(desk):
-    desk.add("a")
-    desk.add("b")
-    assert desk.asked == []
-    desk.reads.start_round()
-    desk.reads.start_round()
-    assert desk.asked == [1]
-    desk.reads.confirmed(1, index=7, applied=7)
-    assert desk.ended == {"a": "read", "b": "read"}
+def test_reads_share_a_round(scene):
+    scene.add("a")
+    scene.add("b")
+    assert scene.asked == []
+    scene.reads.start_round()
+    scene.reads.start_round()
+    assert scene.asked == [1]
+    scene.reads.confirmed(1, index=7, applied=7)
+    assert scene.ended == {"a": "read", "b": "read"}
 
 
-def test_a_read_needs_a_round_that_starts_later(desk):
-    desk.add("a")
-    desk.reads.start_round()
-    desk.add("b")
-    desk.reads.confirmed(1, index=7, applied=7)
-    assert desk.ended == {"a": "read"}
-    desk.reads.start_round()
-    assert desk.asked == [1, 2]
-    desk.reads.confirmed(2, index=7, applied=7)
-    assert desk.ended == {"a": "read", "b": "read"}
+def test_a_read_needs_a_round_that_starts_later(scene):
+    scene.add("a")
+    scene.reads.start_round()
+    scene.add("b")
+    scene.reads.confirmed(1, index=7, applied=7)
+    assert scene.ended == {"a": "read"}
+    scene.reads.start_round()
+    assert scene.asked == [1, 2]
+    scene.reads.confirmed(2, index=7, applied=7)
+    assert scene.ended == {"a": "read", "b": "read"}
 
 
-def test_a_read_waits_until_its_index_is_applied_here(desk):
-    desk.add("a")
-    desk.reads.start_round()
-    desk.reads.confirmed(1, index=7, applied=5)
-    desk.reads.applied(6)
-    assert desk.ended == {}
-    desk.reads.applied(7)
-    assert desk.ended == {"a": "read"}
+def test_a_read_waits_until_its_index_is_applied_here(scene):
+    scene.add("a")
+    scene.reads.start_round()
+    scene.reads.confirmed(1, index=7, applied=5)
+    scene.reads.applied(6)
+    assert scene.ended == {}
+    scene.reads.applied(7)
+    assert scene.ended == {"a": "read"}
 
 
-def test_each_read_waits_for_its_own_index(desk):
+def test_each_read_waits_for_its_own_index(scene):
     for name, number, index in (("a", 1, 9), ("b", 2, 7)):
-        desk.add(name)
-        desk.reads.start_round()
-        desk.reads.confirmed(number, index, applied=1)
-    desk.reads.applied(8)
-    assert desk.ended == {"b": "read"}
-    assert len(desk.reads) == 1
+        scene.add(name)
+        scene.reads.start_round()
+        scene.reads.confirmed(number, index, applied=1)
+    scene.reads.applied(8)
+    assert scene.ended == {"b": "read"}
+    assert len(scene.reads) == 1
 
 
-def test_a_failed_round_is_repeated_until_the_deadline(desk):
-    desk.add("a", deadline=1.0)
+def test_a_failed_round_is_repeated_until_the_deadline(scene):
+    scene.add("a", deadline=1.0)
     for number in range(1, 5):
-        desk.reads.start_round()
-        desk.reads.failed(number)
-        desk.reads.start_round()
-        assert desk.asked == list(range(1, number + 1))
-        desk.reads.tick(number * 0.1)
-    desk.reads.tick(1.0)
-    assert desk.ended == {"a": "deadline"}
-    desk.reads.start_round()
-    assert desk.asked == [1, 2, 3, 4]
+        scene.reads.start_round()
+        scene.reads.failed(number)
+        scene.reads.start_round()
+        assert scene.asked == list(range(1, number + 1))
+        scene.reads.tick(number * 0.1)
+    scene.reads.tick(1.0)
+    assert scene.ended == {"a": "deadline"}
+    scene.reads.start_round()
+    assert scene.asked == [1, 2, 3, 4]
 
 
-def test_repeated_and_new_reads_share_a_round(desk):
-    desk.add("a")
-    desk.reads.start_round()
-    desk.reads.failed(1)
-    desk.add("b")
-    desk.reads.tick(0.1)
-    desk.reads.start_round()
-    desk.reads.confirmed(2, index=1, applied=1)
-    assert desk.ended == {"a": "read", "b": "read"}
+def test_repeated_and_new_reads_share_a_round(scene):
+    scene.add("a")
+    scene.reads.start_round()
+    scene.reads.failed(1)
+    scene.add("b")
+    scene.reads.tick(0.1)
+    scene.reads.start_round()
+    scene.reads.confirmed(2, index=1, applied=1)
+    assert scene.ended == {"a": "read", "b": "read"}
 
 
-def test_a_late_result_of_a_failed_round_is_ignored(desk):
-    desk.add("a")
-    desk.reads.start_round()
-    desk.reads.failed(1)
-    desk.reads.confirmed(1, index=1, applied=1)
-    desk.reads.failed(1)
-    desk.reads.failed(77)
-    assert desk.ended == {}
-    assert len(desk.reads) == 1
+def test_a_late_result_of_a_failed_round_is_ignored(scene):
+    scene.add("a")
+    scene.reads.start_round()
+    scene.reads.failed(1)
+    scene.reads.confirmed(1, index=1, applied=1)
+    scene.reads.failed(1)
+    scene.reads.failed(77)
+    assert scene.ended == {}
+    assert len(scene.reads) == 1
 
 
-def in_gathering(desk):
+def in_gathering(scene):
     pass
 
 
-def in_a_round(desk):
-    desk.reads.start_round()
+def in_a_round(scene):
+    scene.reads.start_round()
 
 
-def in_a_failed_round(desk):
-    desk.reads.start_round()
-    desk.reads.failed(1)
+def in_a_failed_round(scene):
+    scene.reads.start_round()
+    scene.reads.failed(1)
 
 
-def confirmed_and_not_applied(desk):
-    desk.reads.start_round()
-    desk.reads.confirmed(1, index=9, applied=1)
+def confirmed_and_not_applied(scene):
+    scene.reads.start_round()
+    scene.reads.confirmed(1, index=9, applied=1)
 
 
 @pytest.mark.parametrize("bring", [in_gathering, in_a_round, in_a_failed_round, confirmed_and_not_applied])
-def test_deadline_and_stop_end_reads_in_every_state(desk, bring):
-    desk.add("early", deadline=1.0)
-    desk.add("late", deadline=2.0)
-    bring(desk)
-    desk.reads.tick(0.99)
-    assert desk.ended == {}
-    desk.reads.tick(1.0)
-    assert desk.ended == {"early": "deadline"}
-    desk.reads.stop("quarantined")
-    assert desk.ended == {"early": "deadline", "late": "quarantined"}
-    assert len(desk.reads) == 0
-    desk.reads.confirmed(1, index=1, applied=9)
+def test_deadline_and_stop_end_reads_in_every_state(scene, bring):
+    scene.add("early", deadline=1.0)
+    scene.add("late", deadline=2.0)
+    bring(scene)
+    scene.reads.tick(0.99)
+    assert scene.ended == {}
+    scene.reads.tick(1.0)
+    assert scene.ended == {"early": "deadline"}
+    scene.reads.stop("quarantined")
+    assert scene.ended == {"early": "deadline", "late": "quarantined"}
+    assert len(scene.reads) == 0
+    scene.reads.confirmed(1, index=1, applied=9)
 
 
-def test_a_callback_can_start_another_read(desk):
-    desk.reads.add(1.0, lambda error: desk.add("from within", deadline=5.0))
-    desk.reads.tick(1.0)
-    desk.reads.start_round()
-    desk.reads.confirmed(1, index=1, applied=1)
-    assert desk.ended == {"from within": "read"}
+def test_a_callback_can_start_another_read(scene):
+    scene.reads.add(1.0, lambda error: scene.add("from within", deadline=5.0))
+    scene.reads.tick(1.0)
+    scene.reads.start_round()
+    scene.reads.confirmed(1, index=1, applied=1)
+    assert scene.ended == {"from within": "read"}
 
 
 def test_too_many_reads_are_rejected_at_once():
-    desk = Desk(most=2)
+    scene = Scene(most=2)
     for name in ("a", "b", "c"):
-        desk.add(name)
-        desk.reads.start_round()
-    assert desk.ended == {"c": "overloaded"}
-    desk.reads.confirmed(1, index=1, applied=1)
-    desk.add("d")
-    assert "d" not in desk.ended
+        scene.add(name)
+        scene.reads.start_round()
+    assert scene.ended == {"c": "overloaded"}
+    scene.reads.confirmed(1, index=1, applied=1)
+    scene.add("d")
+    assert "d" not in scene.ended

@@ -1,4 +1,4 @@
-"""Members take snapshots at different places of the log."""
+"""Members take snapshots at different log positions."""
 
 from __future__ import annotations
 

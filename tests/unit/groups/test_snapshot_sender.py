@@ -11,7 +11,7 @@ SIZE = 2 * CHUNK_BYTES + 100
 FOLLOWER = 2
 
 
-class HandWorker:
+class ManualWorker:
     """Jobs run when the test calls ``run``."""
 
     def __init__(self):
@@ -45,7 +45,7 @@ class Files:
 class Scene:
     def __init__(self):
         self.runtime = VirtualRuntime()
-        self.worker = HandWorker()
+        self.worker = ManualWorker()
         self.files = Files()
         self.sent, self.finished, self.failures = [], [], []
         self.sender = SnapshotSender(

@@ -206,7 +206,7 @@ def test_an_entry_of_an_unknown_type_stops_the_node_before_any_change(state, log
     assert (state.index, state.state_hash) == before
 
 
-# --- another life -----------------------------------------------------------------------------------------------------
+# --- recovery ---------------------------------------------------------------------------------------------------------
 
 
 def test_a_recovery_ends_all_sessions_and_keys(state, log):
@@ -238,7 +238,7 @@ def test_only_the_group_itself_records_a_recovery(state, log):
     assert session in state.sessions.by_id
 
 
-# --- checks -----------------------------------------------------------------------------------------------------------
+# --- consistency checks -----------------------------------------------------------------------------------------------
 
 
 def test_a_consistency_check_stores_the_hash(state, log):
@@ -333,7 +333,7 @@ def hash_of_one(session):
     return sessions.hash
 
 
-def test_removed_data_leaves_the_hash(state, log):
+def test_removed_data_no_longer_affects_the_hash(state, log):
     log.configure(key_lifetime_ms=1_000)
     before = (state.sessions.hash, state.keys.hash)
     session = log.open()
@@ -351,7 +351,7 @@ def test_an_entry_of_raft_only_advances_the_index(state, log):
     assert (state.index, state.state_hash) == (2, hash)
 
 
-# --- bytes that are nothing -------------------------------------------------------------------------------------------
+# --- arbitrary bytes --------------------------------------------------------------------------------------------------
 
 ANY_VALUE = st.recursive(
     st.none()

@@ -82,10 +82,10 @@ async def test_the_survivor_takes_no_part_with_an_unrelated_incarnation(members)
 def test_ancestors_are_stored_in_order(tmp_path):
     directory, disk = str(tmp_path), Disk()
     assert ancestors(disk, directory) == ()
-    lives = (b"a" * 16, b"b" * 16)
-    for life in (*lives, lives[0]):
-        add_ancestor(disk, directory, life)
-    assert ancestors(disk, directory) == lives
+    lineage = (b"a" * 16, b"b" * 16)
+    for ancestor in (*lineage, lineage[0]):
+        add_ancestor(disk, directory, ancestor)
+    assert ancestors(disk, directory) == lineage
     (tmp_path / "ancestors").write_bytes(b"short")
     with pytest.raises(StorageError, match="is damaged: it has 5 bytes"):
         ancestors(disk, directory)

@@ -34,7 +34,7 @@ class VirtualRuntime:
         return self.now
 
     def give_way(self) -> None:
-        """There are no other processes."""
+        """Do nothing, because these tests run in a single process."""
 
     def wall_ms(self) -> int:
         return 1_000_000 + round(self.now * 1000)

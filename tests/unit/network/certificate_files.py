@@ -38,11 +38,11 @@ class Authority:
         return self._written(issue_peer(self.own, "a peer", HOSTS, time.time(), lifetime), trust)
 
     def server(self, trust: str | None = None) -> Chain:
-        """For the clients' port; peers don't accept it."""
+        """Issue a certificate for the client port. Peers don't accept it."""
         return self._written(issue_server(self.own, "a listener", HOSTS, time.time(), HOUR), trust)
 
     def nameless(self) -> Chain:
-        """With the right key usage, but without the name for peers."""
+        """Issue a certificate with the right key usage, but without the name for peers."""
         uses = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
         return self._written(_leaf(self.own, "a client", HOSTS, uses, time.time(), HOUR, os.urandom), None)
 

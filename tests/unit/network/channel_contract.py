@@ -184,7 +184,7 @@ def a_disconnected_peer_reconnects(world: World) -> None:
     world.start(lambda: one.channel.disconnect("nobody", "it is not there"))
     peers: list[tuple[str, ...]] = []
     world.start(lambda: (one.channel.disconnect("other", "it takes nothing"), peers.append(one.channel.peers())))
-    assert peers == [()], "it is reported before disconnect returns"
+    assert peers == [()], "the disconnection must be reported before disconnect returns"
     again = [("connected",), ("disconnected",), ("connected",)]
     world.run_until(lambda: [entry[:1] for entry in one.events] == [entry[:1] for entry in other.events] == again)
 

@@ -1,4 +1,4 @@
-"""A DNS server on loopback whose records a test can change."""
+"""A DNS server on loopback with records that a test can change."""
 
 from __future__ import annotations
 

@@ -62,5 +62,5 @@ def world(request):
 
 
 @pytest.mark.parametrize("promise", CONTRACT, ids=lambda promise: promise.__name__)
-def test_the_real_channel_keeps(promise, world):
+def test_the_real_channel_meets_the_contract(promise, world):
     promise(world)

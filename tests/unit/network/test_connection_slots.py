@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 
 from orderbook.network.connection_slots import ConnectionSlots
 
-EACH = 8  # unauthenticated slots, of which an address has 4; and authenticated ones, of which a principal has 2
+EACH = 8  # slots of each kind; an address gets 4 unauthenticated ones, a principal 2 authenticated ones
 
 
 def admitted(slots: ConnectionSlots[int], address: str, *connections: int) -> list[int | None]:
@@ -30,7 +30,7 @@ def test_if_all_slots_are_taken_the_oldest_of_all_is_evicted() -> None:
     assert admitted(slots, "10.0.1.1", 8, 9) == [0, 1]
 
 
-def test_a_host_has_one_share_with_all_addresses_of_its_network() -> None:
+def test_all_addresses_of_a_hosts_network_count_as_one() -> None:
     slots: ConnectionSlots[int] = ConnectionSlots(EACH, EACH)
     for number in range(4):
         assert admitted(slots, f"2001:db8::{number}:1", number) == [None]
@@ -45,7 +45,7 @@ def test_authenticated_connections_are_never_evicted() -> None:
         slots.authenticate(connection, "alice")
     slots.authenticate(1, "mallory")  # a proxy's connection serves others, too
     evicted = admitted(slots, "10.0.0.1", *range(4, 20))
-    assert next(one for one in evicted if one is not None) == 3, "the third one was beyond the share of a client"
+    assert next(one for one in evicted if one is not None) == 3, "connection 3 exceeded the client's share"
     assert {1, 2}.isdisjoint(evicted)
 
 

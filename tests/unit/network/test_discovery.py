@@ -160,10 +160,10 @@ async def test_a_new_address_is_dialled_at_once_while_an_old_one_does_not_answer
     a, b = await members.start("a", dial_timeout=300.0), await members.start("book-1")
     publish(dns, **{"book-1": runner.addresses[0][1]})
     watch(a, dns)
-    await until(lambda: len(a.peers._links) == 1, "dialling the silent one")
+    await until(lambda: len(a.peers._links) == 1, "the silent address is dialled")
     publish(dns, **{"book-1": b.peers.port})
     await until(lambda: b.channel.peers() == ("a",))
-    await until(lambda: len(a.peers._links) == 1, "the silent one is given up")
+    await until(lambda: len(a.peers._links) == 1, "the silent dial is abandoned")
     await runner.cleanup()
 
 
@@ -253,10 +253,10 @@ async def test_members_find_each_other_by_a_records_alone(members, dns):
     b.peers.discovery.watch_service(lookup, every=0.05)
     await until(lambda: a.channel.peers() == ("book-1",))
     a.peers.discovery.watch_service(lookup, every=0.05)
-    await until(lambda: a.ended("itself") == 2, "its own address is among the records: both ends of that dial")
+    await until(lambda: a.ended("itself") == 2, "both ends of the dial to its own address are closed")
     asked = len(dns.asked)
     await until(lambda: len(dns.asked) > asked + 8)
-    assert a.ended("itself") == 2, "and is not dialled again"
+    assert a.ended("itself") == 2, "the member must not dial its own address again"
 
 
 async def test_records_with_another_name_for_a_member_do_no_harm(members, dns):

@@ -209,7 +209,7 @@ def test_no_sequence_of_messages_affects_other_connections(messages, joined):
                     await stranger.socket.send_bytes(message)
             except ConnectionError:
                 pass
-        await until(lambda: len(one.peers._links) == 1, "the stranger is gone")
+        await until(lambda: len(one.peers._links) == 1, "the unproven connection is closed")
         other.channel.send("one", b"undisturbed")
         await until(lambda: one.frames("other") == [b"undisturbed"])
         await members.close()
@@ -247,7 +247,7 @@ async def test_a_peer_connects_even_if_unproven_connections_take_all_slots(membe
             await stack.enter_async_context(RawPeer(crowded.address))
         await (await stack.enter_async_context(RawPeer(crowded.address, "last"))).join()
         await until(lambda: set(crowded.peers.connected()) == {"first", "last"})
-        await until(lambda: len(crowded.peers._links) <= 4, "the oldest that proved nothing have ended")
+        await until(lambda: len(crowded.peers._links) <= 4, "the oldest unproven connections are closed")
 
 
 async def test_a_peer_without_a_proof_can_send_only_a_little(members):
@@ -256,7 +256,7 @@ async def test_a_peer_without_a_proof_can_send_only_a_little(members):
         await stranger.exchange_hello()
         with suppress(ConnectionError):
             await stranger.send((CONTROL, bytes(MAX_FRAME_BYTES)))
-        await until(lambda: one.ended("lost") == 1, "it ends before the message is whole")
+        await until(lambda: one.ended("lost") == 1, "the connection ends mid-message")
 
 
 async def test_the_queue_of_a_peer_that_never_reads_is_bounded_and_its_connection_ends(pair, members):

@@ -7,7 +7,7 @@ from unit.network.members import Member, Members, until
 from unit.network.relay import Relay
 
 
-async def beside(members: Members, name: str, *known: Member, machine: str = "") -> Member:
+async def start_duplicate(members: Members, name: str, *known: Member, machine: str = "") -> Member:
     """Start another process with the name of a member, and give it the addresses of others."""
     second = await members.start(name, machine=machine)
     for member in known:
@@ -18,9 +18,9 @@ async def beside(members: Members, name: str, *known: Member, machine: str = "")
 async def test_the_first_process_keeps_its_name_while_it_answers(members):
     one, first = await members.start("one"), await members.start("other", machine="old-machine")
     await members.connect(one, first)
-    second = await beside(members, "other", one, machine="new-machine")
+    second = await start_duplicate(members, "other", one, machine="new-machine")
     await until(one.peers.names.conflicts, "the conflict is reported")
-    await until(lambda: second.peers.names.refusal, "the second one knows why it has no connections")
+    await until(lambda: second.peers.names.refusal, "the second process reports the conflict")
     assert one.events == [("connected", "other")], "the first one's connection was not disturbed"
     assert second.events == []
     (conflict,) = one.peers.names.conflicts()
@@ -32,7 +32,7 @@ async def test_the_first_process_keeps_its_name_while_it_answers(members):
 async def test_the_second_process_takes_over_the_name_when_the_first_one_ends(members):
     one, first = await members.start("one"), await members.start("other")
     await members.connect(one, first)
-    second = await beside(members, "other", one)
+    second = await start_duplicate(members, "other", one)
     await until(lambda: second.peers.names.refusal)
     await members.stop(first)
     await until(lambda: second.channel.peers() == ("one",) and one.channel.peers() == ("other",))
@@ -43,7 +43,7 @@ async def test_the_second_process_takes_over_the_name_when_the_first_one_ends(me
 
 async def test_a_process_that_dials_another_one_with_its_name_waits(members):
     first = await members.start("same")
-    second = await beside(members, "same", first)
+    second = await start_duplicate(members, "same", first)
     await until(lambda: second.peers.names.refusal)
     (conflict,) = first.peers.names.conflicts()
     assert (conflict.name, conflict.kept.address) == ("same", first.address)
@@ -51,7 +51,7 @@ async def test_a_process_that_dials_another_one_with_its_name_waits(members):
 
 
 async def test_one_of_two_processes_that_start_together_gets_all_connections(members):
-    """First, each has one connection. Both end it, and a later attempt of one of them reaches both members."""
+    """Each process starts with one connection and closes it. A later attempt of one process reaches both members."""
     patient = {"takeover_after": 5.0, "dial_timeout": 10.0}
     left, right = await members.start("left", **patient), await members.start("right", **patient)
     await members.connect(left, right)
@@ -65,8 +65,8 @@ async def test_one_of_two_processes_that_start_together_gets_all_connections(mem
         twin.peers.discovery.add(f"127.0.0.1:{relay.port}")
     await until(lambda: all("twin" in member.peers.connected() for member in (left, right)))
     processes = {live(member, "twin").peer.process for member in (left, right)}
-    assert len(processes) == 2, "each member has another one"
-    assert [twin.events for twin in twins] == [[], []], "neither acts before it has met both"
+    assert len(processes) == 2, "each member must be connected to a different process"
+    assert [twin.events for twin in twins] == [[], []], "neither process may act before it reaches both members"
     for relay in relays:
         relay.flow()
     await until(lambda: sorted(len(twin.channel.peers()) for twin in twins) == [0, 2], "one of them has both members")

@@ -37,7 +37,7 @@ async def test_five_members_that_dial_each_other_keep_one_connection_for_each_pa
         for other in all_five:
             member.peers.discovery.add(other.address)
     await until(lambda: all(len(member.channel.peers()) == 4 for member in all_five), "all connected")
-    await until(lambda: all(len(member.peers._links) == 4 for member in all_five), "one connection a pair")
+    await until(lambda: all(len(member.peers._links) == 4 for member in all_five), "one connection per pair")
     for member in all_five:
         for other in all_five:
             if member is not other:
@@ -60,7 +60,7 @@ async def test_a_peer_that_is_reached_at_two_addresses_at_once_gets_one_connecti
         await members.close()
 
 
-async def test_a_second_dial_to_a_process_does_not_prove_while_the_first_one_waits(members):
+async def test_a_second_dial_to_a_process_sends_no_proof_while_the_first_one_waits(members):
     one = await members.start("one")
     hello = one.peers.own_hello(1)._replace(name="other", process=b"process.")
     first, second = SimpleNamespace(peer=hello), SimpleNamespace(peer=hello)
@@ -158,7 +158,7 @@ async def test_both_sides_report_a_lost_connection_and_one_reconnects(members):
     await until(one.channel.peers)
     await relay.cut()
     await until(lambda: ("disconnected", "other") in one.events and ("disconnected", "one") in other.events)
-    await until(lambda: one.channel.peers() and other.channel.peers(), "connected again, past the relay")
+    await until(lambda: one.channel.peers() and other.channel.peers(), "reconnected without the relay")
     assert one.ended("lost") + other.ended("lost") >= 1
 
 
@@ -333,7 +333,7 @@ async def test_a_peer_can_open_a_channel_again_before_it_closes_the_old_one(memb
         assert one.events == [("connected", "stranger"), ("frame", "stranger", b"of the new one")]
 
 
-# --- what is counted --------------------------------------------------------------------------------------------------
+# --- metrics ----------------------------------------------------------------------------------------------------------
 
 
 async def test_frames_and_bytes_are_counted_by_peer(members):

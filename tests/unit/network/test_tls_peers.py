@@ -67,7 +67,9 @@ async def test_members_of_one_authority_connect(members: Members, authority: Aut
     assert one.peers.counts.failed_accepts == other.peers.counts.failed_accepts == 0
 
 
-async def test_a_dialler_of_another_authority(members: Members, authority: Authority, tmp_path: Path, caplog) -> None:
+async def test_a_dialler_of_another_authority_is_rejected(
+    members: Members, authority: Authority, tmp_path: Path, caplog
+) -> None:
     caplog.set_level("INFO")
     one, other = await pair(members, authority)
     foreign = Contexts(Authority(tmp_path, "foreign").peer(trust=authority.pem))
@@ -77,20 +79,22 @@ async def test_a_dialler_of_another_authority(members: Members, authority: Autho
     await expect_connected(one, other)
 
 
-async def test_an_acceptor_of_another_authority(members: Members, authority: Authority, tmp_path: Path, caplog) -> None:
+async def test_an_acceptor_of_another_authority_is_rejected(
+    members: Members, authority: Authority, tmp_path: Path, caplog
+) -> None:
     caplog.set_level("INFO")
     one, other = await pair(members, authority)
     foreign = Contexts(Authority(tmp_path, "foreign").peer())
     stranger = await members.start("stranger", **foreign.options)
     one.peers.discovery.add(stranger.address)
     await until(lambda: one.ended("tls") >= 1, "the dialler counts it")
-    await until(lambda: "a dial failed" in caplog.text, "and logs it")
+    await until(lambda: "a dial failed" in caplog.text, "the failure is logged")
     logged = [record.fields for record in caplog.records if record.msg.startswith("a dial failed")]  # type: ignore[attr-defined]
     assert any(f["reason"] == "tls" and "certificate verify failed" in f["detail"] for f in logged), logged
     await expect_connected(one, other)
 
 
-async def test_an_expired_certificate(members: Members, authority: Authority, caplog) -> None:
+async def test_an_expired_certificate_is_rejected(members: Members, authority: Authority, caplog) -> None:
     caplog.set_level("INFO")
     one, other = await pair(members, authority)
     stranger = await members.start("stranger", **Contexts(authority.peer(lifetime=-60.0)).options)
@@ -106,11 +110,13 @@ async def test_a_certificate_for_clients_is_not_valid_for_peers(members: Members
     await expect_failed_dial(stranger, one, caplog, LEFT)
     await refused(one, 1, caplog, "unsuitable certificate purpose")
     one.peers.discovery.add(stranger.address)
-    await until(lambda: one.ended("tls") > one.peers.counts.failed_accepts, "nor is it accepted when it is dialled")
+    await until(lambda: one.ended("tls") > one.peers.counts.failed_accepts, "a dial to it fails too")
     await expect_connected(one, other)
 
 
-async def test_a_certificate_without_the_name_for_peers(members: Members, authority: Authority, caplog) -> None:
+async def test_a_certificate_without_the_name_for_peers_is_rejected(
+    members: Members, authority: Authority, caplog
+) -> None:
     """Its key usage is right."""
     caplog.set_level("INFO")
     one, other = await pair(members, authority)
@@ -124,7 +130,7 @@ async def test_a_certificate_without_the_name_for_peers(members: Members, author
     await expect_connected(one, other)
 
 
-async def test_plaintext_on_a_tls_port(members: Members, authority: Authority, caplog) -> None:
+async def test_plaintext_on_a_tls_port_is_rejected(members: Members, authority: Authority, caplog) -> None:
     caplog.set_level("INFO")
     one, other = await pair(members, authority)
     stranger = await members.start("stranger")
@@ -133,7 +139,7 @@ async def test_plaintext_on_a_tls_port(members: Members, authority: Authority, c
     await expect_connected(one, other)
 
 
-async def test_tls_on_a_plaintext_port(members: Members, authority: Authority, caplog) -> None:
+async def test_tls_on_a_plaintext_port_is_rejected(members: Members, authority: Authority, caplog) -> None:
     caplog.set_level("INFO")
     one, other = await members.start("one"), await members.start("other")
     await members.connect(one, other)
@@ -143,7 +149,7 @@ async def test_tls_on_a_plaintext_port(members: Members, authority: Authority, c
     await expect_connected(one, other)
 
 
-async def test_no_client_certificate(members: Members, authority: Authority, caplog) -> None:
+async def test_a_dialler_without_a_certificate_is_rejected(members: Members, authority: Authority, caplog) -> None:
     caplog.set_level("INFO")
     one, other = await pair(members, authority)
     context = ssl.create_default_context(cadata=authority.pem)
@@ -174,11 +180,11 @@ async def rotation(directory: Path) -> None:
     await until(lambda: one.peers.counts.failed_accepts >= 1, "an authority that is not trusted yet")
     both = old.pem + new.pem
     contexts["one"].replace(old.peer(trust=both))
-    await until(lambda: "stranger" in one.channel.peers(), "it is trusted now, and was connected by then")
+    await until(lambda: "stranger" in one.channel.peers(), "the newly trusted member connects")
     contexts["other"].replace(new.peer(trust=both))
     late = await members.start("late", **Contexts(old.peer(trust=both)).options)
     late.peers.discovery.add(other.address)
-    await until(lambda: "late" in other.channel.peers(), "old and new side by side")
+    await until(lambda: "late" in other.channel.peers(), "old and new certificates connect")
     contexts["one"].replace(new.peer())
     contexts["other"].replace(new.peer())
     refused_before = one.peers.counts.failed_accepts
@@ -190,9 +196,9 @@ async def rotation(directory: Path) -> None:
     await members.close()
 
 
-async def test_rotation(tmp_path: Path) -> None:
+async def test_a_rotation_keeps_all_connections(tmp_path: Path) -> None:
     await rotation(tmp_path)
 
 
-def test_rotation_on_uvloop(tmp_path: Path) -> None:
+def test_a_rotation_keeps_all_connections_on_uvloop(tmp_path: Path) -> None:
     uvloop.run(rotation(tmp_path))

@@ -259,7 +259,7 @@ async def until(condition: Callable[[], Any], what: str = "") -> None:
             while not condition():  # noqa: ASYNC110 - any condition
                 await asyncio.sleep(0.002)
     except TimeoutError:
-        raise AssertionError(f"never came true: {what}") from None
+        raise AssertionError(f"timed out waiting for: {what}") from None
 
 
 def _collections_of(path: str) -> set[str]:

@@ -80,7 +80,7 @@ def _group() -> Iterator[Refusal]:
     close = {"raft": {"heartbeat": "101ms", "electionTimeout": "500ms"}}
     yield Refusal("heartbeat just too long", close, timeouts)
     yield Refusal(
-        "anonymous observers where everybody is an admin",
+        "anonymous observers without tokens",
         {"auth": {"mode": "none", "anonymous": "observer"}},
         "anonymous must be none with mode none, where every client is an administrator",
     )
@@ -228,10 +228,10 @@ def _affinities() -> Iterator[Refusal]:
     }
     says = "values is required with In and NotIn, and not allowed with Exists and DoesNotExist"
     affinity = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
-    yield Refusal("pods with a label in nothing", {"scheduling": {"affinity": affinity}}, says)
+    yield Refusal("an In selector without values", {"scheduling": {"affinity": affinity}}, says)
     says = f"must be a label key: {KEY_WORDS}"
     yield Refusal(
-        "a spread over no label", {"scheduling": {"topologySpreadConstraints": [{"topologyKey": "a b"}]}}, says
+        "an invalid topology key", {"scheduling": {"topologySpreadConstraints": [{"topologyKey": "a b"}]}}, says
     )
 
 
@@ -262,7 +262,7 @@ def bounds() -> Iterator[Bound]:
     long = "spec.pairs[0].tickSize: Too long: may not be more than 36"
     yield Bound("a tick of 37 digits", _pair(tickSize="1" * 37), long, "at most 36 characters")
     number = 'spec.pairs[0].tickSize in body must be of type string: "number"'
-    yield Bound("a tick that is no string", _pair(tickSize=0.01), number, "in quotes")
+    yield Bound("a tick that is not a string", _pair(tickSize=0.01), number, "in quotes")
     yield Bound("no tick", {"pairs": [{"base": "A", "quote": "B", "lotSize": "1"}]}, "Required", "tickSize is missing")
     entries = "spec.raft.snapshotEvery in body should be greater than or equal to 10"
     yield Bound("a snapshot each entry", {"raft": {"snapshotEvery": 1}}, entries, "greater than or equal to 10")
@@ -275,7 +275,7 @@ def bounds() -> Iterator[Bound]:
     yield Bound("a node port of 70000", port, "less than or equal to 65535", "less than or equal to 65535")
     many = [{**ETH, "base": f"A{number}"} for number in range(257)]
     yield Bound("257 pairs", {"pairs": many}, "must have at most 256 items", "at most 256 items")
-    yield Bound("a field that is none", {"shards": 2}, 'unknown field "spec.shards"', "unknown field spec.shards")
+    yield Bound("an unknown field", {"shards": 2}, 'unknown field "spec.shards"', "unknown field spec.shards")
     reference = {"pod": {"env": [{"name": "A", "valueFrom": {"secretKeyRef": {"name": "a", "key": "b"}}}]}}
     none = 'unknown field "spec.pod.env[0].valueFrom"'
     yield Bound("a variable from a Secret", reference, none, "unknown field spec.pod.env[0].valueFrom")

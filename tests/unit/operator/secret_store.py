@@ -89,8 +89,8 @@ class SecretStore:
 
     # --- assertions ---------------------------------------------------------------------------------------------------
 
-    def strangers(self) -> list[tuple[str, str]]:
-        """Return pairs of nodes of which the first one does not trust the certificate of the second one."""
+    def untrusted_pairs(self) -> list[tuple[str, str]]:
+        """Return the pairs of nodes in which the first does not trust the certificate of the second."""
         return [
             (one, other)
             for one in self.nodes

@@ -287,7 +287,7 @@ async def test_a_rejection_has_the_message_of_the_api_server(server: ApiServer, 
 
 
 async def test_a_failure_has_the_message_of_the_api_server(server: ApiServer, actor: Actor) -> None:
-    """For example of an eviction with two disruption budgets, or of a webhook."""
+    """Examples are an eviction with two disruption budgets, and a failed webhook."""
     server.fail("", Faults(refused=500, reason="InternalError"))
     result = await actor.act(a.EvictPod("eth-0", "uid", "why"), snapshot())
     assert result[:2] == (Outcome.FAILED, "the test says so")

@@ -39,6 +39,6 @@ def test_the_smoke_test_has_a_valid_name(release: str, expected: str) -> None:
     taken = {(item["kind"], item["metadata"]["name"]) for item in items}
     assert not {(kind.kind, needed_name) for kind, needed_name in needed(name, monitored=True)} & taken
     hooks = [item for item in items if "helm.sh/hook" in item["metadata"].get("annotations", {})]
-    assert {item["metadata"]["name"] for item in hooks} == {pod["metadata"]["name"]}, "helm reads a pod's log for each"
+    assert {item["metadata"]["name"] for item in hooks} == {pod["metadata"]["name"]}, "helm reads pod logs by hook name"
     (role,) = (item for item in hooks if item["kind"] == "Role")
     assert [name] in [rule.get("resourceNames") for rule in role["rules"]]

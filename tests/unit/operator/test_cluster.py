@@ -112,10 +112,12 @@ async def test_deleting_an_object_with_another_uid_is_a_conflict(server: ApiServ
         await cluster.delete(key, NAMESPACE, uid, "1")
     await cluster.delete(key, NAMESPACE, uid, version)
     assert await cluster.get(c.SERVICE_ACCOUNT, NAMESPACE, "eth") is None
-    await cluster.delete(key, NAMESPACE, uid)  # gone already is what was wanted
+    await cluster.delete(key, NAMESPACE, uid)  # a missing object is not an error
 
 
-async def test_an_eviction_tells_a_wrong_pod_from_a_budget_that_is_used_up(server: ApiServer, cluster: Cluster) -> None:
+async def test_an_eviction_distinguishes_a_wrong_pod_from_an_exhausted_budget(
+    server: ApiServer, cluster: Cluster
+) -> None:
     metadata: dict[str, Any] = {"name": "eth-0", "namespace": NAMESPACE, "annotations": {"test/budget": "used up"}}
     pod = server.put({"apiVersion": "v1", "kind": "Pod", "metadata": metadata}, "pods")
     with pytest.raises(Conflict):

@@ -59,7 +59,7 @@ def issuers(store: SecretStore) -> tuple[int, int]:
     )
 
 
-# --- what is made -----------------------------------------------------------------------------------------------------
+# --- creation ---------------------------------------------------------------------------------------------------------
 
 
 def test_both_secrets_are_created_at_once() -> None:
@@ -166,7 +166,7 @@ def test_certificates_are_renewed_after_two_thirds_of_their_lifetime(store: Secr
     assert [action.name for action in store.reconcile(answering=())] == [CREDENTIALS]  # type: ignore[union-attr]
     changed = {name for name, content in store.credentials.data.items() if content != before[name]}
     assert changed == {"tls.crt", "tls.key", "client.crt", "client.key"}
-    assert store.strangers() == []
+    assert store.untrusted_pairs() == []
 
 
 @pytest.mark.parametrize(
@@ -186,7 +186,7 @@ def test_damaged_credentials_are_issued_again(store: SecretStore, damage: dict[s
     assert set(store.credentials.data) == {"tls.crt", "tls.key", "client.crt", "client.key", "ca.crt", "tokens.jwks"}
     assert store.plan() == ()
     store.load("eth-0")
-    assert store.strangers() == []
+    assert store.untrusted_pairs() == []
 
 
 def test_a_certificate_with_another_key_is_replaced(store: SecretStore) -> None:
@@ -199,7 +199,7 @@ def test_lost_credentials_are_issued_by_the_ca_that_nodes_trust(store: SecretSto
     del store.secrets[CREDENTIALS]
     assert [type(action) for action in store.reconcile()] == [CreateSecret]
     store.load("eth-1")
-    assert store.strangers() == []
+    assert store.untrusted_pairs() == []
 
 
 # --- rotation ---------------------------------------------------------------------------------------------------------
@@ -211,14 +211,14 @@ def test_a_requested_rotation_waits_for_all_nodes_at_each_step(store: SecretStor
     for _ in range(3):
         assert store.reconcile()
         steps.append(issuers(store))
-        assert store.plan(answering=NODES[:2]) == (), "who doesn't answer is waited for"
-        assert store.plan() == (), "what isn't loaded is waited for"
+        assert store.plan(answering=NODES[:2]) == (), "the rotation waits for a node that doesn't answer"
+        assert store.plan() == (), "the rotation waits until the files are loaded"
         store.load("eth-0", "eth-1")
         assert store.plan() == ()
         store.load("eth-2")
     assert steps == [(1, 0), (2, 0), (2, 1), (1, 0)]
     assert len(read(store.credentials).trust) == 1
-    assert store.plan() == (), "the same value asks for nothing more"
+    assert store.plan() == (), "the same value must not start another rotation"
 
 
 def test_pods_that_delay_a_rotation_are_reported(store: SecretStore) -> None:
@@ -357,7 +357,7 @@ def test_a_rotation_does_not_wait_for_unused_files(store: SecretStore, spec: dic
     assert len(read_authority(store.authority).signing_keys) == 1
 
 
-# --- what was lost ----------------------------------------------------------------------------------------------------
+# --- lost Secrets -----------------------------------------------------------------------------------------------------
 
 
 def test_a_lost_authority_revokes_tokens_and_replaces_certificates_without_an_interruption(store: SecretStore) -> None:
@@ -367,14 +367,14 @@ def test_a_lost_authority_revokes_tokens_and_replaces_certificates_without_an_in
         assert store.reconcile()
         for name in NODES:
             store.load(name)
-            assert store.strangers() == []
+            assert store.untrusted_pairs() == []
     assert store.plan() == ()
     assert len(read(store.credentials).trust) == 1
     assert store.refusing(token) == list(NODES)
 
 
 @pytest.mark.parametrize(
-    ("name", "content", "says"),
+    ("name", "content", "expected_text"),
     [
         ("ca.{ca}.crt", b"x", "is not a CA certificate"),
         ("ca.{ca}.key", None, "is not a CA certificate that matches"),
@@ -386,13 +386,13 @@ def test_a_lost_authority_revokes_tokens_and_replaces_certificates_without_an_in
     ],
 )
 def test_the_error_for_an_invalid_authority_names_the_file(
-    store: SecretStore, name: str, content: bytes | None, says: str
+    store: SecretStore, name: str, content: bytes | None, expected_text: str
 ) -> None:
     authority = read_authority(store.authority)
     key = name.format(ca=authority.newest.created, token=authority.token_keys[0].created)
     data = {**store.authority.data, key: content}
     broken = ObservedSecret("u", "1", {at: value for at, value in data.items() if value is not None})
-    with pytest.raises(UnreadableSecret, match=says):
+    with pytest.raises(UnreadableSecret, match=expected_text):
         read_authority(broken)
 
 

@@ -39,7 +39,7 @@ def test_a_rotation_works_with_any_order_of_steps_and_loads(
             tokens.append(credentials.token(store.authority, "alice", "trader", AUDIENCE, lives, store.now))
         for node in sorted(loading):
             store.load(node)
-            assert store.strangers() == []
+            assert store.untrusted_pairs() == []
         assert [token for token in tokens if store.refusing(token)] == []
     store.now += credentials.TOKEN_LIFETIME - 1
     assert store.settle() < 2
@@ -116,7 +116,7 @@ class Rotations(RuleBasedStateMachine):
         del self.store.secrets[CREDENTIALS]
 
     def _trusts_a_lost_authority(self) -> bool:
-        """Lose both Secrets. Then nodes cannot connect for a while."""
+        """Return whether a lost CA is still trusted. Losing both Secrets would interrupt connections."""
         known = {authority.certificate for authority in read_authority(self.store.authority).authorities}
         shown = {self.store.credentials.data[names.TRUST], *(data[names.TRUST] for data in self.store.nodes.values())}
         return any(
@@ -125,9 +125,9 @@ class Rotations(RuleBasedStateMachine):
         )
 
     @invariant()
-    def every_node_trusts_what_every_other_shows(self) -> None:
+    def all_nodes_trust_each_other(self) -> None:
         """After a certificate has expired, nothing has to be preserved."""
-        assert self.store.has_expired() or self.store.strangers() == []
+        assert self.store.has_expired() or self.store.untrusted_pairs() == []
 
     @precondition(lambda self: self.is_void and len(self.store.secrets) == 2)
     @rule()

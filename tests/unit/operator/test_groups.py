@@ -229,7 +229,7 @@ async def test_a_namespace_cannot_use_all_simultaneous_reconciliations(groups: G
     for number in range(40):
         groups.wake("desk", f"group-{number}")
     groups.wake(*ETH)
-    await until(lambda: fake.of(ETH), "that of another namespace goes on, too")
+    await until(lambda: fake.of(ETH), "the group in another namespace continues")
     assert fake.running == g.MAX_PER_NAMESPACE + 1
     fake.gate.set()
 

@@ -275,7 +275,7 @@ def test_variables_of_the_user_are_literal() -> None:
 
 
 @pytest.mark.parametrize(
-    ("pod", "says"),
+    ("pod", "message"),
     [
         ({"env": [{"name": "ORDERBOOK_AUTH__MODE", "value": "none"}]}, "must not set names that start with ORDERBOOK_"),
         ({"labels": {"orderbook.dev/group": "other"}}, "labels must not use"),
@@ -285,8 +285,8 @@ def test_variables_of_the_user_are_literal() -> None:
         ({"volumes": [{"name": "x"}]}, "unknown field"),
     ],
 )
-def test_reserved_names_are_rejected(pod: dict[str, Any], says: str) -> None:
-    with pytest.raises(ResourceError, match=says):
+def test_reserved_names_are_rejected(pod: dict[str, Any], message: str) -> None:
+    with pytest.raises(ResourceError, match=message):
         group({"pod": pod})
 
 
@@ -321,13 +321,13 @@ def test_settings_are_passed_to_the_pods() -> None:
         {"key": "k", "operator": "Equal", "effect": "NoExecute", "tolerationSeconds": 0},
     ]
     (term,) = pod["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
-    assert term == {"topologyKey": "kubernetes.io/hostname", "labelSelector": {}}, "{} is everybody, absent is nobody"
+    assert term == {"topologyKey": "kubernetes.io/hostname", "labelSelector": {}}, "{} selects all pods, unlike null"
     assert (pod["nodeSelector"], pod["priorityClassName"]) == ({"disk": "fast"}, "high")
     assert pod["imagePullSecrets"] == [{"name": "registry"}]
     assert container(spec)["resources"]["limits"] == {"memory": "1Gi"}
 
 
-# --- what rolls -------------------------------------------------------------------------------------------------------
+# --- changes that cause a rolling update ------------------------------------------------------------------------------
 
 
 def test_the_annotation_contains_the_hash_of_the_template() -> None:
@@ -376,7 +376,7 @@ def test_the_restart_annotation_changes_the_template() -> None:
     assert annotations.keys() == {names.TEMPLATE, names.RESTARTED}
     assert manifests.template_hash(restarted, IMAGE) != manifests.template_hash(group(), IMAGE)
     assert manifests.requested_hash(restarted) != manifests.requested_hash(group()), (
-        "no upgrade of the operator, which waits"
+        "a restart must not wait like an operator upgrade"
     )
 
 

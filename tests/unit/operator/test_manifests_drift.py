@@ -120,7 +120,7 @@ def test_ports_are_identified_by_number_and_protocol() -> None:
     assert drift({"ports": [tcp]}, {"ports": [udp]}) == Drift(("ports[53, TCP]",), ())
 
 
-# --- what we left behind ----------------------------------------------------------------------------------------------
+# --- obsolete fields of the operator ----------------------------------------------------------------------------------
 
 
 def test_an_obsolete_field_is_a_difference(live: dict[str, Any]) -> None:
@@ -135,7 +135,7 @@ def test_an_obsolete_field_is_a_difference(live: dict[str, Any]) -> None:
     assert drift(DESIRED, live) == Drift(("metadata.annotations", "spec.template.spec.containers[node].env[GONE]"), ())
 
 
-# --- what others put in -----------------------------------------------------------------------------------------------
+# --- fields added by other managers -----------------------------------------------------------------------------------
 
 
 def foreign(live: dict[str, Any], *entries: dict[str, Any]) -> Drift | None:
@@ -196,7 +196,7 @@ def test_paths_in_managed_fields_are_parsed() -> None:
     )
 
 
-# --- what the cluster itself puts in ----------------------------------------------------------------------------------
+# --- changes by webhooks ----------------------------------------------------------------------------------------------
 
 
 def test_a_webhook_change_is_ignored_while_both_values_are_the_same(live: dict[str, Any]) -> None:

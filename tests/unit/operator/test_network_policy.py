@@ -120,7 +120,7 @@ def sent(spec: Mapping[str, Any], source: Source) -> str:
 def test_a_group_with_egress_rules_works_in_a_namespace_that_denies_all_traffic() -> None:
     peer, monitoring = SOURCES["a pod of the group"], SOURCES["Prometheus"]
     closed: dict[str, Any] = {"networkPolicy": {"egressTo": []}}
-    assert sent({}, peer) == "", "a group that says nothing has no policy of its own for that"
+    assert sent({}, peer) == "", "a group without egress rules has no egress policy"
     assert (sent(closed, peer), sent(closed, NAME_SERVER), sent(closed, monitoring)) == (
         "names peers",
         "names",

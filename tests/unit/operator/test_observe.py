@@ -288,7 +288,7 @@ async def test_an_observation_fails_without_the_api_server(world: World, observe
         await observer.observe(raw_group())
 
 
-# --- surroundings -----------------------------------------------------------------------------------------------------
+# --- cluster nodes, volumes and monitors ------------------------------------------------------------------------------
 
 
 async def test_cluster_nodes_are_cached(world: World, cluster: Cluster) -> None:
@@ -322,7 +322,7 @@ async def test_a_volume_is_lost_only_if_no_other_node_can_mount_it(world: World,
     assert (local.node, local.node_exists) == ("node-0", False)
     assert (movable.node, movable.node_exists) == ("", True)
     await observer.observe(raw_group())
-    assert len(world.asked_for_volumes()) == 2, "known for a while"
+    assert len(world.asked_for_volumes()) == 2, "volumes are cached"
 
 
 async def test_volumes_are_read_only_if_their_node_is_down(world: World, observer: Observer) -> None:
@@ -425,7 +425,7 @@ async def test_pods_that_are_not_running_are_not_queried(world: World, observer:
     assert observed.leader_error == "no node is running"
 
 
-# --- at rest ----------------------------------------------------------------------------------------------------------
+# --- converged groups -------------------------------------------------------------------------------------------------
 
 
 async def test_a_converged_group_is_checked_with_one_strong_read(world: World, observer: Observer) -> None:

@@ -81,7 +81,7 @@ def test_settings_that_are_not_allowed_create_no_pods(
     assert (applied(allowed, "StatefulSet"), refusals(allowed)) == (["eth"], [])
 
 
-def test_the_operator_s_own_repository_is_allowed_with_any_tag() -> None:
+def test_the_repository_of_the_operator_is_allowed_with_any_tag() -> None:
     for image in ("registry.example.com/orderbook:2", f"registry.example.com/orderbook@sha256:{'0' * 64}"):
         assert applied(planned(asked(new(converged()), {"image": image})), "StatefulSet") == ["eth"]
 

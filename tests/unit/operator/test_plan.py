@@ -78,8 +78,8 @@ def described(action: a.Action) -> str:
 Row = tuple[str, int, list[Change], list[str], list[Reason]]
 
 ROWS: list[Row] = [
-    ("at rest, nothing", 3, [], [], []),
-    ("one replica at rest, nothing", 1, [], [], []),
+    ("a converged group needs no action", 3, [], [], []),
+    ("a converged single replica needs no action", 1, [], [], []),
     # Finalizer and pause
     ("the finalizer comes first", 3, [metadata(finalizers=()), NEW_IMAGE], ["SetFinalizer True"], []),
     ("paused: pods and members are left alone", 3, [spec(paused=True, replicas=5), NEW_IMAGE, no_pod(2)], [], []),
@@ -94,7 +94,7 @@ ROWS: list[Row] = [
         [],
     ),
     (
-        "an unassigned node that isn't wanted isn't added, its pod goes",
+        "a surplus unassigned node is removed instead of added",
         3,
         [stateful_set(replicas=4), new_pod(3, ready=False), unassigned(3, 901)],
         ["ApplyObject StatefulSet of 3"],
@@ -136,9 +136,9 @@ ROWS: list[Row] = [
         [Reason.SCALING_UP],
     ),
     # Shrinkage
-    ("those that are too many leave at once", 5, [spec(replicas=3)], ["ChangeMembers 0,1,2"], []),
+    ("surplus members are removed at once", 5, [spec(replicas=3)], ["ChangeMembers 0,1,2"], []),
     (
-        "the leadership goes first to one that stays",
+        "the leadership is first transferred to a remaining member",
         5,
         [spec(replicas=3), leader_is(4)],
         ["TransferLeadership eth-0"],
@@ -161,22 +161,28 @@ ROWS: list[Row] = [
     ("5 to 1 in one change", 5, [spec(replicas=1), leader_is(0)], ["ChangeMembers 0"], []),
     # Changes in progress
     (
-        "a joint configuration leaves by itself",
+        "a joint configuration ends automatically",
         5,
         [spec(replicas=3), group(joint=True)],
         [],
         [Reason.CHANGE_IN_PROGRESS],
     ),
     (
-        "an uncommitted change is waited for",
+        "the plan waits for an uncommitted change",
         5,
         [spec(replicas=3), group(configuration_committed=False)],
         [],
         [Reason.CHANGE_IN_PROGRESS],
     ),
-    ("a transfer is waited for", 5, [spec(replicas=3), group(transferee="eth-1")], [], [Reason.CHANGE_IN_PROGRESS]),
     (
-        "no pod ends by a change that may be undone",
+        "the plan waits for a leader transfer",
+        5,
+        [spec(replicas=3), group(transferee="eth-1")],
+        [],
+        [Reason.CHANGE_IN_PROGRESS],
+    ),
+    (
+        "no pod is stopped for an uncommitted change",
         3,
         [stateful_set(replicas=5), group(configuration_committed=False)],
         [],
@@ -184,44 +190,56 @@ ROWS: list[Row] = [
     ),
     ("no pod is stopped without a leader", 3, [stateful_set(replicas=5), no_leader], [], [Reason.NO_LEADER]),
     (
-        "with it, those of no member end",
+        "with a leader, pods without a member are stopped",
         3,
         [stateful_set(replicas=5), new_pod(3, ready=False), new_pod(4, ready=False)],
         ["ApplyObject StatefulSet of 3"],
         [],
     ),
     # Rolling updates
-    ("the new template comes before the first pod goes", 3, [NEW_IMAGE], ["ApplyObject StatefulSet of 3"], []),
-    ("a member that is down goes first", 3, [NEW_IMAGE, down(1)], ["ApplyObject StatefulSet of 3"], []),
-    ("not while another member is down", 5, [NEW_IMAGE, down(1), down(2)], [], [Reason.ROLLING_UPDATE]),
-    ("not without a leader where all pods run", 3, [NEW_IMAGE, no_leader], [], [Reason.NO_LEADER] * 2),
+    ("the template is applied before a pod is replaced", 3, [NEW_IMAGE], ["ApplyObject StatefulSet of 3"], []),
+    ("a member that is down is replaced first", 3, [NEW_IMAGE, down(1)], ["ApplyObject StatefulSet of 3"], []),
+    ("no update while another member is down", 5, [NEW_IMAGE, down(1), down(2)], [], [Reason.ROLLING_UPDATE]),
+    ("no update without a leader if all pods run", 3, [NEW_IMAGE, no_leader], [], [Reason.NO_LEADER] * 2),
     (
-        "without a leader where a pod doesn't run it can't hurt",
+        "an update starts without a leader if a pod doesn't run",
         3,
         [NEW_IMAGE, no_leader, pod(1, running=False, ready=False)],
         ["ApplyObject StatefulSet of 3"],
         [],
     ),
     ("an upgrade of the operator waits for its turn", 3, [UPGRADE, NOT_NOW], [], [Reason.UPGRADE_QUEUED]),
-    ("and then is a roll", 3, [UPGRADE], ["ApplyObject StatefulSet of 3"], []),
-    ("a user's change waits for no upgrade", 3, [NEW_IMAGE, NOT_NOW], ["ApplyObject StatefulSet of 3"], []),
-    ("not even one that comes with it", 3, [NEW_IMAGE, UPGRADE, NOT_NOW], ["ApplyObject StatefulSet of 3"], []),
+    ("an operator upgrade starts a rolling update in its turn", 3, [UPGRADE], ["ApplyObject StatefulSet of 3"], []),
+    ("a user's change does not wait for upgrades", 3, [NEW_IMAGE, NOT_NOW], ["ApplyObject StatefulSet of 3"], []),
     (
-        "more members are no new template",
+        "a user's change combined with an upgrade does not wait",
+        3,
+        [NEW_IMAGE, UPGRADE, NOT_NOW],
+        ["ApplyObject StatefulSet of 3"],
+        [],
+    ),
+    (
+        "more members don't change the template",
         3,
         [spec(replicas=5), UPGRADE, NOT_NOW],
         ["ApplyObject StatefulSet of 4"],
         [Reason.UPGRADE_QUEUED],
     ),
     (
-        "outdated followers go first",
+        "outdated followers are replaced first",
         3,
         [pod(0, revision="old"), pod(2, revision="old"), leader_is(0)],
         ["EvictPod eth-2"],
         [],
     ),
-    ("the leader hands over first", 3, [pod(0, revision="old"), leader_is(0)], ["TransferLeadership eth-1"], []),
-    ("and is a follower when it goes", 3, [pod(0, revision="old"), leader_is(1)], ["EvictPod eth-0"], []),
+    (
+        "the leadership is transferred first",
+        3,
+        [pod(0, revision="old"), leader_is(0)],
+        ["TransferLeadership eth-1"],
+        [],
+    ),
+    ("the former leader is replaced as a follower", 3, [pod(0, revision="old"), leader_is(1)], ["EvictPod eth-0"], []),
     (
         "a member that is behind doesn't become the leader",
         3,
@@ -230,7 +248,7 @@ ROWS: list[Row] = [
         [Reason.ROLLING_UPDATE],
     ),
     (
-        "two voters can't miss one of them",
+        "a group of two voters needs both",
         3,
         [
             lambda observed: group(members=led(observed).members[:2])(observed),
@@ -250,21 +268,21 @@ ROWS: list[Row] = [
         [Reason.ROLLING_UPDATE],
     ),
     (
-        "after that it is the next one's turn",
+        "the next pod is replaced after minReady",
         3,
         [pod(0, revision="old"), leader_is(1), lambda s: pod(2, ready_changed=s.now - 10)(s)],
         ["EvictPod eth-0"],
         [],
     ),
-    ("an outdated pod that is down itself goes", 3, [pod(1, revision="old"), down(1)], ["EvictPod eth-1"], []),
+    ("an outdated pod that is down is replaced", 3, [pod(1, revision="old"), down(1)], ["EvictPod eth-1"], []),
     (
-        "of two outdated ones the one that is down goes first",
+        "of two outdated pods, the one that is down is first",
         3,
         [pod(0, revision="old"), pod(1, revision="old"), down(1)],
         ["EvictPod eth-1"],
         [],
     ),
-    ("a single replica goes without a successor", 1, [pod(0, revision="old")], ["EvictPod eth-0"], []),
+    ("a single replica needs no leader transfer", 1, [pod(0, revision="old")], ["EvictPod eth-0"], []),
     (
         "revisions aren't compared while the controller lags",
         3,
@@ -287,9 +305,9 @@ ROWS: list[Row] = [
         [Reason.NO_LEADER],
     ),
     # A pinned member
-    ("pinned, and nothing else", 3, [down(1), LOST_NODE], [], [Reason.MEMBER_PINNED]),
+    ("a pinned member is only reported", 3, [down(1), LOST_NODE], [], [Reason.MEMBER_PINNED]),
     (
-        "given up: until Kubernetes has removed its pod",
+        "an abandoned member waits for the removal of its pod",
         3,
         [down(1), LOST_NODE, claim(1, terminating=True)],
         [],
@@ -297,7 +315,7 @@ ROWS: list[Row] = [
     ),
     # Claims
     (
-        "a larger volume is asked for",
+        "a larger volume is requested",
         1,
         [lambda s: spec(storage=s.resource.spec.storage.model_copy(update={"size": Quantity("8Gi")}))(s)],
         ["GrowClaim data-eth-0"],
@@ -305,7 +323,7 @@ ROWS: list[Row] = [
     ),
     ("a claim that is used again isn't retired", 3, [claim(2, retired="7")], ["LabelClaim data-eth-2 used"], []),
     (
-        "a claim that a wanted pod needs is waited for while it goes",
+        "the plan waits for a terminating claim that a pod needs",
         3,
         [claim(2, retired="7", terminating=True)],
         [],
@@ -313,14 +331,14 @@ ROWS: list[Row] = [
     ),
     # Objects
     ("without a leader nothing is done to pods", 3, [no_leader], [], [Reason.NO_LEADER]),
-    ("a missing pod is the controller's", 3, [no_pod(1), member(1, active=False, caught_up=False)], [], []),
+    ("a missing pod is left to the controller", 3, [no_pod(1), member(1, active=False, caught_up=False)], [], []),
 ]
 
 
 @pytest.mark.parametrize(
     ("replicas", "changes", "actions", "reasons"), [row[1:] for row in ROWS], ids=[row[0] for row in ROWS]
 )
-def test_table(replicas, changes, actions, reasons):
+def test_the_plan_has_the_expected_actions_and_waits(replicas, changes, actions, reasons):
     result = planned(changed(converged(replicas), *changes))
     assert [described(action) for action in result.actions] == actions
     assert [wait.reason for wait in result.waits] == reasons

@@ -68,25 +68,25 @@ def test_a_retained_claim_is_only_labelled():
         pytest.param(group(incarnation="0" * 32), id="another group answers"),
         pytest.param(no_leader, id="no leader"),
         pytest.param(new_pod(LEFT, ready=False), id="its pod is still there"),
-        pytest.param(claim(LEFT, terminating=True), id="it goes already"),
+        pytest.param(claim(LEFT, terminating=True), id="it is already terminating"),
         pytest.param(observation(identity=None), id="the identity is lost"),
         pytest.param(spec(paused=True), id="the group is paused"),
     ],
 )
-def test_a_retired_claim_is_not_deleted_where(change: Change):
+def test_a_retired_claim_is_not_deleted_while_that_is_unsafe(change: Change):
     assert not [action for action in touched(changed(left_behind(), change)) if isinstance(action, a.DeleteClaim)]
 
 
 @pytest.mark.parametrize(
     "change",
     [
-        pytest.param(learner(LEFT, 901, caught_up=False), id="its member is there"),
+        pytest.param(learner(LEFT, 901, caught_up=False), id="its member exists"),
         pytest.param(group(configuration_committed=False), id="its member left by a change that may be undone"),
-        pytest.param(spec(replicas=5), id="its member is to come"),
+        pytest.param(spec(replicas=5), id="its member will be added"),
         pytest.param(no_leader, id="no leader"),
     ],
 )
-def test_a_claim_is_not_retired_where(change: Change):
+def test_a_claim_is_not_retired_while_it_may_be_needed(change: Change):
     assert touched(changed(left_behind(retired=""), stateful_set(replicas=4), change)) == []
 
 

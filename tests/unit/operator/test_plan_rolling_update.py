@@ -11,7 +11,7 @@ from unit.operator.observed_groups import changed, converged, leader_is, observa
 from unit.operator.test_plan import NEW_IMAGE, NOT_NOW, UPGRADE, described, planned
 
 
-def test_a_wait_for_time_has_a_duration():
+def test_a_timed_wait_has_a_duration():
     seen = changed(converged(), pod(0, revision="old"), leader_is(1), lambda s: pod(2, ready_changed=s.now - 3)(s))
     (wait,) = planned(seen).waits
     assert wait.message == "eth-0 is replaced next, when eth-2 has been ready for 10s without interruption"

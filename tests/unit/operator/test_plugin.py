@@ -122,7 +122,7 @@ def test_nodes_accept_the_token(role: str, cluster: PluginCluster) -> None:
 
 
 @pytest.mark.parametrize(
-    ("options", "says"),
+    ("options", "message"),
     [
         (("--ttl", "1y"), "--ttl is a number followed by s, m, h or d"),
         (("--ttl", "31d"), "at most 30 days"),
@@ -130,12 +130,12 @@ def test_nodes_accept_the_token(role: str, cluster: PluginCluster) -> None:
         (("--subject", "a\nb"), "printable characters"),
     ],
 )
-def test_invalid_values_of_a_token_are_errors(options: tuple[str, ...], says: str, cluster: PluginCluster) -> None:
+def test_invalid_values_of_a_token_are_errors(options: tuple[str, ...], message: str, cluster: PluginCluster) -> None:
     cluster.group()
     cluster.secrets()
     result = cluster.run("token", "eth", "--subject", "alice", *options)
     assert (result.exit_code, result.stdout) == (2, "")
-    assert says in result.stderr
+    assert message in result.stderr
 
 
 def test_no_token_is_created_for_a_group_without_tokens(cluster: PluginCluster) -> None:

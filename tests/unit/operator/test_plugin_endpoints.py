@@ -120,7 +120,7 @@ async def test_a_secret_without_a_certificate_is_an_error() -> None:
         await trusted({}, {"eth-credentials": {"ca.crt": b"nothing"}})
 
 
-# --- which nodes ------------------------------------------------------------------------------------------------------
+# --- choice of nodes --------------------------------------------------------------------------------------------------
 
 
 def test_the_leader_is_first_and_pods_that_are_not_ready_are_used_only_if_none_is() -> None:

@@ -54,7 +54,7 @@ def is_running(pid: int) -> bool:
 def until(condition: Callable[[], bool], what: str) -> None:
     end = time.monotonic() + 60
     while not condition():
-        assert time.monotonic() < end, f"never came true: {what}"
+        assert time.monotonic() < end, f"timed out waiting for: {what}"
         time.sleep(0.01)
 
 
@@ -83,7 +83,7 @@ def test_a_port_forward_is_restarted_with_the_same_port(kubectl: Callable[[str],
     command, record = kubectl(FIRST_DRAWS + "print('error: lost connection to pod', file=sys.stderr)\nsys.exit(1)\n")
     forward = started(command, 8443)
     assert forward.is_up(time.monotonic() + 60)
-    until(lambda: len(calls(record)) >= 3, "it is begun again")
+    until(lambda: len(calls(record)) >= 3, "the port-forward is restarted")
     assert forward.problem == "error: lost connection to pod"
     ended(forward)
     assert [call[-1] for call in calls(record)[:3]] == [":8443", "38443:8443", "38443:8443"]

@@ -332,7 +332,7 @@ async def test_changes_by_a_webhook_are_remembered_until_the_group_is_deleted(
     assert known == [{}, {"u": {Difference("spec.type", '"ClusterIP"', '"NodePort"')}}, {}]
 
 
-# --- at rest ----------------------------------------------------------------------------------------------------------
+# --- converged groups -------------------------------------------------------------------------------------------------
 
 
 async def test_a_converged_group_needs_no_request_to_the_api_server(

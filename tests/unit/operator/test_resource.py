@@ -77,7 +77,7 @@ def test_numbers_of_a_spec_are_parsed() -> None:
 @pytest.mark.parametrize(
     ("text", "milliseconds"), [("100ms", 100), ("1s", 1_000), ("1m30s", 90_000), ("2h", 7_200_000), ("1s1s", 2_000)]
 )
-def test_a_duration_is_a_sum(text: str, milliseconds: int) -> None:
+def test_the_parts_of_a_duration_are_added(text: str, milliseconds: int) -> None:
     assert Duration.checked(text).milliseconds == milliseconds
 
 
@@ -91,7 +91,7 @@ def test_invalid_durations_are_rejected(text: str) -> None:
     ("text", "number"),
     [("1Gi", 2**30), ("1G", 10**9), (5, 5), ("500m", 0.5), ("0.5", 0.5), ("1e3", 1_000), ("1E", 10**18)],
 )
-def test_a_quantity_has_its_number(text: str | int, number: float) -> None:
+def test_quantities_are_parsed(text: str | int, number: float) -> None:
     assert Quantity.checked(text).number == number
 
 
@@ -156,7 +156,7 @@ def test_metadata_is_parsed() -> None:
 
 
 @pytest.mark.parametrize(
-    ("raw", "says"),
+    ("raw", "message"),
     [
         ({}, "OrderBookGroup (no namespace)/(no name): is None None, not orderbook.dev/v1alpha1 OrderBookGroup"),
         ({**group(), "kind": "Pod"}, "trading/eth: is orderbook.dev/v1alpha1 Pod"),
@@ -165,10 +165,10 @@ def test_metadata_is_parsed() -> None:
         (group({**LEGAL, "replicas": "3 of them"}), "trading/eth: spec.replicas = '3 of them'"),
     ],
 )
-def test_invalid_groups_are_rejected(raw: dict[str, Any], says: str) -> None:
+def test_invalid_groups_are_rejected(raw: dict[str, Any], message: str) -> None:
     with pytest.raises(ResourceError) as refused:
         OrderBookGroup.from_object(raw)
-    assert says in str(refused.value)
+    assert message in str(refused.value)
 
 
 def test_groups_are_immutable() -> None:

@@ -53,7 +53,7 @@ def test_an_event_causes_a_full_reconciliation() -> None:
     assert group.needs_full(1000.0, woken=True)
 
 
-def test_a_wait_for_time_ends_in_time() -> None:
+def test_a_timed_wait_ends_on_time() -> None:
     group = fresh()
     for _ in range(5):
         group.ended(Result.WAITING, ("RollingUpdate",), 1000.0, full=True, seconds=3.0)

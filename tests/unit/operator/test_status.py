@@ -59,7 +59,7 @@ HEALTHY = {
 ROWS: list[tuple[str, list[Change], str, dict[str, tuple[str, str]]]] = [
     ("at rest", [], "Ready", {}),
     (
-        "a member that was just made anew",
+        "a member that was just recreated",
         [down(1)],
         "Degraded",
         {
@@ -184,7 +184,7 @@ ROWS: list[tuple[str, list[Change], str, dict[str, tuple[str, str]]]] = [
 
 
 @pytest.mark.parametrize(("changes", "phase", "expected"), [row[1:] for row in ROWS], ids=[row[0] for row in ROWS])
-def test_conditions(changes, phase, expected):
+def test_conditions_match_the_observation(changes, phase, expected):
     report = reported(changed(converged(), *changes))
     assert conditions(report) == {**HEALTHY, **expected}
     assert report.status["phase"] == phase
@@ -226,7 +226,7 @@ def test_a_full_disk_is_reported():
 NOT_MADE = [no_pod(1), member(1, active=False, caught_up=False)]
 
 
-def another_is_made(observed: Observation) -> Observation:
+def another_pod_is_created(observed: Observation) -> Observation:
     return pod(2, created=observed.now + 10)(observed)
 
 
@@ -243,7 +243,7 @@ GROWS = [spec(replicas=5), stateful_set(replicas=4)]
             "Degraded",
             "MembersDown",
             "eth-1 has no pod; the StatefulSet controller will create it",
-            id="not made yet",
+            id="not created yet",
         ),
         pytest.param(
             [*NOT_MADE, QUOTA],
@@ -261,16 +261,18 @@ GROWS = [spec(replicas=5), stateful_set(replicas=4)]
             "eth-1 has no pod; to find the reason, run kubectl describe statefulset eth -n trading",
             id="not created for a long time, without a reason",
         ),
-        pytest.param(GROWS, 60, "Updating", "Healthy", "", id="the pod of a member to come isn't made yet"),
+        pytest.param(GROWS, 60, "Updating", "Healthy", "", id="the pod of a new member isn't created yet"),
         pytest.param(
             GROWS,
             61,
             "Degraded",
             "PodNotCreated",
             "eth-3 has no pod; to find the reason, run kubectl describe statefulset eth -n trading",
-            id="the pod of a member to come isn't made",
+            id="the pod of a new member is overdue",
         ),
-        pytest.param([*GROWS, another_is_made], 61, "Updating", "Healthy", "", id="pods are made one after another"),
+        pytest.param(
+            [*GROWS, another_pod_is_created], 61, "Updating", "Healthy", "", id="pods are created in sequence"
+        ),
     ],
 )
 def test_a_missing_pod_is_reported_unless_the_operator_explains_it(

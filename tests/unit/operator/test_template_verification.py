@@ -123,16 +123,16 @@ NOW = converged().now + 1_000_000
         pytest.param(
             False,
             [pod(2, created=NOW - 9 * PATIENCE, ready=False, ready_changed=NOW - 2, restarts=template.CRASHES)],
-            id="its machine was started again now and then",
+            id="its machine restarted occasionally",
         ),
-        pytest.param(False, [pod(2, created=NOW - 10), down(1)], id="one before it is down now"),
+        pytest.param(False, [pod(2, created=NOW - 10), down(1)], id="an earlier pod is down now"),
         pytest.param(
-            False, [no_leader, pod(2, created=NOW - PATIENCE - 1, ready=False)], id="it runs, and there is no leader"
+            False, [no_leader, pod(2, created=NOW - PATIENCE - 1, ready=False)], id="running, without a leader"
         ),
         pytest.param(
             True,
             [no_leader, pod(2, created=NOW - PATIENCE - 1, ready=False, running=False)],
-            id="it doesn't run, and there is no leader",
+            id="not running, without a leader",
         ),
     ],
 )

@@ -1,4 +1,4 @@
-"""Events of the cluster wake the groups that they are about, and a namespace that can't be watched stops no other."""
+"""Watch events wake the affected groups. A failed watch of one namespace doesn't affect the others."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class Woken:
 
 
 def serve_definitions(server: ApiServer) -> None:
-    """What kopf reads first: the kinds that there are."""
+    """Serve the API discovery documents, which kopf reads first."""
     of_cluster = {"v1": ["namespaces", "events"], "apiextensions.k8s.io/v1": ["customresourcedefinitions"]}
     groups = []
     for version in {*of_cluster, *(kind.api_version for kind in WATCHED)}:
@@ -90,7 +90,7 @@ async def watching(cluster: Cluster, woken: Woken, *namespaces: str) -> AsyncIte
     finally:
         running.cancel()
         await asyncio.wait((running,))
-    assert running.cancelled(), "no watch ends by itself"
+    assert running.cancelled(), "the watches must run until they are cancelled"
 
 
 def group(name: str, namespace: str = "trading") -> dict[str, Any]:
@@ -107,22 +107,20 @@ def service(of: str, namespace: str = "trading") -> dict[str, Any]:
     return {"apiVersion": "v1", "kind": "Service", "metadata": metadata}
 
 
-async def test_what_is_there_and_what_changes_wakes_its_group(
-    server: ApiServer, cluster: Cluster, woken: Woken
-) -> None:
+async def test_existing_and_changed_objects_wake_their_group(server: ApiServer, cluster: Cluster, woken: Woken) -> None:
     server.put(group("eth"), names.PLURAL)
     async with watching(cluster, woken) as opened:
         assert opened.why_broken() == "watch of all namespaces: not open yet"
-        await until(lambda: ("trading", "eth") in woken.groups, "the group that was there")
+        await until(lambda: ("trading", "eth") in woken.groups, "the existing group")
         await until(lambda: not opened.why_broken(), "it is open")
         server.put(service("btc", "desk"), "services")
-        await until(lambda: ("desk", "btc") in woken.groups, "a part that came")
+        await until(lambda: ("desk", "btc") in woken.groups, "a created object")
         woken.groups.clear()
         server.remove("/api/v1/namespaces/desk/services/btc-peers")
-        await until(lambda: ("desk", "btc") in woken.groups, "a part that went")
+        await until(lambda: ("desk", "btc") in woken.groups, "a deleted object")
 
 
-async def test_a_namespace_without_rights_costs_others_nothing_and_comes_back_by_itself(
+async def test_a_forbidden_namespace_does_not_affect_others_and_is_retried(
     server: ApiServer, cluster: Cluster, woken: Woken
 ) -> None:
     server.fail("", Faults(refused=403, part="/namespaces/desk/"))
@@ -134,12 +132,12 @@ async def test_a_namespace_without_rights_costs_others_nothing_and_comes_back_by
         await until(lambda: ("trading", "eth") in woken.groups)
         server.put(group("btc", "desk"), names.PLURAL)
         server.fail("", Faults())
-        await until(lambda: ("desk", "btc") in woken.groups, "it is seen once there are rights again")
+        await until(lambda: ("desk", "btc") in woken.groups, "the group wakes once access is restored")
         await until(lambda: not opened.why_broken())
-        assert "desk" in woken.all_of, "what was deleted meanwhile had no event"
+        assert "desk" in woken.all_of, "deletions during the outage caused no event"
 
 
-async def test_the_definition_may_come_after_the_operator(server: ApiServer, cluster: Cluster, woken: Woken) -> None:
+async def test_the_crd_may_be_installed_after_the_operator(server: ApiServer, cluster: Cluster, woken: Woken) -> None:
     definition = server.objects.pop(f"/apis/{c.GROUP.api_version}")
     async with watching(cluster, woken, "trading") as opened:
         await until(lambda: "is not defined" in opened.why_broken())
@@ -147,7 +145,7 @@ async def test_the_definition_may_come_after_the_operator(server: ApiServer, clu
         await until(lambda: not opened.why_broken())
 
 
-async def test_a_kind_that_an_api_server_did_not_list_at_first_is_watched_later(
+async def test_a_kind_missing_from_the_first_discovery_is_watched_later(
     server: ApiServer, cluster: Cluster, woken: Woken, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(watches, "START_SECONDS", 0.5)
@@ -159,7 +157,7 @@ async def test_a_kind_that_an_api_server_did_not_list_at_first_is_watched_later(
         await until(lambda: not opened.why_broken())
 
 
-async def test_a_watch_that_begins_anew_wakes_groups_whose_objects_were_deleted_meanwhile(
+async def test_a_restarted_watch_wakes_groups_with_objects_deleted_in_the_meantime(
     server: ApiServer, cluster: Cluster, woken: Woken
 ) -> None:
     async with watching(cluster, woken, "trading") as opened:
@@ -182,7 +180,7 @@ async def test_a_token_that_has_expired_is_read_again(
         await until(lambda: not opened.why_broken())
 
 
-async def test_it_begins_anew_when_kopf_has_ended(server: ApiServer, cluster: Cluster, woken: Woken) -> None:
+async def test_the_watches_restart_when_kopf_exits(server: ApiServer, cluster: Cluster, woken: Woken) -> None:
     async with watching(cluster, woken, "trading") as opened:
         await until(lambda: not opened.why_broken())
         server.end_watches({"type": "ERROR", "object": {"code": 500, "message": "the test says so"}})
@@ -190,7 +188,7 @@ async def test_it_begins_anew_when_kopf_has_ended(server: ApiServer, cluster: Cl
         await until(lambda: not opened.why_broken())
 
 
-async def test_a_lost_definition_is_reported_until_it_is_back(
+async def test_a_missing_crd_is_reported_until_it_is_restored(
     server: ApiServer, cluster: Cluster, woken: Woken
 ) -> None:
     async with watching(cluster, woken, "trading") as opened:

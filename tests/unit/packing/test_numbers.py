@@ -48,7 +48,7 @@ def test_numbers_keep_their_meaning(kind: type[IntEnum]) -> None:
     assert [kind(number).name for number in range(1, len(names) + 1)] == names
 
 
-def test_reasons_of_a_takers_remainder_begin_at_eleven() -> None:
+def test_cancel_reasons_for_a_taker_remainder_start_at_eleven() -> None:
     names = ["IOC_REMAINDER", "MARKET_REMAINDER", "SELF_TRADE_TAKER", "WHILE_MATCHING"]
     assert [CancelReason(number).name for number in (11, 12, 13, 14)] == names
     assert Outcome.OK == 0

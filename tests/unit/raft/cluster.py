@@ -115,7 +115,9 @@ class Invariants:
             self._voted(node, message.term, node, disk)
         elif isinstance(message, AppendReply) and not message.rejected:
             assert disk.hard_state.term >= message.term, f"{node} responds in a term that isn't durable"
-            assert disk.last_index >= message.index, f"{node} confirms {message.index}, on disk is {disk.last_index}"
+            assert disk.last_index >= message.index, (
+                f"{node} confirms {message.index}, but its disk ends at {disk.last_index}"
+            )
             # A response of an earlier term may be sent now. The leader of this term may have replaced its entry.
             for entry in self._log(peer, disk) if message.term == peer.node.term else ():
                 assert entry.index > message.index or disk.holds(entry), f"{node} confirms {entry}, not on disk"

@@ -451,7 +451,7 @@ def test_4_2_3_the_loss_of_a_leader_never_extends_the_election_timeout() -> None
 
 
 @pytest.mark.parametrize("what", ["knows no leader", "abstains", "is a learner", "leads"])
-def test_4_2_3_the_loss_of_a_leader_has_no_effect_on_a_member_that(what: str) -> None:
+def test_4_2_3_the_loss_of_a_leader_affects_only_voters_that_follow_it(what: str) -> None:
     raw = node(voters=configuration([2, 3], [1]) if what == "is a learner" else THREE)
     if what == "leads":
         elect(raw)

@@ -23,7 +23,7 @@ from orderbook.raft.types import Configuration, Entry, EntryKind, Member
 from unit.raft.cluster import configuration, members
 from unit.raft.test_quorum import quorums
 
-NOBODY: Callable[[int], bool] = lambda member: False  # noqa: E731
+NONE_CAUGHT_UP: Callable[[int], bool] = lambda member: False  # noqa: E731
 EVERYONE: Callable[[int], bool] = lambda member: True  # noqa: E731
 
 
@@ -34,7 +34,7 @@ def refused(reason: MembershipReason) -> pytest.RaisesExc[MembershipRejected]:
 @pytest.mark.parametrize(
     ("voters", "learners"),
     [([1, 2], []), ([1, 2, 3], [4]), ([1, 2, 3, 4], []), ([1, 2], [3])],
-    ids=["a voter less", "a learner more", "a learner promoted", "a voter demoted"],
+    ids=["a voter removed", "a learner added", "a learner promoted", "a voter demoted"],
 )
 def test_a_change_of_at_most_one_voter_is_one_step(voters: list[int], learners: list[int]) -> None:
     current = configuration([1, 2, 3], [4])
@@ -52,14 +52,14 @@ def test_other_changes_use_the_joint_state() -> None:
 
 
 def test_the_order_of_the_members_does_not_matter() -> None:
-    change = plan(configuration([1, 2]), (Member("n2", 2), Member("n1", 1)), (Member("n3", 3),), NOBODY)
+    change = plan(configuration([1, 2]), (Member("n2", 2), Member("n1", 1)), (Member("n3", 3),), NONE_CAUGHT_UP)
     assert change == configuration([1, 2], [3])
 
 
 def test_a_voter_that_lost_its_disk_is_replaced_without_being_caught_up() -> None:
     current = configuration([1, 2, 3])
     newcomer = Member("n3", 33)
-    joint = plan(current, (*members([1, 2]), newcomer), (), NOBODY)
+    joint = plan(current, (*members([1, 2]), newcomer), (), NONE_CAUGHT_UP)
     assert (joint.voters, joint.outgoing) == ((*members([1, 2]), newcomer), members([1, 2, 3]))
 
 
@@ -86,7 +86,7 @@ def test_an_invalid_change_is_rejected_with_its_reason(
     voters: tuple[Member, ...], learners: tuple[Member, ...], reason: MembershipReason
 ) -> None:
     with refused(reason):
-        plan(configuration([1, 2, 3], [4]), voters, learners, NOBODY)
+        plan(configuration([1, 2, 3], [4]), voters, learners, NONE_CAUGHT_UP)
 
 
 ids = st.sets(st.integers(1, 7), min_size=1)

@@ -158,7 +158,7 @@ def test_a_term_of_zero_is_rejected(message: Message) -> None:
         ((5, 2, 0, b""), (6, 1, 0, b"")),
         ((5, 4, 0, b""),),
     ],
-    ids=["gap before", "twice", "gap between", "term falls from the place before", "term falls", "term of the future"],
+    ids=["gap before", "twice", "gap between", "term below the previous entry", "term falls", "term of the future"],
 )
 def test_entries_out_of_sequence_are_rejected(entries: Any) -> None:
     with pytest.raises(ValueError, match=r"Append\.entries"):

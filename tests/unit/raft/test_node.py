@@ -179,7 +179,7 @@ def test_a_restart_drops_entries_that_the_snapshot_contradicts(entries: list[Ent
         (log(1, 1)[1:], None, 1, 0, "can't follow"),
         (log(1, 1, 1, 1, 1)[4:], META, 1, 3, "can't follow"),
     ],
-    ids=["term lost", "applied beyond the log", "log without its beginning", "gap behind the snapshot"],
+    ids=["term lost", "applied beyond the log", "log without its beginning", "gap after the snapshot"],
 )
 def test_an_inconsistent_disk_is_rejected(
     entries: list[Entry], snapshot: SnapshotMeta | None, term: int, applied: int, message: str
@@ -229,11 +229,11 @@ def test_entries_after_a_snapshot_are_written_after_it() -> None:
     raw.step(2, Append(2, 5, 1, 6, (Entry(6, 2, EntryKind.NORMAL, b"a"),)))
     ready = raw.ready()
     assert (ready.snapshot, ready.entries, ready.committed) == (meta, (), ())
-    assert ready.hard_state == HardState(2, 0, 1), "on disk is still the old log"
+    assert ready.hard_state == HardState(2, 0, 1), "the old log is still on disk"
     raw.persisted_hard_state(ready.hard_state)
-    assert sent(raw) == [(2, AppendReply(2, 1))], "of the old log, the committed part"
+    assert sent(raw) == [(2, AppendReply(2, 1))], "only the committed part of the old log is confirmed"
     raw.campaign()
-    assert raw.role is RaftRole.FOLLOWER, "its log isn't in place"
+    assert raw.role is RaftRole.FOLLOWER, "the snapshot isn't installed yet"
 
     raw.snapshot_persisted(meta)
     assert (raw.applied_index, raw.stable_index) == (5, 5)
@@ -377,22 +377,22 @@ def test_the_log_matches_the_leaders_after_a_successful_append() -> None:
     follower = restart(log(1, 1, 2), term=3)
     assert not follower.log_matches_leader
     follower.step(2, Append(3, 5, 3, 5, ()))
-    assert not follower.log_matches_leader, "its log ends before that"
+    assert not follower.log_matches_leader, "the follower's log ends before index 5"
     follower.step(2, Append(3, 2, 1, 2, ()))
     assert follower.log_matches_leader
     follower.step(2, Append(3, 9, 3, 9, ()))
-    assert not follower.log_matches_leader, "what lies between was lost, or the leader has cut it"
+    assert not follower.log_matches_leader, "the entries in between were lost or compacted"
     follower.step(2, InstallSnapshot(3, SnapshotMeta(8, 3, THREE, 0)))
-    assert not follower.log_matches_leader, "more may be committed by now: the append that follows tells"
+    assert not follower.log_matches_leader, "only the next append shows whether more is committed"
     follower.step(2, Append(3, 8, 3, 12, ()))
     assert follower.log_matches_leader
     assert (follower.commit, follower.known_commit) == (8, 12)
     follower.step(3, Append(4, 20, 4, 20, ()))
-    assert not follower.log_matches_leader, "another leader"
+    assert not follower.log_matches_leader, "the leader has changed"
 
 
 def test_the_log_still_matches_after_a_short_interruption() -> None:
-    """Without proposals there is no append that would confirm it again."""
+    """Without proposals, no append would confirm it again."""
     follower = restart(log(1, 1, 2), term=3)
     follower.step(2, Append(3, 3, 2, 3, ()))
     while follower.role is RaftRole.FOLLOWER:

@@ -64,7 +64,7 @@ def test_5_3_the_leader_counts_itself_up_to_the_write_that_was_reported() -> Non
     raw.ready()
     raw.persisted(first.entries[-1].index, first.entries[-1].term)
     confirm(raw, 2)
-    assert raw.commit == 1, "only 2 is known to have the second on disk"
+    assert raw.commit == 1, "only node 2 is known to have stored the second entry"
 
 
 def test_5_3_a_new_leader_does_not_count_itself_for_received_entries_that_are_not_durable() -> None:
@@ -118,7 +118,7 @@ def test_5_3_only_the_first_append_without_entries_gets_a_response() -> None:
     raw.step(2, Append(1, 2, 1, 1, ()))
     assert (sent(raw), raw.commit) == ([], 1)
     raw.step(2, Append(1, 2, 1, 1, ()))
-    assert sent(raw) == [(2, AppendReply(1, 2))], "it asks whether an answer was lost"
+    assert sent(raw) == [(2, AppendReply(1, 2))], "a repeated append means that a response may be lost"
     raw.step(3, Append(2, 2, 1, 2, ()))
     assert sent(raw) == [(3, AppendReply(2, 2))]
 

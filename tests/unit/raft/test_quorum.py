@@ -46,6 +46,6 @@ def test_any_two_quorums_have_a_common_voter(joint: JointQuorum) -> None:
 
 
 def test_a_group_without_voters_agrees_on_nothing() -> None:
-    nobody = JointQuorum(())
-    assert nobody.agreed(lambda voter: 9) == 0
-    assert nobody.vote_result({}) is not VoteResult.WON
+    empty = JointQuorum(())
+    assert empty.agreed(lambda voter: 9) == 0
+    assert empty.vote_result({}) is not VoteResult.WON

@@ -217,28 +217,28 @@ def _on(links: str, sender: int, to: int) -> bool:
 def play(text: str) -> str:
     """Return the transcript with its expected effects replaced by the actual ones."""
     script = Script()
-    told: list[str] = []
+    recorded: list[str] = []
     for block in text.strip("\n").split("\n\n"):
         commands = block.split("\n----")[0].split("\n")
         script.lines.clear()
         for command in commands:
             if command and not command.startswith("#"):
                 script.run(command)
-        told.append("\n".join([*commands, "----", *script.lines] if "\n----" in block else commands))
-    return "\n\n".join(told) + "\n"
+        recorded.append("\n".join([*commands, "----", *script.lines] if "\n----" in block else commands))
+    return "\n\n".join(recorded) + "\n"
 
 
 @pytest.mark.parametrize("path", TRANSCRIPTS, ids=lambda path: path.stem)
 def test_the_transcript_matches(path: Path) -> None:
-    told = path.read_text(encoding="utf-8")
-    happened = play(told)
+    recorded = path.read_text(encoding="utf-8")
+    happened = play(recorded)
     if os.environ.get("RAFT_REWRITE"):
         path.write_text(happened, encoding="utf-8")
     else:
-        assert happened == told
+        assert happened == recorded
 
 
 def test_a_transcript_with_another_result_fails() -> None:
-    told = "cluster voters=1\ncampaign 1\nstabilize\n----\n1 is FOLLOWER in term 1\n"
-    assert "1 is LEADER in term 1" in play(told)
-    assert play(told) != told
+    recorded = "cluster voters=1\ncampaign 1\nstabilize\n----\n1 is FOLLOWER in term 1\n"
+    assert "1 is LEADER in term 1" in play(recorded)
+    assert play(recorded) != recorded

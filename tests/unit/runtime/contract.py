@@ -33,7 +33,7 @@ class Boom(Exception):
     pass
 
 
-def calls_run_in_the_order_in_which_they_were_asked_for(driver: Driver) -> None:
+def calls_run_in_the_order_of_scheduling(driver: Driver) -> None:
     seen: list[int] = []
 
     def ask() -> None:
@@ -62,7 +62,7 @@ def timers_run_once_in_the_order_of_their_delays_and_not_early(driver: Driver) -
     assert seen[1][1] >= 0.06 - resolution
 
 
-def a_cancelled_timer_never_runs_and_cancelling_again_is_nothing(driver: Driver) -> None:
+def a_cancelled_timer_never_runs_and_can_be_cancelled_again(driver: Driver) -> None:
     seen: list[str] = []
 
     def ask() -> None:
@@ -219,7 +219,7 @@ def a_fork_answers_later_and_once(driver: Driver) -> None:
     assert answers == [None]
 
 
-def a_fork_that_fails_says_so(driver: Driver) -> None:
+def a_failed_fork_reports_its_error(driver: Driver) -> None:
     answers: list[BaseException | None] = []
 
     def fail() -> None:
@@ -232,7 +232,7 @@ def a_fork_that_fails_says_so(driver: Driver) -> None:
     assert driver.failures == []
 
 
-def what_a_fork_writes_to_files_stays(driver: Driver, directory: Path) -> None:
+def files_written_by_a_fork_persist(driver: Driver, directory: Path) -> None:
     """Only for runtimes whose jobs may use the real file system."""
     answers: list[BaseException | None] = []
     driver.start(lambda: driver.runtime.fork(lambda: (directory / "file").write_text("kept") and None, answers.append))
@@ -241,9 +241,9 @@ def what_a_fork_writes_to_files_stays(driver: Driver, directory: Path) -> None:
 
 
 CONTRACT: tuple[Callable[[Driver], None], ...] = (
-    calls_run_in_the_order_in_which_they_were_asked_for,
+    calls_run_in_the_order_of_scheduling,
     timers_run_once_in_the_order_of_their_delays_and_not_early,
-    a_cancelled_timer_never_runs_and_cancelling_again_is_nothing,
+    a_cancelled_timer_never_runs_and_can_be_cancelled_again,
     asyncio_sleeps_and_times_out_by_the_same_clock,
     the_clocks_go_forward,
     a_spawned_coroutine_runs_and_is_done,
@@ -254,5 +254,5 @@ CONTRACT: tuple[Callable[[Driver], None], ...] = (
     a_closed_worker_takes_no_job,
     a_failing_answer_of_a_worker_is_reported,
     a_fork_answers_later_and_once,
-    a_fork_that_fails_says_so,
+    a_failed_fork_reports_its_error,
 )

@@ -1,4 +1,4 @@
-"""Runs the real runtime on an event loop of its own, with asyncio or uvloop."""
+"""Runs the real runtime on a separate event loop, with asyncio or uvloop."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ def test_pauses_grow_up_to_a_bound_and_are_short_again_after_a_reset():
     assert backoff.next() <= 0.1
 
 
-def test_the_first_attempt_after_an_outage_is_not_late_by_much():
+def test_a_pause_is_at_most_about_half_of_the_time_already_waited():
     for seed in range(20):
         backoff, elapsed = Backoff(Random(seed)), 0.0
         for _ in range(40):

@@ -3,7 +3,7 @@ import asyncio
 import pytest
 import uvloop
 
-from unit.runtime.contract import CONTRACT, what_a_fork_writes_to_files_stays
+from unit.runtime.contract import CONTRACT, files_written_by_a_fork_persist
 from unit.runtime.driving import LoopDriver
 
 
@@ -15,9 +15,9 @@ def driver(request):
 
 
 @pytest.mark.parametrize("promise", CONTRACT, ids=lambda promise: promise.__name__)
-def test_the_real_runtime(promise, driver):
+def test_the_real_runtime_meets_the_contract(promise, driver):
     promise(driver)
 
 
-def test_what_a_fork_writes_to_files_stays(driver, tmp_path):
-    what_a_fork_writes_to_files_stays(driver, tmp_path)
+def test_files_written_by_a_fork_persist(driver, tmp_path):
+    files_written_by_a_fork_persist(driver, tmp_path)

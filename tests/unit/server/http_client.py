@@ -61,7 +61,7 @@ class CheckedClient:
             return
         self.seen.add((method, template, status))
         fitting = [key for key in (str(status), f"{status // 100}XX") if key in described["responses"]]
-        assert fitting, f"{method} {template} is not described to answer {status}"
+        assert fitting, f"status {status} of {method} {template} is not documented"
         response = described["responses"][fitting[0]]
         Schema(self.described, response["content"]["application/json"]["schema"]).check(document)
         if status < 400 and "index" in document:

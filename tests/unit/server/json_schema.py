@@ -47,7 +47,7 @@ class Schema:
 
     def _type(self, _schema: Any, wanted: str, value: Any, at: str) -> Iterator[str]:
         if not _is_of_type(value, wanted):
-            yield f"{at}: {value!r:.80} is no {wanted}"
+            yield f"{at}: {value!r:.80} is not of type {wanted}"
 
     def _const(self, _schema: Any, wanted: Any, value: Any, at: str) -> Iterator[str]:
         if value != wanted:

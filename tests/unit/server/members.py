@@ -15,7 +15,7 @@ from orderbook.groups.options import ReplicaOptions
 from orderbook.storage import Disk, StoreOptions
 
 PAIR = "ETH/USDC"
-SECONDS = 60.0  # how long a test waits for what should take a moment
+SECONDS = 60.0  # timeout for operations that normally take a moment
 STORE = StoreOptions(segment_bytes=1 << 20, watermark_bytes=1 << 20, ballast_snapshot_bytes=1 << 20)
 
 
@@ -127,4 +127,4 @@ async def until(condition: Callable[[], Any], what: str) -> None:
             while not condition():  # noqa: ASYNC110 - any condition
                 await asyncio.sleep(0.005)
     except TimeoutError:
-        raise AssertionError(f"never came true: {what}") from None
+        raise AssertionError(f"timed out waiting for: {what}") from None

@@ -1,4 +1,4 @@
-"""Authentication over HTTP and WebSocket, and the end of open WebSockets whose grant ends."""
+"""Authentication over HTTP and WebSocket. An open WebSocket is closed when its grant ends."""
 
 from __future__ import annotations
 
@@ -258,7 +258,7 @@ async def test_a_page_of_another_site_is_rejected(open_api: CheckedClient, heade
         assert raised.value.status == 403
 
 
-async def test_the_node_s_own_page_and_programs_are_accepted(open_api: CheckedClient) -> None:
+async def test_the_page_of_the_node_and_programs_are_accepted(open_api: CheckedClient) -> None:
     own = f"127.0.0.1:{open_api.client.port}"
     await open_api.call("POST", "/v1/resume")
     await open_api.call("POST", "/v1/resume", headers={"Origin": f"http://{own}", "Sec-Fetch-Site": "same-origin"})

@@ -116,7 +116,7 @@ async def test_log_time_can_be_set_back(http: CheckedClient, alone: Members) -> 
     replica = alone.groups["a"].replica
     assert replica is not None
     now_ms = alone.runtime.wall_ms()
-    replica.state.now_ms = now_ms + DAY_MS  # the clock was ahead, and an entry came then
+    replica.state.now_ms = now_ms + DAY_MS  # as if an entry was written while the clock was ahead
     good = {"time_in_force": "gtd", "expires": now_ms + HOUR_MS}
     refused = await http.call("POST", "/v1/orders", order(1) | good, 422)
     tomorrow = datetime.fromtimestamp((now_ms + DAY_MS) / 1000, UTC).isoformat(timespec="milliseconds")

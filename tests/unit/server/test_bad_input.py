@@ -114,7 +114,7 @@ async def test_a_time_in_microseconds_is_rejected(http: CheckedClient) -> None:
     assert "milliseconds since 1970" in refused.error["message"]
     await http.call("POST", "/v1/orders", {**order, "expires": 1_798_675_200_000}, 201)
     refused = await http.call("POST", "/v1/orders", {**order, "id": 2, "expires": 1_798_675_200}, 422)
-    assert "milliseconds since 1970" in refused.error["message"]  # and these were seconds
+    assert "milliseconds since 1970" in refused.error["message"]  # a time in seconds is rejected too
 
 
 async def test_the_number_of_problems_in_an_error_is_limited(http: CheckedClient) -> None:
@@ -288,7 +288,7 @@ async def test_an_error_response_leaves_no_reference_cycles(alone: Members) -> N
 
     invalid, rejected = b"{}", b'{"pair":"NO/PAIR","side":"bid","price":1,"quantity":1}'
     try:
-        for turn in range(2):  # what is made once only is made in the first
+        for turn in range(2):  # the first round fills the caches
             gc.collect()
             gc.disable()
             for _ in range(100 * turn + 1):
@@ -301,7 +301,7 @@ async def test_an_error_response_leaves_no_reference_cycles(alone: Members) -> N
     await runner.cleanup()
 
 
-# --- anything at all --------------------------------------------------------------------------------------------------
+# --- random input -----------------------------------------------------------------------------------------------------
 
 ANYTHING = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_size=20),

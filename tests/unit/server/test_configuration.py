@@ -89,7 +89,7 @@ def test_a_tilde_in_a_path_is_the_home_directory(monkeypatch: pytest.MonkeyPatch
 
 
 @pytest.mark.parametrize(
-    ("flags", "told"),
+    ("flags", "message"),
     [
         ({"name": "Upper"}, "name = 'Upper' (from --name)"),
         ({"key": "short"}, "key = (secret) (from --key): String should have at least 8"),
@@ -117,8 +117,8 @@ def test_a_tilde_in_a_path_is_the_home_directory(monkeypatch: pytest.MonkeyPatch
         ({"name": None}, "name is missing"),
     ],
 )
-def test_an_invalid_value_is_rejected_with_key_value_and_source(flags: dict[str, object], told: str) -> None:
-    assert told in refused(flags={**FLAGS, **flags})
+def test_an_invalid_value_is_rejected_with_key_value_and_source(flags: dict[str, object], message: str) -> None:
+    assert message in refused(flags={**FLAGS, **flags})
 
 
 def test_a_missing_or_invalid_file_is_rejected(tmp_path: Path) -> None:
@@ -162,8 +162,8 @@ def test_invalid_files_are_rejected_by_name(tmp_path: Path) -> None:
     assert f"initial_size = 'wrong' (from {file})" in refused(flags={**FLAGS, "initial_size_file": file})
     short = tmp_path / "key"
     short.write_text("sesame")
-    told = refused(flags={**WITHOUT_KEY, "key_file": short})
-    assert f"key = (secret) (from {short})" in told and "sesame" not in told
+    message = refused(flags={**WITHOUT_KEY, "key_file": short})
+    assert f"key = (secret) (from {short})" in message and "sesame" not in message
     assert "key and key_file are both set" in refused(flags={**FLAGS, "key_file": file})
     assert "key is missing: set it or key_file" in refused(flags=WITHOUT_KEY)
     missing = tmp_path / "missing"
@@ -182,7 +182,7 @@ def test_tokens_without_tls_are_accepted_from_this_machine_only_by_default() -> 
 
 
 @pytest.mark.parametrize(
-    ("flags", "told"),
+    ("flags", "message"),
     [
         ({"auth.mode": "tokens"}, "auth.keys is missing"),
         ({"tls.mode": "mutual", "tls.key": "k"}, "tls.mode = 'mutual' requires tls.certificate and tls.ca"),
@@ -191,5 +191,5 @@ def test_tokens_without_tls_are_accepted_from_this_machine_only_by_default() -> 
         ({"tls.mode": "maybe"}, "tls.mode = 'maybe' (from --tls)"),
     ],
 )
-def test_keys_that_belong_together_are_rejected_alone(flags: dict[str, object], told: str) -> None:
-    assert told in refused(flags={**FLAGS, **flags})
+def test_keys_that_belong_together_are_rejected_alone(flags: dict[str, object], message: str) -> None:
+    assert message in refused(flags={**FLAGS, **flags})

@@ -100,7 +100,7 @@ def test_clients_can_get_another_certificate(secret: Secret) -> None:
 
 
 @pytest.mark.parametrize(
-    ("changed", "told"),
+    ("changed", "message"),
     [
         ({"tls_crt": "x"}, r"tls.certificate = '.*tls.crt': the file contains no PEM certificates"),
         ({"tls_crt": ""}, r"tls.certificate = '.*tls.crt': expected a file of 1 to 1048576 bytes"),
@@ -114,9 +114,9 @@ def test_clients_can_get_another_certificate(secret: Secret) -> None:
         ({"tokens_json": "é"}, r"auth.keys = '.*tokens.json': not JSON"),
     ],
 )
-def test_an_invalid_file_is_rejected_by_name(secret: Secret, changed: dict[str, str], told: str) -> None:
+def test_an_invalid_file_is_rejected_by_name(secret: Secret, changed: dict[str, str], message: str) -> None:
     secret.write(**changed)
-    with pytest.raises(CredentialError, match=told):
+    with pytest.raises(CredentialError, match=message):
         load(secret.files)
 
 

@@ -38,14 +38,14 @@ async def test_every_successful_response_of_every_route(trio: Trio) -> None:
     await leading.call("PUT", "/v1/members", change)
     [heir] = [voter["name"] for voter in rest if voter["name"] != trio.leader()]
     await leading.call("POST", "/v1/leadership", {"to": heir})
-    trio.channels[heir].cut()  # of two voters the last one is left
+    trio.channels[heir].cut()  # only one of the two voters remains
     survivor = trio.groups[status["name"]]
-    await until(lambda: not survivor.replica.leader, "nobody leads any more")
+    await until(lambda: not survivor.replica.leader, "the leader to be lost")
     left = (await http.call("GET", "/v1/group")).document
     named = {key: left[key] for key in ("name", "id", "last_term", "last_index")}
     await http.call("POST", "/v1/recovery", {**named, "last_index": 0}, 409)
     recovered = (await http.call("POST", "/v1/recovery", named)).document
-    await until(lambda: survivor.is_online, "the survivor goes on")
+    await until(lambda: survivor.is_online, "the survivor to continue")
     alone = (await http.call("GET", "/v1/group?consistency=strong")).document
     assert alone["incarnation"] == recovered["incarnation"] != left["incarnation"]
     good = {(route.method, route.path, status) for route in ROUTES for status in route.responses}

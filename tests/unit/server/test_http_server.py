@@ -52,14 +52,14 @@ async def ends(reader: asyncio.StreamReader) -> bytes:
 
 
 @pytest.mark.parametrize(
-    "said",
+    "prefix",
     [b"G", b"GET /v1/group HTTP/1.1\r\nHost: localhost\r\n", b"GET /v1/group HTTP/1.1\r\nHost: localhost\r\n\r\n"],
 )
-async def test_incomplete_headers_and_idle_connections_are_closed(server: HttpServer, said: bytes) -> None:
+async def test_incomplete_headers_and_idle_connections_are_closed(server: HttpServer, prefix: bytes) -> None:
     reader, writer = await connect(server)
-    writer.write(said)
+    writer.write(prefix)
     answer = await ends(reader)
-    assert answer.startswith(b"HTTP/1.1 200 ") == said.endswith(b"\r\n\r\n")
+    assert answer.startswith(b"HTTP/1.1 200 ") == prefix.endswith(b"\r\n\r\n")
     writer.close()
 
 
@@ -104,7 +104,7 @@ async def test_an_idle_websocket_stays_open(server: HttpServer) -> None:
         socket = await session.ws_connect(server.url + "/v1/streams/orders", protocols=(SUBPROTOCOL,))
         reader, writer = await connect(server)
         writer.write(b"G")
-        await ends(reader)  # this one came later, and its time is over
+        await ends(reader)  # this connection is newer, so both deadlines have passed
         await socket.send_bytes(pack(RequestKind.OPEN, 1, 30_000, False))
         assert unpack_reply(await socket.receive_bytes())[0] == ReplyKind.OPENED
         writer.close()

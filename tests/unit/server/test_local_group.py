@@ -26,5 +26,5 @@ def test_the_error_for_a_failed_node_contains_the_end_of_its_log(tmp_path: Path)
 
 
 @pytest.mark.parametrize("returncode", [None, 0, -9])
-def test_running_stopped_and_killed_nodes_are_no_error(returncode: int | None, tmp_path: Path) -> None:
+def test_running_stopped_and_killed_nodes_are_not_reported(returncode: int | None, tmp_path: Path) -> None:
     group_whose_node_has(returncode, tmp_path).check()

@@ -224,7 +224,7 @@ def test_names_and_labels_follow_the_rules() -> None:
     assert len({family.name for family in FAMILIES}) == len(FAMILIES) > 60
     for family in FAMILIES:
         assert re.fullmatch(r"orderbook_[a-z_]+[a-z]", family.name), family.name
-        assert not re.search(r"_(total|bucket|sum|count)$", family.name), f"{family.name}: the kind adds it"
+        assert not re.search(r"_(total|bucket|sum|count)$", family.name), f"{family.name}: reserved suffix"
         assert family.text.endswith("."), family.name
         assert set(family.labels) <= BOUNDED, family.name
         assert family.kind != "histogram" or family.name.endswith("_seconds"), family.name

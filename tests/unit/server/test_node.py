@@ -89,7 +89,7 @@ async def test_every_part_gets_its_settings(node: Node) -> None:
     assert node._sockets._limit == 12
 
 
-async def test_streams_keep_less_where_there_is_little_memory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_streams_retain_less_with_little_memory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("orderbook.server.node.memory_limit", lambda: 512 << 20)
     settings = {key: value for key, value in SETTINGS.items() if key != "streams.retained_bytes"}
     async with running({**settings, "data": tmp_path}) as node:

@@ -111,10 +111,10 @@ async def test_a_client_that_never_reads_is_disconnected(alone: Members) -> None
     try:
         async with asyncio.timeout(SECONDS):
             while True:
-                writer.write(request)  # each after the first is answered from the kept result, 150 kB
+                writer.write(request)  # each repeat gets the stored result of 150 kB
                 await writer.drain()
                 sent += 1
-                await ask(other, RequestKind.KEEP_ALIVE, session, 0)  # by now that one is answered
+                await ask(other, RequestKind.KEEP_ALIVE, session, 0)  # waits until the repeat is answered
     except ConnectionError:
         pass
     assert sent > 1

@@ -151,7 +151,7 @@ async def test_cancel_all_can_be_limited_to_a_pair(http: CheckedClient) -> None:
 
 async def test_orders_are_listed_in_order_of_arrival_up_to_a_limit(http: CheckedClient) -> None:
     await http.call("POST", "/v1/orders", [order(id) for id in (3, 1, 2)])
-    await http.call("POST", "/v1/orders", order(9, trader=None), 201)  # the principal's own
+    await http.call("POST", "/v1/orders", order(9, trader=None), 201)  # the trader defaults to the principal
     listed = (await http.call("GET", "/v1/orders?trader=alice&limit=2")).document
     assert ([found["id"] for found in listed["orders"]], listed["more"]) == ([3, 1], True)
     listed = (await http.call("GET", f"/v1/orders?trader=alice&pair={PAIR}")).document
@@ -242,7 +242,7 @@ async def test_a_repeated_key_header_is_rejected(http: CheckedClient) -> None:
     assert [problem["field"] for problem in refused.error["problems"]] == ["header.Idempotency-Key"]
 
 
-# --- outcomes that are no answer --------------------------------------------------------------------------------------
+# --- failures ---------------------------------------------------------------------------------------------------------
 
 
 async def test_an_unknown_outcome_is_504(http: CheckedClient, alone: Members) -> None:
@@ -260,7 +260,7 @@ async def test_a_full_disk_is_503_with_the_reason(
     monkeypatch.setattr("orderbook.storage.store.Store.health", obstacle)
     async with asyncio.timeout(SECONDS):
         while (await http.client.post("/v1/orders", json=order())).status != 503:
-            pass  # until the member has looked at its disk
+            pass  # until the member has checked its disk
     refused = await http.call("POST", "/v1/orders", order(), 503)
     assert (refused.error["code"], refused.error["reason"]) == ("unavailable", f"disk_{obstacle}")
     assert (await http.call("GET", "/v1/group")).document["disk"] == obstacle
@@ -278,7 +278,7 @@ async def test_an_internal_error_is_500_and_the_next_request_works(
     await http.call("GET", "/v1/pairs")
 
 
-# --- who asks ---------------------------------------------------------------------------------------------------------
+# --- authorization ----------------------------------------------------------------------------------------------------
 
 
 @pytest_asyncio.fixture

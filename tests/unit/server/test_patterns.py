@@ -69,7 +69,7 @@ def test_a_configuration_key_with_a_pattern() -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "told"),
+    ("text", "expected"),
     [
         ("{}", "message: 'type' is missing"),
         (
@@ -83,7 +83,7 @@ def test_a_configuration_key_with_a_pattern() -> None:
         ('{"type": "buy"}', "message: 'type' must be one of 'open', 'batch', 'keep_alive', 'close', not 'buy'"),
     ],
 )
-def test_an_order_stream_message_of_unknown_type(text: str, told: str) -> None:
+def test_an_order_stream_message_of_unknown_type(text: str, expected: str) -> None:
     with pytest.raises(MalformedText) as raised:
         packed_request(text)
-    assert str(raised.value) == told
+    assert str(raised.value) == expected

@@ -122,7 +122,7 @@ def test_a_changed_token_is_rejected(place: int, character: str) -> None:
         claims = KEYS.verify(altered, "g", NOW)
     except TokenRefused:
         return
-    assert claims.subject == "alice"  # the last character of a part may hold bits that mean nothing
+    assert claims.subject == "alice"  # the last character of a part may contain unused bits
 
 
 def test_a_long_token_is_rejected() -> None:
@@ -130,7 +130,7 @@ def test_a_long_token_is_rejected() -> None:
 
 
 @pytest.mark.parametrize(
-    ("arguments", "told"),
+    ("arguments", "message"),
     [
         (("", "trader", "g", 60), "sub must be the trader's name"),
         (("a" * 257, "trader", "g", 60), "at most 256 bytes"),
@@ -139,8 +139,8 @@ def test_a_long_token_is_rejected() -> None:
         (("a", "trader", "g", 0), "between 1 second and ten years, not 0 s"),
     ],
 )
-def test_invalid_arguments_of_mint_are_rejected(arguments: tuple[Any, ...], told: str) -> None:
-    with pytest.raises(ValueError, match=told):
+def test_invalid_arguments_of_mint_are_rejected(arguments: tuple[Any, ...], message: str) -> None:
+    with pytest.raises(ValueError, match=message):
         mint(KEY, *arguments, NOW)
 
 
@@ -162,7 +162,7 @@ def row(**changed: Any) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize(
-    ("document", "told"),
+    ("document", "message"),
     [
         ("{", "not JSON"),
         ('{"keys": [], "keys": []}', "the key 'keys' is repeated"),
@@ -178,8 +178,8 @@ def row(**changed: Any) -> dict[str, Any]:
         (json.dumps({"keys": [row(kid="")]}), '"kid" must have'),
     ],
 )
-def test_invalid_key_sets_are_rejected(document: str, told: str) -> None:
-    with pytest.raises(ValueError, match=told):
+def test_invalid_key_sets_are_rejected(document: str, message: str) -> None:
+    with pytest.raises(ValueError, match=message):
         TokenKeys.parse(document)
 
 

@@ -41,7 +41,7 @@ def policy(text: str) -> dict[str, list[str]]:
     return {name: values for name, *values in words}
 
 
-async def test_the_policy_allows_only_the_page_s_files_and_the_nodes(page: Client) -> None:
+async def test_the_policy_allows_only_the_files_of_the_page_and_the_nodes(page: Client) -> None:
     answer = await page.get("/")
     assert answer.status == 200 and answer.content_type == "text/html"
     held = policy(answer.headers["Content-Security-Policy"])
@@ -84,7 +84,7 @@ def test_all_loaded_files_exist_and_come_from_the_node() -> None:
     files = page_files()
     markup = files["index.html"].body.decode()
     for name, file in files.items():
-        text = file.body.decode().replace("http://www.w3.org/2000/svg", "")  # a name, not an address
+        text = file.body.decode().replace("http://www.w3.org/2000/svg", "")  # an XML namespace, never loaded
         assert not re.findall(r"https?://\w", text), name
         for imported in re.findall(r'from "\./([^"]+)"', text):
             assert imported in files, (name, imported)
@@ -125,7 +125,7 @@ async def test_pages_of_other_nodes_can_trade(open_node: CheckedClient) -> None:
 
 
 @pytest.mark.parametrize("origin", ["http://127.0.0.1:8444", "http://evil.example", "null"])
-async def test_pages_of_other_sites_can_not(open_node: CheckedClient, origin: str) -> None:
+async def test_pages_of_other_sites_cannot_trade(open_node: CheckedClient, origin: str) -> None:
     asked = {"Origin": origin, "Access-Control-Request-Method": "POST"}
     preflight = await open_node.client.options("/v1/orders", headers=asked)
     assert preflight.status == 405 and "Access-Control-Allow-Origin" not in preflight.headers

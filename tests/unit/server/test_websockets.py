@@ -117,7 +117,7 @@ async def test_an_idle_connection_is_written_immediately(
 ) -> None:
     client, written = connect(), list[bytes]()
     monkeypatch.setattr(websockets, "write_now", lambda socket, transport, data: written.append(data) is None)
-    assert client.connection.send(b"first")  # the writer has yet to begin
+    assert client.connection.send(b"first")  # the writer has not started yet
     await until(lambda: client.connection.queued_bytes == 0 and client.socket.taken, "it is written")
     assert client.connection.send(b"second")
     assert (written, client.connection.queued_bytes) == ([b"second"], 0)

@@ -233,7 +233,7 @@ def test_unexecuted_batches_continue_in_a_new_session(scene):
     assert scene.outcomes == {}
 
 
-def test_uncertain_batches_are_not_repeated_in_a_new_session(scene):
+def test_batches_with_an_unknown_outcome_are_not_repeated_in_a_new_session(scene):
     a, b, c = scene.opened(100, "a", "b", "c")
     a.done(None, OutcomeUnknown("lost"))
     b.done(None, Unavailable("no_leader"))
@@ -249,7 +249,7 @@ def test_uncertain_batches_are_not_repeated_in_a_new_session(scene):
 @pytest.mark.parametrize(
     ("late", "ends"), [(OutcomeUnknown("lost"), OutcomeUnknown), (Unavailable("no_leader"), None), (None, str)], ids=str
 )
-def test_the_results_of_all_attempts_decide(scene, late, ends):
+def test_the_outcome_depends_on_all_attempts(scene, late, ends):
     a, b = scene.opened(100, "a", "b")
     a.done(None, Unavailable("no_leader"))
     for call in scene.resent():  # b is repeated while its first attempt has no result
@@ -294,7 +294,7 @@ def test_a_rejected_batch_leaves_no_gap(scene, outcome):
     assert sent(scene.transport.take("batch")) == [(200, 1, "b")]
 
 
-def test_a_rejection_does_not_decide_about_earlier_attempts(scene):
+def test_a_rejection_does_not_determine_the_outcome_of_earlier_attempts(scene):
     (a,) = scene.opened(100, "a")
     a.done(None, OutcomeUnknown("lost"))
     (again,) = scene.resent()
@@ -384,7 +384,7 @@ def test_a_late_answer_does_not_end_the_new_session(scene):
     assert sent(scene.transport.take("batch")) == [(200, 2, "b")]
 
 
-# --- bounds and the end -----------------------------------------------------------------------------------------------
+# --- limits and closing -----------------------------------------------------------------------------------------------
 
 
 def test_a_batch_that_is_too_large_is_rejected_at_once(scene):

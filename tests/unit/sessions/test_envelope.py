@@ -41,7 +41,7 @@ def test_missing_metadata_costs_one_byte():
 
 
 @pytest.mark.parametrize(
-    ("header", "body", "says"),
+    ("header", "body", "message"),
     [
         (HEADER._replace(commands=MAX_COMMANDS + 1), b"", "4096 commands"),
         (HEADER, b"x" * (MAX_BODY_BYTES + 1), "1048576 bytes"),
@@ -49,8 +49,8 @@ def test_missing_metadata_costs_one_byte():
         (HEADER._replace(metadata={"a": "x" * 5000}), b"", "metadata"),
     ],
 )
-def test_a_request_that_is_too_large_is_rejected(header, body, says):
-    with pytest.raises(ValueError, match=says):
+def test_a_request_that_is_too_large_is_rejected(header, body, message):
+    with pytest.raises(ValueError, match=message):
         encode_request(EntryType.COMMANDS, header, body)
 
 

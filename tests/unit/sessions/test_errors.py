@@ -1,10 +1,8 @@
-"""The errors of a request to a group."""
-
 from __future__ import annotations
 
 from orderbook.sessions.errors import Unavailable
 from orderbook.storage import OBSTACLES
 
 
-def test_each_disk_obstacle_is_a_reason_of_unavailable() -> None:
+def test_each_disk_problem_has_an_unavailable_reason() -> None:
     assert {f"disk_{obstacle}" for obstacle in OBSTACLES} <= set(Unavailable.REASONS)

@@ -122,7 +122,7 @@ class World:
     ends=st.lists(st.sampled_from([0.001, 0.004, 0.01, 0.03, 0.1, 0.4, 1.0]), max_size=6),
     window=st.sampled_from([1, 2, 4, 64]),
 )
-@example(fates=[PROMPT, Fate(0.0, 1.5)], pauses=[0.5, 0.0], ends=[0.1], window=4)  # it is answered after the end
+@example(fates=[PROMPT, Fate(0.0, 1.5)], pauses=[0.5, 0.0], ends=[0.1], window=4)  # answered after the session ends
 def test_every_batch_is_executed_at_most_once_and_has_one_correct_answer(fates, pauses, ends, window):
     world = World(fates)
     for moment in accumulate(ends):
@@ -156,10 +156,10 @@ def test_every_batch_is_executed_at_most_once_and_has_one_correct_answer(fates, 
             assert [event[0] for event in answer.answer[answer.answer_start :]] == ["added", "added"]
         else:
             assert isinstance(error, OutcomeUnknown), error
-            assert unsure_when_answered[number], "it could have been known"
+            assert unsure_when_answered[number], "the client could have determined the outcome"
     uncertain = [number for number in bodies if isinstance(answers[number][0][1], OutcomeUnknown)]
     if uncertain:
-        assert world.machine.closed, "uncertain, although no session ended"
+        assert world.machine.closed, "outcome unknown, although no session ended"
     sessions = {sending["session"] for sendings in world.sendings.values() for sending in sendings}
     event(f"{min(len(sessions), 4)} sessions")
     event(f"{min(len(uncertain), 3)} uncertain")

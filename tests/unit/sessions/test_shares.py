@@ -31,7 +31,7 @@ def test_the_principal_with_the_most_keys_loses_its_oldest(
     first = log.keyed("mine", 5)
     log.principal = "mallory"
     indexes = [log.keyed(f"k{number}", *[1] * amounts, digest=b"d").log_index for number in range(50)]
-    assert log.keyed("k0", *[1] * amounts, digest=b"d").answer_index > indexes[-1], "it ran again"
+    assert log.keyed("k0", *[1] * amounts, digest=b"d").answer_index > indexes[-1], "the command must be executed again"
     assert log.keyed("k49", *[1] * amounts, digest=b"d").answer_index == indexes[-1]
     log.principal = "alice"
     assert log.keyed("mine", 5).answer_index == first.log_index
@@ -51,7 +51,7 @@ def test_expired_keys_are_dropped_in_parts(state: ReplicatedState, log: LogWrite
     last = f"k{many - 1}"
     again = log.keyed(last, 2)
     assert (again.outcome, again.answer_index > indexes[-1]) == (Outcome.OK, True), (
-        "another body, for it is another key"
+        "an expired key accepts another body"
     )
     assert len(state.keys) == many - EXPIRED_PER_ENTRY
     assert log.keyed(last, 2).answer_index == again.log_index

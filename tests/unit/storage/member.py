@@ -38,7 +38,7 @@ class QueueWorker:
         job, done = self.jobs.popleft()
         try:
             result, error = job(), None
-        except Exception as problem:  # noqa: BLE001 -- handed on, as a real worker does
+        except Exception as problem:  # noqa: BLE001 -- passed to the callback, as a real worker does
             result, error = None, problem
         done(result, error)
         return True
@@ -46,7 +46,7 @@ class QueueWorker:
     def run(self, limit: int = 10_000) -> None:
         while self.step():
             limit -= 1
-            assert limit, "the worker never comes to rest"
+            assert limit, "the worker never becomes idle"
 
     def close(self) -> None:
         self.run()

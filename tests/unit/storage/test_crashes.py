@@ -1,4 +1,4 @@
-"""A power failure or a killed process in every single file operation of a scripted run loses nothing acknowledged.
+"""No acknowledged write is lost if the power fails or the process is killed at any file operation of a scripted run.
 
 The model is the list of all states of the log, one for each record. After a crash, the recovered log must be one of
 them, and not older than the last acknowledged one. The same applies to hard states.
@@ -17,7 +17,7 @@ from unit.storage.member import DIRECTORY, IDENTITY, SMALL, Member, entries, pay
 LogState = dict[int, int]  # index -> term of every entry since the start
 
 
-class Life:
+class ScriptedRun:
     """A scripted run of one member, and the writes that were acknowledged to it."""
 
     def __init__(self, disk: FaultyDisk, seed: int) -> None:
@@ -121,13 +121,13 @@ class Life:
             and all(state[index] == term for index, term in log.items())
             and state.get(base, 0) == base_term
             for state in self.states[self.acknowledged[0] :]
-        ), f"{recovered} is no state since {self.states[self.acknowledged[0]]}"
+        ), f"{recovered} matches no state since {self.states[self.acknowledged[0]]}"
         known = [(term, vote, min(commit, last)) for term, vote, commit in self.hard_states[self.acknowledged[1] :]]
         assert recovered.hard_state in known
         for info in found.store.snapshots():
             assert b"state at %d" % info.index in next(found.store.read_snapshot(info))
 
-    def go_on(self, found: Member) -> None:
+    def check_continues(self, found: Member) -> None:
         """Check that the recovered store can continue and survives another power failure."""
         if found.recovered.identity is None:
             found.store.identify(IDENTITY)
@@ -141,43 +141,43 @@ class Life:
         assert final.recovered.hard_state == (99, 0, 0)
 
 
-def live_until(seed: int, crash_at: int | None) -> Life:
+def run_until(seed: int, crash_at: int | None) -> ScriptedRun:
     """Run the script until operation ``crash_at`` or its end."""
     disk = FaultyDisk(Random(seed * 1000 + (crash_at or 0)))
     disk.crash_at = crash_at
-    life = Life(disk, seed)
+    scripted = ScriptedRun(disk, seed)
     try:
-        life.run()
+        scripted.run()
     except SimulatedCrash:
         assert crash_at is not None
-    return life
+    return scripted
 
 
 @pytest.mark.parametrize("seed", range(12))
 @pytest.mark.parametrize("end", ["crash", "kill"])
 def test_a_crash_at_any_operation_loses_nothing_acknowledged(seed: int, end: str) -> None:
-    operations = live_until(seed, None).disk.operations
+    operations = run_until(seed, None).disk.operations
     assert operations > 100
     for number in range(operations):
-        life = live_until(seed, number)
-        found = Member(life.disk.crash() if end == "crash" else life.disk.kill(), identify=False)
-        life.check(found)
-        life.go_on(found)
+        scripted = run_until(seed, number)
+        found = Member(scripted.disk.crash() if end == "crash" else scripted.disk.kill(), identify=False)
+        scripted.check(found)
+        scripted.check_continues(found)
 
 
 @pytest.mark.parametrize("seed", range(3))
 def test_opening_can_be_interrupted_at_every_operation(seed: int) -> None:
-    total = live_until(seed, None).disk.operations
+    total = run_until(seed, None).disk.operations
     for number in range(3, total, total // 6):
         for again in range(500):
-            life = live_until(seed, number)
-            disk = life.disk.crash()
+            scripted = run_until(seed, number)
+            disk = scripted.disk.crash()
             disk.crash_at = again
             try:
                 Member(disk, identify=False)
             except SimulatedCrash:
                 found = Member(disk.crash(), identify=False)
-                life.check(found)
+                scripted.check(found)
             else:
                 break
         else:
@@ -188,14 +188,18 @@ def test_the_script_covers_all_operations() -> None:
     """Checks that the script has many segments, compactions, branches and installed snapshots."""
     cut = jumped = branched = 0
     for seed in range(6):
-        life = live_until(seed, None)
-        assert life.member is not None
-        assert life.acknowledged == (len(life.states) - 1, len(life.hard_states) - 1)
-        assert life.member.store.statistics.segments > 0
-        names = life.disk.list_directory(DIRECTORY)
+        scripted = run_until(seed, None)
+        assert scripted.member is not None
+        assert scripted.acknowledged == (len(scripted.states) - 1, len(scripted.hard_states) - 1)
+        assert scripted.member.store.statistics.segments > 0
+        names = scripted.disk.list_directory(DIRECTORY)
         cut += "0000000000000001.segment" not in names
-        jumped += any(len(after) - len(before) > 1 for before, after in zip(life.states, life.states[1:], strict=False))
-        branched += any(len(after) < len(before) for before, after in zip(life.states, life.states[1:], strict=False))
+        jumped += any(
+            len(after) - len(before) > 1 for before, after in zip(scripted.states, scripted.states[1:], strict=False)
+        )
+        branched += any(
+            len(after) < len(before) for before, after in zip(scripted.states, scripted.states[1:], strict=False)
+        )
     assert cut > 2
     assert jumped > 2
     assert branched > 2

@@ -154,7 +154,7 @@ def test_the_old_log_is_kept_until_the_restarted_one_is_durable(seed: int) -> No
         except SimulatedCrash:
             opening += 1
         else:
-            assert opening > 3, "an opening changes files"
+            assert opening > 3, "opening must change files"
             return
         found = Member(disk.crash(), identify=False).recovered
         assert found.identity == IDENTITY

@@ -120,7 +120,7 @@ def test_an_attempt_to_grow_continues_where_the_last_one_stopped() -> None:
     disk.before = lambda _number, kind, path: slices.append(path) if kind == "write" else None
     for _ in range(3):
         assert look(member) == "over_quota"
-    assert len(slices) == 3 * 2, "one slice before and one after the ballast is given up"
+    assert len(slices) == 3 * 2, "one slice before and one after the ballast is released"
 
 
 @pytest.mark.parametrize("obstacle", OBSTACLES)

@@ -14,7 +14,7 @@ from unit.storage.member import DIRECTORY, SMALL, Member, entries
 FIRST, SECOND, THIRD = (f"{DIRECTORY}/{number:016d}.segment" for number in (1, 2, 3))
 
 
-def life(writes: int = 3, size: int = 40) -> FaultyDisk:
+def disk_with_log(writes: int = 3, size: int = 40) -> FaultyDisk:
     """Write entries one by one, then kill the process."""
     disk = FaultyDisk(Random(1))
     member = Member(disk)
@@ -55,7 +55,7 @@ def test_invalid_data_in_the_last_write_is_dropped_with_everything_after_it() ->
 
 
 def test_invalid_data_before_a_later_mark_is_rejected_and_not_changed() -> None:
-    disk = life()
+    disk = disk_with_log()
     offset = place_of(disk, FIRST, 2)
     disk.flip(FIRST, offset)
     before = disk.contents(FIRST)
@@ -70,7 +70,7 @@ def test_invalid_data_before_a_later_mark_is_rejected_and_not_changed() -> None:
 
 @pytest.mark.parametrize("offset", range(0, 240, 8))
 def test_a_damaged_header_is_rejected_after_a_second_write(offset: int) -> None:
-    disk = life()
+    disk = disk_with_log()
     if not disk.contents(FIRST)[offset]:
         offset += 1
     disk.flip(FIRST, offset, 0x80)
@@ -98,7 +98,7 @@ def test_a_segment_with_an_incomplete_first_write_counts_as_unused() -> None:
 
 
 def test_invalid_data_in_an_earlier_segment_is_rejected() -> None:
-    disk = life(60, size=150)
+    disk = disk_with_log(60, size=150)
     for path in (FIRST, SECOND):
         data = disk.contents(path)
         offset = data.rstrip(b"\0").rindex(b"/1 ")
@@ -113,7 +113,7 @@ def test_invalid_data_in_an_earlier_segment_is_rejected() -> None:
 
 
 def test_a_truncated_earlier_segment_is_rejected() -> None:
-    disk = life(60, size=150)
+    disk = disk_with_log(60, size=150)
     file = disk.open(FIRST)
     used = len(disk.contents(FIRST).rstrip(b"\0"))
     file.write(used - 400, bytes(400))
@@ -123,7 +123,7 @@ def test_a_truncated_earlier_segment_is_rejected() -> None:
 
 
 def test_additional_data_after_an_earlier_segment_is_rejected() -> None:
-    disk = life(60, size=150)
+    disk = disk_with_log(60, size=150)
     used = len(disk.contents(FIRST).rstrip(b"\0"))
     assert used < 4090
     disk.flip(FIRST, 4090)
@@ -134,7 +134,7 @@ def test_additional_data_after_an_earlier_segment_is_rejected() -> None:
 
 
 def test_missing_records_are_detected_when_the_cut_is_between_records() -> None:
-    disk = life(60, size=150)
+    disk = disk_with_log(60, size=150)
     file = disk.open(FIRST)
     start = place_of(disk, FIRST, 5) - 32 - 88  # the record's head, and the mark and hard state before it
     file.write(start, bytes(4096 - start))
@@ -145,7 +145,7 @@ def test_missing_records_are_detected_when_the_cut_is_between_records() -> None:
 
 
 def test_a_missing_segment_is_rejected() -> None:
-    disk = life(60, size=150)
+    disk = disk_with_log(60, size=150)
     disk.unlink(SECOND)
     with pytest.raises(LogCorrupt, match="starts after entry"):
         Member(disk)
@@ -153,7 +153,7 @@ def test_a_missing_segment_is_rejected() -> None:
 
 
 def test_a_segment_with_the_name_of_another_one_is_rejected() -> None:
-    disk = life(60, size=150)
+    disk = disk_with_log(60, size=150)
     disk.rename(SECOND, f"{DIRECTORY}/swap")
     disk.rename(THIRD, SECOND)
     disk.rename(f"{DIRECTORY}/swap", THIRD)
@@ -163,7 +163,7 @@ def test_a_segment_with_the_name_of_another_one_is_rejected() -> None:
 
 def test_a_damaged_end_before_a_segment_with_an_incomplete_first_write_is_rejected() -> None:
     """The first byte in the next segment proves that the previous one was durable."""
-    disk = life(60, size=150)
+    disk = disk_with_log(60, size=150)
     last = names(disk)[-1]
     while not disk.contents(f"{DIRECTORY}/{last}").rstrip(b"\0"):
         disk.unlink(f"{DIRECTORY}/{last}")
@@ -179,7 +179,7 @@ def test_a_damaged_end_before_a_segment_with_an_incomplete_first_write_is_reject
 
 
 def test_unused_segments_are_allocated_again() -> None:
-    disk = life()
+    disk = disk_with_log()
     assert len(names(disk)) == 2
     found = Member(disk)
     assert len(names(disk)) == 1
@@ -187,7 +187,7 @@ def test_unused_segments_are_allocated_again() -> None:
 
 
 def test_a_newer_format_names_both_versions() -> None:
-    disk = life()
+    disk = disk_with_log()
     disk.flip(FIRST, 8, 1 ^ 9)
     with pytest.raises(UnknownFormat, match="format version 9, but this release supports 1"):
         Member(disk)

@@ -14,7 +14,7 @@ from unit.storage.member import DIRECTORY, Member, entries
 LEFT = bytes(range(16))
 
 
-def life() -> FaultyDisk:
+def disk_with_log() -> FaultyDisk:
     disk = FaultyDisk(Random(1))
     member = Member(disk)
     for index in range(1, 61):
@@ -25,7 +25,7 @@ def life() -> FaultyDisk:
 
 
 def test_setting_aside_empties_the_directory_and_keeps_all_files() -> None:
-    disk = life()
+    disk = disk_with_log()
     before = disk.list_directory(DIRECTORY)
     assert set_aside(disk, DIRECTORY, LEFT) == f"{DIRECTORY}/aside-0001"
     assert disk.list_directory(f"{DIRECTORY}/aside-0001") == before
@@ -34,14 +34,14 @@ def test_setting_aside_empties_the_directory_and_keeps_all_files() -> None:
 
 
 def test_each_duration_is_counted_in_its_bucket() -> None:
-    disk = life()
+    disk = disk_with_log()
     set_aside(disk, DIRECTORY, LEFT)
     Member(disk).close()
     assert set_aside(disk, DIRECTORY, LEFT) == f"{DIRECTORY}/aside-0002"
 
 
 def test_the_ballast_is_released_for_the_move() -> None:
-    disk = life()
+    disk = disk_with_log()
     member = Member(disk)
     assert member.store.health == "ok"
     member.close()
@@ -52,7 +52,7 @@ def test_the_ballast_is_released_for_the_move() -> None:
 
 
 def test_a_move_without_space_raises_disk_full_and_changes_nothing() -> None:
-    disk = life()
+    disk = disk_with_log()
     disk.obstruct("no_inodes")
     with pytest.raises(
         DiskFull, match=f"^{DIRECTORY}: the file system has no free inodes; setting its contents aside needs"
@@ -71,7 +71,7 @@ def test_an_open_directory_is_not_moved() -> None:
 
 def test_an_interrupted_move_is_completed_by_the_next_start() -> None:
     for number in range(100):
-        disk = life()
+        disk = disk_with_log()
         before = disk.list_directory(DIRECTORY)
         disk.random.seed(number)
         disk.crash_at = disk.operations + number
@@ -102,7 +102,7 @@ def test_setting_aside_works_on_the_real_disk(tmp_path: Path) -> None:
 
 
 def test_the_previous_incarnation_is_kept_when_the_moved_files_are_deleted() -> None:
-    disk = life()
+    disk = disk_with_log()
     assert previous_incarnation(disk, DIRECTORY) == b""
     set_aside(disk, DIRECTORY, bytes(16))
     Member(disk).close()
@@ -117,7 +117,7 @@ def test_the_previous_incarnation_is_kept_when_the_moved_files_are_deleted() -> 
 
 
 def test_the_error_for_a_damaged_incarnation_file_names_it() -> None:
-    disk = life()
+    disk = disk_with_log()
     set_aside(disk, DIRECTORY, LEFT)
     disk.open(f"{DIRECTORY}/aside-0001.incarnation").truncate(3)
     with pytest.raises(StorageError, match=r"aside-0001\.incarnation is damaged: it has 3 bytes instead of 16"):

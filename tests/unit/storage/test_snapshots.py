@@ -288,7 +288,7 @@ def test_receiving_another_snapshot_deletes_the_part_of_the_first() -> None:
 
 
 @pytest.mark.parametrize(("own", "parts"), [(4, 1), (5, 0), (6, 0)])
-def test_a_part_that_is_not_newer_than_the_member_s_own_snapshot_is_deleted(own: int, parts: int) -> None:
+def test_a_part_that_is_not_newer_than_the_local_snapshot_is_deleted(own: int, parts: int) -> None:
     _, sender, info = member_with_snapshot(index=5)
     disk, member, _ = member_with_snapshot(index=3, seed=2)
     member.store.receive_snapshot(info, 0, sender.store.read_snapshot_file(info, 0, 3000))

@@ -52,7 +52,7 @@ class ThreadWorker:
             job, done = self._jobs.get()
             try:
                 result, error = job(), None
-            except BaseException as problem:  # noqa: BLE001 -- handed on
+            except BaseException as problem:  # noqa: BLE001 -- passed to the callback
                 result, error = None, problem
             self._results.put(lambda done=done, result=result, error=error: done(result, error))
 

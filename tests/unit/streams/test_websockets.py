@@ -155,7 +155,7 @@ async def test_a_client_that_sends_messages_is_disconnected_with_a_reason(site, 
 
 
 @pytest.mark.parametrize(
-    ("path", "status", "code", "says"),
+    ("path", "status", "code", "expected_text"),
     [
         ("events?from=5", 400, "invalid_query", "from must be index,ordinal"),
         ("events?from=-1,0", 400, "invalid_query", "from must be index,ordinal"),
@@ -168,12 +168,12 @@ async def test_a_client_that_sends_messages_is_disconnected_with_a_reason(site, 
         ("book", 426, "upgrade_required", "WebSocket"),
     ],
 )
-async def test_an_invalid_request_gets_an_http_error(site, http, path, status, code, says):
+async def test_an_invalid_request_gets_an_http_error(site, http, path, status, code, expected_text):
     async with http.get(f"{site.url}/v1/streams/{path}") as response:
         assert response.status == status
         error = (await response.json())["error"]
         assert error["code"] == code
-        assert says in error["message"]
+        assert expected_text in error["message"]
 
 
 async def test_an_unavailable_node_answers_503_with_the_reason(site, http):
@@ -211,15 +211,15 @@ async def test_a_feed_continues_at_the_next_node(site, http):
     await second.stop()
 
 
-async def test_a_rejection_without_a_reason_any_more_is_retried(http):
-    async def changes_its_mind(request: web.Request) -> web.Response:
+async def test_a_rejection_that_no_longer_applies_is_retried(http):
+    async def rejects_only_upgrades(request: web.Request) -> web.Response:
         status = 404 if "Upgrade" in request.headers else 426  # the pair was defined between the two requests
         return web.json_response(
             {"error": {"code": "upgrade_required", "message": "this is a WebSocket"}}, status=status
         )
 
     application = web.Application()
-    application.router.add_get("/v1/streams/fills", changes_its_mind)
+    application.router.add_get("/v1/streams/fills", rejects_only_upgrades)
     runner = web.AppRunner(application, access_log=None, shutdown_timeout=0.1)
     await runner.setup()
     await web.TCPSite(runner, "127.0.0.1", 0).start()

@@ -11,7 +11,7 @@ SAMPLED = {TRACEPARENT: f"00-{TRACE}-b7ad6b7169203331-01"}
 NOT_SAMPLED = {TRACEPARENT: f"00-{TRACE}-b7ad6b7169203331-00"}
 
 
-class Told(NamedTuple):
+class FinishedSpan(NamedTuple):
     name: str
     parent: Context | None
     began: float
@@ -26,7 +26,7 @@ class RecordingTracer:
     def __init__(self, *, samples: bool = True) -> None:
         self.samples = samples
         self.begun: list[str] = []
-        self.told: list[Told] = []
+        self.finished: list[FinishedSpan] = []
 
     def begin(self, name: str, parent: Context | None, at: float, kind: Kind = Kind.INTERNAL) -> RecordedSpan | None:
         if not (self.samples if parent is None else parent[TRACEPARENT].endswith("-01")):
@@ -35,7 +35,7 @@ class RecordingTracer:
         return RecordedSpan(self, name, parent, at)
 
     def names(self) -> list[str]:
-        return [told.name for told in self.told]
+        return [finished.name for finished in self.finished]
 
 
 class RecordedSpan:
@@ -51,4 +51,4 @@ class RecordedSpan:
         return {TRACEPARENT: f"00-{TRACE}-{self._number:016x}-01"}
 
     def end(self, at: float, attributes: Attributes, error: str = "") -> None:
-        self._tracer.told.append(Told(self._name, self._parent, self._began, at, dict(attributes), error))
+        self._tracer.finished.append(FinishedSpan(self._name, self._parent, self._began, at, dict(attributes), error))

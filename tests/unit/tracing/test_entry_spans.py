@@ -29,7 +29,7 @@ class Clock:
 
 
 class Member:
-    """The spans of a member whose log ended at ``last_index`` when it started."""
+    """The spans of a member that started with a log up to ``last_index``."""
 
     def __init__(self, *, last_index: int = 0, samples: bool = True) -> None:
         self.tracer = RecordingTracer(samples=samples)
@@ -55,9 +55,9 @@ def test_a_request_is_traced_until_its_response_and_its_entry_contains_the_whole
     header, done = member.accept(HEADER._replace(metadata={**SAMPLED, "key": "of a later version"}))
     assert header.metadata is not None and header.metadata["key"] == "of a later version"
     assert header.metadata["traceparent"] != SAMPLED["traceparent"]
-    assert not member.tracer.told
+    assert not member.tracer.finished
     done(applied(9), None)
-    [span] = member.tracer.told
+    [span] = member.tracer.finished
     assert span.name == "orderbook.propose" and span.parent is not None and not span.error
     assert span.attributes == {"orderbook.commands": 2, "orderbook.index": 9, "orderbook.outcome": "ok"}
     assert member.answers == [(applied(9), None)]
@@ -67,7 +67,7 @@ def test_the_span_of_a_failed_request_has_the_reason() -> None:
     member = Member()
     _, done = member.accept()
     done(None, Unavailable("no_leader"))
-    assert member.tracer.told[0].error == str(Unavailable("no_leader"))
+    assert member.tracer.finished[0].error == str(Unavailable("no_leader"))
 
 
 @pytest.mark.parametrize("metadata", [None, NOT_SAMPLED])
@@ -100,10 +100,10 @@ def test_a_leader_reports_append_and_commit_and_a_follower_only_append() -> None
         member.spans.durable([entry(1), entry(2, metadata=None)])
         member.spans.committed([entry(1), entry(2, metadata=None)])
         assert member.tracer.names() == (["raft.append", "raft.commit"] if leads else ["raft.append"])
-        assert {told.attributes["orderbook.index"] for told in member.tracer.told} == {1}
+        assert {finished.attributes["orderbook.index"] for finished in member.tracer.finished} == {1}
 
 
-def test_a_commit_may_come_before_the_leaders_own_disk() -> None:
+def test_a_commit_may_precede_the_write_of_the_leader() -> None:
     member = Member()
     member.spans.writing([entry(1)], True)
     member.spans.committed([entry(1)])
@@ -124,7 +124,7 @@ def test_recovered_entries_are_applied_without_a_span() -> None:
     member = Member(last_index=5)
     for index in (5, 6):
         member.spans.applied(entry(index), applied(index), began=0.5)
-    [span] = member.tracer.told
+    [span] = member.tracer.finished
     assert (span.name, span.began, span.attributes["orderbook.index"]) == ("orderbook.apply", 0.5, 6)
 
 

@@ -29,9 +29,9 @@ def test_a_fill_is_traced_until_its_frames_are_passed_to_the_subscribers() -> No
     assert not tracer.begun  # no fills
     node.log.append(traced([order(2, Side.BID)]))
     node.follow()
-    assert tracer.begun == ["orderbook.fill"] and not tracer.told
+    assert tracer.begun == ["orderbook.fill"] and not tracer.finished
     node.runtime.advance(0)
-    [span] = tracer.told
+    [span] = tracer.finished
     assert span.parent == SAMPLED
     assert span.attributes == {"orderbook.index": 3, "orderbook.fills": 1, "orderbook.frames": len(readers)}
 

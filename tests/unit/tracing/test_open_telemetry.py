@@ -43,17 +43,17 @@ def test_a_span_has_times_parent_and_attributes() -> None:
     span = traced.tracer.begin("stage", {**SAMPLED, TRACESTATE: "vendor=1"}, now - 2, Kind.SERVER)
     assert span is not None
     span.end(now - 1.5, {"count": 3})
-    told = traced.only()
-    assert (told.name, told.kind) == ("stage", SpanKind.SERVER)
-    assert told.context is not None and f"{told.context.trace_id:032x}" == TRACE
-    assert told.parent is not None and f"{told.parent.span_id:016x}" == SAMPLED[TRACEPARENT].split("-")[2]
-    assert told.start_time is not None and told.end_time is not None
-    assert told.end_time - told.start_time == pytest.approx(500_000_000, abs=1000)
-    assert told.start_time == pytest.approx(wall - 2_000_000_000, abs=1_000_000_000)
-    assert dict(told.attributes or {}) == {"count": 3}
-    assert told.status.status_code is StatusCode.UNSET
+    finished = traced.only()
+    assert (finished.name, finished.kind) == ("stage", SpanKind.SERVER)
+    assert finished.context is not None and f"{finished.context.trace_id:032x}" == TRACE
+    assert finished.parent is not None and f"{finished.parent.span_id:016x}" == SAMPLED[TRACEPARENT].split("-")[2]
+    assert finished.start_time is not None and finished.end_time is not None
+    assert finished.end_time - finished.start_time == pytest.approx(500_000_000, abs=1000)
+    assert finished.start_time == pytest.approx(wall - 2_000_000_000, abs=1_000_000_000)
+    assert dict(finished.attributes or {}) == {"count": 3}
+    assert finished.status.status_code is StatusCode.UNSET
     assert context_of(span.context)[TRACESTATE] == "vendor=1"
-    assert span.context[TRACEPARENT] == f"00-{TRACE}-{told.context.span_id:016x}-01"
+    assert span.context[TRACEPARENT] == f"00-{TRACE}-{finished.context.span_id:016x}-01"
 
 
 def test_the_span_of_a_failed_stage_has_the_error() -> None:
@@ -106,15 +106,15 @@ def test_dropped_spans_are_counted(stuck: StuckExporter) -> None:
     provider.add_span_processor(processor)
     tracer = OpenTelemetryTracer(provider)
 
-    def tell(count: int) -> None:
+    def emit(count: int) -> None:
         for _ in range(count):
             span = tracer.begin("stage", None, time.monotonic())
             assert span is not None
             span.end(time.monotonic(), {})
 
-    tell(4)  # a whole batch, which the exporter takes
+    emit(4)  # a whole batch, which the exporter takes
     assert stuck.reached.wait(SECONDS)
-    tell(7)  # four are queued, three are dropped, and no caller waited for the collector
+    emit(7)  # four are queued, three are dropped, and no caller waited for the collector
     assert processor.dropped == 3
     stuck.released.set()
     provider.shutdown()

@@ -1,6 +1,6 @@
 """A node for tests of feeds: a replicated order book without a group.
 
-What happens to the group of a real node (no leader, quarantine, a snapshot installed) is set by hand.
+The test sets the state of the group directly: no leader, quarantine, or an installed snapshot.
 """
 
 from __future__ import annotations
@@ -141,7 +141,7 @@ class LogNode:
         unread: int | None = None,
         **request: Any,
     ) -> Reader:
-        """Subscribe. With ``unread``, the reader doesn't read, and has so many bytes in its queue."""
+        """Subscribe. With ``unread``, the reader is paused and has that many bytes in its queue."""
         reader = Reader(principal, role, room)
         if unread is not None:
             reader.reading, reader.queued_bytes = False, unread

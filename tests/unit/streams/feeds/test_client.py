@@ -248,7 +248,7 @@ async def test_a_new_incarnation_raises_reset_and_the_feed_continues(nodes):
 
 
 async def test_after_a_reset_the_feed_stays_at_the_same_node(nodes):
-    """The feed alternated between nodes of two incarnations, and each one reset it."""
+    """Regression: the feed alternated between nodes of two incarnations, and each one reset it."""
     nodes.by_name["b"].group.identity = Identity("node", 1, b"second life.....", b"")
     nodes.down = ["c"]
     feed = nodes.feed(start=ResumeToken(b"a life before...", (2, 0)))
@@ -364,7 +364,7 @@ async def test_a_book_with_all_snapshots_is_resumed(nodes):
 
 
 async def test_a_book_has_a_token_after_all_snapshots(nodes):
-    """A feed that resumed after the snapshot of the first pair never got those of the others."""
+    """Regression: a feed that resumed after the snapshot of the first pair never got those of the others."""
     nodes.do(ask(1, 300), ask(2, 9, pair=OTHER))
     feed = nodes.feed(FeedKind.BOOK)
     await until(lambda: len(feed._items) == 2)
@@ -376,7 +376,7 @@ async def test_a_book_has_a_token_after_all_snapshots(nodes):
 
 
 async def test_the_token_has_the_incarnation_of_the_last_returned_event(nodes):
-    """With the new incarnation in the token, a resumed feed missed the first events after the recovery."""
+    """With the new incarnation in the token, a resumed feed would miss the first events after the recovery."""
     feed = nodes.feed(start=(0, 0))
     await until(lambda: len(feed._items) == 2)
     for node in nodes.by_name.values():
@@ -392,7 +392,7 @@ async def test_the_token_has_the_incarnation_of_the_last_returned_event(nodes):
 
 
 async def test_a_feed_from_the_present_skips_a_member_that_is_catching_up(nodes):
-    """The feed contained old fills."""
+    """Otherwise the feed would contain old fills."""
     nodes.by_name["a"] = LogNode(nodes.log, QUICK, runtime=nodes.runtime)
     nodes.by_name["a"].group.is_online = False
     nodes.log.write([ask(1, 300), bid(2, 300)])

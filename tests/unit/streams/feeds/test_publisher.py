@@ -434,7 +434,7 @@ def follow(depth: Depth, frame: list) -> None:
     [{}, {"kind": FeedKind.FILLS, "pair": PAIR}, {"kind": FeedKind.BOOK}, {"kind": FeedKind.BOOK, "oldest": True}],
 )
 def test_a_member_that_is_catching_up_rejects_feeds_from_the_present(node, request_):
-    """The feed started with events from before the subscription."""
+    """Otherwise the feed would start with events from before the subscription."""
     node.group.is_online = False
     with pytest.raises(Unavailable, match="not_online"):
         node.listen(**request_)

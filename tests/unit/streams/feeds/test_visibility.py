@@ -105,7 +105,7 @@ def test_a_feed_of_a_pair_has_its_events_and_those_of_all_pairs(node):
     assert OTHER not in {field for event in events_of(reader) for field in event}
 
 
-# --- whatever flows ---------------------------------------------------------------------------------------------------
+# --- random order flows -----------------------------------------------------------------------------------------------
 
 _ids = st.integers(1, 30)
 _placed = st.builds(
@@ -163,25 +163,27 @@ def test_subscribers_receive_exactly_the_visible_events_of_the_log(flow, audienc
             if data.draw(st.booleans()):
                 node.follow(data.draw(st.integers(node.index, len(log.entries))))
             node.runtime.advance(data.draw(st.sampled_from([0.0, 0.02])))
-        for (kind, (role, name), pair), lives in zip(audiences, readers, strict=True):
+        for (kind, (role, name), pair), connections in zip(audiences, readers, strict=True):
             if data.draw(st.integers(0, 4)) == 0:
-                lives[-1].leave()
+                connections[-1].leave()
                 node = data.draw(st.sampled_from(nodes))
-                lives.append(node.listen(kind, principal=name, role=role, pair=pair, start=next_of(lives)))
+                connections.append(node.listen(kind, principal=name, role=role, pair=pair, start=next_of(connections)))
     for node in nodes:
         node.follow()
         node.runtime.advance(1.0)
     logged = [((index, n), event) for index, events in nodes[0].history for n, event in enumerate(events)]
-    for (kind, (role, name), pair), lives in zip(audiences, readers, strict=True):
-        assert [row for life in lives for row in life.rows()] == expected(logged, kind, role, name, pair)
-        assert lives[-1].reason is None
+    for (kind, (role, name), pair), connections in zip(audiences, readers, strict=True):
+        assert [row for connection in connections for row in connection.rows()] == expected(
+            logged, kind, role, name, pair
+        )
+        assert connections[-1].reason is None
 
 
-def next_of(lives: list[Reader]) -> tuple[int, int]:
+def next_of(connections: list[Reader]) -> tuple[int, int]:
     """Return the sequence from which a subscriber resumes."""
     after = (0, 0)
-    for life in lives:
-        for frame in life.frames():
+    for connection in connections:
+        for frame in connection.frames():
             if frame[0] == FeedFrameKind.EVENTS:
                 after = max(after, (frame[1], frame[3][-1][0] + 1))
             elif frame[0] == FeedFrameKind.MARK:

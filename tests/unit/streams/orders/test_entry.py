@@ -21,7 +21,7 @@ Done = Any
 
 
 class Client:
-    """A client whose requests the test answers with ``answer``."""
+    """A client of the order stream. The test answers its requests with ``answer``."""
 
     def __init__(self, role: Role = Role.TRADER) -> None:
         self.principal = "alice"

@@ -22,7 +22,7 @@ def test_requests_are_decoded_and_appended_fields_are_ignored(kind, fields):
 
 
 @pytest.mark.parametrize(
-    ("values", "says"),
+    ("values", "message"),
     [
         ([9, 1], "kind must be one of 1 \\(OPEN\\)"),
         ([2], "array"),
@@ -37,8 +37,8 @@ def test_requests_are_decoded_and_appended_fields_are_ignored(kind, fields):
         ([1, 1, 5, 1], "cancel_on_close must be true or false"),
     ],
 )
-def test_the_error_names_the_field_and_the_allowed_values(values, says):
-    with pytest.raises(MalformedRequest, match=says):
+def test_the_error_names_the_field_and_the_allowed_values(values, message):
+    with pytest.raises(MalformedRequest, match=message):
         unpack_request(msgpack.packb(values))
 
 

@@ -70,7 +70,7 @@ def test_every_order_is_decoded(order):
 
 
 @pytest.mark.parametrize(
-    ("value", "says"),
+    ("value", "message"),
     [
         ({"name": 5, "points": []}, "Drawing.name: .*string"),
         ({"name": "x"}, "Drawing.points: .*required"),
@@ -78,8 +78,8 @@ def test_every_order_is_decoded(order):
         (5, "Drawing"),
     ],
 )
-def test_the_error_names_the_field(value, says):
-    with pytest.raises(MalformedTopicMessage, match=says):
+def test_the_error_names_the_field(value, message):
+    with pytest.raises(MalformedTopicMessage, match=message):
         MessageCodec(Drawing).decode(msgpack.packb(value))
 
 
