@@ -126,7 +126,7 @@ async def test_a_certificate_is_mounted_once_its_owner_allows_it_and_can_be_take
     await client.CoreV1Api(desk.operator.api).create_namespaced_secret(namespace, secret, _request_timeout=SECONDS)
     one = await desk.create("certified", {"tls": {"secret": "certified-tls"}, "minReady": "0s"})
     refused = await one.until("is refused", lambda resource: reason(resource, "Degraded") == "NotAllowed")
-    advice = message(refused, "Degraded").partition("allowed its use: ")[2]
+    advice = message(refused, "Degraded").partition("to allow it, run ")[2]
     await run(*advice.split())
     resource = await one.ready(1)
     assert condition(resource, "Degraded") == "False"

@@ -80,7 +80,7 @@ async def test_the_only_copy_of_the_data_stays_as_long_as_its_pod_and_the_status
     await group.kubectl("delete", "pvc", names.claim(group.name, 0), "--wait=false")
     told = await group.until("is at risk", lambda found: reason(found, "Degraded") == "VolumeAtRisk")
     step, after = message(told, "Degraded").partition(": kubectl ")[2].split(", and ", 1)
-    assert after == "delete the pod when all are up"
+    assert after == "delete the pod when all members are up"
     await run("kubectl", *shlex.split(step))
     await group.until("has grown", lambda found: len(found["status"].get("members", ())) == 3)
     await group.until("is whole", lambda found: condition(found, "Ready") == "True")

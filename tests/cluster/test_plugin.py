@@ -82,7 +82,7 @@ async def test_what_the_group_refuses_has_the_exit_code_of_orderbook(group: Grou
     rejected = await plugin(group, "cancel", "77")
     assert rejected.code == 1, rejected.out
     off_tick = await plugin(group, "place", "bid", PAIR, "1", "3000.001")
-    assert (off_tick.code, "no multiple of the tick" in " ".join(off_tick.errors.split())) == (2, True)
+    assert (off_tick.code, "not a multiple of the tick" in " ".join(off_tick.errors.split())) == (2, True)
 
 
 async def test_watch_shows_fills_as_they_happen(group: GroupUnderTest) -> None:
@@ -225,7 +225,7 @@ async def test_who_may_not_read_the_authority_gets_no_token_and_is_told_what_is_
 ) -> None:
     ended = await plugin(group, "token", "--subject", "mallory", KUBECONFIG=onlooker)
     assert (ended.code, ended.out) == (1, "")
-    assert f"the right to get the Secret {group.namespace}/plugged-authority" in ended.errors
+    assert f"permission to get the Secret {group.namespace}/plugged-authority" in ended.errors
 
 
 # --- smoke test ------------------------------------------------------------------------------------------------------

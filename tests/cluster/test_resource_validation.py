@@ -176,11 +176,12 @@ def test_kubectl_shows_explains_and_scales(definition: None, kubectl: Kubectl) -
     assert "created" in kubectl("apply", "--filename", "-", input=sample)
     quorate = {"type": "Quorate", "status": "True", "reason": "Up", "lastTransitionTime": "2026-01-01T00:00:00Z"}
     status = {"ready": "2/3", "leader": "eth-1", "pairs": 2, "version": 1, "conditions": [quorate]}
+    status |= {"phase": "Degraded", "term": 4}
     kubectl("patch", "obg/eth", "--subresource=status", "--type=merge", "--patch", json.dumps({"status": status}))
-    header, row = (line.split() for line in kubectl("get", "obg").splitlines())
-    assert header == ["NAME", "READY", "QUORATE", "LEADER", "PAIRS", "VERSION", "AGE"]
-    assert row[:-1] == ["eth", "2/3", "True", "eth-1", "2", "1"]
+    header, row = (line.split() for line in kubectl("get", "obg", "--output=wide").splitlines())
+    assert header == ["NAME", "READY", "STATUS", "LEADER", "QUORATE", "PAIRS", "VERSION", "TERM", "AGE"]
+    assert row[:-1] == ["eth", "2/3", "Degraded", "eth-1", "True", "2", "1", "4"]
     assert kubectl("get", "orderbook", "--output=name").split() == ["orderbookgroup.orderbook.dev/eth"]
     assert REPLICAS in kubectl("scale", "obg/eth", "--replicas=2", fails=True)
     explained = kubectl("explain", "obg.spec.raft.electionTimeout")
-    assert "campaigns" in explained and "<string>" in explained
+    assert "starts an election" in " ".join(explained.split()) and "<string>" in explained
