@@ -1,4 +1,4 @@
-# Everything a user or an engineer runs. The environment is made by the first target that needs it.
+# Targets for users and developers. The first target that needs the virtual environment creates it.
 
 PYTHON ?= python3
 VENV ?= .venv
@@ -16,24 +16,24 @@ LOCK_OPTIONS := --universal --python-version 3.11 --generate-hashes --no-emit-in
 
 DETERMINISTIC := tests/unit/raft tests/unit/book tests/property tests/unit/groups/test_state.py
 
-# They need helm, which comes with a cluster's tools.
+# These tests need helm, so they run with the cluster tests.
 CHART_TESTS := tests/unit/dashboards/test_chart.py tests/unit/operator/test_chart_smoke_test.py tests/observability/test_chart.py
 
-# Tests at a time: one more than there are cores, for many wait for processes and disks.
+# Parallel test workers: one more than the number of cores, because many tests wait for processes and disks.
 WORKERS ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
 
 BIN := $(VENV)/bin
-unexport PYTHONDONTWRITEBYTECODE  # where it is set, each of the many processes of the tests compiles all modules anew
+unexport PYTHONDONTWRITEBYTECODE  # otherwise every subprocess of the tests recompiles all modules
 export RECORDED_FLOW LOCAL_CLUSTER IMAGE
 
 .PHONY: demo test test-node test-cluster test-long new-examples simulate simulate-coverage check format generate dashboards pictures bench build image install-operator kind lock clean
 
-## Three durable nodes, two traders, one observer; then the leader is killed.
+## Run three durable nodes, two traders and an observer, then kill the leader.
 demo: build
 	$(BIN)/orderbook demo
 
-## All tests that this machine can run; what is skipped is listed with its reason. What decides, under two hash seeds;
-## what needs a Kubernetes (KUBECONFIG, and an image that its nodes have: IMAGE), one after another.
+## Run all tests that this machine supports, and list the skipped ones. Deterministic code is tested with two hash seeds.
+## Cluster tests run sequentially; they need KUBECONFIG and an IMAGE that the cluster nodes have.
 test: test-node test-cluster
 
 test-node: build
@@ -43,24 +43,24 @@ test-node: build
 test-cluster: build
 	$(BIN)/pytest -m "not long" tests/cluster $(CHART_TESTS)
 
-## What takes too long for every change: scaling, rolls and losses on a cluster in all their variants.
+## Run all cluster tests, including the slow variants of scaling, rolling updates and failures.
 test-long: build
 	$(BIN)/pytest tests/cluster
 
-## New random examples for every property, until one fails or MINUTES have passed. `make test` always has the same ones.
+## Run property tests with random examples until one fails or MINUTES have passed. `make test` uses fixed examples.
 new-examples: build
 	timeout $(MINUTES)m sh -c 'while $(BIN)/pytest -q -x -n $(WORKERS) --dist worksteal -m hypothesis \
 	  --hypothesis-profile "new examples" tests/unit tests/property tests/fuzz; do :; done'; test $$? -eq 124
 
-## SEEDS worlds of faults on all cores: what failed, minimised, and a summary. Seeds FIRST on, if it is given.
+## Run SEEDS fault simulations on all cores, starting at seed FIRST if set. Print minimised failures and a summary.
 simulate: build
 	PYTHONPATH=node:tests $(BIN)/python -m simulation --seeds $(FIRST)-$$(($(FIRST) + $(SEEDS) - 1))
 
-## Which lines and branches of the program SEEDS of them reach, and which never.
+## Report the line and branch coverage of SEEDS simulations.
 simulate-coverage: build
 	PYTHONPATH=node:tests $(BIN)/python -m simulation --coverage --seeds $(FIRST)-$$(($(FIRST) + $(SEEDS) - 1))
 
-## Formatting, lint and types.
+## Check formatting, lint and types.
 check: $(VENV)/installed
 	$(BIN)/ruff format --check node operator dashboards tests hatch_build.py
 	$(BIN)/ruff check node operator dashboards tests hatch_build.py
@@ -70,19 +70,19 @@ format: $(VENV)/installed
 	$(BIN)/ruff format node operator dashboards tests hatch_build.py
 	$(BIN)/ruff check --fix node operator dashboards tests hatch_build.py
 
-## The CRD of the operator, from its models; the tables of docs/observability.md, from the metrics and alerts; the plain
-## manifests, from the chart (needs helm).
+## Generate the CRD from the models, the tables of docs/observability.md from the metrics and alerts, and the plain
+## manifests from the chart (needs helm).
 generate: $(VENV)/installed
 	$(BIN)/python -m orderbook_operator.generate
 	$(BIN)/python -m orderbook_operator.metric_tables
 	helm template orderbook-operator charts/orderbook-operator --namespace orderbook-system --kube-version 1.34.0 \
 	  --no-hooks --set crds.install=false > k8s/operator.yaml
 
-## Grafana's dashboards of the chart, from their code.
+## Generate the chart's Grafana dashboards.
 dashboards: $(VENV)/installed
 	PYTHONPATH=dashboards $(BIN)/python -m orderbook_dashboards.generate
 
-## The pictures of the README, each from a real run.
+## Create the README's pictures from real runs.
 pictures: build
 	PYTHONPATH=node:tests $(BIN)/python -m terminal.picture docs/images/watch.svg
 	PYTHONPATH=node:tests $(BIN)/python -m browser.pictures docs/images/page.png
@@ -90,7 +90,7 @@ pictures: build
 bench: build
 	$(BIN)/orderbook bench
 
-## The matching engine compiled in place, where there is a C compiler; the same source runs without.
+## Compile the matching engine in place if a C compiler is available. Otherwise it runs as plain Python.
 build: $(VENV)/installed
 	$(BIN)/python hatch_build.py
 
@@ -102,23 +102,23 @@ $(VENV)/installed: pyproject.toml requirements-dev.lock
 	$(BIN)/pip install --quiet --no-deps --no-build-isolation -e .
 	touch $@
 
-## The image of node and operator, for whatever `docker` is here.
+## Build the image of node and operator with `docker`.
 image:
 	docker build -t $(IMAGE) .
 
-## The operator, into the cluster that kubectl speaks to, whose nodes have IMAGE or can pull it.
+## Install the operator in kubectl's current cluster. The cluster nodes must have IMAGE or be able to pull it.
 install-operator:
 	helm upgrade --install orderbook-operator charts/orderbook-operator --namespace $(OPERATOR_NAMESPACE) --create-namespace \
 	  --set image.repository="$${IMAGE%:*}",image.tag="$${IMAGE##*:}" \
 	  $(HELM_OPTIONS) --wait --timeout 5m
 
-## A cluster of kind with the operator in it: then `kubectl apply -f k8s/orderbook.yaml`.
+## Create a kind cluster with the operator. Then run `kubectl apply -f k8s/orderbook.yaml`.
 kind: image
 	kind create cluster --config kind-config.yaml
 	kind load docker-image --name orderbook $(IMAGE)
 	$(MAKE) install-operator
 
-## Both lock files anew, from pyproject.toml (needs uv).
+## Regenerate both lock files from pyproject.toml (needs uv).
 lock:
 	uv pip compile pyproject.toml $(LOCK_OPTIONS) --extra operator --extra tracing --extra dev -o requirements-dev.lock
 	uv pip compile pyproject.toml $(LOCK_OPTIONS) --extra operator --extra tracing -c requirements-dev.lock -o requirements.lock

@@ -10,7 +10,7 @@ image:
 # Secrets and workloads are then limited to namespaces that have groups.
 namespaces: []
 
-# Settings that groups may use although a node does not need them. The operator creates the pods, so without these lists a
+# Optional settings that groups are allowed to use in their specs. The operator creates the pods, so without these lists a
 # user who may only create an OrderBookGroup could run any program, or read Secrets through an admission webhook. `*`
 # matches any text, and ["*"] allows everything. docs/security.md explains each list.
 allow:

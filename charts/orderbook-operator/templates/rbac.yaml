@@ -13,7 +13,7 @@ metadata:
 rules:
 {{ include "orderbook-operator.rules" $ }}
 ---
-# This binding shows an operator for all namespaces that another one manages the groups here.
+# A cluster-wide operator skips namespaces that have this binding, because another operator manages them.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
