@@ -1,4 +1,4 @@
-"""Calls of the API server that several cluster tests need."""
+"""API server calls that several cluster tests share."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from kubernetes.aio.client import ApiClient, ApiException
 from orderbook_operator.crd import crd
 from orderbook_operator.names import API_GROUP, API_VERSION, KIND, PLURAL
 
-SECONDS = 100.0  # how long a test waits for what takes a moment on an idle machine
+SECONDS = 100.0  # timeout for steps that are quick on an idle machine
 MERGE = "application/merge-patch+json"
 APPLY = "application/apply-patch+yaml"
 
@@ -23,19 +23,22 @@ def group(name: str, spec: dict[str, Any]) -> dict[str, Any]:
 
 
 async def eventually(
-    holds: Callable[[], Awaitable[bool]], what: str = "it holds", seconds: float = SECONDS, every: float = 0.05
+    holds: Callable[[], Awaitable[bool]],
+    what: str = "the condition is true",
+    seconds: float = SECONDS,
+    every: float = 0.05,
 ) -> None:
-    """Wait until it holds, looking again ``every`` so many seconds. Raises TimeoutError, which names ``what``."""
+    """Poll ``holds`` until it is true. Raises TimeoutError, with ``what`` in the message."""
     try:
         async with asyncio.timeout(seconds):
             while not await holds():  # noqa: ASYNC110 - the API server has no event for us to wait on
                 await asyncio.sleep(every)
     except TimeoutError:
-        raise TimeoutError(f"not in {seconds:g} s: {what}") from None
+        raise TimeoutError(f"timed out after {seconds:g} s, expected: {what}") from None
 
 
 async def apply_definition(api: ApiClient) -> None:
-    """The CRD of this tree, whatever was there before, served by the time this returns."""
+    """Apply the CRD of this checkout, and wait until it is established."""
     definitions = client.ApiextensionsV1Api(api)
     name = crd()["metadata"]["name"]
     await definitions.patch_custom_resource_definition(
@@ -50,7 +53,7 @@ async def apply_definition(api: ApiClient) -> None:
 
 
 class Groups:
-    """The OrderBookGroups of one namespace: objects in, objects out. A refusal is an ApiException."""
+    """A client for the OrderBookGroups of one namespace. Rejected requests raise ApiException."""
 
     def __init__(self, api: ApiClient, namespace: str) -> None:
         self._custom = client.CustomObjectsApi(api)
@@ -97,6 +100,5 @@ class Groups:
         return found
 
 
-def sentence(refusal: ApiException) -> str:
-    """What the API server says to a user."""
+def error_message(refusal: ApiException) -> str:
     return str(json.loads(refusal.body)["message"])

@@ -1,5 +1,8 @@
-"""A pod of the group's own image that is a client of the group: its commands reach the group by the client Service, as
-an admin, with the authority and a token from Secrets."""
+"""A pod that runs client commands against a group.
+
+It uses the group's image and connects to the client Service as an admin. The CA certificate and the token are mounted
+from Secrets.
+"""
 
 from __future__ import annotations
 
@@ -21,8 +24,8 @@ SUBJECT = "tester"
 USER = 10001
 
 
-async def minted(group: GroupUnderTest, subject: str, role: str) -> str:
-    """A token for the group, made with the key that the operator keeps."""
+async def mint_token(group: GroupUnderTest, subject: str, role: str) -> str:
+    """Return a token for the group, signed with the key in its authority Secret."""
     authority = ObservedSecret("", "", await group.secret(names.authority_secret(group.name)))
     now = time.time()
     return credentials.token(
@@ -36,7 +39,7 @@ def service_url(group: GroupUnderTest) -> str:
 
 
 class ClientPod:
-    """``node``: the cluster's node that it is to be on, "" for any."""
+    """A pod that runs ``command`` on the cluster node ``node``, or on any node if that is empty."""
 
     def __init__(self, group: GroupUnderTest, name: str, command: list[str], node: str = "") -> None:
         self.name = f"{group.name}-{name}"
@@ -45,9 +48,9 @@ class ClientPod:
         self._node = node
 
     async def start(self) -> None:
-        """And wait until it runs."""
+        """Create the pod and wait until it has started."""
         group = self._group
-        token = {TOKEN: await minted(group, SUBJECT, "admin")}
+        token = {TOKEN: await mint_token(group, SUBJECT, "admin")}
         secret = {"metadata": {"name": self.name}, "stringData": token}
         await group.core.create_namespaced_secret(group.namespace, secret, _request_timeout=SECONDS)
         await group.core.create_namespaced_pod(group.namespace, self._manifest(), _request_timeout=SECONDS)
@@ -58,7 +61,7 @@ class ClientPod:
         await eventually(runs, f"the pod {self.name} runs", LONG)
 
     async def run(self, *command: str, seconds: float = LONG) -> str:
-        """What a command in it printed. Raises CommandFailed."""
+        """Run a command in the pod and return its output. Raises CommandFailed."""
         return await self._group.kubectl("exec", self.name, "--", *command, seconds=seconds)
 
     async def phase(self) -> str:
@@ -71,7 +74,7 @@ class ClientPod:
         )
 
     async def remove(self) -> None:
-        """At once, and its token with it. What isn't there is removed."""
+        """Delete the pod and its token, if they exist, without a grace period."""
         group = self._group
         for delete, options in (
             (group.core.delete_namespaced_pod, {"grace_period_seconds": 0}),
@@ -133,11 +136,11 @@ class ClientPod:
 
 
 def idle_client(group: GroupUnderTest, node: str = "") -> ClientPod:
-    """One that does nothing but what ``run`` asks it to."""
+    """Return a pod that only waits for commands from ``run``."""
     return ClientPod(group, "client", ["sh", "-c", "trap exit TERM; while :; do sleep 1; done"], node)
 
 
 def lines(log: str) -> list[dict[str, Any]]:
-    """The JSON documents of a log, one a line. What has no end of line yet is still being written."""
+    """Parse the JSON lines of a log. An incomplete last line is ignored."""
     whole = log[: log.rfind("\n") + 1]
     return [json.loads(line) for line in whole.splitlines() if line.startswith("{")]

@@ -1,4 +1,4 @@
-"""The nodes of the cluster: drained and given back, killed and started again, and processes on them killed."""
+"""Faults of cluster nodes: drains, crashes and killed processes."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ sys.exit(0 if killed else "no process of this pod runs here")
 
 
 async def zones(api: ApiClient) -> dict[str, str]:
-    """The zone of each node that takes pods."""
+    """Return the zone of each schedulable node."""
     found = (await client.CoreV1Api(api).list_node(_request_timeout=SECONDS)).items
     tainted = ("NoSchedule", "NoExecute")
     return {
@@ -47,7 +47,7 @@ async def zones(api: ApiClient) -> dict[str, str]:
 
 @asynccontextmanager
 async def drained(node: str, namespace: str) -> AsyncIterator[None]:
-    """``kubectl drain`` of a node, of this test run's pods: operator and members; given back at the end."""
+    """Drain the operator and the members of this test run from a node, and uncordon it on exit."""
     options = ("--ignore-daemonsets", f"--pod-selector={TEST_RUN}={namespace}", "--timeout=300s")
     try:
         await run("kubectl", "drain", node, *options, seconds=LONG)
@@ -59,8 +59,11 @@ async def drained(node: str, namespace: str) -> AsyncIterator[None]:
 async def kill_processes(
     api: ApiClient, namespace: str, image: str, pod: client.V1Pod, signal: str = "SIGKILL"
 ) -> None:
-    """A signal for the processes of ``pod``. A pod's first process can't be killed or stopped from within: this is done
-    from a pod that sees its node's processes, in ``namespace``, which must allow it."""
+    """Send a signal to the processes of ``pod``.
+
+    PID 1 cannot be killed or stopped from inside its container, so a pod with ``hostPID`` sends the signal.
+    ``namespace`` must allow privileged pods.
+    """
     core = client.CoreV1Api(api)
     name = f"kill-{secrets.token_hex(4)}"
     container = {
@@ -86,27 +89,27 @@ async def kill_processes(
 
 
 class LocalCluster:
-    """The cluster on this machine, whose nodes can lose power."""
+    """A cluster on this machine that can simulate the power loss of a node."""
 
     def __init__(self, program: str) -> None:
         self._program = program
 
     async def crash(self, node: str) -> None:
-        """Kubelet, containers and all die at once."""
+        """Kill the kubelet and all containers of a node at once."""
         await run(self._program, "crash", node)
 
     async def boot(self, node: str) -> None:
-        """It is back, with its volumes, and the API server knows it."""
+        """Start a node with its volumes, and wait until it has registered with the API server."""
         await run(self._program, "boot", node, seconds=LONG)
 
 
 async def local_cluster() -> LocalCluster:
-    """Skips the test where the cluster that KUBECONFIG names isn't one."""
+    """Return the local cluster. Skip the test if KUBECONFIG points to another one."""
     named = os.environ.get("LOCAL_CLUSTER", "")
     program = (ROOT / named).resolve() if named else Path()
     if not named or not program.is_file():
-        pytest.skip("needs a cluster whose nodes can lose power: LOCAL_CLUSTER names no program that does it")
+        pytest.skip("needs a cluster that can crash its nodes: LOCAL_CLUSTER is not the path of a program")
     environment = await run(str(program), "env")
     if f"KUBECONFIG={os.environ['KUBECONFIG']} " not in environment:
-        pytest.skip("needs a cluster whose nodes can lose power: KUBECONFIG names another cluster")
+        pytest.skip("needs a cluster that can crash its nodes: KUBECONFIG names another cluster")
     return LocalCluster(str(program))

@@ -1,4 +1,4 @@
-"""Programs that the cluster tests run as their users do: kubectl, helm, make."""
+"""Run kubectl, helm and make as subprocesses."""
 
 from __future__ import annotations
 
@@ -9,24 +9,24 @@ from pathlib import Path
 from typing import NamedTuple
 
 ROOT = Path(__file__).parents[2]
-OF_MAKE = ("MAKEFLAGS", "MAKELEVEL", "MFLAGS", "MAKEOVERRIDES")  # set where the tests themselves were run by make
+MAKE_VARIABLES = ("MAKEFLAGS", "MAKELEVEL", "MFLAGS", "MAKEOVERRIDES")  # set if make started the tests
 
 
-class Ended(NamedTuple):
+class CommandResult(NamedTuple):
     code: int
     out: str
     errors: str
 
 
 class CommandFailed(AssertionError):
-    """A program said no; all that it printed."""
+    """A program exited with an error. The message contains its output."""
 
 
 async def attempt(
     *command: str, input: str = "", seconds: float = 300.0, extra: Mapping[str, str] | None = None
-) -> Ended:
-    """Run it to its end, whatever that is. ``extra`` is added to the environment. Raises TimeoutError."""
-    environment = {name: value for name, value in os.environ.items() if name not in OF_MAKE}
+) -> CommandResult:
+    """Run a command without checking its exit code. ``extra`` is added to the environment. Raises TimeoutError."""
+    environment = {name: value for name, value in os.environ.items() if name not in MAKE_VARIABLES}
     process = await asyncio.create_subprocess_exec(
         *command,
         stdin=asyncio.subprocess.PIPE,
@@ -45,11 +45,11 @@ async def attempt(
             process.kill()
             await process.wait()
     assert process.returncode is not None
-    return Ended(process.returncode, out.decode(), errors.decode())
+    return CommandResult(process.returncode, out.decode(), errors.decode())
 
 
 async def run(*command: str, input: str = "", seconds: float = 300.0, extra: Mapping[str, str] | None = None) -> str:
-    """What it printed. Raises CommandFailed, TimeoutError."""
+    """Run a command and return its output. Raises CommandFailed, TimeoutError."""
     ended = await attempt(*command, input=input, seconds=seconds, extra=extra)
     if ended.code:
         raise CommandFailed(f"{' '.join(command)}: exit code {ended.code}\n{ended.out}{ended.errors}")

@@ -1,4 +1,4 @@
-"""A real Kubernetes, whichever KUBECONFIG names. Without one these tests are skipped by name."""
+"""Fixtures for the Kubernetes cluster in KUBECONFIG. If that variable is not set, the tests are skipped."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from kubernetes.aio.client import ApiClient, ApiException
 from cluster.api import SECONDS, apply_definition
 from cluster.evidence import evidence
 from cluster.figures import Figures
-from cluster.operator_release import RESTRICTED, OperatorRelease, installed, made_namespace
+from cluster.operator_release import RESTRICTED, OperatorRelease, installed, temporary_namespace
 
 HERE = Path(__file__).parent
 FIGURES = pytest.StashKey[Figures]()
@@ -28,7 +28,7 @@ FIGURES = pytest.StashKey[Figures]()
 
 class Kubectl(Protocol):
     def __call__(self, *arguments: str, fails: bool = False, input: Any = None) -> str:
-        """What the command printed: its errors if it must fail. ``input`` is a manifest for standard input."""
+        """Return standard output, or standard error with ``fails``. ``input`` is a manifest for standard input."""
         ...
 
 
@@ -41,12 +41,12 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         return
     for item in items:
         if HERE in item.path.parents:
-            item.add_marker(pytest.mark.skip(reason="needs a Kubernetes: KUBECONFIG is not set"))
+            item.add_marker(pytest.mark.skip(reason="needs a Kubernetes cluster: KUBECONFIG is not set"))
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """A failed test shows what its operator and groups looked like."""
+    """Add the state of the operator and its groups to the report of a failed test."""
     report = yield
     for operator in getattr(item, "funcargs", {}).values():
         if report.failed and isinstance(operator, OperatorRelease):
@@ -66,7 +66,7 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
 
 @asynccontextmanager
 async def connected() -> AsyncIterator[ApiClient]:
-    """A client of the API server, as whoever KUBECONFIG says: somebody who may do everything."""
+    """Yield an API client for the user in KUBECONFIG, which must be a cluster administrator."""
     configuration = client.Configuration()
     await config.load_kube_config(client_configuration=configuration)
     async with ApiClient(configuration) as opened:
@@ -81,7 +81,7 @@ async def api() -> AsyncIterator[ApiClient]:
 
 @pytest.fixture(scope="session")
 def definition() -> None:
-    """The API server knows OrderBookGroup as this tree defines it. It stays: other tests run at the same time."""
+    """Install the CRD. It is not removed afterwards, because other test runs may be using it."""
 
     async def apply() -> None:
         async with connected() as api:
@@ -92,7 +92,7 @@ def definition() -> None:
 
 @pytest_asyncio.fixture
 async def namespace(api: ApiClient) -> AsyncIterator[str]:
-    """A namespace of the test's own that takes only pods of the ``restricted`` profile. It is deleted afterwards."""
+    """Yield a temporary namespace that enforces the ``restricted`` profile."""
     name = f"orderbook-test-{secrets.token_hex(4)}"
     core = client.CoreV1Api(api)
     body = {"metadata": {"name": name, "labels": RESTRICTED}}
@@ -107,7 +107,7 @@ async def namespace(api: ApiClient) -> AsyncIterator[str]:
 
 @pytest.fixture
 def kubectl(namespace: str) -> Callable[..., str]:
-    """``kubectl`` in the test's namespace."""
+    """Return a function that runs ``kubectl`` in the test's namespace."""
 
     def run(*arguments: str, fails: bool = False, input: Any = None) -> str:
         ended = subprocess.run(
@@ -129,26 +129,24 @@ def kubectl(namespace: str) -> Callable[..., str]:
 
 @pytest.fixture(scope="session")
 def figures(request: pytest.FixtureRequest) -> Figures:
-    """Where tests note what they measured."""
     return request.config.stash[FIGURES]
 
 
 @pytest.fixture(scope="session")
 def image() -> str:
-    """The image of node and operator, which the cluster's nodes have."""
+    """Return the image of node and operator. The cluster nodes must have it."""
     return os.environ.get("IMAGE", "localhost/orderbook:dev")
 
 
 @pytest_asyncio.fixture(scope="session", loop_scope="session")
 async def session_api(definition: None) -> AsyncIterator[ApiClient]:
-    """As ``api``, for the whole session."""
     async with connected() as opened:
         yield opened
 
 
 @pytest_asyncio.fixture(scope="session", loop_scope="session")
 async def operator(session_api: ApiClient, image: str, figures: Figures) -> AsyncIterator[OperatorRelease]:
-    """The operator as the chart installs it, and the namespace in which tests make groups of their own names."""
+    """Install the operator from the chart. Tests share its namespace, so their groups need distinct names."""
     async with installed(session_api, image) as release:
         figures.note("operator: installed and ready (s)", release.installed_in)
         yield release
@@ -156,6 +154,6 @@ async def operator(session_api: ApiClient, image: str, figures: Figures) -> Asyn
 
 @pytest_asyncio.fixture(scope="session", loop_scope="session")
 async def privileged(session_api: ApiClient) -> AsyncIterator[str]:
-    """A namespace for pods that may do everything to their node."""
-    async with made_namespace(session_api, "privileged") as name:
+    """Yield a namespace that allows privileged pods."""
+    async with temporary_namespace(session_api, "privileged") as name:
         yield name

@@ -1,4 +1,4 @@
-"""What a cluster looks like when a test has failed: enough to know why without running it again."""
+"""Collect the state of a namespace, so that a failed test can be diagnosed without a second run."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ SECONDS = 60.0
 
 
 def evidence(namespace: str) -> str:
-    """Groups with their status, pods, Events and logs of a namespace, as kubectl tells them."""
+    """Return the groups, pods, Events and logs of a namespace as text."""
     pods = _kubectl(namespace, "get", "pods", "-o", "name").split()
     parts = [
         ("groups", _kubectl(namespace, "get", "orderbookgroups", "-o", "yaml")),

@@ -1,6 +1,7 @@
-"""What the tests measured on the way. Nothing here decides whether a test passes: a busy machine is no fault.
+"""Measurements taken during the tests. They depend on the machine's load, so they never fail a test.
 
-At the end of the run they are listed; a file that the environment variable FIGURES names gets them as JSON.
+They are printed at the end of the run. If the environment variable FIGURES is set, they are also written to that file
+as JSON.
 """
 
 from __future__ import annotations
@@ -11,13 +12,13 @@ from typing import Any
 
 
 class Figures:
-    """By name, in the order in which they came."""
+    """Measurements by name, in insertion order."""
 
     def __init__(self) -> None:
         self._found: dict[str, Any] = {}
 
     def note(self, name: str, value: Any) -> None:
-        """``name`` says what was measured, and in which unit."""
+        """Record a measurement. ``name`` includes the unit."""
         self._found[name] = round(value, 2) if isinstance(value, float) else value
 
     def lines(self) -> list[str]:

@@ -1,4 +1,4 @@
-"""One OrderBookGroup on a real cluster: made, changed, waited for, watched, deleted."""
+"""Create, change, watch and delete an OrderBookGroup on a real cluster."""
 
 from __future__ import annotations
 
@@ -18,15 +18,15 @@ from cluster.operator_release import TEST_RUN, OperatorRelease
 from orderbook_operator import names
 from orderbook_operator.policy.quorum import quorum
 
-LONG = 600.0  # seconds that a test waits for what takes a group up to a minute
+LONG = 600.0  # timeout in seconds for steps that normally take up to a minute
 PAIRS = [{"base": "ETH", "quote": "USDC", "tickSize": "0.01", "lotSize": "0.001"}]
-LOOK_SECONDS = 0.2
+POLL_SECONDS = 0.2
 
 Resource = dict[str, Any]
 
 
 class GroupUnderTest:
-    """``namespace`` is that of the operator that runs it, if no other is given."""
+    """A group in ``namespace``, which defaults to the namespace of the operator."""
 
     def __init__(self, operator: OperatorRelease, name: str, namespace: str = "") -> None:
         self.api: ApiClient = operator.api
@@ -38,8 +38,11 @@ class GroupUnderTest:
         self.apps = client.AppsV1Api(operator.api)
 
     async def create(self, **spec: Any) -> None:
-        """With these fields of the spec; left out: one pair, claims that go with their members, pods that a drain
-        finds by ``TEST_RUN``, rolls that don't rest between two pods."""
+        """Create the group with the given fields of the spec.
+
+        By default it has one pair, unused claims are deleted, the pods have the label ``TEST_RUN``, and rolling updates
+        do not pause between pods.
+        """
         asked: dict[str, Any] = {"pairs": PAIRS, "minReady": "0s", **spec}
         asked["storage"] = {"size": "1Gi", "retention": "Delete", **spec.get("storage", {})}
         asked["pod"] = {"labels": {TEST_RUN: self.namespace}, **spec.get("pod", {})}
@@ -52,7 +55,7 @@ class GroupUnderTest:
         await self.groups.scale(self.name, replicas)
 
     async def delete(self) -> None:
-        """And see it go. One that isn't there is gone."""
+        """Delete the group if it exists, and wait until it is gone."""
         custom = client.CustomObjectsApi(self.api)
         where = (names.API_GROUP, names.API_VERSION, self.namespace, names.PLURAL, self.name)
         try:
@@ -70,12 +73,12 @@ class GroupUnderTest:
         return found
 
     async def leader(self) -> str:
-        """The name of its pod, once there is one."""
+        """Wait for a leader and return the name of its pod."""
         await self.until("has a leader", lambda resource: bool(resource["status"].get("leader")))
         return str((await self.status())["leader"])
 
     async def pods(self) -> dict[str, client.V1Pod]:
-        """The members' pods by name, those on their way out too."""
+        """Return the members' pods by name, including terminating ones."""
         selector = ",".join(f"{key}={value}" for key, value in names.selector(self.name).items())
         found = await self.core.list_namespaced_pod(self.namespace, label_selector=selector, _request_timeout=SECONDS)
         return {pod.metadata.name: pod for pod in found.items}
@@ -103,13 +106,13 @@ class GroupUnderTest:
         await self.core.delete_namespaced_pod(name, self.namespace, _request_timeout=SECONDS)
 
     async def kubectl(self, *arguments: str, seconds: float = LONG) -> str:
-        """``kubectl`` in the group's namespace. Raises CommandFailed."""
+        """Run ``kubectl`` in the group's namespace. Raises CommandFailed."""
         return await run("kubectl", f"--namespace={self.namespace}", *arguments, seconds=seconds)
 
     # --- waiting ------------------------------------------------------------------------------------------------------
 
     async def until(self, what: str, holds: Callable[[Resource], bool], seconds: float = LONG) -> Resource:
-        """The resource, once it is so of a status that the operator wrote for the newest spec."""
+        """Wait until the status belongs to the latest generation and ``holds`` is true. Return the resource."""
         last: Resource = {}
 
         async def holds_now() -> bool:
@@ -119,13 +122,13 @@ class GroupUnderTest:
             return seen == last["metadata"]["generation"] and holds(last)
 
         try:
-            await eventually(holds_now, f"{self.name} {what}", seconds, LOOK_SECONDS)
+            await eventually(holds_now, f"{self.name} {what}", seconds, POLL_SECONDS)
         except TimeoutError as error:
             raise AssertionError(f"{error}; its status: {json.dumps(last.get('status'), indent=1)}") from None
         return last
 
     async def ready(self, replicas: int) -> Resource:
-        """All of ``replicas`` members up, and nothing left to do."""
+        """Wait until ``replicas`` members are ready and no change is in progress."""
 
         def is_ready(resource: Resource) -> bool:
             return (
@@ -135,28 +138,28 @@ class GroupUnderTest:
                 and len(resource["status"]["members"]) == replicas
             )
 
-        return await self.until(f"is ready with {replicas} members and at rest", is_ready)
+        return await self.until(f"is ready with {replicas} members and has converged", is_ready)
 
     async def replaced(self, pod: str, uid: str) -> None:
-        """A pod of this name runs that isn't the one with this uid, and is ready."""
+        """Wait until a pod with this name and a different uid is ready."""
 
         async def is_new() -> bool:
             found = (await self.pods()).get(pod)
             return found is not None and found.metadata.uid != uid and is_up(found)
 
-        await eventually(is_new, f"{pod} was replaced and is ready", LONG, LOOK_SECONDS)
+        await eventually(is_new, f"{pod} was replaced and is ready", LONG, POLL_SECONDS)
 
     async def restarted(self, pod: str, restarts: int) -> None:
-        """The container of this pod was started more than ``restarts`` times again, and the pod is ready."""
+        """Wait until the pod is ready and its restart count exceeds ``restarts``."""
 
-        async def is_again() -> bool:
+        async def has_restarted() -> bool:
             found = (await self.pods())[pod]
             return found.status.container_statuses[0].restart_count > restarts and is_up(found)
 
-        await eventually(is_again, f"{pod} was restarted and is ready", LONG, LOOK_SECONDS)
+        await eventually(has_restarted, f"{pod} was restarted and is ready", LONG, POLL_SECONDS)
 
     async def first_replaced(self, uids: dict[str, str]) -> str:
-        """The name of the first pod that isn't there any more, or is on its way out, of those with these uids."""
+        """Wait until one of the pods in ``uids`` is terminating or gone, and return its name."""
         gone: list[str] = []
 
         async def one_is_gone() -> bool:
@@ -168,25 +171,25 @@ class GroupUnderTest:
             gone[:] = [name for name, uid in uids.items() if now.get(name) != uid]
             return bool(gone)
 
-        await eventually(one_is_gone, "the first pod goes", LONG)
+        await eventually(one_is_gone, "the first pod is deleted", LONG)
         return gone[0]
 
-    async def led_elsewhere(self, node: str) -> None:
-        """The leader is on another node of the cluster than this one: where it is, its pod is replaced."""
+    async def move_leader_off(self, node: str) -> None:
+        """If the leader runs on this cluster node, replace its pod and wait for another leader."""
         pods, leader = await self.pods(), await self.leader()
         if pods[leader].spec.node_name != node:
             return
         await self.delete_pod(leader)
         await self.replaced(leader, pods[leader].metadata.uid)
-        await self.until("is led by another one", lambda resource: resource["status"]["leader"] not in (None, leader))
+        await self.until("has a new leader", lambda resource: resource["status"]["leader"] not in (None, leader))
 
     async def until_only(self, count: int, of: Callable[[], Awaitable[dict[str, Any]]]) -> None:
-        """No more than ``count`` of them are left: of ``pods``, or of ``claims``."""
+        """Wait until ``of``, which is ``pods`` or ``claims``, returns ``count`` objects."""
 
         async def are_gone() -> bool:
             return len(await of()) == count
 
-        await eventually(are_gone, f"{count} are left of {self.name}'s {of.__name__}", LONG, LOOK_SECONDS)
+        await eventually(are_gone, f"{count} are left of {self.name}'s {of.__name__}", LONG, POLL_SECONDS)
 
     async def _is_gone(self) -> bool:
         try:
@@ -199,7 +202,7 @@ class GroupUnderTest:
 
 
 def condition(resource: Resource, type: str) -> str:
-    """True, False or Unknown; "" where it isn't there."""
+    """Return the status of a condition: "True", "False", "Unknown", or "" if it is missing."""
     found = [one for one in resource["status"].get("conditions", ()) if one["type"] == type]
     return str(found[0]["status"]) if found else ""
 
@@ -215,52 +218,55 @@ def message(resource: Resource, type: str) -> str:
 
 
 def ids(status: dict[str, Any]) -> dict[str, str]:
-    """The id of each member, by name."""
+    """Return the id of each member by name."""
     return {member["name"]: member["id"] for member in status["members"]}
 
 
 def is_up(pod: client.V1Pod) -> bool:
-    """Ready, and not on its way out."""
+    """Return whether the pod is ready and not terminating."""
     conditions = pod.status.conditions or ()
     ready = any(one.type == "Ready" and one.status == "True" for one in conditions)
     return ready and pod.metadata.deletion_timestamp is None
 
 
-def apart(group: str) -> dict[str, Any]:
-    """Scheduling by which no two members are ever on one node of the cluster, for tests that take a node away: by
-    default that is a preference only, and a spread counts only the nodes that there are."""
+def one_per_node(group: str) -> dict[str, Any]:
+    """Return scheduling rules that forbid two members on one cluster node.
+
+    Tests that remove a node need them. The default is only a preference, and a spread constraint counts only the
+    remaining nodes.
+    """
     term = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {names.GROUP_LABEL: group}}}
     return {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}
 
 
 @asynccontextmanager
 async def quorum_watched(group: GroupUnderTest) -> AsyncIterator[list[str]]:
-    """Look again and again, while the block lasts, whether the voters that are up are a quorum: when they weren't.
+    """Poll the group, and yield a list that records each time the ready voters are fewer than a quorum.
 
-    Who votes is what the status says; a pod that is ready is up. The pods are read after the status, so that a
-    configuration which has just become smaller is judged by its greater predecessor, and never the other way round.
+    The voters are taken from the status, which is read before the pods. During a scale-down the pods may therefore be
+    compared with the previous, larger configuration, but never the reverse.
     """
     violations: list[str] = []
-    looks = 0
+    polls = 0
 
-    async def look() -> None:
-        nonlocal looks
+    async def poll() -> None:
+        nonlocal polls
         while True:
             status = await group.status()
             pods = await group.pods()
             voters = [member["name"] for member in status.get("members", ()) if member["role"] in ("leader", "voter")]
             up = [name for name in voters if name in pods and is_up(pods[name])]
             if voters and len(up) < quorum(len(voters)):
-                violations.append(f"of the voters {', '.join(voters)} only {', '.join(up) or 'nobody'} was up")
-            looks += 1
-            await asyncio.sleep(LOOK_SECONDS)
+                violations.append(f"voters: {', '.join(voters)}; ready: {', '.join(up) or 'none'}")
+            polls += 1
+            await asyncio.sleep(POLL_SECONDS)
 
-    watching = asyncio.create_task(look())
+    watching = asyncio.create_task(poll())
     try:
         yield violations
         if watching.done():
             watching.result()
-        assert looks, "nobody looked"
+        assert polls, "the group was never polled"
     finally:
         watching.cancel()
         await asyncio.gather(watching, return_exceptions=True)

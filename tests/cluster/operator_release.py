@@ -1,7 +1,7 @@
-"""The operator in the cluster, installed from the chart as a user installs it, in a namespace with its groups.
+"""Install the operator from the chart, in a namespace that it shares with its groups.
 
-The namespace enforces the ``restricted`` profile. One definition of OrderBookGroup serves all namespaces of a cluster,
-so it is not part of the release here: ``api.apply_definition`` keeps it as this tree has it.
+The namespace enforces the ``restricted`` profile. The CRD is cluster-wide, so it is not part of the release;
+``api.apply_definition`` installs it.
 """
 
 from __future__ import annotations
@@ -22,8 +22,12 @@ from orderbook_operator.names import API_GROUP, API_VERSION, PLURAL
 
 RELEASE = "orderbook-operator"
 METRICS_PORT = 9465
-TEST_RUN = "orderbook-test-run"  # a label: all pods of a test run, so that only they are drained
-ALLOWED = (f"allow.podLabels={{{TEST_RUN}}}", "allow.env={ROLL}", "allow.images={sha256:*}")  # what tests ask of pods
+TEST_RUN = "orderbook-test-run"  # labels the pods of a test run, so that only they are drained
+ALLOWED = (
+    f"allow.podLabels={{{TEST_RUN}}}",
+    "allow.env={ROLL}",
+    "allow.images={sha256:*}",
+)  # used by the tests' groups
 RESTRICTED = {
     f"{API_GROUP}/test": "true",
     "pod-security.kubernetes.io/enforce": "restricted",
@@ -33,8 +37,11 @@ RESTRICTED = {
 
 @dataclass(frozen=True)
 class OperatorRelease:
-    """An installed operator. ``installed_in`` is how many seconds the installation took. It runs the groups of its own
-    namespace, or with ``everywhere`` those of all."""
+    """An installed operator.
+
+    ``installed_in`` is the duration of the installation in seconds. The operator manages its own namespace, or all
+    namespaces with ``everywhere``.
+    """
 
     api: ApiClient
     namespace: str
@@ -57,11 +64,11 @@ class OperatorRelease:
         return [pod for pod in found.items if pod.metadata.deletion_timestamp is None]
 
     async def node(self) -> str:
-        """Where it runs (the first one, of several)."""
+        """Return the cluster node of the operator's first pod."""
         return str((await self.pods())[0].spec.node_name)
 
     async def configure(self, *settings: str) -> None:
-        """Install it, or change it, with these settings of the chart (``name=value``), and wait until it is up."""
+        """Install or upgrade the release with these chart values (``name=value``), and wait until it is ready."""
         scope = () if self.everywhere else (f"namespaces[0]={self.namespace}",)
         options = ["crds.install=false", f"podLabels.{TEST_RUN}={self.namespace}", *ALLOWED, *scope, *settings]
         await run(
@@ -74,8 +81,8 @@ class OperatorRelease:
         )
 
     @asynccontextmanager
-    async def away(self) -> AsyncIterator[None]:
-        """No pod of it while the block lasts; as many as before afterwards, and ready."""
+    async def stopped(self) -> AsyncIterator[None]:
+        """Scale the operator to zero. On exit, restore its replicas and wait until they are ready."""
         apps, name = client.AppsV1Api(self.api), RELEASE
         before = (await apps.read_namespaced_deployment(name, self.namespace, _request_timeout=SECONDS)).spec.replicas
 
@@ -97,14 +104,14 @@ class OperatorRelease:
 
         await scale(0)
         try:
-            await eventually(is_gone, "the operator is away")
+            await eventually(is_gone, "the operator has stopped")
             yield
         finally:
             await scale(before)
-            await eventually(is_back, "the operator is back")
+            await eventually(is_back, "the operator is ready again")
 
     async def metric(self, name: str, **labels: str) -> float:
-        """The sum of a metric's series with these labels, over all pods of the operator."""
+        """Return the sum of a metric's series with these labels, over all pods of the operator."""
         found = 0.0
         for pod in await self.pods():
             text = await self._core.connect_get_namespaced_pod_proxy_with_path(
@@ -120,7 +127,7 @@ class OperatorRelease:
         await run("helm", "uninstall", RELEASE, "--namespace", self.namespace, "--ignore-not-found", "--wait")
 
     async def remove_groups(self) -> None:
-        """Delete every group of the namespace, and see it go."""
+        """Delete all groups of the namespace and wait until they are gone."""
         custom = client.CustomObjectsApi(self.api)
         where = (API_GROUP, API_VERSION, self.namespace, PLURAL)
         await custom.delete_collection_namespaced_custom_object(*where, _request_timeout=SECONDS)
@@ -132,8 +139,8 @@ class OperatorRelease:
 
 
 @asynccontextmanager
-async def made_namespace(api: ApiClient, profile: str = "restricted") -> AsyncIterator[str]:
-    """A namespace that takes pods of this Pod Security profile, and goes at the end, with all that is in it."""
+async def temporary_namespace(api: ApiClient, profile: str = "restricted") -> AsyncIterator[str]:
+    """Yield a temporary namespace that enforces this Pod Security profile."""
     core = client.CoreV1Api(api)
     name = f"orderbook-test-{secrets.token_hex(4)}"
     labels = {**RESTRICTED, "pod-security.kubernetes.io/enforce": profile}
@@ -148,8 +155,8 @@ async def made_namespace(api: ApiClient, profile: str = "restricted") -> AsyncIt
 async def installed(
     api: ApiClient, image: str, *settings: str, everywhere: bool = False
 ) -> AsyncIterator[OperatorRelease]:
-    """An operator in a namespace of its own, for as long as the block lasts."""
-    async with made_namespace(api) as namespace:
+    """Install an operator in a temporary namespace, and uninstall it on exit."""
+    async with temporary_namespace(api) as namespace:
         began = time.monotonic()
         release = OperatorRelease(api, namespace, image, everywhere=everywhere)
         try:

@@ -1,4 +1,4 @@
-"""``kubectl port-forward`` to a Service, as a user's terminal does it."""
+"""Run ``kubectl port-forward`` to a Service."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ FORWARDING = re.compile(r"Forwarding from 127\.0\.0\.1:([0-9]+) ->")
 
 @asynccontextmanager
 async def port_forward(namespace: str, service: str, port: int) -> AsyncIterator[int]:
-    """The port of this machine's loopback that leads to the Service's, for as long as the block lasts."""
+    """Yield a loopback port that is forwarded to ``port`` of the Service."""
     process = await asyncio.create_subprocess_exec(
         "kubectl",
         f"--namespace={namespace}",
@@ -29,9 +29,9 @@ async def port_forward(namespace: str, service: str, port: int) -> AsyncIterator
     assert process.stdout is not None
     try:
         async with asyncio.timeout(SECONDS):
-            said = (await process.stdout.readline()).decode()
-        found = FORWARDING.match(said)
-        assert found is not None, f"kubectl port-forward says: {said}"
+            line = (await process.stdout.readline()).decode()
+        found = FORWARDING.match(line)
+        assert found is not None, f"unexpected output of kubectl port-forward: {line}"
         yield int(found[1])
     finally:
         if process.returncode is None:

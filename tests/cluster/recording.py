@@ -1,6 +1,7 @@
-"""Recorded clients in a pod of the cluster, which reach the group by its client Service, and what becomes of it.
+"""Record and check the history of clients that run in the cluster.
 
-The pod runs ``recorded.recorder`` in the group's own image; two oracles judge its history here (``recorded.oracles``).
+A pod with the group's image runs ``recorded.recorder`` against the client Service. The test process checks the history
+with ``recorded.oracles``.
 """
 
 from __future__ import annotations
@@ -19,14 +20,14 @@ from recorded import recorder
 from recorded.history import History, Unfinished, parse
 from recorded.oracles import HistoryBroken, check
 
-FIRST_IDS = (1 << 40, 1 << 51)  # where a run's ids begin is drawn from here
-SOME = 60  # operations, ten of each client, between what is done to the group
+FIRST_IDS = (1 << 40, 1 << 51)  # range of the random first order id of a run
+STEP_OPERATIONS = 60  # between two faults; ten for each client
 NEWEST_LINES = 300
 INCREMENTS = {"tickSize": "0.01", "lotSize": "0.001"}
 
 
 class Recording:
-    """Of one run, in pairs that had no orders before it. ``history`` is there once it has ended."""
+    """One run of the clients, on unused pairs. ``history`` is set when the run has ended."""
 
     history: History
 
@@ -36,22 +37,22 @@ class Recording:
         self._pod = ClientPod(group, "recorder", ["python3", "-c", program, str(first_id), *pairs], node)
         self._group = group
 
-    async def flows(self) -> None:
-        """``SOME`` operations end that hadn't when this was called."""
+    async def wait_for_progress(self) -> None:
+        """Wait until ``STEP_OPERATIONS`` more operations have completed."""
         before = await self._operations()
 
-        async def goes_on() -> bool:
+        async def has_progressed() -> bool:
             assert await self._pod.phase() == "Running", f"the clients ended: {await self._tail()}"
-            return await self._operations() >= before + SOME
+            return await self._operations() >= before + STEP_OPERATIONS
 
-        await eventually(goes_on, "clients get answers", LONG, 0.5)
+        await eventually(has_progressed, "clients get answers", LONG, 0.5)
 
     async def start(self) -> None:
         await self._pod.start()
-        await self.flows()
+        await self.wait_for_progress()
 
     async def end(self) -> str:
-        """Have the clients stop. What the pod wrote, whole."""
+        """Stop the clients and return the complete log of the pod."""
         await self._pod.run("sh", "-c", "kill -TERM 1")
 
         async def ended() -> bool:
@@ -64,8 +65,8 @@ class Recording:
         await self._pod.remove()
 
     async def _operations(self) -> int:
-        told = [line["operation"]["number"] for line in lines(await self._tail()) if "operation" in line]
-        return max(told, default=0)
+        numbers = [line["operation"]["number"] for line in lines(await self._tail()) if "operation" in line]
+        return max(numbers, default=0)
 
     async def _tail(self) -> str:
         return await self._group.kubectl("logs", self._pod.name, f"--tail={NEWEST_LINES}")
@@ -75,16 +76,16 @@ class Recording:
 async def recorded(
     group: GroupUnderTest, figures: Figures, what: str, directory: Path, node: str = ""
 ) -> AsyncIterator[Recording]:
-    """Recorded clients of the group while the block lasts, and then an explanation of all that they saw.
+    """Run recording clients during the block, then check their history.
 
-    ``what`` is done to the group meanwhile: figures bear this name. A history that can't be so is left in
-    ``directory``. ``node``: the cluster's node to put the clients on.
+    ``what`` names the scenario in figures and errors. An invalid history is saved in ``directory``. ``node`` is the
+    cluster node for the clients.
     """
     recording = Recording(group, await _new_pairs(group), node)
     try:
         await recording.start()
         yield recording
-        await recording.flows()
+        await recording.wait_for_progress()
         text = await recording.end()
     finally:
         await recording.remove()
@@ -99,7 +100,7 @@ async def recorded(
 
 
 async def _new_pairs(group: GroupUnderTest) -> list[str]:
-    """Two that nobody has traded in."""
+    """Add two new pairs to the group and return their names."""
     known = (await group.get())["spec"]["pairs"]
     base = f"H{secrets.token_hex(4).upper()}"
     more = [{"base": base, "quote": quote, **INCREMENTS} for quote in ("EUR", "USD")]

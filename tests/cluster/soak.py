@@ -1,4 +1,4 @@
-"""``orderbook soak`` in a pod: load while a test does something to the group, and what became of every order of it."""
+"""Run ``orderbook soak`` in a pod, to load a group during a test and check the outcome of every order."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from cluster.client_pod import ClientPod, lines
 from cluster.figures import Figures
 from cluster.group_under_test import LONG, GroupUnderTest
 
-RATE, BATCH = 300, 10  # commands a second, and in a batch
+RATE, BATCH = 300, 10  # commands per second, commands per batch
 
 
 class Soak:
-    """Of one run. ``summary`` is empty until it has ended."""
+    """One run of the load. ``summary`` is empty until it has ended."""
 
     def __init__(self, group: GroupUnderTest, node: str = "") -> None:
         command = ["orderbook", "soak", "--json", "--rate", str(RATE), "--batch", str(BATCH)]
@@ -23,26 +23,26 @@ class Soak:
         self.summary: dict[str, Any] = {}
 
     async def acknowledged(self) -> int:
-        """How many commands were answered so far."""
+        """Return the number of commands acknowledged so far."""
         seconds = lines(await self._pod.log())
         return int(seconds[-1]["acknowledged"]) if seconds else 0
 
-    async def flows(self) -> None:
-        """Orders are answered that weren't when this was called: two more seconds of them."""
+    async def wait_for_progress(self) -> None:
+        """Wait until two more seconds' worth of commands have been acknowledged."""
         before = await self.acknowledged()
 
-        async def goes_on() -> bool:
+        async def has_progressed() -> bool:
             assert await self._pod.phase() == "Running", f"the load ended: {await self._pod.log()}"
             return await self.acknowledged() > before + 2 * RATE
 
-        await eventually(goes_on, "orders flow", LONG, 0.5)
+        await eventually(has_progressed, "orders are acknowledged", LONG, 0.5)
 
     async def start(self) -> None:
         await self._pod.start()
-        await self.flows()
+        await self.wait_for_progress()
 
     async def end(self) -> None:
-        """Stop, and read the summary: everything sent was answered by then."""
+        """Stop the load, wait for outstanding answers, and read the summary."""
         await self._pod.run("sh", "-c", "kill -TERM 1")
 
         async def ended() -> bool:
@@ -51,7 +51,7 @@ class Soak:
         await eventually(ended, "the load ended", LONG)
         log = await self._pod.log()
         self.summary = lines(log)[-1]
-        assert "lost" in self.summary, f"the load says nothing at its end: {log[-3000:]}"
+        assert "lost" in self.summary, f"the load printed no summary: {log[-3000:]}"
 
     async def remove(self) -> None:
         await self._pod.remove()
@@ -59,15 +59,15 @@ class Soak:
 
 @asynccontextmanager
 async def under_load(group: GroupUnderTest, figures: Figures, what: str, node: str = "") -> AsyncIterator[Soak]:
-    """Load on the group while the block lasts: no acknowledged order lost or doubled, no error that a client sees.
+    """Load the group during the block, then assert that no order failed, was lost or was duplicated.
 
-    ``what`` is done to the group meanwhile: figures bear this name. ``node``: the cluster's node to put the load on.
+    ``what`` names the scenario in figures and errors. ``node`` is the cluster node for the client.
     """
     soak = Soak(group, node)
     try:
         await soak.start()
         yield soak
-        await soak.flows()
+        await soak.wait_for_progress()
         await soak.end()
     finally:
         await soak.remove()

@@ -1,4 +1,4 @@
-"""The chart: what it renders, whom it refuses, and that the API server takes all of it."""
+"""The chart renders valid objects and rejects invalid values."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ import yaml
 ROOT = Path(__file__).parents[2]
 CHART = ROOT / "charts" / "orderbook-operator"
 VARIANTS = {
-    "as it is": (),
+    "defaults": (),
     "for two namespaces": ("--set", "namespaces={default,kube-public}"),
     "without rights on nodes": ("--set", "rbac.nodes=false"),
     "two replicas": ("--set", "replicas=2"),
@@ -60,12 +60,12 @@ def rules(*settings: str) -> list[dict[str, Any]]:
     return [rule for item in found if item["kind"] in ("Role", "ClusterRole") for rule in item["rules"]]
 
 
-def test_it_passes_lint() -> None:
+def test_the_chart_passes_lint() -> None:
     assert "0 chart(s) failed" in helm("lint", "--strict", str(CHART))
 
 
 @pytest.mark.parametrize("variant", VARIANTS)
-def test_the_api_server_takes_what_it_renders(variant: str, namespace: str) -> None:
+def test_the_api_server_accepts_the_rendered_objects(variant: str, namespace: str) -> None:
     manifests = render(*VARIANTS[variant], namespace=namespace)
     command = ["kubectl", "apply", "--dry-run=server", "-f", "-"]
     ended = subprocess.run(command, input=manifests, capture_output=True, text=True, timeout=100, check=False)
@@ -77,7 +77,7 @@ def one(kind: str, *settings: str) -> dict[str, Any] | None:
     return next((item for item in objects(render(*settings)) if item["kind"] == kind), None)
 
 
-def test_a_drain_takes_one_of_several_operators_at_a_time() -> None:
+def test_a_drain_evicts_one_operator_replica_at_a_time() -> None:
     assert one("PodDisruptionBudget") is None
     budget, deployment = (one(kind, "--set", "replicas=2") for kind in ("PodDisruptionBudget", "Deployment"))
     assert budget is not None and deployment is not None
@@ -87,7 +87,7 @@ def test_a_drain_takes_one_of_several_operators_at_a_time() -> None:
     assert one("PodDisruptionBudget", *off) is None
 
 
-def test_with_a_network_policy_only_who_is_named_reaches_the_operator() -> None:
+def test_the_network_policy_admits_only_the_listed_peers() -> None:
     assert one("NetworkPolicy") is None
     closed = one("NetworkPolicy", "--set", "networkPolicy.enabled=true")
     assert closed is not None and "ingress" not in closed["spec"]
@@ -98,13 +98,13 @@ def test_with_a_network_policy_only_who_is_named_reaches_the_operator() -> None:
     assert rule["ports"] == [{"protocol": "TCP", "port": "metrics"}]
 
 
-def test_all_objects_have_the_labels_that_a_cluster_demands() -> None:
+def test_all_objects_have_the_configured_labels() -> None:
     for item in objects(render("--set", "labels.team=desk", "--set", "podLabels.tier=ops")):
         assert item["metadata"]["labels"]["team"] == "desk", item["kind"]
         if item["kind"] == "Deployment":
             labels = item["spec"]["template"]["metadata"]["labels"]
             assert (labels["team"], labels["tier"]) == ("desk", "ops")
-            assert "team" not in item["spec"]["selector"]["matchLabels"], "it can't be changed later"
+            assert "team" not in item["spec"]["selector"]["matchLabels"], "the selector is immutable"
 
 
 def test_an_image_can_be_named_by_its_digest() -> None:
@@ -126,7 +126,7 @@ def test_an_image_can_be_named_by_its_digest() -> None:
         (("--set", "serviceAccount.create=false"), "serviceAccount.name is needed"),
     ],
 )
-def test_a_wrong_value_is_refused_by_name(settings: tuple[str, ...], named: str) -> None:
+def test_an_invalid_value_is_rejected_by_name(settings: tuple[str, ...], named: str) -> None:
     assert named in render(*settings, fails=True)
 
 
@@ -138,7 +138,7 @@ def test_no_rule_has_a_wildcard_and_secrets_are_neither_listed_nor_watched(varia
             assert not {"list", "watch", "deletecollection"} & set(rule["verbs"])
 
 
-def test_for_some_namespaces_only_machines_and_volumes_are_read_outside_of_them_and_a_value_turns_it_off() -> None:
+def test_a_namespaced_operator_has_only_optional_cluster_wide_access_to_nodes_and_volumes() -> None:
     def cluster_rules(*settings: str) -> list[Any]:
         found = objects(render("--set", "namespaces={desk-a,desk-b}", *settings))
         return [item["rules"] for item in found if item["kind"] == "ClusterRole"]
@@ -150,10 +150,10 @@ def test_for_some_namespaces_only_machines_and_volumes_are_read_outside_of_them_
 def test_each_watched_namespace_has_its_role() -> None:
     found = objects(render("--set", "namespaces={desk-a,desk-b}"))
     places = {item["metadata"]["namespace"] for item in found if item["kind"] == "Role"}
-    assert places == {"desk-a", "desk-b", "orderbook-system"}, "the last one for the Lease"
+    assert places == {"desk-a", "desk-b", "orderbook-system"}, "the Role in orderbook-system is for the Lease"
 
 
-def test_for_the_whole_cluster_the_rights_to_change_things_are_bound_nowhere() -> None:
+def test_write_access_to_workloads_is_not_bound_cluster_wide() -> None:
     found = objects(render())
     bound = {item["roleRef"]["name"] for item in found if item["kind"] == "ClusterRoleBinding"}
     assert bound == {"orderbook-operator", "orderbook-operator-orderbook-system-nodes"}
@@ -168,12 +168,12 @@ def test_for_the_whole_cluster_the_rights_to_change_things_are_bound_nowhere() -
     assert changes["clusterroles"]["resourceNames"] == ["orderbook-operator-namespace"]
 
 
-def test_the_definition_is_kept_when_the_release_goes() -> None:
+def test_the_crd_is_kept_on_uninstall() -> None:
     [definition] = [item for item in objects(render()) if item["kind"] == "CustomResourceDefinition"]
     assert definition["metadata"]["annotations"]["helm.sh/resource-policy"] == "keep"
 
 
-def test_the_plain_manifests_are_what_the_chart_renders() -> None:
+def test_the_plain_manifests_match_the_rendered_chart() -> None:
     """k8s/operator.yaml is written by ``make generate``."""
     assert objects((ROOT / "k8s" / "operator.yaml").read_text()) == objects(render("--set", "crds.install=false"))
 

@@ -1,7 +1,7 @@
-"""A namespace as companies have them: quotas, limits, mandatory labels, an injected sidecar, traffic denied by default.
+"""A namespace with typical company policies: quotas, limits, mandatory labels, a sidecar and default-deny networking.
 
-The operator is in it, too: its chart has to satisfy the same policies. Whether NetworkPolicies let the traffic through
-is tested in tests/unit/operator/test_network_policy.py, on what they mean; here the API server takes them.
+The operator runs in the same namespace, so its chart must satisfy the policies too. This file checks only that the API
+server accepts the NetworkPolicies; tests/unit/operator/test_network_policy.py checks which traffic they allow.
 """
 
 from __future__ import annotations
@@ -18,15 +18,15 @@ from kubernetes.aio.client import ApiClient
 from cluster.cluster_nodes import local_cluster
 from cluster.commands import run
 from cluster.group_under_test import GroupUnderTest, message, reason
-from cluster.held import restricted
 from cluster.operator_release import TEST_RUN, OperatorRelease, installed
+from cluster.pod_quota import restricted
 from cluster.webhook import sidecar_injected
 from orderbook_operator import names
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1200)]
 
 LABEL = "cost-center"
-PODS = 5  # the operator, three members, and one more while a Deployment is rolled
+PODS = 5  # the operator, three members, and one more during a rolling update of the operator
 LIMITS = {"requests": {"cpu": "50m", "memory": "256Mi"}, "limits": {"cpu": "1", "memory": "512Mi"}}
 
 
@@ -88,7 +88,7 @@ def policies(namespace: str) -> list[dict[str, Any]]:
 
 @pytest_asyncio.fixture(scope="module", loop_scope="session")
 async def strict(session_api: ApiClient, image: str) -> AsyncIterator[OperatorRelease]:
-    """An operator that was installed without them, and was then changed as they demand."""
+    """Install an operator, add the policies, and upgrade the release to satisfy them."""
     async with installed(session_api, image) as operator:
         wanted = {"apiVersion": "v1", "kind": "List", "items": policies(operator.namespace)}
         command = ("kubectl", "--namespace", operator.namespace, "--filename", "-")
@@ -107,7 +107,7 @@ async def strict(session_api: ApiClient, image: str) -> AsyncIterator[OperatorRe
 
 
 async def test_a_group_works_under_the_policies_of_a_company(strict: OperatorRelease, tmp_path: Path) -> None:
-    await local_cluster()  # whose API server reaches the webhook in this process
+    await local_cluster()  # the API server must reach the webhook in this process
     group = GroupUnderTest(strict, "strict")
     script = "trap exit TERM; while :; do sleep 1 & wait; done"
     container = {"name": "proxy", "image": strict.image, "command": ["sh", "-c", script], "resources": LIMITS}
@@ -117,7 +117,7 @@ async def test_a_group_works_under_the_policies_of_a_company(strict: OperatorRel
         await group.create(
             replicas=1, resources=LIMITS, networkPolicy={"egressTo": []}, pod={"labels": {TEST_RUN: strict.namespace}}
         )
-        await group.until("says what is missing", lambda found: f"the label {LABEL} is missing" in str(found["status"]))
+        await group.until("names the label", lambda found: f"the label {LABEL} is missing" in str(found["status"]))
         await group.change(pod={"labels": labels}, replicas=3)
         await group.ready(3)
         before = await group.uids()

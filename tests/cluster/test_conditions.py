@@ -1,4 +1,4 @@
-"""While fewer members run than wanted, ``Degraded`` says so at once: which object is the reason, and what to do."""
+"""If members are missing, ``Degraded`` promptly reports the object that causes it and what to do."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900
 
 @asynccontextmanager
 async def forbidden(operator: OperatorRelease, how: str) -> AsyncIterator[None]:
-    """No further pod of a group is admitted while the block lasts. Pods that run stay."""
+    """Reject new pods of groups with a quota or a LimitRange. Existing pods keep running."""
     core, namespace = client.CoreV1Api(operator.api), operator.namespace
     if how == "quota":
         running = len((await core.list_namespaced_pod(namespace, _request_timeout=SECONDS)).items)
@@ -38,34 +38,38 @@ async def forbidden(operator: OperatorRelease, how: str) -> AsyncIterator[None]:
 
 
 @pytest.mark.parametrize(
-    ("how", "says"), [("quota", "exceeded quota: desk"), ("limits", "minimum memory usage per Container is 1Gi")]
+    ("how", "expected"), [("quota", "exceeded quota: desk"), ("limits", "minimum memory usage per Container is 1Gi")]
 )
-async def test_what_refuses_the_pods_is_named(operator: OperatorRelease, how: str, says: str) -> None:
+async def test_the_status_names_the_policy_that_rejects_pods(
+    operator: OperatorRelease, how: str, expected: str
+) -> None:
     group = GroupUnderTest(operator, how)
     try:
         async with forbidden(operator, how):
             await group.create(replicas=1)
 
-            def is_told(resource: Resource) -> bool:
-                told = message(resource, "Degraded")
-                return reason(resource, "Degraded") == "PodNotCreated" and f"{how}-0" in told and says in told
+            def is_reported(resource: Resource) -> bool:
+                reported = message(resource, "Degraded")
+                return (
+                    reason(resource, "Degraded") == "PodNotCreated" and f"{how}-0" in reported and expected in reported
+                )
 
-            await group.until("says what refuses its pod", is_told, seconds=60.0)
+            await group.until("reports why its pod is rejected", is_reported, seconds=60.0)
         await group.ready(1)
     finally:
         await group.delete()
 
 
-async def test_a_wrong_storage_class_is_named_and_does_not_hold_up_the_group_that_follows(
+async def test_an_unknown_storage_class_is_reported_and_does_not_block_a_recreated_group(
     operator: OperatorRelease,
 ) -> None:
     group = GroupUnderTest(operator, "pending")
     try:
         await group.create(replicas=1, storage={"storageClass": "fats", "retention": "Retain"})
-        told = await group.until(
-            "says why it has no volume", lambda resource: reason(resource, "Degraded") == "ClaimPending", seconds=60.0
+        reported = await group.until(
+            "reports a pending claim", lambda resource: reason(resource, "Degraded") == "ClaimPending", seconds=60.0
         )
-        assert '"fats" not found' in message(told, "Degraded")
+        assert '"fats" not found' in message(reported, "Degraded")
         await group.delete()
         await group.create(replicas=1)
         await group.ready(1)

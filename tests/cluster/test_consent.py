@@ -1,4 +1,4 @@
-"""An account that may create OrderBookGroups, and nothing else: the operator lends it none of its own rights."""
+"""An account that may only create OrderBookGroups cannot gain the operator's permissions through them."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ NOT_ALLOWED: dict[str, dict[str, Any]] = {
 
 
 class Desk:
-    """The account. What it creates is deleted at the end by somebody who may."""
+    """Creates groups as the restricted account. The fixture deletes them as an administrator."""
 
     def __init__(self, operator: OperatorRelease) -> None:
         self.operator = operator
@@ -75,7 +75,7 @@ async def test_the_account_may_do_nothing_else(desk: Desk) -> None:
         assert ended.out.strip() == "no", asked
 
 
-async def test_what_nobody_allowed_makes_no_pod_and_is_named(desk: Desk) -> None:
+async def test_disallowed_settings_are_reported_and_not_applied(desk: Desk) -> None:
     core = client.CoreV1Api(desk.operator.api)
     secret = {"metadata": {"name": "passwords"}, "stringData": {"tls.crt": "secret"}}
     await core.create_namespaced_secret(desk.operator.namespace, secret, _request_timeout=SECONDS)
@@ -83,9 +83,9 @@ async def test_what_nobody_allowed_makes_no_pod_and_is_named(desk: Desk) -> None
         field: await desk.create(f"asks-{number}", spec) for number, (field, spec) in enumerate(NOT_ALLOWED.items())
     }
     for field, one in made.items():
-        refused = await one.until("is refused", lambda resource: reason(resource, "Degraded") == "NotAllowed")
+        refused = await one.until("is rejected", lambda resource: reason(resource, "Degraded") == "NotAllowed")
         assert message(refused, "Degraded").startswith(f"{field}: ")
-        if field == "service.annotations":  # its pods are as any others, and its Service isn't created
+        if field == "service.annotations":  # only the Service is withheld; the pods are created
             assert (await attempt("kubectl", "get", "service", one.name, "-n", one.namespace)).code == 1
         else:
             assert not await one.pods()
@@ -106,14 +106,14 @@ async def test_no_pod_runs_as_the_account_or_with_the_data_of_another_owner(desk
         ("db", "Secret db-credentials"),
     ):
         one = await desk.create(name, {})
-        refused = await one.until("is refused", lambda resource: reason(resource, "Degraded") == "NameTaken")
+        refused = await one.until("is rejected", lambda resource: reason(resource, "Degraded") == "NameTaken")
         assert taken in message(refused, "Degraded")
         assert not await one.pods()
     await core.delete_namespaced_service_account("backup", namespace, _request_timeout=SECONDS)
     await desk.made[-3].ready(1)
 
 
-async def test_a_certificate_is_mounted_once_its_owner_allows_it_and_can_be_taken_back(desk: Desk) -> None:
+async def test_a_certificate_is_mounted_after_its_owner_consents_and_can_be_removed(desk: Desk) -> None:
     namespace, now = desk.operator.namespace, time.time()
     authority = certificates.new_authority("example", now, 86400)
     issued = certificates.issue_server(authority, "certified", ["certified.example.com"], now, 86400)
@@ -125,7 +125,7 @@ async def test_a_certificate_is_mounted_once_its_owner_allows_it_and_can_be_take
     }
     await client.CoreV1Api(desk.operator.api).create_namespaced_secret(namespace, secret, _request_timeout=SECONDS)
     one = await desk.create("certified", {"tls": {"secret": "certified-tls"}, "minReady": "0s"})
-    refused = await one.until("is refused", lambda resource: reason(resource, "Degraded") == "NotAllowed")
+    refused = await one.until("is rejected", lambda resource: reason(resource, "Degraded") == "NotAllowed")
     advice = message(refused, "Degraded").partition("to allow it, run ")[2]
     await run(*advice.split())
     resource = await one.ready(1)

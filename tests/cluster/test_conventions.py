@@ -1,4 +1,4 @@
-"""What users of other operators expect of a resource: waiting for it, its columns and labels, a restart on demand."""
+"""The resource follows Kubernetes conventions: ``kubectl wait``, columns, labels and restart by annotation."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from orderbook_operator import names
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 
 
-async def test_a_group_is_waited_for_listed_selected_and_restarted_as_usual(operator: OperatorRelease) -> None:
+async def test_a_group_supports_wait_get_selectors_and_restart(operator: OperatorRelease) -> None:
     group = GroupUnderTest(operator, "usual")
     wait = ("wait", "--for=condition=Ready", "obg/usual", "--timeout=300s")
     try:

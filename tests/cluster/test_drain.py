@@ -1,4 +1,4 @@
-"""``kubectl drain`` of each node of the cluster in turn, under load, at rest and in the middle of a roll."""
+"""``kubectl drain`` under load, with and without a rolling update in progress."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from kubernetes.aio.client import V1Pod
 
 from cluster.cluster_nodes import drained, zones
 from cluster.figures import Figures
-from cluster.group_under_test import GroupUnderTest, apart, quorum_watched
+from cluster.group_under_test import GroupUnderTest, one_per_node, quorum_watched
 from cluster.operator_release import TEST_RUN, OperatorRelease
 from cluster.soak import under_load
 from orderbook_operator.names import TEMPLATE
@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(180
 @pytest_asyncio.fixture(scope="module", loop_scope="session")
 async def group(operator: OperatorRelease) -> AsyncIterator[GroupUnderTest]:
     made = GroupUnderTest(operator, "drained")
-    await made.create(replicas=3, scheduling=apart(made.name))
+    await made.create(replicas=3, scheduling=one_per_node(made.name))
     await made.ready(3)
     yield made
     await made.delete()
@@ -36,7 +36,7 @@ async def test_each_node_is_drained_in_turn(group: GroupUnderTest, operator: Ope
             began = time.monotonic()
             async with drained(node, operator.namespace):
                 figures.note(f"drain of a node with {len(before)} of the members (s)", time.monotonic() - began)
-                await soak.flows()
+                await soak.wait_for_progress()
             for name, pod in before.items():
                 await group.replaced(name, pod.metadata.uid)
             await group.ready(3)
@@ -46,28 +46,28 @@ async def test_each_node_is_drained_in_turn(group: GroupUnderTest, operator: Ope
 async def test_two_nodes_are_drained_at_once(
     group: GroupUnderTest, operator: OperatorRelease, figures: Figures
 ) -> None:
-    """The volumes belong to the nodes, so the second drain waits for the first node to be given back."""
+    """Volumes are local to their nodes, so the second drain waits until the first node is uncordoned."""
     await group.ready(3)
     first, second = [pod.spec.node_name for pod in (await group.pods()).values()][:2]
     async with quorum_watched(group) as violations, under_load(group, figures, "two nodes drained at once") as soak:
-        draining = [asyncio.create_task(_drained_and_given_back(node, operator.namespace)) for node in (first, second)]
+        draining = [asyncio.create_task(_drain_and_uncordon(node, operator.namespace)) for node in (first, second)]
         await asyncio.gather(*draining)
-        await soak.flows()
+        await soak.wait_for_progress()
         await group.ready(3)
     assert not violations
 
 
-async def test_a_node_is_drained_while_a_roll_is_under_way(
+async def test_a_node_is_drained_during_a_rolling_update(
     group: GroupUnderTest, operator: OperatorRelease, figures: Figures
 ) -> None:
     before = await group.uids()
     pods = await group.pods()
-    async with quorum_watched(group) as violations, under_load(group, figures, "a drain during a roll") as soak:
+    async with quorum_watched(group) as violations, under_load(group, figures, "a drain during an update") as soak:
         await group.change(pod={"labels": {TEST_RUN: group.namespace}, "env": [{"name": "ROLL", "value": "1"}]})
         first = await group.first_replaced(before)
         left = next(pod for name, pod in pods.items() if name != first)
         async with drained(left.spec.node_name, operator.namespace):
-            await soak.flows()
+            await soak.wait_for_progress()
         await group.ready(3)
     assert not violations
     after = await group.pods()
@@ -76,7 +76,7 @@ async def test_a_node_is_drained_while_a_roll_is_under_way(
     assert _template(after[first]) != _template(pods[first])
 
 
-async def _drained_and_given_back(node: str, namespace: str) -> None:
+async def _drain_and_uncordon(node: str, namespace: str) -> None:
     async with drained(node, namespace):
         pass
 

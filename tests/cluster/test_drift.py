@@ -1,4 +1,4 @@
-"""What somebody else does to a group's objects: it is put right; what isn't the group's is left alone."""
+"""The operator reverts external changes to a group's objects, and does not touch objects of other owners."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from cluster.api import MERGE, SECONDS, eventually
 from cluster.cluster_nodes import local_cluster
 from cluster.group_under_test import LONG, GroupUnderTest, condition, message, reason
 from cluster.operator_release import OperatorRelease
-from cluster.webhook import processor_raised
+from cluster.webhook import cpu_overridden
 from orderbook_operator import names
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1200)]
@@ -30,7 +30,7 @@ async def group(operator: OperatorRelease) -> AsyncIterator[GroupUnderTest]:
     await made.delete()
 
 
-async def test_a_variable_that_another_manager_added_goes_and_no_pod_with_it(group: GroupUnderTest) -> None:
+async def test_a_variable_added_by_another_manager_is_removed_without_replacing_pods(group: GroupUnderTest) -> None:
     before = await group.uids()
     added = {"name": "ADDED", "value": "1"}
     containers = [{"name": names.CONTAINER, "env": [added]}]
@@ -43,11 +43,11 @@ async def test_a_variable_that_another_manager_added_goes_and_no_pod_with_it(gro
         _request_timeout=SECONDS,
     )
 
-    async def is_as_it_was() -> bool:
+    async def is_restored() -> bool:
         container = (await group.stateful_set()).spec.template.spec.containers[0]
         return "ADDED" not in [variable.name for variable in container.env]
 
-    await eventually(is_as_it_was, "the variable is gone", LONG)
+    await eventually(is_restored, "the variable is gone", LONG)
     await group.ready(3)
     assert await group.uids() == before
     managers = {
@@ -56,7 +56,7 @@ async def test_a_variable_that_another_manager_added_goes_and_no_pod_with_it(gro
     assert managers == {names.FIELD_MANAGER}
 
 
-async def test_what_was_changed_in_a_service_is_put_back(group: GroupUnderTest) -> None:
+async def test_changes_to_a_service_are_reverted(group: GroupUnderTest) -> None:
     changed = {
         "metadata": {"labels": {"app.kubernetes.io/managed-by": None}},
         "spec": {"publishNotReadyAddresses": False},
@@ -66,12 +66,12 @@ async def test_what_was_changed_in_a_service_is_put_back(group: GroupUnderTest) 
         service, group.namespace, changed, field_manager=OTHER, _content_type=MERGE, _request_timeout=SECONDS
     )
 
-    async def is_as_it_was() -> bool:
+    async def is_restored() -> bool:
         found = await group.core.read_namespaced_service(service, group.namespace, _request_timeout=SECONDS)
         labelled = found.metadata.labels.get("app.kubernetes.io/managed-by") == names.FIELD_MANAGER
         return labelled and found.spec.publish_not_ready_addresses is True
 
-    await eventually(is_as_it_was, "the Service is as it was", LONG)
+    await eventually(is_restored, "the Service is restored", LONG)
 
 
 @pytest.mark.parametrize(
@@ -84,7 +84,7 @@ async def test_what_was_changed_in_a_service_is_put_back(group: GroupUnderTest) 
         ("serviceaccount", names.service_account),
     ],
 )
-async def test_what_was_deleted_comes_back(group: GroupUnderTest, kind: str, of: Any) -> None:
+async def test_a_deleted_object_is_recreated(group: GroupUnderTest, kind: str, of: Any) -> None:
     name = of(group.name)
     before, pods = await _uid(group, kind, name), await group.uids()
     await group.kubectl("delete", kind, name)
@@ -92,12 +92,12 @@ async def test_what_was_deleted_comes_back(group: GroupUnderTest, kind: str, of:
     async def is_back() -> bool:
         return await _uid(group, kind, name) not in ("", before)
 
-    await eventually(is_back, f"{kind} {name} is back", LONG)
+    await eventually(is_back, f"{kind} {name} is recreated", LONG)
     assert await group.uids() == pods
 
 
-async def test_a_member_comes_back_though_the_credentials_were_deleted(group: GroupUnderTest) -> None:
-    """Nobody may watch Secrets. Its pod can't start without them, which the operator sees."""
+async def test_a_member_restarts_after_the_credentials_were_deleted(group: GroupUnderTest) -> None:
+    """The operator may not watch Secrets. It detects the deletion when a pod cannot start."""
     await group.ready(3)
     name, uid = next(iter(sorted((await group.uids()).items())))
     before = await group.secret(names.credentials_secret(group.name))
@@ -106,43 +106,43 @@ async def test_a_member_comes_back_though_the_credentials_were_deleted(group: Gr
     await group.replaced(name, uid)
     await group.ready(3)
     after = await group.secret(names.credentials_secret(group.name))
-    assert after[names.TRUST] == before[names.TRUST], "clients trust whom they trusted"
+    assert after[names.TRUST] == before[names.TRUST], "the CA certificate is unchanged"
 
 
-async def test_a_deleted_stateful_set_comes_back_with_the_members_and_their_data(group: GroupUnderTest) -> None:
+async def test_a_deleted_stateful_set_is_recreated_with_the_same_members_and_claims(group: GroupUnderTest) -> None:
     await group.ready(3)
     members, claims = await _ids(group), set(await group.claims())
     uid = await _uid(group, "statefulset", names.stateful_set(group.name))
     await group.kubectl("delete", "statefulset", names.stateful_set(group.name), "--wait=false")
 
     async def is_back() -> bool:
-        """With pods of its own: those of the old one are removed some time after it."""
+        """Check the owner of the pods too, because the old pods outlive their StatefulSet briefly."""
         owner = await _uid(group, "statefulset", names.stateful_set(group.name))
         owners = [pod.metadata.owner_references[0].uid for pod in (await group.pods()).values()]
         return owner not in ("", uid) and owners == [owner] * 3
 
-    await eventually(is_back, "the StatefulSet is back", LONG)
+    await eventually(is_back, "the StatefulSet is recreated", LONG)
     await group.ready(3)
     assert await _ids(group) == members
     assert set(await group.claims()) == claims
 
 
-async def test_a_changed_label_of_the_resource_rolls_nothing(group: GroupUnderTest, operator: OperatorRelease) -> None:
+async def test_labelling_the_resource_replaces_no_pods(group: GroupUnderTest, operator: OperatorRelease) -> None:
     await group.ready(3)
     before, revision = await group.uids(), (await group.stateful_set()).status.update_revision
     passes = await operator.metric("orderbook_operator_reconcile_seconds_count")
     await group.kubectl("label", "obg", group.name, "team=fills", "--overwrite")
 
-    async def was_looked_at() -> bool:
+    async def was_reconciled() -> bool:
         return await operator.metric("orderbook_operator_reconcile_seconds_count") >= passes + 2
 
-    await eventually(was_looked_at, "the operator made two more passes", LONG, 0.5)
+    await eventually(was_reconciled, "the operator reconciled twice more", LONG, 0.5)
     await group.ready(3)
     assert await group.uids() == before
     assert (await group.stateful_set()).status.update_revision == revision
 
 
-async def test_an_object_of_somebody_else_is_refused_and_left_alone(operator: OperatorRelease) -> None:
+async def test_an_object_of_another_owner_is_reported_and_not_changed(operator: OperatorRelease) -> None:
     group = GroupUnderTest(operator, "taken")
     core = client.CoreV1Api(operator.api)
     foreign = names.peer_service(group.name)
@@ -151,7 +151,7 @@ async def test_an_object_of_somebody_else_is_refused_and_left_alone(operator: Op
     try:
         await group.create(replicas=1)
         refused = await group.until(
-            "says that a name is taken",
+            "reports that a name is taken",
             lambda resource: (
                 condition(resource, "Degraded") == "True"
                 and f"Service {foreign} does not belong to this group" in message(resource, "Degraded")
@@ -168,7 +168,7 @@ async def test_an_object_of_somebody_else_is_refused_and_left_alone(operator: Op
 
 
 async def _uid(group: GroupUnderTest, kind: str, name: str) -> str:
-    """ "" where there is none."""
+    """Return the uid of an object, or "" if it does not exist."""
     return await group.kubectl("get", kind, name, "--ignore-not-found", "-o", "jsonpath={.metadata.uid}")
 
 
@@ -176,12 +176,12 @@ async def _ids(group: GroupUnderTest) -> dict[str, str]:
     return {member["name"]: member["id"] for member in (await group.status())["members"]}
 
 
-async def test_what_a_webhook_overrules_is_told_and_holds_up_nothing(operator: OperatorRelease, tmp_path: Path) -> None:
-    await local_cluster()  # whose API server reaches this process
+async def test_a_change_by_a_webhook_is_reported_and_blocks_nothing(operator: OperatorRelease, tmp_path: Path) -> None:
+    await local_cluster()  # the API server must reach the webhook in this process
     group = GroupUnderTest(operator, "overruled")
-    async with processor_raised(group, "123m", tmp_path):
+    async with cpu_overridden(group, "123m", tmp_path):
         await group.create(replicas=1)
-        await group.until("says what is changed", lambda found: reason(found, "Degraded") == "ChangedOnAdmission")
+        await group.until("reports the change", lambda found: reason(found, "Degraded") == "ChangedOnAdmission")
         assert "resources.requests.cpu" in message(await group.get(), "Degraded")
         await group.scale(3)
         await group.until("has grown", lambda found: len(found["status"].get("members", ())) == 3)

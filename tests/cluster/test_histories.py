@@ -1,7 +1,7 @@
-"""What clients see of a group while its pods die, a machine loses power, members come and go, and a new version rolls.
+"""Client histories stay linearizable during pod deletions, power loss, scaling and rolling updates.
 
-Each disturbance is watched by recorded clients, several at once, who trade against each other at few prices; then two
-oracles look at the history: the log, and an order of it all that explains what the clients saw.
+Concurrent clients trade with each other in a narrow price range and record the results. One oracle compares the history
+with the log; the other searches for a linearization.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from recorded.oracles import HistoryBroken, check_black_box, check_log
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1800)]
 
 ROUNDS = pytest.mark.parametrize("rounds", [1, pytest.param(5, marks=pytest.mark.long)])
-# Of three members never two are on one node of the cluster, and five find room, too.
+# Puts three members on different cluster nodes, and still allows five members.
 EVENLY = {
     "topologySpreadConstraints": [{"topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "DoNotSchedule"}]
 }
@@ -48,8 +48,8 @@ async def test_while_each_pod_is_deleted(group: GroupUnderTest, figures: Figures
                 await group.delete_pod(name)
                 await group.replaced(name, uid)
                 await group.ready(3)
-                await recording.flows()
-    _no_lie_is_believed(recording)
+                await recording.wait_for_progress()
+    _assert_corruptions_are_detected(recording)
 
 
 @ROUNDS
@@ -59,56 +59,56 @@ async def test_while_the_leaders_node_loses_power(
     machines = await local_cluster()
     await group.ready(3)
     place = await operator.node()
-    await group.led_elsewhere(place)
+    await group.move_leader_off(place)
     async with recorded(group, figures, "the leader's node crashes", tmp_path, node=place) as recording:
         for _ in range(rounds):
-            await group.led_elsewhere(place)
-            await _lose_power_of_the_leader(group, machines, recording)
+            await group.move_leader_off(place)
+            await _crash_leader_node(group, machines, recording)
 
 
 @ROUNDS
-async def test_while_members_come_and_go(group: GroupUnderTest, figures: Figures, tmp_path: Path, rounds: int) -> None:
+async def test_during_scaling(group: GroupUnderTest, figures: Figures, tmp_path: Path, rounds: int) -> None:
     await group.ready(3)
     async with recorded(group, figures, "3, 5, 3 members", tmp_path) as recording:
         for _ in range(rounds):
             for replicas in (5, 3):
                 await group.scale(replicas)
                 await group.ready(replicas)
-                await recording.flows()
+                await recording.wait_for_progress()
             await group.until_only(3, group.pods)
 
 
 @ROUNDS
-async def test_while_it_is_rolled(group: GroupUnderTest, figures: Figures, tmp_path: Path, rounds: int) -> None:
+async def test_during_a_rolling_update(group: GroupUnderTest, figures: Figures, tmp_path: Path, rounds: int) -> None:
     await group.ready(3)
     before = await group.uids()
-    async with recorded(group, figures, "roll", tmp_path) as recording:
+    async with recorded(group, figures, "rolling update", tmp_path) as recording:
         for cpu in islice(cycle(("60m", "70m")), rounds):
             await group.change(resources={"requests": {"cpu": cpu}})
             await group.ready(3)
-            await recording.flows()
+            await recording.wait_for_progress()
     assert not set(before.values()) & set((await group.uids()).values()), "each pod was replaced"
 
 
-async def _lose_power_of_the_leader(group: GroupUnderTest, machines: LocalCluster, recording: Recording) -> None:
-    """Its node crashes, the others go on, the node comes back."""
+async def _crash_leader_node(group: GroupUnderTest, machines: LocalCluster, recording: Recording) -> None:
+    """Crash the leader's cluster node, wait for a new leader, and boot the node again."""
     leader, pods = await group.leader(), await group.pods()
     victim = pods[leader].spec.node_name
-    assert [name for name, pod in pods.items() if pod.spec.node_name == victim] == [leader], "a minority is lost"
+    assert [name for name, pod in pods.items() if pod.spec.node_name == victim] == [leader], "only the leader is lost"
     await machines.crash(victim)
     try:
-        await recording.flows()
-        await group.until("is led by another one", lambda found: found["status"]["leader"] not in (None, leader))
-        await recording.flows()
+        await recording.wait_for_progress()
+        await group.until("has a new leader", lambda found: found["status"]["leader"] not in (None, leader))
+        await recording.wait_for_progress()
     finally:
         await machines.boot(victim)
     await group.ready(3)
 
 
-def _no_lie_is_believed(recording: Recording) -> None:
-    for lie in (*BY_CLIENTS, *OF_THE_LOG):
+def _assert_corruptions_are_detected(recording: Recording) -> None:
+    for corrupt in (*BY_CLIENTS, *OF_THE_LOG):
         with pytest.raises(HistoryBroken):
-            check_log(lie(recording.history))
-    for lie in BY_CLIENTS:
+            check_log(corrupt(recording.history))
+    for corrupt in BY_CLIENTS:
         with pytest.raises(NotLinearizable):
-            check_black_box(lie(recording.history))
+            check_black_box(corrupt(recording.history))

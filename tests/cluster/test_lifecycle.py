@@ -1,4 +1,4 @@
-"""A group from the moment it is asked for: it gets ready, its members meet, orders match, and it goes again."""
+"""The lifecycle of a group: creation, bootstrap, matching orders and deletion."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 import pytest_asyncio
 
 from cluster.api import SECONDS
-from cluster.client_pod import ClientPod, idle_client, minted, service_url
+from cluster.client_pod import ClientPod, idle_client, mint_token, service_url
 from cluster.cluster_nodes import zones
 from cluster.commands import run
 from cluster.figures import Figures
@@ -23,7 +23,7 @@ from orderbook.book import Fill, Order, Side
 from orderbook.embed.network import Network
 from orderbook_operator import names
 
-# Members ask for each other before all have an address: DNS denies such a name until that answer has expired.
+# Members look each other up before all have an address. DNS caches the negative answers, so this script retries.
 RESOLVE = """
 import json, socket, sys, time
 while True:
@@ -40,7 +40,7 @@ module_loop = {"scope": "module", "loop_scope": "session"}
 
 @pytest_asyncio.fixture(**module_loop)
 async def group(operator: OperatorRelease, figures: Figures) -> AsyncIterator[GroupUnderTest]:
-    """Three members, as they came up."""
+    """Yield a new group of three members."""
     made = GroupUnderTest(operator, "fresh")
     began = time.monotonic()
     await made.create(replicas=3)
@@ -59,7 +59,7 @@ async def trader(group: GroupUnderTest) -> AsyncIterator[ClientPod]:
     await pod.remove()
 
 
-async def test_the_status_tells_who_its_members_are(group: GroupUnderTest) -> None:
+async def test_the_status_lists_the_members(group: GroupUnderTest) -> None:
     status = (await group.get())["status"]
     assert [member["name"] for member in status["members"]] == ["fresh-0", "fresh-1", "fresh-2"]
     assert sorted(member["role"] for member in status["members"]) == ["leader", "voter", "voter"]
@@ -75,7 +75,7 @@ async def test_the_status_tells_who_its_members_are(group: GroupUnderTest) -> No
     }
 
 
-async def test_the_table_of_kubectl_shows_it(group: GroupUnderTest) -> None:
+async def test_kubectl_get_shows_the_group(group: GroupUnderTest) -> None:
     header, row = (await group.kubectl("get", "obg", group.name)).splitlines()
     shown = dict(zip(header.split(), row.split(), strict=True))
     leader = await group.leader()
@@ -83,9 +83,9 @@ async def test_the_table_of_kubectl_shows_it(group: GroupUnderTest) -> None:
     assert shown == {"NAME": "fresh", "READY": "3/3", "STATUS": "Ready", "LEADER": leader}
 
 
-async def test_its_events_tell_the_story(group: GroupUnderTest) -> None:
-    told = await group.kubectl("describe", "obg", group.name)
-    events = told.partition("Events:")[2]
+async def test_events_report_the_bootstrap(group: GroupUnderTest) -> None:
+    description = await group.kubectl("describe", "obg", group.name)
+    events = description.partition("Events:")[2]
     assert "StatefulSet" in events
     assert "AllMembersUp" in events
 
@@ -104,8 +104,8 @@ async def test_the_members_are_spread_over_the_zones(group: GroupUnderTest) -> N
 async def test_the_headless_service_names_each_member(group: GroupUnderTest, trader: ClientPod) -> None:
     service = names.service_host(names.peer_service(group.name), group.namespace)
     pods = await group.pods()
-    said = await trader.run("python3", "-c", RESOLVE, *(f"{name}.{service}" for name in pods))
-    assert json.loads(said) == [pod.status.pod_ip for pod in pods.values()]
+    output = await trader.run("python3", "-c", RESOLVE, *(f"{name}.{service}" for name in pods))
+    assert json.loads(output) == [pod.status.pod_ip for pod in pods.values()]
 
 
 async def test_orders_from_a_pod_and_through_a_port_forward_match_and_an_observer_sees_the_fill(
@@ -117,8 +117,8 @@ async def test_orders_from_a_pod_and_through_a_port_forward_match_and_an_observe
     async with port_forward(group.namespace, names.client_service(group.name), names.CLIENT_PORT) as port:
         url = f"https://127.0.0.1:{port}"
         watcher, alice = [
-            await Network.connect([url], await minted(group, who, role), ca=ca, server_name=host)
-            for who, role in (("watcher", "observer"), ("alice", "trader"))
+            await Network.connect([url], await mint_token(group, subject, role), ca=ca, server_name=host)
+            for subject, role in (("watcher", "observer"), ("alice", "trader"))
         ]
         try:
             fills = watcher.streams.consume(Fill)
@@ -136,17 +136,17 @@ async def test_orders_from_a_pod_and_through_a_port_forward_match_and_an_observe
             await watcher.close()
 
 
-async def test_a_client_without_a_token_is_refused(trader: ClientPod, group: GroupUnderTest) -> None:
+async def test_a_client_without_a_token_is_rejected(trader: ClientPod, group: GroupUnderTest) -> None:
     script = (
         "import ssl, sys, urllib.request, urllib.error\n"
         "try:\n    urllib.request.urlopen(sys.argv[1], context=ssl.create_default_context(cafile=sys.argv[2]))\n"
         "except urllib.error.HTTPError as error:\n    print(error.code)"
     )
-    said = await trader.run("python3", "-c", script, f"{service_url(group)}/v1/pairs", "/etc/client/ca.crt")
-    assert said.strip() == "401"
+    output = await trader.run("python3", "-c", script, f"{service_url(group)}/v1/pairs", "/etc/client/ca.crt")
+    assert output.strip() == "401"
 
 
-async def test_a_group_that_is_deleted_takes_all_of_its_own_along(operator: OperatorRelease, figures: Figures) -> None:
+async def test_deleting_a_group_deletes_its_objects(operator: OperatorRelease, figures: Figures) -> None:
     group = GroupUnderTest(operator, "brief")
     await group.create(replicas=1)
     await group.ready(1)
@@ -159,7 +159,7 @@ async def test_a_group_that_is_deleted_takes_all_of_its_own_along(operator: Oper
     assert [name for name in left.splitlines() if not name.startswith("persistentvolumeclaim/")] == []
 
 
-async def test_the_charts_own_test_matches_an_order_in_a_throw_away_group(operator: OperatorRelease) -> None:
-    said = await run("helm", "test", RELEASE, "--namespace", operator.namespace, "--logs", seconds=400)
-    assert "smoke-test-observer: filled 5 TRY/OUT at 100" in said
-    assert "the group is deleted" in said
+async def test_helm_test_matches_an_order_in_a_temporary_group(operator: OperatorRelease) -> None:
+    output = await run("helm", "test", RELEASE, "--namespace", operator.namespace, "--logs", seconds=400)
+    assert "smoke-test-observer: filled 5 TRY/OUT at 100" in output
+    assert "the group is deleted" in output

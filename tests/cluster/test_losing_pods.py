@@ -1,4 +1,4 @@
-"""Members that die, one after another, in every way that a pod can, under load: nothing acknowledged is lost."""
+"""No acknowledged order is lost when pods are deleted, killed or suspended, or lose their cluster node."""
 
 from __future__ import annotations
 
@@ -13,18 +13,18 @@ from cluster.api import eventually
 from cluster.client_pod import ClientPod
 from cluster.cluster_nodes import kill_processes, local_cluster
 from cluster.figures import Figures
-from cluster.group_under_test import LONG, GroupUnderTest, apart, is_up, message, reason
+from cluster.group_under_test import LONG, GroupUnderTest, is_up, message, one_per_node, reason
 from cluster.operator_release import OperatorRelease
 from cluster.soak import under_load
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1200)]
-DOWN = ("MembersDown", "MemberPinned")  # the latter where volumes belong to a node of the cluster
+DOWN = ("MembersDown", "MemberPinned")  # MemberPinned if volumes are local to a cluster node
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="session")
 async def group(operator: OperatorRelease) -> AsyncIterator[GroupUnderTest]:
     made = GroupUnderTest(operator, "mortal")
-    await made.create(replicas=3, scheduling=apart(made.name))
+    await made.create(replicas=3, scheduling=one_per_node(made.name))
     await made.ready(3)
     yield made
     await made.delete()
@@ -37,7 +37,7 @@ async def test_each_pod_is_deleted_once(group: GroupUnderTest, figures: Figures)
             await group.delete_pod(name)
             await group.replaced(name, uid)
             await group.ready(3)
-            await soak.flows()
+            await soak.wait_for_progress()
     assert not set(before.values()) & set((await group.uids()).values())
 
 
@@ -51,12 +51,12 @@ async def test_the_process_of_each_pod_is_killed_once(
             await kill_processes(group.api, privileged, group.image, pod)
             await group.restarted(name, pod.status.container_statuses[0].restart_count)
             await group.ready(3)
-            await soak.flows()
-    assert await group.uids() == before, "the kubelet starts the container again, nobody makes a new pod"
-    assert _ids(await group.status()) == members, "each came back as who it was, with its volume"
+            await soak.wait_for_progress()
+    assert await group.uids() == before, "the containers restart in the same pods"
+    assert _ids(await group.status()) == members, "each member keeps its id"
 
 
-# Keeps a session whose orders end with it.
+# Places cancel-on-disconnect orders and keeps the session open.
 SESSION = """
 import asyncio, os
 from orderbook import Network, Order, Side
@@ -80,7 +80,7 @@ async def test_all_members_are_suspended_for_longer_than_a_session_lasts(
     client = ClientPod(group, "sleeper", ["python3", "-c", SESSION])
     await client.start()
     try:
-        await eventually(lambda: _says(client, "placed"), "the orders are placed", LONG)
+        await eventually(lambda: _has_logged(client, "placed"), "the orders are placed", LONG)
         pods = list((await group.pods()).values())
         for signal in ("SIGSTOP", "SIGCONT"):
             until = time.monotonic() + 15
@@ -94,7 +94,7 @@ async def test_all_members_are_suspended_for_longer_than_a_session_lasts(
         await client.remove()
 
 
-async def _says(client: ClientPod, word: str) -> bool:
+async def _has_logged(client: ClientPod, word: str) -> bool:
     return word in await client.log()
 
 
@@ -106,20 +106,20 @@ async def test_the_leaders_node_loses_power(group: GroupUnderTest, operator: Ope
     machines = await local_cluster()
     await group.ready(3)
     place = await operator.node()
-    await group.led_elsewhere(place)  # the operator and the load are there
+    await group.move_leader_off(place)  # the operator and the client must survive the crash
     leader = await group.leader()
     pods = await group.pods()
     victim = pods[leader].spec.node_name
-    assert [name for name, pod in pods.items() if pod.spec.node_name == victim] == [leader], "a minority is lost"
+    assert [name for name, pod in pods.items() if pod.spec.node_name == victim] == [leader], "only the leader is lost"
     members = _ids(await group.status())
     async with under_load(group, figures, "the leader's node crashes", node=place) as soak:
         await machines.crash(victim)
         try:
-            await soak.flows()
-            resource = await group.until("says who is down", lambda found: reason(found, "Degraded") in DOWN)
+            await soak.wait_for_progress()
+            resource = await group.until("reports a lost member", lambda found: reason(found, "Degraded") in DOWN)
             assert resource["status"]["leader"] not in (None, leader)
             assert leader in message(resource, "Degraded")
-            await soak.flows()
+            await soak.wait_for_progress()
         finally:
             await machines.boot(victim)
         await group.ready(3)

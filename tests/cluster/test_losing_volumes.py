@@ -1,4 +1,4 @@
-"""A member without its volume: another one takes its place, by itself if no data is given up by it, else by consent."""
+"""A member that loses its volume is replaced. If that would discard data, the operator waits for consent."""
 
 from __future__ import annotations
 
@@ -41,18 +41,18 @@ async def test_a_member_whose_volume_is_lost_is_replaced(group: GroupUnderTest, 
         await group.kubectl("delete", "pvc", claim, "--wait=false")
         await group.delete_pod(victim)
         await group.until(
-            "has another member in its place",
+            "has replaced the member",
             lambda resource: ids(resource["status"]).get(victim) not in (None, before[victim]),
         )
         await group.ready(3)
-        figures.note("a member lost its volume: replaced and at rest (s)", time.monotonic() - began)
+        figures.note("a member lost its volume: replaced and converged (s)", time.monotonic() - began)
     after = ids(await group.status())
     assert {name: id for name, id in after.items() if name != victim} == {
         name: id for name, id in before.items() if name != victim
     }
 
 
-async def test_a_member_whose_volume_is_an_old_copy_comes_back_as_a_new_one(
+async def test_a_member_restored_from_an_old_copy_rejoins_as_a_new_member(
     group: GroupUnderTest, figures: Figures
 ) -> None:
     before, leader = ids(await group.status()), await group.leader()
@@ -62,15 +62,15 @@ async def test_a_member_whose_volume_is_an_old_copy_comes_back_as_a_new_one(
         swap = "mv /data/member /data/today && mv /data/yesterday /data/member && kill 1"
         await group.kubectl("exec", victim, "--", "sh", "-c", swap)
         await group.until(
-            "has a new member in its place",
+            "has replaced the member",
             lambda resource: ids(resource["status"]).get(victim) not in (None, before[victim]),
         )
         await group.ready(3)
-    assert await group.leader() == leader, "the leader that knew better stayed"
+    assert await group.leader() == leader, "the leader is unchanged"
     assert "aside-0001" in (await group.kubectl("exec", victim, "--", "ls", "/data/member")).split()
 
 
-async def test_the_only_copy_of_the_data_stays_as_long_as_its_pod_and_the_status_says_how_to_save_it(
+async def test_the_only_copy_of_the_data_is_kept_and_the_status_explains_how_to_save_it(
     operator: OperatorRelease,
 ) -> None:
     group = GroupUnderTest(operator, "single")
@@ -78,12 +78,12 @@ async def test_the_only_copy_of_the_data_stays_as_long_as_its_pod_and_the_status
     await group.ready(1)
     lone = ids(await group.status())
     await group.kubectl("delete", "pvc", names.claim(group.name, 0), "--wait=false")
-    told = await group.until("is at risk", lambda found: reason(found, "Degraded") == "VolumeAtRisk")
-    step, after = message(told, "Degraded").partition(": kubectl ")[2].split(", and ", 1)
+    at_risk = await group.until("is at risk", lambda found: reason(found, "Degraded") == "VolumeAtRisk")
+    step, after = message(at_risk, "Degraded").partition(": kubectl ")[2].split(", and ", 1)
     assert after == "delete the pod when all members are up"
     await run("kubectl", *shlex.split(step))
     await group.until("has grown", lambda found: len(found["status"].get("members", ())) == 3)
-    await group.until("is whole", lambda found: condition(found, "Ready") == "True")
+    await group.until("is ready", lambda found: condition(found, "Ready") == "True")
     assert ids(await group.status())["single-0"] == lone["single-0"]
     await group.delete_pod("single-0")
     await group.until(
@@ -93,21 +93,21 @@ async def test_the_only_copy_of_the_data_stays_as_long_as_its_pod_and_the_status
     await group.delete()
 
 
-async def test_a_cluster_node_that_is_gone_for_good(
+async def test_a_member_on_a_lost_cluster_node_is_replaced_after_consent(
     group: GroupUnderTest, operator: OperatorRelease, figures: Figures
 ) -> None:
-    """The status says what to do, word for word; done, the member comes back elsewhere, as another one."""
+    """The test runs the exact commands that the status recommends."""
     machines = await local_cluster()
     await group.ready(3)
     before, place = ids(await group.status()), await operator.node()
     pods = await group.pods()
     victim = next(name for name, pod in sorted(pods.items()) if pod.spec.node_name != place)
     machine = pods[victim].spec.node_name
-    async with under_load(group, figures, "a cluster node is gone for good", node=place):
+    async with under_load(group, figures, "a cluster node is lost permanently", node=place):
         await machines.crash(machine)
         try:
             pinned = await group.until(
-                "says that a member is pinned", lambda resource: reason(resource, "Degraded") == "MemberPinned"
+                "reports that a member is pinned", lambda resource: reason(resource, "Degraded") == "MemberPinned"
             )
             assert condition(pinned, "Quorate") == "True"
             step = f"kubectl delete node {machine}"
@@ -116,17 +116,17 @@ async def test_a_cluster_node_that_is_gone_for_good(
             began = time.monotonic()
             await run(*shlex.split(step))
             gone = await group.until(
-                "says that the node is gone",
+                "reports that the node is gone",
                 lambda resource: f"{machine}, which is gone" in message(resource, "Degraded"),
             )
             assert step not in message(gone, "Degraded")
             await run(*_command(message(gone, "Degraded"), "kubectl annotate "))
             await group.until(
-                "has another member in its place",
+                "has replaced the member",
                 lambda resource: ids(resource["status"]).get(victim) not in (None, before[victim]),
             )
             await group.ready(3)
-            figures.note("a cluster node is gone: deleted, replaced and at rest (s)", time.monotonic() - began)
+            figures.note("a cluster node is gone: deleted, replaced and converged (s)", time.monotonic() - began)
         finally:
             await machines.boot(machine)
     after = ids(await group.status())
@@ -139,7 +139,7 @@ async def test_a_cluster_node_that_is_gone_for_good(
 
 
 def _command(text: str, beginning: str) -> list[str]:
-    """The command in a sentence: it ends with the sentence."""
+    """Extract the command that starts with ``beginning`` and runs to the next semicolon or the end of the text."""
     return shlex.split(text[text.index(beginning) :].partition(";")[0])
 
 

@@ -1,4 +1,4 @@
-"""What happens to one namespace does no harm to groups in others."""
+"""Deleting one watched namespace does not affect groups in the others."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ from cluster.api import SECONDS, eventually
 from cluster.commands import attempt, run
 from cluster.evidence import evidence
 from cluster.group_under_test import GroupUnderTest
-from cluster.operator_release import METRICS_PORT, OperatorRelease, installed, made_namespace
+from cluster.operator_release import METRICS_PORT, OperatorRelease, installed, temporary_namespace
 from orderbook_operator import names
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 
 
-async def test_a_deleted_namespace_blinds_the_operator_for_no_other(session_api: ApiClient, image: str) -> None:
-    async with made_namespace(session_api) as lost, installed(session_api, image) as operator:
+async def test_other_namespaces_are_still_watched_after_one_is_deleted(session_api: ApiClient, image: str) -> None:
+    async with temporary_namespace(session_api) as lost, installed(session_api, image) as operator:
         try:
             await _lose(operator, lost)
         except Exception as error:
@@ -34,11 +34,11 @@ async def _lose(operator: OperatorRelease, lost: str) -> None:
     await run("kubectl", "delete", "namespace", lost)
     pod = await _restarted(operator)
 
-    async def says_which() -> bool:
+    async def names_lost_namespace() -> bool:
         why = await _why_not_ready(operator, pod)
         return f"watch of the namespace {lost}: " in why and f"the namespace {operator.namespace}: " not in why
 
-    await eventually(says_which, "the operator isn't ready, and names the namespace that was lost")
+    await eventually(names_lost_namespace, "the operator isn't ready, and names the namespace that was lost")
     await fresh.create(replicas=1)
     await fresh.ready(1)
     service = names.peer_service(steady.name)
@@ -47,14 +47,14 @@ async def _lose(operator: OperatorRelease, lost: str) -> None:
     async def is_back() -> bool:
         return (await attempt("kubectl", "get", "service", service, f"--namespace={steady.namespace}")).code == 0
 
-    await eventually(is_back, "a deleted Service is made again at once")
+    await eventually(is_back, "a deleted Service is recreated promptly")
     await run("kubectl", "create", "namespace", lost)
-    await operator.configure(*both)  # makes the Role again, and waits until the operator is ready
-    assert [one.metadata.name for one in await operator.pods()] == [pod], "it was ready again without a restart"
+    await operator.configure(*both)  # recreates the Role and waits until the operator is ready
+    assert [one.metadata.name for one in await operator.pods()] == [pod], "the operator recovers in the same pod"
 
 
 async def _restarted(operator: OperatorRelease) -> str:
-    """The name of the operator's new pod, once it runs."""
+    """Delete the operator's pod, wait for its replacement, and return the new name."""
     [old] = await operator.pods()
     core = client.CoreV1Api(operator.api)
     await core.delete_namespaced_pod(old.metadata.name, operator.namespace, _request_timeout=SECONDS)
@@ -65,12 +65,12 @@ async def _restarted(operator: OperatorRelease) -> str:
         found[:] = [pod.metadata.name for pod in pods if (pod.status.container_statuses or [None])[0] is not None]
         return len(found) == 1
 
-    await eventually(runs, "another pod of the operator")
+    await eventually(runs, "the operator has a new pod")
     return found[0]
 
 
 async def _why_not_ready(operator: OperatorRelease, pod: str) -> str:
-    """What its probe answers; "" if it is ready, or can't be asked yet."""
+    """Return the error of the readiness probe, or "" if the probe succeeds."""
     core = client.CoreV1Api(operator.api)
     try:
         await core.connect_get_namespaced_pod_proxy_with_path(

@@ -1,4 +1,4 @@
-"""Each builder against a real API server: what is applied is what is read back, and what others did to it is found.
+"""Manifests are read back unchanged from a real API server, and external changes are detected.
 
 No pod is started: the StatefulSets here have no replicas, or no service account.
 """
@@ -100,7 +100,7 @@ def group(namespace: str, spec: Mapping[str, Any]) -> OrderBookGroup:
 
 
 def unowned(manifest: Mapping[str, Any]) -> dict[str, Any]:
-    """Without the owner, whom this API server doesn't know: the garbage collector would remove what is his."""
+    """Remove the owner reference. The owner does not exist, so the garbage collector would delete the object."""
     changed = copy.deepcopy(dict(manifest))
     del changed["metadata"]["ownerReferences"]
     return changed
@@ -134,7 +134,7 @@ class Objects:
         return dict(found.to_dict())
 
     async def reclaim(self, manifest: Mapping[str, Any]) -> None:
-        """Again when a controller wrote its status in between."""
+        """Take over all fields. Retry if a controller updates the status concurrently."""
 
         async def is_done() -> bool:
             try:
@@ -170,7 +170,7 @@ async def objects(api: ApiClient, namespace: str) -> AsyncIterator[Objects]:
 
 
 def rendered(of: OrderBookGroup) -> list[dict[str, Any]]:
-    """All but the ServiceMonitor, whose kind this API server need not know."""
+    """Return the manifests, except for the ServiceMonitor, because its CRD may not be installed."""
     budgets = [budget for voters in (2, 3) if (budget := manifests.disruption_budget(of, voters)) is not None]
     return [
         manifests.peer_service(of),
@@ -183,7 +183,7 @@ def rendered(of: OrderBookGroup) -> list[dict[str, Any]]:
 
 
 @pytest.mark.parametrize("spec", SPECS.values(), ids=SPECS)
-async def test_what_is_applied_is_read_back_without_a_difference(objects: Objects, spec: dict[str, Any]) -> None:
+async def test_applied_manifests_are_read_back_without_drift(objects: Objects, spec: dict[str, Any]) -> None:
     for manifest in map(unowned, rendered(group(objects.namespace, spec))):
         await objects.apply(manifest)
         live = await objects.get(manifest)
@@ -193,8 +193,8 @@ async def test_what_is_applied_is_read_back_without_a_difference(objects: Object
         assert drift(manifest, again) is None, manifest["kind"]
 
 
-async def test_the_pods_are_taken_by_the_restricted_profile(objects: Objects) -> None:
-    """The test's namespace enforces it. What the spec names and isn't there (a priority class) is left out."""
+async def test_pods_satisfy_the_restricted_profile(objects: Objects) -> None:
+    """The namespace enforces the profile. The priority class is omitted because it does not exist."""
     spec = {**FULL, "scheduling": {**FULL["scheduling"]}}
     del spec["scheduling"]["priorityClassName"]
     of = group(objects.namespace, spec)
@@ -211,7 +211,7 @@ async def test_the_pods_are_taken_by_the_restricted_profile(objects: Objects) ->
     assert live["spec"]["containers"][0]["env"][0]["name"] == "ORDERBOOK_NAME"
 
 
-async def test_a_part_of_the_spec_that_goes_is_removed(objects: Objects) -> None:
+async def test_a_field_removed_from_the_spec_is_removed_from_the_object(objects: Objects) -> None:
     before, after = (unowned(manifests.client_service(group(objects.namespace, spec))) for spec in (FULL, {}))
     await objects.apply(before)
     found = drift(after, await objects.get(after))
@@ -233,7 +233,7 @@ EDITS: dict[str, tuple[tuple[str, ...], str]] = {
 
 
 @pytest.mark.parametrize(("command", "field"), EDITS.values(), ids=EDITS)
-async def test_what_others_do_to_it_is_found_and_undone(
+async def test_external_changes_are_detected_and_reverted(
     objects: Objects, kubectl: Kubectl, command: tuple[str, ...], field: str
 ) -> None:
     manifest = unowned(manifests.stateful_set(group(objects.namespace, {}), "example.com/orderbook:0", 0))
@@ -252,7 +252,7 @@ async def test_what_others_do_to_it_is_found_and_undone(
 @pytest.mark.parametrize(
     "command", [("annotate", "statefulset/eth", "example.com/note=x"), ("label", "statefulset/eth", "team=x")]
 )
-async def test_notes_of_others_are_left_alone(
+async def test_additional_labels_and_annotations_are_not_drift(
     objects: Objects, kubectl: Callable[..., str], command: tuple[str, ...]
 ) -> None:
     manifest = unowned(manifests.stateful_set(group(objects.namespace, {}), "example.com/orderbook:0", 0))
@@ -261,8 +261,8 @@ async def test_notes_of_others_are_left_alone(
     assert drift(manifest, await objects.get(manifest)) is None
 
 
-async def test_a_created_object_is_reclaimed_from_its_creator_who_was_us(objects: Objects) -> None:
-    """A POST and an apply of the same manager are two entries; fields that only the first holds would stay."""
+async def test_fields_set_by_the_operators_own_create_are_reclaimed(objects: Objects) -> None:
+    """A POST and an apply have separate managedFields entries. Fields owned only by the POST would remain."""
     before, after = (unowned(manifests.client_service(group(objects.namespace, spec))) for spec in (FULL, {}))
     await objects.create(before)
     found = drift(after, await objects.get(after))

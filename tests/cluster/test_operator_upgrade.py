@@ -1,5 +1,7 @@
-"""An operator that renders other pods than its predecessor did: groups whose spec names no image run the operator's, so
-the same image under another name is such an upgrade."""
+"""An operator upgrade that changes the pod template.
+
+Groups without ``spec.image`` run the operator's image, so the test upgrades to the same image under another name.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +16,7 @@ from kubernetes.aio.client import ApiClient, V1Pod
 from cluster.api import SECONDS, eventually
 from cluster.evidence import evidence
 from cluster.figures import Figures
-from cluster.group_under_test import LONG, LOOK_SECONDS, GroupUnderTest, is_up, reason
+from cluster.group_under_test import LONG, POLL_SECONDS, GroupUnderTest, is_up, reason
 from cluster.operator_release import OperatorRelease, installed
 from cluster.soak import under_load
 from orderbook_operator import names
@@ -24,17 +26,20 @@ pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(180
 
 
 @dataclass
-class Turns:
-    """Whose pods were replaced when. ``rolling`` are the groups of which at one look some pods were replaced, or on
-    their way out, and not all of the new ones had been ready yet; ``order`` is that in which they began."""
+class Updates:
+    """The rolling updates of several groups.
+
+    An update lasts from the deletion of the first pod until all new pods have been ready. ``order`` lists the groups by
+    the start of their update. ``most_rolling`` is the largest set of groups that were updating in a single poll.
+    """
 
     order: list[str] = field(default_factory=list)
     most_rolling: tuple[str, ...] = ()
-    reasons: set[tuple[str, str]] = field(default_factory=set)  # (group, why its condition Progressing is as it is)
-    _ready: set[str] = field(default_factory=set)  # the uids of pods that have been
+    reasons: set[tuple[str, str]] = field(default_factory=set)  # (group, reason of its Progressing condition)
+    _ready: set[str] = field(default_factory=set)  # uids of pods that have been ready
 
-    def look(self, before: dict[str, dict[str, str]], pods: list[V1Pod]) -> None:
-        """``before``: the uids of each group's pods, by name. ``pods`` are those of one moment."""
+    def poll(self, before: dict[str, dict[str, str]], pods: list[V1Pod]) -> None:
+        """Record one poll of ``pods``. ``before`` has the initial pod uids by group and pod name."""
         self._ready |= {pod.metadata.uid for pod in pods if is_up(pod)}
         rolling = []
         for group, old in before.items():
@@ -50,24 +55,24 @@ class Turns:
 
 
 @asynccontextmanager
-async def turns_watched(groups: list[GroupUnderTest]) -> AsyncIterator[Turns]:
-    """Look at the groups again and again while the block lasts."""
-    turns = Turns()
+async def updates_watched(groups: list[GroupUnderTest]) -> AsyncIterator[Updates]:
+    """Poll the groups during the block."""
+    updates = Updates()
     before = {group.name: await group.uids() for group in groups}
     selector = f"{names.GROUP_LABEL} in ({', '.join(before)})"
 
-    async def look() -> None:
+    async def poll() -> None:
         while True:
             of = groups[0]
             found = await of.core.list_namespaced_pod(of.namespace, label_selector=selector, _request_timeout=SECONDS)
-            turns.look(before, found.items)
+            updates.poll(before, found.items)
             for group in groups:
-                turns.reasons.add((group.name, reason(await group.get(), "Progressing")))
-            await asyncio.sleep(LOOK_SECONDS)
+                updates.reasons.add((group.name, reason(await group.get(), "Progressing")))
+            await asyncio.sleep(POLL_SECONDS)
 
-    watching = asyncio.create_task(look())
+    watching = asyncio.create_task(poll())
     try:
-        yield turns
+        yield updates
         if watching.done():
             watching.result()
     finally:
@@ -75,8 +80,8 @@ async def turns_watched(groups: list[GroupUnderTest]) -> AsyncIterator[Turns]:
         await asyncio.gather(watching, return_exceptions=True)
 
 
-@pytest.mark.long  # two groups are made, and rolled one after the other
-async def test_an_upgrade_rolls_one_group_at_a_time(session_api: ApiClient, image: str, figures: Figures) -> None:
+@pytest.mark.long  # creates two groups and updates them in sequence
+async def test_an_upgrade_updates_one_group_at_a_time(session_api: ApiClient, image: str, figures: Figures) -> None:
     async with installed(session_api, image) as release:
         try:
             await _upgraded_under_load(release, figures)
@@ -94,18 +99,18 @@ async def _upgraded_under_load(release: OperatorRelease, figures: Figures) -> No
     pods = await groups[0].pods()
     same_image = next(iter(pods.values())).status.container_statuses[0].image_id
     repository, _, tag = same_image.rpartition(":")
-    async with under_load(groups[0], figures, "upgrade of the operator, with a roll"), turns_watched(groups) as turns:
+    async with under_load(groups[0], figures, "operator upgrade, rolling update"), updates_watched(groups) as updates:
         await release.configure(f"image.repository={repository}", f"image.tag={tag}")
         for group in groups:
             await _runs(group, same_image)
             await group.ready(3)
-    assert len(turns.most_rolling) == 1, f"rolled at one time: {turns.most_rolling}"
-    assert sorted(turns.order) == ["one", "other"], "both were rolled"
-    assert (turns.order[1], Reason.UPGRADE_QUEUED.value) in turns.reasons, turns.reasons
+    assert len(updates.most_rolling) == 1, f"updated concurrently: {updates.most_rolling}"
+    assert sorted(updates.order) == ["one", "other"], "both groups were updated"
+    assert (updates.order[1], Reason.UPGRADE_QUEUED.value) in updates.reasons, updates.reasons
 
 
 async def _runs(group: GroupUnderTest, image: str) -> None:
-    async def all_do() -> bool:
+    async def all_updated() -> bool:
         return {pod.spec.containers[0].image for pod in (await group.pods()).values()} == {image}
 
-    await eventually(all_do, f"all pods of {group.name} run {image}", LONG, LOOK_SECONDS)
+    await eventually(all_updated, f"all pods of {group.name} run {image}", LONG, POLL_SECONDS)

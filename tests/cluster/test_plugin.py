@@ -1,4 +1,4 @@
-"""``kubectl orderbook`` against a real group: everything that it shows and does, through real port-forwards."""
+"""The commands of ``kubectl orderbook``, with a real group and real port-forwards."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ import yaml
 from kubernetes.aio import client
 
 from cluster.api import SECONDS
-from cluster.commands import Ended, attempt, run
+from cluster.commands import CommandResult, attempt, run
 from cluster.group_under_test import LONG, GroupUnderTest
 from cluster.operator_release import RELEASE, OperatorRelease
 from orderbook_operator import names
@@ -39,28 +39,28 @@ async def group(operator: OperatorRelease) -> AsyncIterator[GroupUnderTest]:
     await made.delete()
 
 
-async def plugin(group: GroupUnderTest, command: str, *arguments: str, **extra: str) -> Ended:
-    """``kubectl orderbook COMMAND plugged ...`` as a user types it."""
+async def plugin(group: GroupUnderTest, command: str, *arguments: str, **extra: str) -> CommandResult:
+    """Run ``kubectl orderbook COMMAND GROUP ...``."""
     options = (f"--namespace={group.namespace}", *arguments)
     return await attempt("kubectl", "orderbook", command, group.name, *options, extra={**PATH, **extra}, seconds=LONG)
 
 
 async def answer(group: GroupUnderTest, command: str, *arguments: str, **extra: str) -> Any:
-    """The JSON of a command that must succeed."""
+    """Run a command that must succeed, and return its JSON output."""
     ended = await plugin(group, command, "--json", *arguments, **extra)
     assert ended.code == 0, ended.out + ended.errors
     return json.loads(ended.out)
 
 
-async def test_status_tells_members_roles_lag_and_zones(group: GroupUnderTest) -> None:
-    told = await answer(group, "status")
-    assert told["ready"] and told["problems"] == {}
-    assert [member["name"] for member in told["members"]] == [f"plugged-{ordinal}" for ordinal in range(3)]
-    assert sorted(member["role"] for member in told["members"]) == ["leader", "voter", "voter"]
-    assert all(isinstance(member["lag"], int) and member["phase"] == "online" for member in told["members"])
-    assert {member["zone"] for member in told["members"]} == {m["zone"] for m in (await group.status())["members"]}
+async def test_status_shows_members_roles_lag_and_zones(group: GroupUnderTest) -> None:
+    output = await answer(group, "status")
+    assert output["ready"] and output["problems"] == {}
+    assert [member["name"] for member in output["members"]] == [f"plugged-{ordinal}" for ordinal in range(3)]
+    assert sorted(member["role"] for member in output["members"]) == ["leader", "voter", "voter"]
+    assert all(isinstance(member["lag"], int) and member["phase"] == "online" for member in output["members"])
+    assert {member["zone"] for member in output["members"]} == {m["zone"] for m in (await group.status())["members"]}
     shown = (await plugin(group, "status")).out
-    assert f"leader {told['leader']}" in shown and "AllMembersUp" in shown
+    assert f"leader {output['leader']}" in shown and "AllMembersUp" in shown
 
 
 async def test_orders_are_placed_listed_matched_and_cancelled(group: GroupUnderTest) -> None:
@@ -78,7 +78,7 @@ async def test_orders_are_placed_listed_matched_and_cancelled(group: GroupUnderT
     assert cancelled.code == 0 and f"cancelled {id} ask" in cancelled.out
 
 
-async def test_what_the_group_refuses_has_the_exit_code_of_orderbook(group: GroupUnderTest) -> None:
+async def test_rejections_have_the_same_exit_codes_as_in_orderbook(group: GroupUnderTest) -> None:
     rejected = await plugin(group, "cancel", "77")
     assert rejected.code == 1, rejected.out
     off_tick = await plugin(group, "place", "bid", PAIR, "1", "3000.001")
@@ -95,7 +95,7 @@ async def test_watch_shows_fills_as_they_happen(group: GroupUnderTest) -> None:
     try:
         async with asyncio.timeout(SECONDS):
             while "book" not in json.loads(await watching.stdout.readline()):
-                pass  # the leader may be known before
+                pass  # a line about the leader may come first
             for side, trader in (("ask", "alice"), ("bid", "bob")):
                 await answer(group, "place", side, PAIR, "1", "2900", "--trader", trader)
             fill: Any = None
@@ -107,7 +107,7 @@ async def test_watch_shows_fills_as_they_happen(group: GroupUnderTest) -> None:
         await watching.wait()
 
 
-async def test_the_leadership_goes_where_it_is_asked_to_and_nodes_write_snapshots(group: GroupUnderTest) -> None:
+async def test_leader_transfer_and_snapshots(group: GroupUnderTest) -> None:
     status = await answer(group, "status")
     other = next(member["name"] for member in status["members"] if member["role"] == "voter")
     assert await answer(group, "transfer-leader", other) == {"leader": other}
@@ -123,14 +123,14 @@ async def test_a_pair_is_halted_and_resumed(group: GroupUnderTest) -> None:
     assert (await plugin(group, "resume", PAIR)).code == 0
 
 
-async def test_top_tells_what_each_node_does(group: GroupUnderTest) -> None:
+async def test_top_shows_the_activity_of_each_node(group: GroupUnderTest) -> None:
     rows = await answer(group, "top", "--once", "--interval", "0.5")
     assert [row["name"] for row in rows] == [f"plugged-{ordinal}" for ordinal in range(3)]
     assert all(row["ready"] and row["orders"] is not None and row["problem"] == "" for row in rows)
-    assert sum(row["lag"] is not None for row in rows) == 2, "of the followers, by the leader"
+    assert sum(row["lag"] is not None for row in rows) == 2, "the leader reports the lag of both followers"
 
 
-async def test_a_token_allows_what_its_role_does(group: GroupUnderTest) -> None:
+async def test_a_token_has_the_permissions_of_its_role(group: GroupUnderTest) -> None:
     tokens = {}
     for role in ("trader", "observer"):
         tokens[role] = (await answer(group, "token", "--subject", "carol", "--role", role, "--ttl", "10m"))["token"]
@@ -140,8 +140,8 @@ async def test_a_token_allows_what_its_role_does(group: GroupUnderTest) -> None:
     assert refused.code == 1, refused.out
 
 
-async def test_a_way_in_that_is_kept_open_outlives_the_leader_s_pod(group: GroupUnderTest) -> None:
-    """orderbook itself through ``connect``; its own ledger tells whether anything that was acknowledged is lost."""
+async def test_connect_survives_the_deletion_of_the_leaders_pod(group: GroupUnderTest) -> None:
+    """``orderbook soak`` runs through ``connect`` and checks that no acknowledged order is lost."""
     await group.ready(3)
     leader = await group.leader()
     uid = (await group.uids())[leader]
@@ -168,7 +168,7 @@ async def _orders_flow(group: GroupUnderTest) -> None:
             return
 
 
-async def test_a_diagnosis_holds_what_a_report_needs_and_no_secret(group: GroupUnderTest, tmp_path: Path) -> None:
+async def test_diagnose_collects_the_expected_files_and_no_secrets(group: GroupUnderTest, tmp_path: Path) -> None:
     file = tmp_path / "report.tar.gz"
     ended = await plugin(group, "diagnose", "--file", str(file), "--operator-namespace", group.namespace)
     assert ended.code == 0, ended.errors
@@ -179,7 +179,7 @@ async def test_a_diagnosis_holds_what_a_report_needs_and_no_secret(group: GroupU
     for pod in (f"plugged-{ordinal}" for ordinal in range(3)):
         wanted |= {f"nodes/{pod}/group.json", f"nodes/{pod}/metrics.txt", f"logs/{pod}.node.log"}
     assert wanted <= set(texts), ended.errors
-    assert any(name.startswith(f"logs/{RELEASE}") for name in texts), "the operator's"
+    assert any(name.startswith(f"logs/{RELEASE}") for name in texts), "the operator's log is included"
     for secret in ("identity", "authority", "credentials"):
         data = await group.secret(f"{group.name}-{secret}")
         assert set(json.loads(texts[f"secrets/{group.name}-{secret}.json"])["keys"]) == set(data)
@@ -194,8 +194,8 @@ async def test_a_diagnosis_holds_what_a_report_needs_and_no_secret(group: GroupU
 
 
 @pytest_asyncio.fixture(**module_loop)
-async def onlooker(group: GroupUnderTest, tmp_path_factory: pytest.TempPathFactory) -> str:
-    """A kubeconfig of somebody who may look at groups, and at nothing else."""
+async def viewer(group: GroupUnderTest, tmp_path_factory: pytest.TempPathFactory) -> str:
+    """Return the kubeconfig of an account that may only read groups."""
     rbac, core = client.RbacAuthorizationV1Api(group.api), client.CoreV1Api(group.api)
     name, namespace = "onlooker", group.namespace
     rule = {"apiGroups": [names.API_GROUP], "resources": [names.PLURAL], "verbs": ["get", "list"]}
@@ -213,17 +213,17 @@ async def onlooker(group: GroupUnderTest, tmp_path_factory: pytest.TempPathFacto
     return str(file)
 
 
-async def test_who_may_not_read_secrets_sees_the_status_of_the_resource(group: GroupUnderTest, onlooker: str) -> None:
-    ended = await plugin(group, "status", "--json", KUBECONFIG=onlooker)
-    told = json.loads(ended.out)
-    assert [member["name"] for member in told["members"]] == [f"plugged-{ordinal}" for ordinal in range(3)]
-    assert "forbidden" in told["problems"]["nodes"] and "forbidden" in told["problems"]["pods"]
+async def test_without_access_to_secrets_status_shows_the_resource(group: GroupUnderTest, viewer: str) -> None:
+    ended = await plugin(group, "status", "--json", KUBECONFIG=viewer)
+    output = json.loads(ended.out)
+    assert [member["name"] for member in output["members"]] == [f"plugged-{ordinal}" for ordinal in range(3)]
+    assert "forbidden" in output["problems"]["nodes"] and "forbidden" in output["problems"]["pods"]
 
 
-async def test_who_may_not_read_the_authority_gets_no_token_and_is_told_what_is_missing(
-    group: GroupUnderTest, onlooker: str
+async def test_without_access_to_the_authority_token_names_the_missing_permission(
+    group: GroupUnderTest, viewer: str
 ) -> None:
-    ended = await plugin(group, "token", "--subject", "mallory", KUBECONFIG=onlooker)
+    ended = await plugin(group, "token", "--subject", "mallory", KUBECONFIG=viewer)
     assert (ended.code, ended.out) == (1, "")
     assert f"permission to get the Secret {group.namespace}/plugged-authority" in ended.errors
 
@@ -232,16 +232,16 @@ async def test_who_may_not_read_the_authority_gets_no_token_and_is_told_what_is_
 
 
 async def test_a_smoke_test_from_outside_matches_an_order_and_leaves_nothing(operator: OperatorRelease) -> None:
-    told = await run(
+    output = await run(
         *("kubectl", "orderbook", "smoke-test", "tried", f"--namespace={operator.namespace}", "--timeout", "600s"),
         extra=PATH,
         seconds=LONG,
     )
-    assert "smoke-test-observer: filled 5 TRY/OUT at 100" in told
+    assert "smoke-test-observer: filled 5 TRY/OUT at 100" in output
     left = await run("kubectl", f"--namespace={operator.namespace}", "get", "obg,sts,svc,secrets,pvc", "--output=name")
     assert "tried" not in left
 
 
-async def test_the_chart_s_own_test_places_an_order_with_few_rights(operator: OperatorRelease) -> None:
-    told = await run("helm", "test", RELEASE, "--namespace", operator.namespace, "--logs", seconds=LONG)
-    assert "smoke-test-observer: filled 5 TRY/OUT at 100" in told
+async def test_helm_test_places_an_order_with_limited_permissions(operator: OperatorRelease) -> None:
+    output = await run("helm", "test", RELEASE, "--namespace", operator.namespace, "--logs", seconds=LONG)
+    assert "smoke-test-observer: filled 5 TRY/OUT at 100" in output

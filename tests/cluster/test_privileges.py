@@ -1,4 +1,4 @@
-"""What the operator may do, asked of the API server; and that pods need no more than the ``restricted`` profile."""
+"""The operator has only the permissions that it needs, and all pods satisfy the ``restricted`` profile."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from kubernetes.aio.client import ApiClient
 from cluster.api import SECONDS
 from cluster.group_under_test import GroupUnderTest
 from cluster.operator_release import RELEASE, OperatorRelease, installed
-from cluster.rights import Ask, may
+from cluster.permissions import Permission, may
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 
@@ -20,65 +20,69 @@ ELSEWHERE = "default"
 CLUSTER = ""
 
 
-NEVER = [
-    *(Ask(verb, "secrets") for verb in ("list", "watch", "patch", "deletecollection")),
-    Ask("create", "pods"),
-    Ask("create", "pods/exec"),
-    Ask("create", "pods/portforward"),
-    Ask("get", "pods/log"),
-    Ask("create", "serviceaccounts/token"),
-    *(Ask(verb, "persistentvolumeclaims") for verb in ("create", "deletecollection")),
-    Ask("deletecollection", "pods"),
-    Ask("create", "orderbookgroups.orderbook.dev"),
-    Ask("delete", "orderbookgroups.orderbook.dev"),
-    *(Ask(verb, "roles.rbac.authorization.k8s.io") for verb in ("create", "patch", "bind", "escalate")),
-    Ask("create", "rolebindings.rbac.authorization.k8s.io"),
-    *(Ask(verb, "leases.coordination.k8s.io", "of-somebody-else") for verb in ("get", "update")),
-    *(Ask(verb, "configmaps") for verb in ("get", "create")),
-    *(Ask(verb, "deployments.apps") for verb in ("get", "patch")),
+DENIED = [
+    *(Permission(verb, "secrets") for verb in ("list", "watch", "patch", "deletecollection")),
+    Permission("create", "pods"),
+    Permission("create", "pods/exec"),
+    Permission("create", "pods/portforward"),
+    Permission("get", "pods/log"),
+    Permission("create", "serviceaccounts/token"),
+    *(Permission(verb, "persistentvolumeclaims") for verb in ("create", "deletecollection")),
+    Permission("deletecollection", "pods"),
+    Permission("create", "orderbookgroups.orderbook.dev"),
+    Permission("delete", "orderbookgroups.orderbook.dev"),
+    *(Permission(verb, "roles.rbac.authorization.k8s.io") for verb in ("create", "patch", "bind", "escalate")),
+    Permission("create", "rolebindings.rbac.authorization.k8s.io"),
+    *(Permission(verb, "leases.coordination.k8s.io", "of-somebody-else") for verb in ("get", "update")),
+    *(Permission(verb, "configmaps") for verb in ("get", "create")),
+    *(Permission(verb, "deployments.apps") for verb in ("get", "patch")),
 ]
-NEVER_OF_THE_CLUSTER = [
-    *(Ask(verb, "nodes") for verb in ("list", "watch", "patch", "delete")),
-    *(Ask(verb, "namespaces") for verb in ("get", "list")),
-    *(Ask(verb, "persistentvolumes") for verb in ("list", "watch", "patch", "delete")),
-    Ask("list", "customresourcedefinitions.apiextensions.k8s.io"),
-    Ask("create", "clusterrolebindings.rbac.authorization.k8s.io"),
+DENIED_CLUSTER_WIDE = [
+    *(Permission(verb, "nodes") for verb in ("list", "watch", "patch", "delete")),
+    *(Permission(verb, "namespaces") for verb in ("get", "list")),
+    *(Permission(verb, "persistentvolumes") for verb in ("list", "watch", "patch", "delete")),
+    Permission("list", "customresourcedefinitions.apiextensions.k8s.io"),
+    Permission("create", "clusterrolebindings.rbac.authorization.k8s.io"),
 ]
-OF_ITS_WORK = [
-    Ask("watch", "orderbookgroups.orderbook.dev"),
-    Ask("patch", "orderbookgroups.orderbook.dev/status"),
-    Ask("get", "secrets"),
-    Ask("create", "pods/eviction"),
-    Ask("delete", "persistentvolumeclaims"),
-    Ask("patch", "statefulsets.apps"),
-    Ask("update", "leases.coordination.k8s.io", RELEASE),
+REQUIRED = [
+    Permission("watch", "orderbookgroups.orderbook.dev"),
+    Permission("patch", "orderbookgroups.orderbook.dev/status"),
+    Permission("get", "secrets"),
+    Permission("create", "pods/eviction"),
+    Permission("delete", "persistentvolumeclaims"),
+    Permission("patch", "statefulsets.apps"),
+    Permission("update", "leases.coordination.k8s.io", RELEASE),
 ]
 
 
-def _told(ask: Ask) -> str:
-    return " ".join(part for part in ask if part)
+def _test_id(permission: Permission) -> str:
+    return " ".join(part for part in permission if part)
 
 
-@pytest.mark.parametrize("ask", NEVER, ids=_told)
-async def test_it_may_not(operator: OperatorRelease, ask: Ask) -> None:
-    assert not await may(operator, ask, operator.namespace)
+@pytest.mark.parametrize("permission", DENIED, ids=_test_id)
+async def test_unneeded_permissions_are_denied_in_the_namespace(
+    operator: OperatorRelease, permission: Permission
+) -> None:
+    assert not await may(operator, permission, operator.namespace)
 
 
-@pytest.mark.parametrize("ask", NEVER_OF_THE_CLUSTER, ids=_told)
-async def test_it_may_not_in_the_cluster(operator: OperatorRelease, ask: Ask) -> None:
-    assert not await may(operator, ask, CLUSTER)
+@pytest.mark.parametrize("permission", DENIED_CLUSTER_WIDE, ids=_test_id)
+async def test_unneeded_permissions_are_denied_cluster_wide(operator: OperatorRelease, permission: Permission) -> None:
+    assert not await may(operator, permission, CLUSTER)
 
 
-@pytest.mark.parametrize("ask", OF_ITS_WORK, ids=_told)
-async def test_what_it_may_in_its_namespace_it_may_not_elsewhere(operator: OperatorRelease, ask: Ask) -> None:
-    assert await may(operator, ask, operator.namespace)
-    assert not await may(operator, ask, ELSEWHERE)
-    assert not await may(operator, ask, CLUSTER)
+@pytest.mark.parametrize("permission", REQUIRED, ids=_test_id)
+async def test_required_permissions_are_limited_to_the_namespace(
+    operator: OperatorRelease, permission: Permission
+) -> None:
+    assert await may(operator, permission, operator.namespace)
+    assert not await may(operator, permission, ELSEWHERE)
+    assert not await may(operator, permission, CLUSTER)
 
 
 @pytest.mark.parametrize("resource", ["nodes", "persistentvolumes"])
-async def test_it_may_read_nodes_and_volumes(operator: OperatorRelease, resource: str) -> None:
-    assert await may(operator, Ask("get", resource), CLUSTER)
+async def test_the_operator_may_read_nodes_and_volumes(operator: OperatorRelease, resource: str) -> None:
+    assert await may(operator, Permission("get", resource), CLUSTER)
 
 
 async def test_no_rule_has_a_wildcard(operator: OperatorRelease) -> None:
@@ -97,7 +101,7 @@ async def test_no_rule_has_a_wildcard(operator: OperatorRelease) -> None:
 
 
 async def test_all_pods_pass_the_restricted_profile(operator: OperatorRelease) -> None:
-    """The namespace has enforced it from its beginning: no other pod would have been let in."""
+    """The namespace has enforced the profile since its creation, so every pod in it complies."""
     namespace = await client.CoreV1Api(operator.api).read_namespace(operator.namespace, _request_timeout=SECONDS)
     assert namespace.metadata.labels["pod-security.kubernetes.io/enforce"] == "restricted"
     group = GroupUnderTest(operator, "plain")
@@ -110,16 +114,16 @@ async def test_all_pods_pass_the_restricted_profile(operator: OperatorRelease) -
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="session")
-async def blind(session_api: ApiClient, image: str) -> AsyncIterator[OperatorRelease]:
-    """An operator that may not read the cluster's nodes and volumes."""
+async def limited(session_api: ApiClient, image: str) -> AsyncIterator[OperatorRelease]:
+    """Install an operator that may not read the cluster's nodes and volumes."""
     async with installed(session_api, image, "rbac.nodes=false") as release:
         yield release
 
 
-async def test_without_the_right_to_read_nodes_zones_are_empty_and_all_else_works(blind: OperatorRelease) -> None:
-    assert not await may(blind, Ask("get", "nodes"), CLUSTER)
-    assert not await may(blind, Ask("get", "persistentvolumes"), CLUSTER)
-    group = GroupUnderTest(blind, "unplaced")
+async def test_without_access_to_nodes_a_group_works_but_has_no_zones(limited: OperatorRelease) -> None:
+    assert not await may(limited, Permission("get", "nodes"), CLUSTER)
+    assert not await may(limited, Permission("get", "persistentvolumes"), CLUSTER)
+    group = GroupUnderTest(limited, "unplaced")
     try:
         await group.create(replicas=1)
         await group.ready(1)

@@ -1,4 +1,4 @@
-"""The API server refuses a wrong ``OrderBookGroup`` with a sentence that says what is allowed."""
+"""The API server rejects an invalid ``OrderBookGroup`` with a message that explains what is allowed."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import pytest_asyncio
 import yaml
 from kubernetes.aio.client import ApiClient, ApiException
 
-from cluster.api import Groups, sentence
+from cluster.api import Groups, error_message
 from cluster.conftest import Kubectl
 from orderbook_operator.resource import Condition, MemberStatus, OrderBookGroup, Status
 from unit.operator.refusals import BTC, ETH, LEGAL, REPLICAS, Bound, Refusal, bounds, merged, refusals
@@ -25,36 +25,36 @@ async def groups(api: ApiClient, definition: None, namespace: str) -> Groups:
 
 
 @pytest_asyncio.fixture
-async def judge(api: ApiClient, definition: None) -> Groups:
-    """For dry runs only, which leave nothing behind: so a namespace that is there anyway will do."""
+async def dry_runs(api: ApiClient, definition: None) -> Groups:
+    """Return a client for dry runs. They store nothing, so the default namespace is sufficient."""
     return Groups(api, "default")
 
 
 @pytest.mark.parametrize("refusal", [r for r in refusals() if not r.is_change], ids=lambda refusal: refusal.name)
-async def test_a_wrong_spec_is_refused_when_created(judge: Groups, refusal: Refusal) -> None:
+async def test_an_invalid_spec_is_rejected_on_creation(dry_runs: Groups, refusal: Refusal) -> None:
     with pytest.raises(ApiException) as refused:
-        await judge.create("eth", refusal.spec, dry_run=True)
+        await dry_runs.create("eth", refusal.spec, dry_run=True)
     assert refused.value.status == 422
-    assert refusal.says in sentence(refused.value)
-    assert "evaluating rule" not in sentence(refused.value), "a rule failed where another one has said what is wrong"
+    assert refusal.says in error_message(refused.value)
+    assert "evaluating rule" not in error_message(refused.value), "a CEL rule could not be evaluated"
 
 
 @pytest.mark.parametrize("refusal", [r for r in refusals() if r.is_change], ids=lambda refusal: refusal.name)
-async def test_a_wrong_change_is_refused(groups: Groups, refusal: Refusal) -> None:
+async def test_an_invalid_change_is_rejected(groups: Groups, refusal: Refusal) -> None:
     created = await groups.create("eth", LEGAL)
     with pytest.raises(ApiException) as refused:
         await groups.change("eth", refusal.change)
     assert refused.value.status == 422
-    assert refusal.says in sentence(refused.value)
+    assert refusal.says in error_message(refused.value)
     assert (await groups.get("eth"))["spec"] == created["spec"]
 
 
 @pytest.mark.parametrize("bound", tuple(bounds()), ids=lambda bound: bound.name)
-async def test_a_value_out_of_bounds_is_refused_by_name(judge: Groups, bound: Bound) -> None:
+async def test_a_value_out_of_bounds_is_rejected_by_name(dry_runs: Groups, bound: Bound) -> None:
     with pytest.raises(ApiException) as refused:
-        await judge.create("eth", merged(LEGAL, bound.change), dry_run=True)
+        await dry_runs.create("eth", merged(LEGAL, bound.change), dry_run=True)
     assert refused.value.status in (400, 422)
-    assert bound.api_says in sentence(refused.value)
+    assert bound.api_says in error_message(refused.value)
 
 
 @pytest.mark.parametrize(
@@ -90,7 +90,7 @@ async def test_a_value_out_of_bounds_is_refused_by_name(judge: Groups, bound: Bo
     ],
     ids=str,
 )
-async def test_what_may_change_may_be_changed(groups: Groups, change: dict[str, Any]) -> None:
+async def test_a_valid_change_is_accepted(groups: Groups, change: dict[str, Any]) -> None:
     await groups.create("eth", LEGAL)
     changed = await groups.change("eth", change)
     assert (
@@ -100,20 +100,20 @@ async def test_what_may_change_may_be_changed(groups: Groups, change: dict[str, 
 
 
 @pytest.mark.parametrize("name", ["e" * 41, "1eth", "eth.usdc"])
-async def test_a_name_that_pods_can_not_take_is_refused(judge: Groups, name: str) -> None:
+async def test_a_name_that_is_invalid_for_pods_is_rejected(dry_runs: Groups, name: str) -> None:
     with pytest.raises(ApiException) as refused:
-        await judge.create(name, LEGAL, dry_run=True)
-    assert "metadata.name must be at most 40 lower-case letters, digits and '-'" in sentence(refused.value)
+        await dry_runs.create(name, LEGAL, dry_run=True)
+    assert "metadata.name must be at most 40 lower-case letters, digits and '-'" in error_message(refused.value)
 
 
 @pytest.mark.parametrize("name", ["e", "e" * 40, "eth-usdc-2"])
-async def test_a_name_that_pods_can_take_is_taken(judge: Groups, name: str) -> None:
-    assert (await judge.create(name, LEGAL, dry_run=True))["metadata"]["name"] == name
+async def test_a_name_that_is_valid_for_pods_is_accepted(dry_runs: Groups, name: str) -> None:
+    assert (await dry_runs.create(name, LEGAL, dry_run=True))["metadata"]["name"] == name
 
 
 @pytest.mark.parametrize("sample", ["orderbook.yaml", "orderbook-full.yaml"])
 async def test_a_sample_is_read_back_as_it_was_written(groups: Groups, sample: str) -> None:
-    """So the defaults of API server and models are the same, and no field is lost on the way."""
+    """The API server and the models have the same defaults, and no field is dropped."""
     raw = yaml.safe_load((SAMPLES / sample).read_text())
     await groups.create(raw["metadata"]["name"], raw["spec"])
     stored = await groups.get(raw["metadata"]["name"])
@@ -128,12 +128,12 @@ async def test_a_group_scales_to_odd_numbers_only(groups: Groups) -> None:
     await groups.create("eth", LEGAL)
     with pytest.raises(ApiException) as refused:
         await groups.scale("eth", 4)
-    assert REPLICAS in sentence(refused.value)
+    assert REPLICAS in error_message(refused.value)
     await groups.scale("eth", 5)
     assert (await groups.get("eth"))["spec"]["replicas"] == 5
 
 
-async def test_a_status_is_stored_whole_and_what_is_absent_goes(groups: Groups) -> None:
+async def test_a_status_is_stored_completely_and_absent_fields_are_removed(groups: Groups) -> None:
     status = Status(
         observed_generation=1,
         phase="Ready",

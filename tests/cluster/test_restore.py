@@ -1,7 +1,7 @@
-"""A namespace that is deleted and restored from a backup: orders and the credentials of clients come back.
+"""Orders and client credentials survive the deletion of a namespace and its restore from a backup.
 
-By the very commands of docs/operations.md; object by object, in the worst order; and as Velero restores: everything,
-without owners.
+The test restores in three ways: with the commands in docs/operations.md, object by object in the worst order, and like
+Velero, which restores all objects without owner references.
 """
 
 from __future__ import annotations
@@ -19,13 +19,13 @@ from kubernetes.aio.client import ApiClient
 from cluster.client_pod import idle_client
 from cluster.commands import ROOT, attempt, run
 from cluster.group_under_test import GroupUnderTest, ids, message, reason
-from cluster.operator_release import OperatorRelease, installed, made_namespace
+from cluster.operator_release import OperatorRelease, installed, temporary_namespace
 from orderbook_operator import names
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1200)]
 
 SECTION = "## Save and restore a namespace\n"
-# What Velero restores of a namespace, in its order: priorities first, then the rest by name.
+# The kinds in Velero's restore order: prioritized kinds first, then the rest by name.
 ALL = (
     "persistentvolumeclaim", "secret", "serviceaccount", "pod", "networkpolicy", "orderbookgroup",
     "poddisruptionbudget", "service", "statefulset",
@@ -41,8 +41,8 @@ async def everywhere(session_api: ApiClient, image: str) -> AsyncIterator[Operat
 
 
 @pytest.mark.parametrize("how", ["as documented", "in the worst order", "by Velero"])
-async def test_orders_and_credentials_come_back(everywhere: OperatorRelease, how: str, tmp_path: Path) -> None:
-    async with made_namespace(everywhere.api) as namespace:
+async def test_orders_and_credentials_are_restored(everywhere: OperatorRelease, how: str, tmp_path: Path) -> None:
+    async with temporary_namespace(everywhere.api) as namespace:
         group = GroupUnderTest(everywhere, "eth", namespace)
         await group.create(replicas=3)
         before = (await group.ready(3))["status"]
@@ -64,13 +64,13 @@ async def test_orders_and_credentials_come_back(everywhere: OperatorRelease, how
         assert (after["incarnation"], ids(after)) == (before["incarnation"], ids(before))
         assert "77" in await _client(group, "orders", "--trader", "tester")
         assert (await group.secret(names.credentials_secret(group.name)))[names.TRUST] == trust
-        assert await group.secret(names.authority_secret(group.name)) == authority, "no token is void"
+        assert await group.secret(names.authority_secret(group.name)) == authority, "tokens stay valid"
         await _patch(volumes, {"persistentVolumeReclaimPolicy": "Delete"})
         await group.delete()
 
 
 def _documented(namespace: str) -> tuple[str, str]:
-    """The commands of docs/operations.md that save a namespace, and those that restore it, for this one."""
+    """Return the save and restore commands of docs/operations.md, adapted to ``namespace``."""
     section = (ROOT / "docs" / "operations.md").read_text().partition(SECTION)[2].partition("\n## ")[0]
     commands = [
         line.removeprefix("    $ ").replace("trading", namespace)
@@ -82,7 +82,7 @@ def _documented(namespace: str) -> tuple[str, str]:
 
 
 async def _restore_in_the_worst_order(group: GroupUnderTest, saved: list[dict[str, Any]]) -> None:
-    """The resource first, then Secrets, then claims, each after the operator has seen what was there before."""
+    """Restore the resource, then Secrets, then claims. Let the operator reconcile between the objects."""
     kinds = ("OrderBookGroup", "Secret", "PersistentVolumeClaim")
     wanted = [item for item in saved if item["kind"] in kinds]
     for item in sorted(wanted, key=lambda item: kinds.index(item["kind"])):
@@ -96,14 +96,14 @@ async def _restore_in_the_worst_order(group: GroupUnderTest, saved: list[dict[st
 
 
 async def _restore_as_velero(group: GroupUnderTest, saved: list[dict[str, Any]]) -> None:
-    """What the operator has created meanwhile is passed over."""
+    """Restore all objects, skipping those that the operator has already created."""
     for item in sorted(saved, key=lambda item: ALL.index(item["kind"].lower())):
         ended = await attempt("kubectl", "create", "-n", group.namespace, "-f", "-", input=json.dumps(_as_velero(item)))
         assert ended.code == 0 or "AlreadyExists" in ended.errors, ended.errors
 
 
 async def _saved(group: GroupUnderTest) -> list[dict[str, Any]]:
-    """All of the group, as ``kubectl get -o json`` gives it."""
+    """Return the group and all its objects."""
     found = json.loads(await group.kubectl("get", ",".join(ALL), "-o", "json"))["items"]
     return [
         item
@@ -121,7 +121,7 @@ def _without(item: dict[str, Any], fields: tuple[str, ...]) -> dict[str, Any]:
 
 
 def _as_velero(item: dict[str, Any]) -> dict[str, Any]:
-    """What Velero makes of an object before it creates it."""
+    """Return an object with the changes that Velero makes before it restores it."""
     restored = _without(deepcopy(item), DROPPED_BY_VELERO)
     restored.pop("status", None)
     restored["metadata"].setdefault("labels", {})["velero.io/restore-name"] = "trading"
@@ -134,7 +134,7 @@ def _as_velero(item: dict[str, Any]) -> dict[str, Any]:
 
 
 async def _client(group: GroupUnderTest, *command: str) -> str:
-    """What ``orderbook`` printed, in a pod of its own."""
+    """Run ``orderbook`` in a temporary pod and return its output."""
     trader = idle_client(group)
     await trader.start()
     try:

@@ -1,4 +1,4 @@
-"""Members come and go under load: nothing acknowledged is lost, and at every moment the voters that are up decide."""
+"""Scaling under load loses no acknowledged order and keeps a quorum at all times."""
 
 from __future__ import annotations
 
@@ -41,12 +41,12 @@ async def test_claims_are_retained_and_used_again(operator: OperatorRelease, fig
     again = await _ids(group)
     for ordinal in range(5):
         name = names.pod("kept", ordinal)
-        assert (again[name] == left[name]) == (ordinal < 3), "who left comes back as a new member"
+        assert (again[name] == left[name]) == (ordinal < 3), "a removed member rejoins with a new id"
     await group.delete()
     assert len(await group.claims()) == 5
 
 
-async def test_claims_of_members_that_left_are_deleted_where_that_is_asked_for(
+async def test_claims_of_removed_members_are_deleted_with_retention_delete(
     operator: OperatorRelease, figures: Figures
 ) -> None:
     group = GroupUnderTest(operator, "freed")
@@ -70,17 +70,17 @@ async def test_claims_of_members_that_left_are_deleted_where_that_is_asked_for(
 
 
 async def _scale(group: GroupUnderTest, replicas: int, soak: Soak, figures: Figures) -> None:
-    """As ``kubectl scale`` does it, until the group has so many members and is at rest."""
+    """Run ``kubectl scale`` and wait until the group has converged."""
     before = (await group.get())["spec"]["replicas"]
     began = time.monotonic()
     await group.kubectl("scale", f"obg/{group.name}", f"--replicas={replicas}")
     await group.ready(replicas)
     figures.note(f"{group.name}: from {before} to {replicas} members (s)", time.monotonic() - began)
-    await soak.flows()
+    await soak.wait_for_progress()
 
 
 async def _has_pods(group: GroupUnderTest, count: int) -> None:
-    """The pods of those that left have gone."""
+    """Wait until the pods of removed members are gone."""
     await group.until_only(count, group.pods)
     assert set(await group.pods()) == {names.pod(group.name, ordinal) for ordinal in range(count)}
 

@@ -1,4 +1,4 @@
-"""Volumes that grow while the pods that use them go on."""
+"""Volumes are expanded while their pods keep running."""
 
 from __future__ import annotations
 
@@ -38,7 +38,9 @@ async def test_volumes_grow_with_the_spec_and_no_pod_is_touched(
         await eventually(all_are_larger, "all volumes have the new size", LONG)
         await group.ready(3)
     after = await group.pods()
-    assert {name: _life(pod) for name, pod in after.items()} == {name: _life(pod) for name, pod in before.items()}
+    assert {name: _uid_and_restarts(pod) for name, pod in after.items()} == {
+        name: _uid_and_restarts(pod) for name, pod in before.items()
+    }
     await group.delete()
 
 
@@ -53,6 +55,5 @@ def _capacity(claim: V1PersistentVolumeClaim) -> Decimal:
     return Quantity((claim.status.capacity or {}).get("storage", "0")).number
 
 
-def _life(pod: client.V1Pod) -> tuple[str, int]:
-    """Which pod it is, and how often its container was started again."""
+def _uid_and_restarts(pod: client.V1Pod) -> tuple[str, int]:
     return pod.metadata.uid, pod.status.container_statuses[0].restart_count

@@ -1,4 +1,4 @@
-"""A group that is deleted: what it owns goes in seconds, whoever is up; what is kept makes the same group again."""
+"""Deleting a group removes its objects. Retained claims and Secrets are enough to recreate it."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ async def group(operator: OperatorRelease) -> AsyncIterator[GroupUnderTest]:
     await made.delete()
 
 
-async def test_a_group_made_again_over_kept_claims_has_its_data_and_identity(
+async def test_a_group_recreated_on_retained_claims_keeps_its_data_and_identity(
     group: GroupUnderTest, figures: Figures
 ) -> None:
     await group.create(replicas=3, storage={"retention": "Retain"})
@@ -49,7 +49,7 @@ async def test_a_group_made_again_over_kept_claims_has_its_data_and_identity(
     began = time.monotonic()
     await group.create(replicas=3, storage={"retention": "Delete"})
     after = (await group.ready(3))["status"]
-    figures.note("group of three over kept claims: apply to at rest (s)", time.monotonic() - began)
+    figures.note("group of three on retained claims: apply to converged (s)", time.monotonic() - began)
     assert after["incarnation"] == before["incarnation"]
     assert ids(after) == ids(before)
     again = idle_client(group)
@@ -60,26 +60,26 @@ async def test_a_group_made_again_over_kept_claims_has_its_data_and_identity(
         await again.remove()
 
 
-async def test_deletion_waits_for_an_operator_that_is_down_and_nothing_else(
+async def test_deletion_waits_until_the_operator_is_running(
     group: GroupUnderTest, operator: OperatorRelease, figures: Figures
 ) -> None:
     await group.ready(3)
-    async with operator.away():
+    async with operator.stopped():
         await group.kubectl("delete", "obg", group.name, "--wait=false")
         assert (await group.get())["metadata"]["finalizers"] == [names.FINALIZER]
-        assert await group.uids(), "nothing goes without the operator"
+        assert await group.uids(), "no pod is deleted without the operator"
         began = time.monotonic()
     await group.delete()
     figures.note("group of three: deleted, from the start of the operator on (s)", time.monotonic() - began)
     assert await _owned(group) == set()
 
 
-async def test_a_group_that_nobody_can_tear_down_any_more_is_freed_by_hand(operator: OperatorRelease) -> None:
-    """As docs/operations.md says it: what it owned goes, its data and its identity stay."""
+async def test_a_group_can_be_deleted_manually_without_the_operator(operator: OperatorRelease) -> None:
+    """Follow docs/operations.md. The owned objects are deleted; the data and the identity remain."""
     group = GroupUnderTest(operator, "stuck")
     await group.create(replicas=1)
     await group.ready(1)
-    async with operator.away():
+    async with operator.stopped():
         await group.kubectl("delete", "obg", group.name, "--wait=false")
         await group.kubectl("patch", "obg", group.name, "--type=merge", '-p={"metadata":{"finalizers":null}}')
         secrets = (of(group.name) for of in (names.identity_secret, names.authority_secret, names.credentials_secret))
@@ -88,7 +88,7 @@ async def test_a_group_that_nobody_can_tear_down_any_more_is_freed_by_hand(opera
         async def is_free() -> bool:
             return await _owned(group) == kept
 
-        await eventually(is_free, "what the group owned is gone, and nothing else", LONG)
+        await eventually(is_free, "only the claim and the Secrets remain", LONG)
 
 
 def _secrets(*secrets: str) -> set[str]:
@@ -96,9 +96,9 @@ def _secrets(*secrets: str) -> set[str]:
 
 
 async def _owned(group: GroupUnderTest) -> set[str]:
-    """Of this group, and not on its way out: by kind and name."""
+    """Return ``kind/name`` of the group's objects that are not terminating."""
     selector = f"--selector={names.GROUP_LABEL}={group.name}"
     columns = "custom-columns=K:.kind,N:.metadata.name,D:.metadata.deletionTimestamp"
     found = await group.kubectl("get", OWNED, selector, "--no-headers", "-o", columns)
     rows = [row.split() for row in found.splitlines()]
-    return {f"{kind.lower()}/{name}" for kind, name, going in rows if going == "<none>"}
+    return {f"{kind.lower()}/{name}" for kind, name, deleted_at in rows if deleted_at == "<none>"}

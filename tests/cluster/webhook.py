@@ -1,4 +1,4 @@
-"""A mutating webhook, as policy engines, service meshes and some clouds have one."""
+"""A mutating webhook like those of policy engines, service meshes and some cloud providers."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ PATH = "/spec/template/spec/containers/0/resources/requests/cpu"
 Patch = list[dict[str, Any]]  # RFC 6902
 
 
-def processor_raised(group: GroupUnderTest, cpu: str, directory: Path) -> AbstractAsyncContextManager[None]:
-    """What StatefulSets ask of the processor is another number."""
+def cpu_overridden(group: GroupUnderTest, cpu: str, directory: Path) -> AbstractAsyncContextManager[None]:
+    """Override the CPU request of StatefulSets."""
     rule = {"apiGroups": ["apps"], "resources": ["statefulsets"], "operations": ["CREATE", "UPDATE"]}
     return mutated(group, rule, [{"op": "add", "path": PATH, "value": cpu}], directory)
 
@@ -31,7 +31,7 @@ def processor_raised(group: GroupUnderTest, cpu: str, directory: Path) -> Abstra
 def sidecar_injected(
     group: GroupUnderTest, container: dict[str, Any], directory: Path
 ) -> AbstractAsyncContextManager[None]:
-    """Every new pod has this container, before its own."""
+    """Insert this container as the first one of every new pod."""
     rule = {"apiGroups": [""], "resources": ["pods"], "operations": ["CREATE"]}
     return mutated(group, rule, [{"op": "add", "path": "/spec/containers/0", "value": container}], directory)
 
@@ -40,7 +40,7 @@ def sidecar_injected(
 async def mutated(
     group: GroupUnderTest, rule: dict[str, list[str]], patch: Patch, directory: Path
 ) -> AsyncIterator[None]:
-    """While the block lasts, in the group's namespace. The API server has to reach this machine's loopback."""
+    """Apply ``patch`` to matching objects in the group's namespace. The API server must reach this host's loopback."""
 
     async def mutate(request: web.Request) -> web.Response:
         answer = {

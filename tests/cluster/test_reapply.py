@@ -1,4 +1,4 @@
-"""Argo CD and Flux apply the same manifests again and again: nothing changes, and nothing looks different for ever."""
+"""Applying the same manifests repeatedly, as Argo CD and Flux do, causes no change and no permanent diff."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ from cluster.operator_release import RELEASE, OperatorRelease
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 
 
-async def test_a_group_that_is_applied_again_stays_as_it_is(operator: OperatorRelease) -> None:
+async def test_applying_a_group_again_changes_nothing(operator: OperatorRelease) -> None:
     group, sample = GroupUnderTest(operator, "eth"), str(ROOT / "k8s" / "orderbook.yaml")
     try:
         await group.kubectl("apply", "--filename", sample)
         ready = await group.ready(3)
         for how in ((), ("--server-side", "--force-conflicts"), ("--server-side",)):
             await group.kubectl("apply", "--filename", sample, *how)
-            await group.kubectl("diff", "--filename", sample)  # fails where there is a difference
+            await group.kubectl("diff", "--filename", sample)  # fails if there is a difference
         assert (await group.get())["metadata"]["generation"] == ready["metadata"]["generation"]
         assert (
             list(_differences(yaml.safe_load((ROOT / "k8s" / "orderbook.yaml").read_text()), await group.get())) == []
@@ -32,8 +32,8 @@ async def test_a_group_that_is_applied_again_stays_as_it_is(operator: OperatorRe
         await group.delete()
 
 
-async def test_the_clusters_objects_are_word_for_word_what_the_chart_renders(operator: OperatorRelease) -> None:
-    """What the API server writes otherwise, or drops, such as an empty map, would be a difference at every look."""
+async def test_live_objects_match_the_rendered_chart(operator: OperatorRelease) -> None:
+    """A value that the API server normalizes or drops, such as an empty map, would cause a permanent diff."""
     manifests = await run("helm", "get", "manifest", RELEASE, "--namespace", operator.namespace)
     found = []
     for wanted in filter(None, yaml.safe_load_all(manifests)):
@@ -45,7 +45,7 @@ async def test_the_clusters_objects_are_word_for_word_what_the_chart_renders(ope
 
 
 def _differences(wanted: Any, live: Any, path: str = "") -> Iterator[str]:
-    """What was applied and isn't there as it was written. What is there beside it doesn't matter."""
+    """Yield the applied fields that differ in the live object. Additional live fields are ignored."""
     if isinstance(wanted, dict) and isinstance(live, dict):
         for key, value in wanted.items():
             yield from _differences(value, live.get(key), f"{path}.{key}")

@@ -1,4 +1,4 @@
-"""What an operator may do, asked of the API server's authorizer."""
+"""Query the API server's authorizer for the permissions of an operator."""
 
 from __future__ import annotations
 
@@ -10,18 +10,18 @@ from cluster.api import SECONDS
 from cluster.operator_release import RELEASE, OperatorRelease
 
 
-class Ask(NamedTuple):
+class Permission(NamedTuple):
     verb: str
     resource: str  # with its group and subresource: "statefulsets.apps", "pods/eviction"
     name: str = ""
 
 
-async def may(operator: OperatorRelease, ask: Ask, namespace: str) -> bool:
-    """Whether the operator's account may do this there, as the API server's authorizer decides."""
-    whole, _, subresource = ask.resource.partition("/")
+async def may(operator: OperatorRelease, permission: Permission, namespace: str) -> bool:
+    """Return whether the operator's ServiceAccount has this permission in ``namespace``."""
+    whole, _, subresource = permission.resource.partition("/")
     resource, _, api_group = whole.partition(".")
-    attributes = {"verb": ask.verb, "group": api_group, "resource": resource, "namespace": namespace}
-    attributes |= {"subresource": subresource, "name": ask.name}
+    attributes = {"verb": permission.verb, "group": api_group, "resource": resource, "namespace": namespace}
+    attributes |= {"subresource": subresource, "name": permission.name}
     user = f"system:serviceaccount:{operator.namespace}:{RELEASE}"
     groups = ["system:serviceaccounts", f"system:serviceaccounts:{operator.namespace}", "system:authenticated"]
     review = await client.AuthorizationV1Api(operator.api).create_subject_access_review(

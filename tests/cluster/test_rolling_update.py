@@ -1,4 +1,4 @@
-"""A changed spec reaches the pods: one at a time, the leader last, under load; what can't work stops at the first."""
+"""A rolling update replaces one pod at a time, the leader last. A failing update stops at the first pod."""
 
 from __future__ import annotations
 
@@ -10,124 +10,124 @@ import pytest
 import pytest_asyncio
 
 from cluster.cluster_nodes import kill_processes
-from cluster.events_told import events
+from cluster.events import events
 from cluster.figures import Figures
 from cluster.group_under_test import GroupUnderTest, condition, is_up, message, reason
-from cluster.held import delete_for_good, no_new_pods
 from cluster.operator_release import OperatorRelease
-from cluster.roll_watched import pods_watched
+from cluster.pod_quota import delete_and_wait, no_new_pods
+from cluster.pods_watched import pods_watched
 from cluster.soak import under_load
 from orderbook_operator import names
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1800)]
 
 NO_IMAGE = "localhost/orderbook:there-is-none"
-PATIENCE = "600s"
+PROGRESS_DEADLINE = "600s"
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="session")
 async def group(operator: OperatorRelease) -> AsyncIterator[GroupUnderTest]:
     made = GroupUnderTest(operator, "rolling")
-    await made.create(replicas=3, progressDeadline=PATIENCE, minReady="10s")
+    await made.create(replicas=3, progressDeadline=PROGRESS_DEADLINE, minReady="10s")
     await made.ready(3)
     yield made
     await made.delete()
 
 
-async def test_resources_and_timings_roll_under_load_the_leader_last(group: GroupUnderTest, figures: Figures) -> None:
+async def test_an_update_under_load_replaces_the_leader_last(group: GroupUnderTest, figures: Figures) -> None:
     before = await group.uids()
-    async with under_load(group, figures, "roll of resources and timings"), pods_watched(group) as watched:
+    async with under_load(group, figures, "update of resources and timings"), pods_watched(group) as watched:
         await group.change(
             resources={"requests": {"cpu": "60m"}}, raft={"heartbeat": "110ms", "electionTimeout": "600ms"}
         )
         await group.ready(3)
     after = await group.pods()
     assert sorted(watched.replaced) == sorted(before), "each pod was replaced once"
-    assert len(watched.most_away) == 1, f"away at once: {watched.most_away}"
+    assert len(watched.most_down) == 1, f"down at once: {watched.most_down}"
     for pod in after.values():
         assert pod.spec.containers[0].resources.requests["cpu"] == "60m"
         assert {"name": "ORDERBOOK_RAFT__HEARTBEAT", "value": "0.11"} in _environment(pod)
-    await _led_until_the_last(group, watched.replaced)
+    await _assert_leader_was_last(group, watched.replaced)
 
 
-async def test_a_roll_waits_while_it_would_break_the_quorum_and_says_so(group: GroupUnderTest) -> None:
+async def test_an_update_that_would_break_the_quorum_waits_and_reports_why(group: GroupUnderTest) -> None:
     await group.ready(3)
     leader = await group.leader()
     follower, other = sorted(set(await group.pods()) - {leader})
     async with no_new_pods(group):
-        await delete_for_good(group, follower)
+        await delete_and_wait(group, follower)
         others = await group.uids()
         template = await _template(group)
         await group.change(resources={"requests": {"cpu": "70m"}})
         waiting = await group.until(
-            "says what the roll waits for",
+            "reports why the update waits",
             lambda resource: f"{other} is replaced next, when {follower} is ready" in message(resource, "Progressing"),
         )
         assert reason(waiting, "Progressing") == "RollingUpdate"
         assert condition(waiting, "Quorate") == "True"
-        assert await _template(group) == template, "a pod that dies now comes back as it was"
+        assert await _template(group) == template, "a pod that fails now restarts with the old template"
         assert await group.uids() == others
         await group.change(resources={"requests": {"cpu": "60m"}})
     await group.ready(3)
-    assert others.items() <= (await group.uids()).items(), "nothing was rolled"
+    assert others.items() <= (await group.uids()).items(), "no other pod was replaced"
 
 
-async def test_a_bad_image_stops_at_the_first_pod_and_a_good_one_heals_it(
+async def test_a_bad_image_stops_at_the_first_pod_and_a_good_one_succeeds(
     group: GroupUnderTest, figures: Figures
 ) -> None:
     await group.ready(3)
     before, template = await group.uids(), await _template(group)
     pods = await group.pods()
     same_image = next(iter(pods.values())).status.container_statuses[0].image_id
-    async with under_load(group, figures, "roll of a bad image, then of a good one"), pods_watched(group) as watched:
+    async with under_load(group, figures, "update to a bad image, then a good one"), pods_watched(group) as watched:
         await group.change(image=NO_IMAGE, progressDeadline="10s")
         stopped = await group.until(
-            "stopped the roll and has all members up",
+            "rolled back the update and has all members up",
             lambda resource: (
                 reason(resource, "Degraded") == "UpdateRolledBack" and resource["status"]["ready"] == "3/3"
             ),
         )
         assert "the previous template was restored" in message(stopped, "Degraded")
         assert stopped["status"]["failedTemplate"]
-        assert await _template(group) == template, "the template before it was put back"
-        assert set(watched.replaced) == {watched.replaced[0]}, "only the first pod had it"
+        assert await _template(group) == template, "the previous template is in use"
+        assert set(watched.replaced) == {watched.replaced[0]}, "only the first pod was replaced"
         now = await group.uids()
         assert sum(now[name] != uid for name, uid in before.items()) == 1
-        # The same image under another name, which every cluster's nodes have: its id.
-        await group.change(image=same_image, progressDeadline=PATIENCE)
+        # The image id is a second name for the same image, and is available on every cluster.
+        await group.change(image=same_image, progressDeadline=PROGRESS_DEADLINE)
         await group.ready(3)
-    assert len(watched.most_away) == 1, f"away at once: {watched.most_away}"
+    assert len(watched.most_down) == 1, f"down at once: {watched.most_down}"
     assert {pod.spec.containers[0].image for pod in (await group.pods()).values()} == {same_image}
     assert not (await group.status()).get("failedTemplate")
 
 
 @pytest.mark.long
-async def test_a_version_that_gets_ready_and_crashes_again_and_again_is_taken_back(
+async def test_a_version_that_becomes_ready_but_keeps_crashing_is_rolled_back(
     group: GroupUnderTest, privileged: str, figures: Figures
 ) -> None:
     await group.ready(3)
     before, template = await group.uids(), await _template(group)
-    async with under_load(group, figures, "roll of a version that crashes"):
+    async with under_load(group, figures, "update to a version that crashes"):
         await group.change(resources={"requests": {"cpu": "80m"}}, progressDeadline="30s", minReady="60s")
         while reason(await group.get(), "Degraded") != "UpdateRolledBack":
             now = await group.pods()
             changed = [name for name, uid in before.items() if name in now and now[name].metadata.uid != uid]
-            assert len(changed) <= 1, "it stops at the first"
+            assert len(changed) <= 1, "the update stops at the first pod"
             if any(is_up(now[name]) for name in changed) and await _template(group) != template:
                 await kill_processes(group.api, privileged, group.image, now[changed[0]])
             await asyncio.sleep(0.5)
         await group.until("has all members up", lambda resource: resource["status"]["ready"] == "3/3")
     assert await _template(group) == template
-    await group.change(resources={"requests": {"cpu": "60m"}}, progressDeadline=PATIENCE, minReady="10s")
+    await group.change(resources={"requests": {"cpu": "60m"}}, progressDeadline=PROGRESS_DEADLINE, minReady="10s")
     await group.ready(3)
 
 
-async def test_a_first_apply_with_a_wrong_image_heals_when_it_is_corrected(operator: OperatorRelease) -> None:
+async def test_a_group_created_with_a_wrong_image_starts_after_the_correction(operator: OperatorRelease) -> None:
     group = GroupUnderTest(operator, "mistaken")
     try:
         await group.create(replicas=3, image=NO_IMAGE)
         await group.until(
-            "says that no pod starts",
+            "reports that no pod starts",
             lambda resource: (
                 reason(resource, "Degraded") == "PodNotStarting" and NO_IMAGE in message(resource, "Degraded")
             ),
@@ -147,13 +147,13 @@ async def _template(group: GroupUnderTest) -> str:
     return str(found.spec.template.metadata.annotations[names.TEMPLATE])
 
 
-async def _led_until_the_last(group: GroupUnderTest, replaced: list[str]) -> None:
-    """The pod that was replaced last led until then: its leadership was given away just before, to one of the new."""
-    evicted = {told.message.partition(":")[0]: told for told in await events(group, "PodEvicted")}
+async def _assert_leader_was_last(group: GroupUnderTest, replaced: list[str]) -> None:
+    """Assert that the last pod transferred its leadership to an updated pod before it was evicted."""
+    evicted = {event.message.partition(":")[0]: event for event in await events(group, "PodEvicted")}
     given = await events(group, "LeadershipTransferred")
-    to_be_replaced = [told for told in given if f"{replaced[-1]} will be replaced" in told.message]
+    to_be_replaced = [event for event in given if f"{replaced[-1]} will be replaced" in event.message]
     assert to_be_replaced, f"{replaced}: {given}"
-    heir = to_be_replaced[-1].message.partition(":")[0].removeprefix("to ")
-    assert heir in replaced[:-1]
+    successor = to_be_replaced[-1].message.partition(":")[0].removeprefix("to ")
+    assert successor in replaced[:-1]
     assert to_be_replaced[-1].last <= evicted[replaced[-1]].last
     assert await group.leader() != replaced[-1]

@@ -1,4 +1,4 @@
-"""Pods that can't come back: what a cluster without room looks like to a group, made with a quota of the namespace."""
+"""Simulate a full cluster with a quota that prevents deleted pods from being recreated."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ QUOTA = "no-new-pods"
 
 @asynccontextmanager
 async def no_new_pods(group: GroupUnderTest) -> AsyncIterator[None]:
-    """Nobody makes a pod in the group's namespace while the block lasts. Those that there are run on."""
+    """Reject new pods in the group's namespace. Existing pods keep running."""
     core = group.core
     quota = {"metadata": {"name": QUOTA}, "spec": {"hard": {"pods": "0"}}}
     probe = {"metadata": {"name": QUOTA}, "spec": restricted({"name": "none", "image": group.image})}
@@ -37,14 +37,14 @@ async def no_new_pods(group: GroupUnderTest) -> AsyncIterator[None]:
 
 
 def restricted(container: dict[str, Any]) -> dict[str, Any]:
-    """The spec of a pod with this container that the ``restricted`` profile takes."""
+    """Return a pod spec with this container that satisfies the ``restricted`` profile."""
     own = {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}
     whole = {"runAsNonRoot": True, "runAsUser": 10001, "seccompProfile": {"type": "RuntimeDefault"}}
     return {"securityContext": whole, "containers": [{**container, "securityContext": own}]}
 
 
-async def delete_for_good(group: GroupUnderTest, *pods: str) -> None:
-    """Delete pods that can't come back, and see them gone."""
+async def delete_and_wait(group: GroupUnderTest, *pods: str) -> None:
+    """Delete pods and wait until they are gone. Call this inside ``no_new_pods``."""
     for pod in pods:
         await group.delete_pod(pod)
 

@@ -1,4 +1,4 @@
-"""What the operator relies on of the API server, asked of a real one: preconditions, takeovers, and one that leads."""
+"""API server behaviour that the operator relies on: preconditions, field ownership and leases."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def service(namespace: str) -> dict[str, Any]:
     return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "eth", "namespace": namespace}, "spec": spec}
 
 
-async def test_preconditions_are_the_api_server_s(cluster: Cluster, namespace: str) -> None:
+async def test_the_api_server_enforces_preconditions(cluster: Cluster, namespace: str) -> None:
     made = await cluster.create(account(namespace), namespace)
     uid, key = uid_of(made), c.SERVICE_ACCOUNT.key("eth")
     with pytest.raises(AlreadyExists):
@@ -59,11 +59,11 @@ async def test_preconditions_are_the_api_server_s(cluster: Cluster, namespace: s
     assert await cluster.get(c.SERVICE_ACCOUNT, namespace, "eth") == made
     await cluster.delete(key, namespace, uid, made["metadata"]["resourceVersion"])
     with pytest.raises(Conflict):
-        await cluster.apply(account(namespace, uid=uid), namespace)  # made anew by an apply it would be another object
+        await cluster.apply(account(namespace, uid=uid), namespace)  # must not recreate the deleted object
     assert await cluster.get(c.SERVICE_ACCOUNT, namespace, "eth") is None
 
 
-async def test_an_object_of_ours_is_made_and_put_right_whoever_wrote_into_it(cluster: Cluster, namespace: str) -> None:
+async def test_an_object_is_created_and_external_edits_are_reverted(cluster: Cluster, namespace: str) -> None:
     group = resources.group().model_copy(
         update={"metadata": resources.group().metadata.model_copy(update={"namespace": namespace})}
     )
@@ -110,7 +110,7 @@ async def test_two_candidates_for_a_real_lease_never_act_at_once(cluster: Cluste
     holder = next(number for number, lease in enumerate(leases) if lease.valid())
     for number in (holder, 1 - holder):
         await acquired[number]
-        running[number].cancel()  # it leaves, and the other one follows
+        running[number].cancel()  # releases the lease for the other candidate
         with suppress(asyncio.CancelledError):
             await running[number]
     watching.cancel()
