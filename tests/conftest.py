@@ -1,7 +1,7 @@
-"""What holds for all tests: helpers say what differed, and no property is judged by how long an example takes.
+"""Settings for all tests: assertion rewriting in support modules, and Hypothesis without deadlines.
 
-Hypothesis makes the same examples in every run, so that one tree always passes or always fails. With the profile "new
-examples" they are new each time (``make new-examples``).
+Hypothesis generates the same examples in every run, so results are reproducible. The profile "new examples" generates
+random ones (``make new-examples``).
 """
 
 import pytest
@@ -21,8 +21,8 @@ settings.register_profile("new examples", settings.get_profile("fixed examples")
 settings.load_profile("fixed examples")
 
 
-@pytest.hookimpl(trylast=True)  # after the option for the profile was read
+@pytest.hookimpl(trylast=True)  # after Hypothesis has read its profile option
 def pytest_configure() -> None:
-    """Keep constants of our own modules out of fixed examples: which are known depends on the tests that ran before."""
+    """Keep constants of our modules out of fixed examples, because they depend on what earlier tests imported."""
     if settings.default.derandomize:
         providers._get_local_constants = lambda: providers._local_constants

@@ -1,4 +1,4 @@
-"""The page in Debian's Chromium, headless: opened, looked at, and its errors collected."""
+"""Open and inspect the page in headless Chromium, and collect its errors."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ import pytest
 from playwright.async_api import Browser, BrowserContext, Page, async_playwright
 
 CHROMIUM = shutil.which("chromium")
-needs_chromium = pytest.mark.skipif(CHROMIUM is None, reason="there is no chromium on this machine")
-SCREENSHOTS = "PAGE_SCREENSHOTS"  # names a folder that keeps the pictures
-MILLISECONDS = 100_000.0  # how long a test waits for what takes a moment on an idle machine
+needs_chromium = pytest.mark.skipif(CHROMIUM is None, reason="chromium is not on the PATH")
+SCREENSHOTS = "PAGE_SCREENSHOTS"  # environment variable with the folder for screenshots
+MILLISECONDS = 100_000.0  # timeout for steps that are quick on an idle machine
 DESKTOP = {"width": 1400, "height": 900}
 PHONE = {"width": 360, "height": 740}
 
@@ -41,32 +41,32 @@ async def context_of(browser: Browser, **options: Any) -> AsyncIterator[BrowserC
         await context.close()
 
 
-class Faults:
-    """What went wrong in a page: exceptions of its scripts, and what its policy kept from happening."""
+class PageErrors:
+    """Collects the script exceptions and Content Security Policy violations of a page."""
 
     def __init__(self, page: Page) -> None:
         self.found: list[str] = []
         page.on("pageerror", lambda error: self.found.append(str(error)))
-        page.on("console", lambda message: self._look(message.text))
+        page.on("console", lambda message: self._on_console(message.text))
 
-    def _look(self, text: str) -> None:
+    def _on_console(self, text: str) -> None:
         if "Content Security Policy" in text or "TrustedHTML" in text:
             self.found.append(text)
 
 
 @asynccontextmanager
 async def shown(browser: Browser, url: str, **options: Any) -> AsyncIterator[Page]:
-    """The page at ``url``, in a context of its own. Fails the test if one of its scripts did."""
+    """Open ``url`` in a new browser context. On exit, fail the test if the page had errors."""
     async with context_of(browser, **options) as context:
         page = await context.new_page()
-        faults = Faults(page)
+        errors = PageErrors(page)
         await page.goto(url)
         yield page
-        assert faults.found == []
+        assert errors.found == []
 
 
 async def picture(page: Page, name: str, folder: Path) -> Path:
-    """Keep a picture of the whole page: in ``folder``, or in the one that PAGE_SCREENSHOTS names."""
+    """Save a full-page screenshot in PAGE_SCREENSHOTS, or in ``folder`` if that variable is not set."""
     kept = Path(os.environ.get(SCREENSHOTS, folder))
     await page.screenshot(path=kept / f"{name}.png", full_page=True)
     return kept / f"{name}.png"
@@ -77,14 +77,14 @@ async def is_live(page: Page) -> None:
 
 
 async def has_text(page: Page, selector: str, text: str) -> None:
-    """Wait until an element says ``text`` somewhere."""
+    """Wait until an element contains ``text``."""
     await page.wait_for_function(
         "([selector, text]) => document.querySelector(selector)?.innerText.includes(text)", arg=[selector, text]
     )
 
 
 async def ladder(page: Page) -> dict[str, list[list[str]]]:
-    """[price, quantity, orders] of each level that is shown, best first."""
+    """Return [price, quantity, orders] of each visible level, best first."""
     read = """id => [...document.querySelectorAll(`#${id} tr:not(.empty)`)].map(row =>
         [row.querySelector("button").textContent, row.children[1].textContent, row.children[3].textContent])"""
     asks, bids = await page.evaluate(read, "asks"), await page.evaluate(read, "bids")

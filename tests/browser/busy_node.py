@@ -1,5 +1,6 @@
-"""What the page asks of a node, answered by a book that changes at any pace: for paces that no node of a machine that
-also runs the browser can be driven to. Frames are as a node's book feed writes them.
+"""A fake node that streams book changes at any rate, in the format of the real book feed.
+
+A real node cannot reach these rates on a machine that also runs the browser.
 """
 
 from __future__ import annotations
@@ -18,12 +19,12 @@ from orderbook.streams.feeds.frames import JSON_SUBPROTOCOL
 
 PAIR = "ETH/USDC"
 MIDDLE = 100_000
-REACH = 60  # ticks away from the middle
+REACH = 60  # maximum distance from the middle, in ticks
 MARK_SECONDS = 0.5
 
 
 class BusyBook:
-    """``levels`` of both sides: price -> [quantity, orders]."""
+    """A book that changes randomly. ``levels`` maps side and price to [quantity, orders]."""
 
     def __init__(self) -> None:
         self._random = Random(3)
@@ -32,7 +33,7 @@ class BusyBook:
         self.changes(4 * REACH)
 
     def changes(self, count: int) -> list[dict[str, Any]]:
-        """What one more entry does: about ``count`` changes, each of another level."""
+        """Apply one entry that changes up to ``count`` distinct levels, and return the changes."""
         draw = self._random
         touched: dict[tuple[str, int], None] = {}
         for _ in range(count):
@@ -60,7 +61,7 @@ class BusyBook:
 
 
 class BusyNode:
-    """``go`` lets the book change: ``a_second`` changes in ``seconds``, in frames of about ``frame``."""
+    """Serves the page. ``stream`` sends ``per_second`` changes a second, in frames of about ``frame`` changes."""
 
     def __init__(self) -> None:
         self.book = BusyBook()
@@ -81,11 +82,11 @@ class BusyNode:
         application.router.add_get("/v1/streams/fills", self._quiet)
         self.server = TestServer(application)
 
-    async def go(self, a_second: int, seconds: int, frame: int) -> None:
+    async def stream(self, per_second: int, seconds: int, frame: int) -> None:
         [socket] = self._sockets
         began = time.monotonic()
-        while self.sent < a_second * seconds:
-            due = min(time.monotonic() - began, seconds) * a_second
+        while self.sent < per_second * seconds:
+            due = min(time.monotonic() - began, seconds) * per_second
             while self.sent < due:
                 changes = self.book.changes(frame)
                 self.sent += len(changes)
@@ -137,5 +138,5 @@ def _answer(document: dict[str, Any]) -> Any:
 
 def _group() -> dict[str, Any]:
     member = {"name": "busy", "role": "voter", "leader": True, "match": 1, "lag": 0, "active": True}
-    told = {"name": "busy", "role": "leader", "term": 1, "leader": "busy", "commit": 1, "auth": "tokens"}
-    return {**told, "configuration": {"members": [member]}}
+    status = {"name": "busy", "role": "leader", "term": 1, "leader": "busy", "commit": 1, "auth": "tokens"}
+    return {**status, "configuration": {"members": [member]}}

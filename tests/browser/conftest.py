@@ -19,6 +19,6 @@ async def browser() -> AsyncIterator[Any]:
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
 async def exchange(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Exchange]:
-    """Three nodes for all tests of a module: each trades in a pair of its own, and leaves the nodes alone."""
+    """Run three nodes for a whole module. Each test must use a separate pair and must not stop nodes."""
     async with running_group(tmp_path_factory.mktemp("exchange")) as running:
         yield Exchange(running)

@@ -1,4 +1,4 @@
-"""A real group beside the page: its pairs, its orders, and what the page must show of them."""
+"""Trade in a real group, and compare its book with the page."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from orderbook.cli.increments import Increments
 from process.processes import SECONDS, Running
 
 TICK, LOT = "0.01", "0.001"
-SHOWN = 12  # levels a side
+SHOWN = 12  # levels per side
 
 
 def base_of(pair: str) -> str:
@@ -28,7 +28,7 @@ async def enter(page: Page, side: str, price: str, quantity: str) -> None:
 
 
 class Exchange:
-    """``pair`` defines one that nobody else trades."""
+    """A running group. ``pair`` defines a new, unused pair."""
 
     def __init__(self, running: Running) -> None:
         self.running = running
@@ -40,7 +40,7 @@ class Exchange:
         return name
 
     def page_of(self, pair: str, node: int = 0) -> str:
-        """The address of the pair's page on one of the nodes."""
+        """Return the URL of the pair's page on one of the nodes."""
         return f"{self.running.group.addresses()[node]}/#{pair}"
 
     async def place(self, pair: str, side: str, price: int, quantity: int, trader: str = "maker") -> int:
@@ -49,12 +49,12 @@ class Exchange:
         return placed
 
     async def open_orders(self, pair: str) -> list[int]:
-        """Prices of the page's own orders, in the order of arrival."""
+        """Return the prices of the open orders of the page's user, in order of arrival."""
         answer = await self.running.api.call("GET", "/v1/orders", query={"pair": pair})
         return [order["price"] for order in answer["orders"]]
 
     async def book(self, pair: str) -> dict[str, list[list[str]]]:
-        """What the ladder must show: by the word of the group."""
+        """Read the book from the group, in the format of ``ladder``."""
         units = Increments.of({"pair": pair, "tick": TICK, "lot": LOT})
         answer: dict[str, Any] = await self.running.api.book(pair, depth=SHOWN)
         return {
@@ -62,12 +62,12 @@ class Exchange:
         }
 
     async def shows_the_book(self, page: Page, pair: str) -> None:
-        """Wait until the ladder is the book, which must not be empty."""
+        """Wait until the ladder matches the book, which must not be empty."""
         shown = wanted = None
         try:
             async with asyncio.timeout(SECONDS):
                 while shown is None or shown != wanted:
                     shown, wanted = await ladder(page), await self.book(pair)
         except TimeoutError:
-            raise AssertionError(f"the ladder never became the book: {shown} is not {wanted}") from None
+            raise AssertionError(f"the ladder does not match the book: {shown} is not {wanted}") from None
         assert shown["bids"] or shown["asks"]

@@ -1,8 +1,8 @@
-"""The README's picture of the page: a real group, a minute of made-up but plausible trading, then a screenshot.
+"""Create the README's screenshot of the page, after a minute of simulated trading in a real group.
 
     python -m browser.pictures docs/images/page.png [--seconds 60]
 
-Prices follow a random walk that some traders quote around and others trade against: the same walk every time.
+Prices follow a random walk with a fixed seed. Makers quote around it, and takers trade with them.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ RESTING = 260
 
 
 class Trading:
-    """Quotes around a price that wanders, and what is traded against them. Prices are ticks, quantities lots."""
+    """Simulated makers and takers around a random walk. Prices are in ticks, quantities in lots."""
 
     def __init__(self, running: Running) -> None:
         self._api = running.api
@@ -67,7 +67,7 @@ class Trading:
                 self._resting.append(result["order_id"])
 
     async def own_orders(self) -> None:
-        """A few of whoever looks at the page."""
+        """Place a few orders as the user of the page."""
         middle = round(self._middle)
         own = [("bid", -28, 1500), ("bid", -45, 2250), ("ask", 40, 1200)]
         await self._api.place(
@@ -105,7 +105,7 @@ async def take(to: Path, seconds: float, scheme: str) -> None:
 def main() -> None:
     arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     arguments.add_argument("to", type=Path)
-    arguments.add_argument("--seconds", type=float, default=60.0, help="of trading before the picture is taken")
+    arguments.add_argument("--seconds", type=float, default=60.0, help="duration of trading before the screenshot")
     arguments.add_argument("--scheme", choices=("light", "dark"), default="dark")
     given = arguments.parse_args()
     asyncio.run(take(given.to, given.seconds, given.scheme))

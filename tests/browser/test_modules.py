@@ -1,4 +1,4 @@
-"""The page's pure modules, imported and asked one by one: decimals, the book, trades, own orders."""
+"""Unit tests of the page's JavaScript modules, run in the browser."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.asyncio(loop_scope="module"), needs_chromium]
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
 async def page(browser: Browser) -> AsyncIterator[Page]:
-    """Any page from the node's origin; scripts may be loaded there."""
+    """Open a document on the node's origin, from which the modules can be imported."""
     application = web.Application()
     add_page_routes(application)
     server = TestServer(application)
@@ -30,7 +30,7 @@ async def page(browser: Browser) -> AsyncIterator[Page]:
 
 
 async def run(page: Page, module: str, code: str, argument: Any = None) -> Any:
-    """What ``code`` returns, with the module's names in ``m`` and ``argument`` in ``a``."""
+    """Evaluate ``code`` with the module as ``m`` and ``argument`` as ``a``, and return the result."""
     return await page.evaluate(f"async a => {{ const m = await import('/page/{module}'); {code} }}", argument)
 
 
@@ -68,7 +68,7 @@ try { return i.parse(a[1], "price"); } catch (error) { return error.message; }""
         ("0.01", ".", "The price is a decimal like 0.01, not “.”."),
     ],
 )
-async def test_decimals_become_units_exactly_or_not_at_all(page: Page, tick: str, typed: str, units: object) -> None:
+async def test_decimals_are_converted_exactly_or_rejected(page: Page, tick: str, typed: str, units: object) -> None:
     assert await run(page, "decimals.js", INCREMENT, [tick, typed]) == units
 
 
@@ -87,7 +87,7 @@ async def test_units_become_decimals(page: Page, tick: str, units: int, text: st
     assert await run(page, "decimals.js", code, [tick, str(units)]) == text
 
 
-async def test_totals_beyond_what_numbers_hold_are_not_rounded(page: Page) -> None:
+async def test_totals_above_the_safe_integer_range_are_not_rounded(page: Page) -> None:
     total, price = 2**63 - 1, 2**53 - 1
     text = f'{{"type":"book","pair":"A/B","bids":[[{price},{total},3]],"asks":[]}}'
     code = """const b = new m.Book("A/B"); b.apply((await import("/page/decimals.js")).parseExact(a));
@@ -111,7 +111,7 @@ def levels(*changes: dict[str, Any]) -> dict[str, Any]:
     return {"type": "levels", "changes": list(changes)}
 
 
-async def test_a_book_follows_its_changes_best_first_with_totals(page: Page) -> None:
+async def test_a_book_applies_changes_and_lists_levels_best_first_with_totals(page: Page) -> None:
     changes = [
         levels(change("bid", 8, 3, 1), change("ask", 10, 6, 2), change("bid", 5, 1, 1, pair="C/D")),
         levels(change("bid", 9, -10, -2), change("ask", 11, -1, 0), change("ask", 13, 2, 1)),
@@ -122,7 +122,7 @@ async def test_a_book_follows_its_changes_best_first_with_totals(page: Page) -> 
 
 
 @pytest.mark.parametrize(
-    ("frames", "told"),
+    ("frames", "expected"),
     [
         ([levels(change("bid", 8, 3, 1))], "a change arrived before the snapshot"),
         ([BOOK, levels(change("bid", 9, -11, -2))], "0 orders of -1 at 9"),
@@ -131,8 +131,8 @@ async def test_a_book_follows_its_changes_best_first_with_totals(page: Page) -> 
         ([BOOK, levels(change("bid", 11, 1, 1))], "11 crosses 11"),
     ],
 )
-async def test_a_book_that_missed_something_says_so(page: Page, frames: list[Any], told: str) -> None:
-    assert await run(page, "book.js", FOLLOW, frames) == told
+async def test_a_book_detects_missed_changes(page: Page, frames: list[Any], expected: str) -> None:
+    assert await run(page, "book.js", FOLLOW, frames) == expected
 
 
 async def test_a_value_is_rounded_to_the_places_of_the_price(page: Page) -> None:
@@ -169,7 +169,7 @@ return [Number(filled), Number(value), worst, Number(left), fate, far?.percent ?
         ({"quantity": 1, "price": 980, "side": "ask"}, [0, 0, None, 1, "open", -900]),
     ],
 )
-async def test_what_an_order_would_lead_to_is_estimated(page: Page, order: dict[str, Any], expected: list[Any]) -> None:
+async def test_the_outcome_of_an_order_is_estimated(page: Page, order: dict[str, Any], expected: list[Any]) -> None:
     assert await run(page, "estimate.js", ESTIMATE, [{"side": "bid", "type": "limit", **order}, None]) == expected
 
 
@@ -185,9 +185,7 @@ async def test_trades_are_kept_newest_first_and_summed_by_second(page: Page) -> 
     const { from, low, high, lots } = t.figures(4);
     return [from === null ? "all" : from, low, high, lots === null ? null : Number(lots)]"""
     assert await run(page, "trades.js", covered, [fills, True]) == ["all", 5, 9, 7]
-    assert await run(page, "trades.js", covered, [fills, False]) == [2, 7, 7, 4], (
-        "of the first second some may be missing"
-    )
+    assert await run(page, "trades.js", covered, [fills, False]) == [2, 7, 7, 4], "the first second may be incomplete"
     assert await run(page, "trades.js", covered, [[], False]) == ["all", None, None, None]
     mine = [{**fill, "bid_trader": "me" if fill["price"] == 9 else "", "ask_trader": ""} for fill in fills]
     own = """const t = new m.Trades("me"); t.load(a, true); return t.own.map((fill) => [fill.price, fill.side])"""
@@ -199,8 +197,8 @@ async def test_trades_are_kept_newest_first_and_summed_by_second(page: Page) -> 
 
 
 OWN = """const own = new m.OwnOrders(); own.load(a[0]);
-const told = a[1].map((event) => own.apply(event));
-return [told, own.of("A/B").map((order) => [order.id, order.price, order.quantity, order.open])];"""
+const changed = a[1].map((event) => own.apply(event));
+return [changed, own.of("A/B").map((order) => [order.id, order.price, order.quantity, order.open])];"""
 
 
 async def test_own_orders_follow_their_events(page: Page) -> None:
@@ -215,8 +213,8 @@ async def test_own_orders_follow_their_events(page: Page) -> None:
         {"event": "amended", "order_id": 2, "price": 8, "quantity": 12, "open": 10},
         {"event": "halted", "pair": "A/B"},
     ]
-    told, left = await run(page, "own_orders.js", OWN, [resting, events])
-    assert told == [True, True, False, True, True, False]
+    changed, left = await run(page, "own_orders.js", OWN, [resting, events])
+    assert changed == [True, True, False, True, True, False]
     assert left == [[1, 5, 7, 5], [2, 8, 12, 10]], "in the order of arrival"
     large = {"event": "continued", "order_id": 4, "pair": "A/B", "side": "bid", "price": 4, "quantity": 9, "open": 7}
     assert await run(page, "own_orders.js", OWN, [resting, [large]]) == [[True], [[1, 5, 10, 8], [4, 4, 9, 7]]]
@@ -224,7 +222,7 @@ async def test_own_orders_follow_their_events(page: Page) -> None:
     assert await run(page, "own_orders.js", OWN, [resting, ends]) == [[True, False], []]
 
 
-async def test_what_ended_an_order_is_remembered_for_a_while(page: Page) -> None:
+async def test_the_final_state_of_recent_orders_is_kept(page: Page) -> None:
     code = """const own = new m.OwnOrders();
     own.load([1, 2, 3, 4].map((id) => ({id, pair: "A/B", side: "bid", price: 5, quantity: 10, open: 10})));
     own.apply({event: "fill", bid_order_id: 1, ask_order_id: 9, bid_open: 0, ask_open: 0});
@@ -241,7 +239,7 @@ async def test_what_ended_an_order_is_remembered_for_a_while(page: Page) -> None
     assert kept <= 100
 
 
-async def test_a_fill_that_comes_after_its_order_was_missed_tells_how_that_ended(page: Page) -> None:
+async def test_a_late_fill_marks_a_closed_order_as_filled(page: Page) -> None:
     code = """const own = new m.OwnOrders();
     own.load([{id: 1, pair: "A/B", side: "bid", price: 5, quantity: 10, open: 10}]);
     own.load([]);
@@ -252,13 +250,13 @@ async def test_a_fill_that_comes_after_its_order_was_missed_tells_how_that_ended
 
 
 @pytest.mark.parametrize(
-    ("minutes", "asked", "told"),
+    ("minutes", "asked", "expected"),
     [(10, ["POST", "late", "DELETE"], "TooLate"), (2000, ["POST", "late"], "OutcomeUnknown")],
 )
 async def test_an_order_without_an_answer_is_not_placed_after_the_machine_slept(
-    page: Page, minutes: int, asked: list[str], told: str
+    page: Page, minutes: int, asked: list[str], expected: str
 ) -> None:
-    """After too long a time the group may have forgotten the idempotency key: it can't tell any more."""
+    """After a long sleep the idempotency key may have expired, so the outcome is unknown."""
     code = """const session = new m.Session({ current: location.origin, leave() {} });
     const asked = [], now = Date.now;
     session.ask = async (_origin, _path, { method }) => {
@@ -271,11 +269,11 @@ async def test_an_order_without_an_answer_is_not_placed_after_the_machine_slept(
     try { await session.execute("POST", "/v1/orders", {}, () => asked.push("late")); }
     catch (error) { return [asked, error.constructor.name]; }
     finally { Date.now = now; }"""
-    assert await run(page, "session.js", code, minutes) == [asked, told]
+    assert await run(page, "session.js", code, minutes) == [asked, expected]
 
 
-async def test_a_command_that_is_over_the_budget_is_sent_again_to_the_same_node(page: Page) -> None:
-    """The node says that it was not executed, also if an attempt before has no answer."""
+async def test_a_rate_limited_command_is_retried_on_the_same_node(page: Page) -> None:
+    """Status 429 means that the command was not executed, even if an earlier attempt got no answer."""
     code = """const session = new m.Session({ current: "here", leave() { this.current = "elsewhere"; } });
     const asked = [], answers = [new m.ApiError(429, {}), new m.ApiError(429, {})];
     session.ask = async (origin) => { asked.push(origin); if (answers.length) throw answers.pop(); return "done"; };
@@ -283,7 +281,7 @@ async def test_a_command_that_is_over_the_budget_is_sent_again_to_the_same_node(
     assert await run(page, "session.js", code, True) == ["done", ["here"] * 3]
 
 
-async def test_one_picture_is_made_of_several_nodes_answers(page: Page) -> None:
+async def test_the_statuses_of_several_nodes_are_merged(page: Page) -> None:
     def member(name: str, lag: int | None = None, active: bool | None = None) -> dict[str, Any]:
         return {"name": name, "role": "voter", "lag": lag, "active": active, "match": None}
 
@@ -307,12 +305,12 @@ async def test_one_picture_is_made_of_several_nodes_answers(page: Page) -> None:
 
     alone = status("a", "follower", 4, None, *(member(name) for name in names))
     heard = "return m.merged([a[0]], a[0], a[1]).members.map((one) => one.heard)"
-    assert await run(page, "group_watch.js", heard, [alone, 3]) == [True, False, False], "they were asked"
-    assert await run(page, "group_watch.js", heard, [alone, 1]) == [True, None, None], "nobody asked them"
+    assert await run(page, "group_watch.js", heard, [alone, 3]) == [True, False, False], "b and c timed out"
+    assert await run(page, "group_watch.js", heard, [alone, 1]) == [True, None, None], "only a was queried"
 
 
 FEED = """const asked = [], taken = [];
-globalThis.WebSocket = class {  // each connection gives what is next in `a`, and breaks; the last one stays
+globalThis.WebSocket = class {  // each connection sends the next frames of `a`; all but the last then close
   constructor(url) {
     asked.push(new URL(url).searchParams.get("from"));
     const frames = a.shift();
@@ -333,10 +331,10 @@ feed.close();
 return [asked, taken, feed.restarts];"""
 
 
-async def test_a_book_that_lost_its_node_before_the_levels_came_asks_for_them_again(page: Page) -> None:
-    """It went on without them, and showed nothing until the next order."""
+async def test_a_feed_that_is_disconnected_before_the_snapshot_requests_it_again(page: Page) -> None:
+    """If the feed resumed without the snapshot, the book would stay empty until the next order."""
     subscribed = {"type": "subscribed", "incarnation": "00", "next": [5, 0]}
-    elsewhere = {**subscribed, "next": [4, 0]}  # a node that is not as far
+    elsewhere = {**subscribed, "next": [4, 0]}  # a node that lags
     change_at_4 = {**levels(change("bid", 8, 3, 1)), "next": [5, 0]}
     connections = [[subscribed], [elsewhere, BOOK, change_at_4], [subscribed]]
     asked, taken, restarts = await run(page, "feed.js", FEED, connections)

@@ -1,4 +1,4 @@
-"""Tokens on the page: without one it says what is missing, with one it shows what its holder may see and do."""
+"""The page asks for a missing token, and shows only what the token's role permits."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ async def use(page: Page, token: str, *, keep: bool = False) -> None:
     await page.click("#token-use")
 
 
-async def test_the_page_shows_what_a_token_lets_it(tmp_path: Path) -> None:
+async def test_the_page_follows_the_permissions_of_the_token(tmp_path: Path) -> None:
     minter = Minter("trading")
     keys = tmp_path / "tokens.json"
     keys.write_text(minter.jwks)
@@ -42,7 +42,7 @@ async def test_the_page_shows_what_a_token_lets_it(tmp_path: Path) -> None:
             await api.place({"pair": PAIR, "side": "ask", "price": 30, "quantity": 4})
 
             await has_text(page, "#state", "This group requires a token")
-            assert await page.locator("#asks tr:not(.empty)").count() == 0, "nothing is told without one"
+            assert await page.locator("#asks tr:not(.empty)").count() == 0, "the book is hidden without a token"
             for panel in ("#middle", "#tape-empty", "#fills-empty", "#own-empty", "#price-chart", "#depth-chart"):
                 await has_text(page, panel, "Visible with a valid token only.")
             await use(page, "no token")
@@ -67,8 +67,8 @@ async def test_the_page_shows_what_a_token_lets_it(tmp_path: Path) -> None:
             await page.click("#entry-send")
             await has_text(page, "#own tbody", "29")
             await api.place({"pair": PAIR, "side": "ask", "price": 29, "quantity": 5})
-            await page.get_by_role("button", name="Cancel: Buy 2 ETH at 29").wait_for()  # told by the event feed
-            assert await page.locator("#own tbody tr:not([hidden])").count() == 1, "others' orders are not hers"
+            await page.get_by_role("button", name="Cancel: Buy 2 ETH at 29").wait_for()  # from the event feed
+            assert await page.locator("#own tbody tr:not([hidden])").count() == 1, "only her order is listed"
 
             await page.reload()
             await has_text(page, "#entry-who", "You act as alice.")

@@ -1,4 +1,4 @@
-"""Trading on the page, against a real group: what is typed arrives, and what happens is seen."""
+"""Order entry and market data on the page, with a real group."""
 
 from __future__ import annotations
 
@@ -59,11 +59,13 @@ async def test_a_fill_appears_in_the_tape_of_every_page(browser: Browser, exchan
             await has_text(one, "#tape tbody", "▲ 30.00")
             await has_text(one, "#last", "30.00")
             await exchange.shows_the_book(one, pair)
-        await other.reload()  # what was traded before is still told
+        await other.reload()  # earlier trades are loaded
         await has_text(other, "#tape tbody", "▲ 30.00")
 
 
-async def test_what_is_off_tick_or_lot_is_refused_with_what_is_allowed(browser: Browser, exchange: Exchange) -> None:
+async def test_invalid_prices_and_quantities_are_rejected_with_the_allowed_values(
+    browser: Browser, exchange: Exchange
+) -> None:
     cases = [
         ("30.005", "1", "price", "goes in steps of 0.01. Next to 30.005: 30.00 or 30.01."),
         ("30", "0.0004", "quantity", "goes in steps of 0.001. Next to 0.0004: 0.001."),
@@ -75,11 +77,11 @@ async def test_what_is_off_tick_or_lot_is_refused_with_what_is_allowed(browser: 
     pair = await exchange.pair()
     async with shown(browser, exchange.page_of(pair)) as page:
         await is_live(page)
-        for price, quantity, field, told in cases:
+        for price, quantity, field, expected in cases:
             await enter(page, "sell", price, quantity)
-            await has_text(page, f"#entry-{field}-error", told)
+            await has_text(page, f"#entry-{field}-error", expected)
             assert await page.locator(f"#entry-{field}").get_attribute("aria-invalid") == "true"
-            assert await page.evaluate("document.activeElement.id") == f"entry-{field}", "where to mend it"
+            assert await page.evaluate("document.activeElement.id") == f"entry-{field}", "the field has the focus"
         assert await exchange.book(pair) == {"asks": [], "bids": []}
 
 
@@ -94,7 +96,7 @@ async def test_a_decimal_may_have_a_comma_and_no_leading_zero(browser: Browser, 
         assert (await exchange.book(pair))["bids"] == [["150.05", "0.500", "1"]]
 
 
-async def test_the_groups_own_refusal_is_told_in_words(browser: Browser, exchange: Exchange) -> None:
+async def test_a_rejection_by_the_group_is_explained(browser: Browser, exchange: Exchange) -> None:
     pair = await exchange.pair()
     await exchange.place(pair, "ask", 3000, 400)
     async with shown(browser, exchange.page_of(pair)) as page:
@@ -130,7 +132,7 @@ async def test_an_order_is_entered_by_keyboard_alone(browser: Browser, exchange:
         await exchange.shows_the_book(page, pair)
 
 
-async def test_the_pair_is_chosen_and_stays_in_the_address(browser: Browser, exchange: Exchange) -> None:
+async def test_the_selected_pair_is_stored_in_the_url(browser: Browser, exchange: Exchange) -> None:
     one, other = await exchange.pair(), await exchange.pair()
     await exchange.place(one, "ask", 1100, 100)
     await exchange.place(other, "ask", 2200, 200)
@@ -145,7 +147,7 @@ async def test_the_pair_is_chosen_and_stays_in_the_address(browser: Browser, exc
 
 
 @pytest.mark.parametrize("look", ["light", "dark", "phone"])
-async def test_the_page_fits_and_is_pictured(browser: Browser, exchange: Exchange, tmp_path: Path, look: str) -> None:
+async def test_the_page_fits_the_viewport(browser: Browser, exchange: Exchange, tmp_path: Path, look: str) -> None:
     pair = await exchange.pair()
     for distance in range(1, 15):
         await exchange.place(pair, "ask", 300_000 + distance, 1000 * distance)
@@ -159,9 +161,9 @@ async def test_the_page_fits_and_is_pictured(browser: Browser, exchange: Exchang
         await has_text(page, "#own tbody", "2999.90")
         await has_text(page, "#tape tbody", "2999.99")
         width = await page.evaluate("[document.documentElement.scrollWidth, innerWidth]")
-        assert width[0] <= width[1], "nothing lies beside the screen"
-        ground = await page.evaluate("getComputedStyle(document.body).backgroundColor")
-        assert (ground == "rgb(12, 16, 22)") == (look == "dark")
+        assert width[0] <= width[1], "the page does not scroll horizontally"
+        background = await page.evaluate("getComputedStyle(document.body).backgroundColor")
+        assert (background == "rgb(12, 16, 22)") == (look == "dark")
         assert (await picture(page, f"page-{look}", tmp_path)).stat().st_size > 10_000
 
 
@@ -176,7 +178,7 @@ async def test_everything_has_a_name_for_a_screen_reader(browser: Browser, excha
             assert await page.get_by_role(landmark).count() == 1
         assert await page.evaluate("document.documentElement.lang") == "en"
         live = await page.evaluate("[...document.querySelectorAll('[aria-live], [role=status]')].map(node => node.id)")
-        assert set(live) == {"state", "entry-outcome", "leaders"}, "prices don't chatter"
+        assert set(live) == {"state", "entry-outcome", "leaders"}, "price changes are not announced"
         levels = await page.evaluate(
             "[...document.querySelectorAll('h1, h2, h3')].map(node => Number(node.tagName[1]))"
         )

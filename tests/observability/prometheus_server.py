@@ -1,7 +1,7 @@
-"""A Prometheus of the test's own: on loopback, with a storage that is thrown away, ended by its pid.
+"""Run a temporary Prometheus server on loopback.
 
-It scrapes twice a second and evaluates the chart's rules every second. Targets bear the labels that a scrape in
-Kubernetes gives them (docs/observability.md).
+It scrapes twice a second and evaluates the chart's rules every second. Targets have the same labels as in Kubernetes
+(docs/observability.md).
 """
 
 from __future__ import annotations
@@ -21,14 +21,14 @@ from process.processes import free_ports
 
 
 class Target(NamedTuple):
-    """``address`` is host:port; ``labels`` hold the job."""
+    """A scrape target. ``address`` is host:port; ``labels`` include the job."""
 
     address: str
     labels: dict[str, str]
 
 
 class Prometheus:
-    """Made by ``running_prometheus``. Queries raise AssertionError where Prometheus refuses them."""
+    """A client for the server of ``running_prometheus``. Rejected queries raise AssertionError."""
 
     def __init__(self, url: str, targets: Path, http: aiohttp.ClientSession) -> None:
         self._url = url
@@ -36,14 +36,14 @@ class Prometheus:
         self._http = http
 
     def scrape(self, targets: list[Target]) -> None:
-        """These from now on, and no others."""
+        """Replace the scrape targets."""
         groups = [{"targets": [target.address], "labels": target.labels} for target in targets]
         unfinished = self._targets.with_suffix(".tmp")
         unfinished.write_text(json.dumps(groups))
         unfinished.rename(self._targets)
 
     async def query(self, expr: str) -> list[dict[str, Any]]:
-        """The samples of an instant query, now: each has ``metric``, its labels, and ``value``, [time, text]."""
+        """Return the samples of an instant query. Each has ``metric`` (the labels) and ``value`` ([time, text])."""
         found = await self._ask("query", {"query": expr})
         return list(found["result"])
 
@@ -51,7 +51,7 @@ class Prometheus:
         return list(await self._ask(f"label/{label}/values", {"match[]": series}))
 
     async def firing(self) -> set[str]:
-        """The names of the alerts that fire, or are about to."""
+        """Return the names of firing and pending alerts."""
         return {alert["labels"]["alertname"] for alert in (await self._ask("alerts", {}))["alerts"]}
 
     async def _ask(self, path: str, query: dict[str, str]) -> Any:
@@ -63,7 +63,7 @@ class Prometheus:
 
 @asynccontextmanager
 async def running_prometheus(directory: Path) -> AsyncIterator[Prometheus]:
-    """With everything that it writes below ``directory``."""
+    """Run Prometheus with all its files under ``directory``."""
     targets, configuration, log = (directory / name for name in ("targets.json", "prometheus.yaml", "prometheus.log"))
     targets.write_text("[]")
     scraped = {"job_name": "any", "honor_labels": False, "file_sd_configs": [{"files": [str(targets)]}]}

@@ -1,4 +1,4 @@
-"""Every query that somebody looks at: of the dashboards' panels and annotations, of alerts and recording rules."""
+"""Extract the PromQL queries of dashboard panels, annotations, alerts and recording rules."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ _COMPARISON = re.compile(r"(?<![=!<>])([<>]=?|==)\s+(?=[\d.(a-z])")
 
 
 class Query(NamedTuple):
-    """``where`` names dashboard and panel, or the rule."""
+    """A query. ``where`` names its dashboard and panel, or its rule."""
 
     where: str
     expr: str
 
 
 class Variable(NamedTuple):
-    """A variable of a dashboard whose values Prometheus is asked for."""
+    """A dashboard variable that gets its values from Prometheus."""
 
     where: str
     label: str
@@ -39,7 +39,7 @@ def dashboards() -> Iterator[tuple[str, dict[str, Any]]]:
 
 
 def of_panels() -> Iterator[Query]:
-    """With all values of each variable chosen."""
+    """Yield the panel queries, with every variable set to "All"."""
     for name, document in dashboards():
         for panel in _panels(document):
             for target in panel.get("targets", []):
@@ -47,18 +47,18 @@ def of_panels() -> Iterator[Query]:
 
 
 def of_annotations() -> Iterator[Query]:
-    """Without what they compare with: an event that did not happen is none."""
+    """Yield the annotation queries, changed to return data even if the event did not occur."""
     for name, document in dashboards():
         for annotation in document["annotations"]["list"]:
             if "expr" in annotation:
-                yield Query(f"{name}: {annotation['name']}", compared(substituted(annotation["expr"])))
+                yield Query(f"{name}: {annotation['name']}", with_bool(substituted(annotation["expr"])))
 
 
 def of_alerts() -> Iterator[Query]:
-    """Without what they compare with: silent alerts have data, too."""
+    """Yield the alert queries, changed to return data even if the alert does not fire."""
     for rule in rules():
         if "alert" in rule:
-            yield Query(f"{rule['alert']} ({rule['labels']['severity']})", compared(rule["expr"]))
+            yield Query(f"{rule['alert']} ({rule['labels']['severity']})", with_bool(rule["expr"]))
 
 
 def of_records() -> Iterator[Query]:
@@ -77,17 +77,17 @@ def of_variables() -> Iterator[Variable]:
 
 
 def substituted(expr: str) -> str:
-    """What Grafana makes of a query when every variable has all its values."""
+    """Expand macros and variables as Grafana does when every variable is set to "All"."""
     return _VARIABLE.sub(lambda found: MACROS.get(found[1], ".+"), expr)
 
 
-def compared(expr: str) -> str:
-    """Comparisons with ``bool``: they answer 0 or 1 and hide nothing."""
+def with_bool(expr: str) -> str:
+    """Add ``bool`` to comparisons, so that they return 0 or 1 instead of filtering."""
     return _COMPARISON.sub(r"\1 bool ", expr)
 
 
 def named_values(query: Query) -> Iterator[tuple[str, str, str]]:
-    """(metric, label, value) of all that a query picks by name."""
+    """Yield (metric, label, value) for each literal label value that the query selects."""
     for metric, matchers in _SELECTOR.findall(query.expr):
         for label, operator, values in _MATCHER.findall(matchers):
             if operator in ("=", "=~") and re.fullmatch(r"[\w.|]+", values) and values != ".+":

@@ -1,7 +1,7 @@
-"""When each alert fires and when it doesn't: series as ``promtool`` writes them, a value a minute.
+"""Test cases for the alerts, on both sides of each threshold.
 
-``a+bxn`` is a, a+b, ... in n steps; ``_`` is no sample. ``fires`` are the labels of what fires beside the alert's name,
-``()`` for silence. Next to each case that fires stands one on the other side of its threshold.
+Series use the notation of ``promtool``, with one value per minute: ``a+bxn`` is a, a+b, ... in n steps, and ``_`` is a
+missing sample.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ DAY = 86400
 
 
 class Case(NamedTuple):
-    """``fires`` are sets of labels, as a selector writes them."""
+    """A test case. ``fires`` has the label sets of the expected alerts in selector syntax; it may be empty."""
 
     alert: str
     when: str
@@ -37,7 +37,7 @@ def _operator(name: str, labels: str, severity: str = "warning") -> str:
 
 
 def _members(up: int, voters: int = 3, gone: int = 0) -> dict[str, str]:
-    """``up`` of the pods answer scrapes and take part, ``gone`` are targets that don't answer."""
+    """Return series for ``up`` running members and ``gone`` unreachable targets."""
     series = {}
     for ordinal in range(up):
         labels = f'{GROUP}, pod="eth-{ordinal}"'
@@ -51,12 +51,12 @@ def _members(up: int, voters: int = 3, gone: int = 0) -> dict[str, str]:
 
 
 def _book(size: int) -> dict[str, str]:
-    """Bytes of 100 that the book may take."""
+    """Return series for a book that uses ``size`` percent of its limit."""
     return {f"orderbook_book_bytes{{{POD}}}": f"{size}x20", f"orderbook_book_max_bytes{{{POD}}}": "100x20"}
 
 
 def _orders(slow: int, fast: int, minutes: int) -> dict[str, str]:
-    """Batches a minute: ``slow`` are answered after 100 ms."""
+    """Return latency series. Rates are in batches per minute; ``slow`` batches take more than 100 ms."""
     return {
         f'orderbook_order_seconds_bucket{{le="0.1", {POD}}}': f"0+{fast}x{minutes}",
         f"orderbook_order_seconds_count{{{POD}}}": f"0+{slow + fast}x{minutes}",
@@ -64,7 +64,7 @@ def _orders(slow: int, fast: int, minutes: int) -> dict[str, str]:
 
 
 def _ended(failed: int, answered: int, minutes: int) -> dict[str, str]:
-    """Batches a minute, by how they ended."""
+    """Return outcome series. Rates are in batches per minute."""
     return {
         f'orderbook_proposals_ended_total{{outcome="answered", {POD}}}': f"0+{answered}x{minutes}",
         f'orderbook_proposals_ended_total{{outcome="unavailable", {POD}}}': f"0+{failed}x{minutes}",
@@ -97,25 +97,25 @@ REPLICATION = (
     Case("OrderBookNoQuorum", "it was deleted", {f'up{{job="orderbook", {POD}}}': "0 0 stale"}, "5m"),
     Case(
         "OrderBookNoLeader",
-        "nobody knows one",
+        "no member has a leader",
         {f'orderbook_raft_has_leader{{{GROUP}, pod="eth-{n}"}}': "1 1 0x10" for n in range(3)},
         "5m",
         (_group("OrderBookNoLeader", "critical"),),
     ),
     Case(
         "OrderBookNoLeader",
-        "one member knows one",
+        "one member has a leader",
         {f'orderbook_raft_has_leader{{{GROUP}, pod="eth-{n}"}}': f"{int(n == 2)}x10" for n in range(3)},
         "5m",
     ),
     Case(
         "OrderBookMemberDown",
-        "the leader hears nothing for three minutes",
+        "a member is inactive for three minutes",
         {_MEMBER: "1 1 0x10"},
         "5m",
         (_group("OrderBookMemberDown", more=', member="eth-1"'),),
     ),
-    Case("OrderBookMemberDown", "it was away for a minute", {_MEMBER: "1 1 0 0 1x10"}, "5m"),
+    Case("OrderBookMemberDown", "inactive for a minute", {_MEMBER: "1 1 0 0 1x10"}, "5m"),
     Case(
         "OrderBookNameConflict",
         "one member reports two processes for two minutes",
@@ -156,7 +156,7 @@ REPLICATION = (
     ),
     Case(
         "OrderBookElectionStorm",
-        "a roll: three elections",
+        "a rolling update: three elections",
         {f"orderbook_raft_leader_changes_total{{{POD}}}": "1x5 3 5 7x15"},
         "15m",
     ),
@@ -191,7 +191,7 @@ REPLICATION = (
     ),
     Case(
         "OrderBookStateDiverged",
-        "a verdict was against it, and it was restarted",
+        "a member failed a consistency check and was restarted",
         {f'orderbook_consistency_check_results_total{{agreed="false", {POD}}}': "0 1 1 0x5"},
         "6m",
         (_pod("OrderBookStateDiverged", "critical"),),
@@ -219,7 +219,7 @@ DISK = (
     ),
     Case(
         "OrderBookLogFsyncSlow",
-        "one in two hundred does",
+        "one write in two hundred is slow",
         {_FSYNC % "0.1": "0+199x30", _FSYNC % "0.25": "0+200x30", _FSYNC % "+Inf": "0+200x30"},
         "20m",
     ),
@@ -241,7 +241,7 @@ DISK = (
     Case("OrderBookDiskFilling", "1 GB an hour, 12 GB are left", {_FREE: "15000000000-16666667x180"}, "3h"),
     Case(
         "OrderBookDiskFilling",
-        "a snapshot gives back what the log took",
+        "a snapshot frees the space of the log",
         {_FREE: " ".join(["8000000000-16666667x29"] * 7)},
         "3h",
     ),
@@ -275,7 +275,7 @@ CLIENTS = (
         (_group("OrderBookRejectionsSpike"),),
     ),
     Case("OrderBookRejectionsSpike", "a quarter", {_REJECTED: "0+250x20", _ACCEPTED: "0+750x20"}, "15m"),
-    Case("OrderBookRejectionsSpike", "all of very few", {_REJECTED: "0+30x20", _ACCEPTED: "0x20"}, "15m"),
+    Case("OrderBookRejectionsSpike", "all rejected, low traffic", {_REJECTED: "0+30x20", _ACCEPTED: "0x20"}, "15m"),
     Case(
         "OrderBookConsumerBehind",
         "50,001 entries",
@@ -284,8 +284,8 @@ CLIENTS = (
         (_pod("OrderBookConsumerBehind", more=', feed="fills"'),),
     ),
     Case("OrderBookConsumerBehind", "50,000 entries", {_CONSUMER: "50000x9"}, "9m"),
-    Case("OrderBookConsumersCutOff", "one was", {_SLOW: "0 0 1x9"}, "5m", (_pod("OrderBookConsumersCutOff"),)),
-    Case("OrderBookConsumersCutOff", "one was, long ago", {_SLOW: "0 1x40"}, "30m"),
+    Case("OrderBookConsumersCutOff", "just now", {_SLOW: "0 0 1x9"}, "5m", (_pod("OrderBookConsumersCutOff"),)),
+    Case("OrderBookConsumersCutOff", "one, long ago", {_SLOW: "0 1x40"}, "30m"),
     Case(
         "OrderBookCertificateEnding",
         "in 13 days",
@@ -300,13 +300,13 @@ _LATENCY, _AVAILABILITY = "OrderBookLatencyBudgetBurns", "OrderBookAvailabilityB
 
 SERVICE_LEVELS = (
     # 20 % of the orders are slow, for an hour and a half: 20 times the budget
-    Case(_LATENCY, "fast", _orders(20, 80, 90), "90m", (_group(_LATENCY, "critical"), _group(_LATENCY))),
-    # 4 %: not fast enough to wake anybody
-    Case(_LATENCY, "slowly", _orders(4, 96, 480), "8h", (_group(_LATENCY),)),
-    Case(_LATENCY, "not: one in two hundred is slow", _orders(1, 199, 480), "8h"),
+    Case(_LATENCY, "fast burn", _orders(20, 80, 90), "90m", (_group(_LATENCY, "critical"), _group(_LATENCY))),
+    # 4 %: below the critical burn rate
+    Case(_LATENCY, "slow burn", _orders(4, 96, 480), "8h", (_group(_LATENCY),)),
+    Case(_LATENCY, "one in two hundred is slow", _orders(1, 199, 480), "8h"),
     Case(
         _LATENCY,
-        "not any more: it was bad until half an hour ago",
+        "only a warning: slow until half an hour ago",
         {
             f'orderbook_order_seconds_bucket{{le="0.1", {POD}}}': "0+80x60 4900+100x60",
             f"orderbook_order_seconds_count{{{POD}}}": "0+100x120",
@@ -314,24 +314,26 @@ SERVICE_LEVELS = (
         "95m",
         (_group(_LATENCY),),
     ),
-    Case(_LATENCY, "not: nobody trades", _orders(0, 0, 480), "8h"),
-    Case(_AVAILABILITY, "fast", _ended(2, 98, 90), "90m", (_group(_AVAILABILITY, "critical"), _group(_AVAILABILITY))),
-    Case(_AVAILABILITY, "slowly", _ended(4, 996, 480), "8h", (_group(_AVAILABILITY),)),
-    Case(_AVAILABILITY, "not: one in two thousand", _ended(1, 1999, 480), "8h"),
-    Case(_AVAILABILITY, "not: nobody trades", _ended(0, 0, 480), "8h"),
+    Case(_LATENCY, "no traffic", _orders(0, 0, 480), "8h"),
+    Case(
+        _AVAILABILITY, "fast burn", _ended(2, 98, 90), "90m", (_group(_AVAILABILITY, "critical"), _group(_AVAILABILITY))
+    ),
+    Case(_AVAILABILITY, "slow burn", _ended(4, 996, 480), "8h", (_group(_AVAILABILITY),)),
+    Case(_AVAILABILITY, "one in two thousand fails", _ended(1, 1999, 480), "8h"),
+    Case(_AVAILABILITY, "no traffic", _ended(0, 0, 480), "8h"),
 )
 
 OPERATORS = (
     Case(
         "OrderBookOperatorAbsent",
-        "none leads",
+        "no replica holds the lease",
         {_LOOP % "leading": "0x20"},
         "10m",
         (_operator("OrderBookOperatorAbsent", "", "critical"),),
     ),
     Case(
         "OrderBookOperatorAbsent",
-        "there is none",
+        "no operator is running",
         {},
         "10m",
         (_operator("OrderBookOperatorAbsent", "", "critical"),),
@@ -347,7 +349,7 @@ OPERATORS = (
     Case("OrderBookOperatorStalled", "for 600 seconds", {_LOOP % "seconds_since_success": "600x5"}, "2m"),
     Case(
         "OrderBookOperatorFailing",
-        "six of ten passes",
+        "six of ten reconciliations",
         {_PASSES % "failed": "0+4x40", _PASSES % "refused": "0+2x40", _PASSES % "converged": "0+4x40"},
         "30m",
         (_operator("OrderBookOperatorFailing", 'namespace="system"'),),

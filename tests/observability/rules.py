@@ -1,4 +1,4 @@
-"""The rules that the chart ships, and what of Prometheus' programs this machine has."""
+"""Load the chart's rules, and locate ``prometheus`` and ``promtool``."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ needs_prometheus = pytest.mark.skipif(PROMETHEUS is None, reason="prometheus is 
 
 
 def rules() -> list[dict[str, Any]]:
-    """All recording rules and alerts, as they stand in the files."""
+    """Return all recording rules and alerts."""
     return [
         rule for file in RULE_FILES for group in yaml.safe_load(file.read_text())["groups"] for rule in group["rules"]
     ]
 
 
 def alerts() -> dict[str, list[dict[str, Any]]]:
-    """By name; those of service levels have a rule for each severity."""
+    """Return the alert rules by name. Service level alerts have one rule per severity."""
     named: dict[str, list[dict[str, Any]]] = {}
     for rule in rules():
         if "alert" in rule:

@@ -1,4 +1,4 @@
-"""What the chart makes of the rules, by ``helm``: one PrometheusRule, word for word."""
+"""The chart renders the rule files unchanged into one PrometheusRule."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ pytestmark = pytest.mark.skipif(shutil.which("helm") is None, reason="needs helm
 
 
 def rendered(*settings: str) -> list[dict[str, Any]]:
-    """The PrometheusRules of a release with these settings."""
+    """Return the PrometheusRules of a release with these settings."""
     command = ["helm", "template", "books", str(ROOT / "charts/orderbook-operator"), "--kube-version", "1.34.0"]
     for setting in settings:
         command += ["--set", setting]
@@ -23,17 +23,17 @@ def rendered(*settings: str) -> list[dict[str, Any]]:
     return [made for made in yaml.safe_load_all(done.stdout) if made and made["kind"] == "PrometheusRule"]
 
 
-def test_without_being_asked_for_there_is_none() -> None:
+def test_alerts_are_disabled_by_default() -> None:
     assert rendered() == []
 
 
-def test_the_rules_are_those_of_the_files() -> None:
+def test_the_rendered_rules_match_the_files() -> None:
     (made,) = rendered("alerts.enabled=true", "alerts.labels.release=prometheus")
     assert made["metadata"]["labels"]["release"] == "prometheus"
     assert [rule for group in made["spec"]["groups"] for rule in group["rules"]] == rules()
 
 
-def test_runbooks_are_where_they_were_published() -> None:
+def test_runbook_links_use_the_configured_url() -> None:
     (made,) = rendered("alerts.enabled=true", "alerts.runbooks=https://wiki.example/books")
     urls = [
         rule["annotations"]["runbook_url"]

@@ -15,7 +15,7 @@ DOCS = ROOT / "docs"
 PAGES = ("observability.md", "runbooks.md")
 
 
-def test_the_tables_are_those_that_the_code_gives() -> None:
+def test_the_generated_tables_are_up_to_date() -> None:
     assert (ROOT / metric_tables.DOCUMENT).read_text() == metric_tables.document(ROOT), "make generate"
 
 

@@ -1,6 +1,6 @@
-"""Each query of each panel and alert, by a real Prometheus that scrapes a real group: it has data.
+"""Every query of a panel or alert returns data from a real Prometheus that scrapes a real group.
 
-``QUIET`` are the ones without data in a group that is well; ``UNSEEN`` the metrics that nobody looks at.
+``QUIET`` lists the queries without data in a healthy group. ``UNUSED`` lists the metrics that no query uses.
 """
 
 from __future__ import annotations
@@ -13,30 +13,30 @@ from observability import queries
 from observability.prometheus_server import Prometheus
 from observability.queries import Query
 from observability.rules import needs_prometheus
-from observability.scraped_world import scraped_world
+from observability.scraped_group import scraped_group
 from orderbook.server.metrics.exposition import FAMILIES
 from orderbook_operator.metrics import Metrics
 
 QUIET: dict[str, str] = {
-    "OrderBookDiskFilling": "it asks for an hour of data",
+    "OrderBookDiskFilling": "needs an hour of data",
     "OrderBookNameConflict": "no name has two processes",
-    "OrderBookOperatorAbsent": "an operator is there",
-    "orderbook-streams: Rejected tokens": "these nodes ask for no tokens",
-    "orderbook-streams: Lost traces": "these nodes trace nothing",
+    "OrderBookOperatorAbsent": "an operator is running",
+    "orderbook-streams: Rejected tokens": "authentication is disabled",
+    "orderbook-streams: Lost traces": "tracing is disabled",
 }
-NOT_SAID = {
+MISSING_VALUES = {
     (
         "orderbook-streams: HTTP server errors: A",
         'orderbook_http_request_seconds_count{status="5xx"}',
     ): "none failed"
 }
-UNSEEN: dict[str, str] = {}
+UNUSED: dict[str, str] = {}
 
 _ENDINGS = {"gauge": ("",), "info": ("_info",), "counter": ("_total",), "histogram": ("_bucket", "_sum", "_count")}
 
 
 def _exported() -> dict[str, set[str]]:
-    """The names of the series of each metric."""
+    """Return the series names of each metric."""
     of_operator = [(family.name, family.type) for family in Metrics().registry.collect()]
     kinds = [*((family.name, family.kind) for family in FAMILIES), *of_operator]
     return {name: {name + ending for ending in _ENDINGS[kind]} for name, kind in kinds if name.startswith("orderbook_")}
@@ -51,31 +51,31 @@ def test_each_query_names_metrics_that_are_exported() -> None:
     assert {query.where: queries.metrics(query) - known for query in _all() if queries.metrics(query) - known} == {}
 
 
-def test_each_metric_is_looked_at_by_a_panel_or_an_alert() -> None:
+def test_each_metric_is_used_by_a_panel_or_an_alert() -> None:
     seen = set().union(*map(queries.metrics, _all()))
-    unseen = {name for name, series in _exported().items() if not series & seen}
-    assert unseen == set(UNSEEN)
+    unused = {name for name, series in _exported().items() if not series & seen}
+    assert unused == set(UNUSED)
 
 
 @needs_prometheus
 async def test_each_query_has_data_when_a_group_works(tmp_path: Path) -> None:
-    async with scraped_world(tmp_path) as prometheus:
+    async with scraped_group(tmp_path) as prometheus:
         without = [query.where for query in _all() if not await prometheus.query(query.expr)]
-        assert "\n".join(_but(without, QUIET)) == ""
+        assert "\n".join(_excluding(without, QUIET)) == ""
         assert [quiet for quiet in QUIET if not any(where.startswith(quiet) for where in without)] == []
-        assert await _values_that_nobody_says(prometheus) == set(NOT_SAID)
+        assert await _missing_label_values(prometheus) == set(MISSING_VALUES)
         for variable in queries.of_variables():
             assert await prometheus.label_values(variable.label, variable.series), variable.where
         assert "OrderBookGroupNotReady" in await prometheus.firing()
         assert not {name for name in await prometheus.firing() if re.search("Diverged|Full|Stalled|Snapshot", name)}
 
 
-def _but(without: Iterable[str], known: Iterable[str]) -> list[str]:
+def _excluding(without: Iterable[str], known: Iterable[str]) -> list[str]:
     return [where for where in without if not any(where.startswith(quiet) for quiet in known)]
 
 
-async def _values_that_nobody_says(prometheus: Prometheus) -> set[tuple[str, str]]:
-    """(query, matcher) where a query picks a label's value by name that no series has."""
+async def _missing_label_values(prometheus: Prometheus) -> set[tuple[str, str]]:
+    """Return (query, matcher) for each selected label value that no series has."""
     named = {(query.where, *value) for query in _all() for value in queries.named_values(query)}
     missing = set()
     for where, metric, label, value in sorted(named):

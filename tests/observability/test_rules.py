@@ -1,4 +1,4 @@
-"""The rules of the chart, by ``promtool``: they parse, and each alert fires when it should and not before."""
+"""Check with ``promtool`` that the chart's rules parse and that each alert fires only when it should."""
 
 from __future__ import annotations
 
@@ -29,8 +29,8 @@ def test_the_rules_parse() -> None:
 @pytest.mark.parametrize("alert", alerts())
 def test_an_alert_fires_when_it_should_and_only_then(alert: str, tmp_path: Path) -> None:
     group, file = tmp_path / "rules.yaml", tmp_path / "cases.yaml"
-    group.write_text(yaml.safe_dump({"groups": _groups_of(alert)}))  # all of them take minutes
-    tests = [_as_promtool_wants(case) for case in CASES if case.alert == alert]
+    group.write_text(yaml.safe_dump({"groups": _groups_of(alert)}))  # evaluating all groups takes minutes
+    tests = [_promtool_test(case) for case in CASES if case.alert == alert]
     file.write_text(yaml.safe_dump({"rule_files": [str(group)], "evaluation_interval": "1m", "tests": tests}))
     promtool("test", "rules", file)
 
@@ -41,7 +41,7 @@ def _groups_of(alert: str) -> list[Any]:
     return [group for group in groups if any(rule.get("alert", alert) == alert for rule in group["rules"])]
 
 
-def _as_promtool_wants(case: Case) -> dict[str, Any]:
+def _promtool_test(case: Case) -> dict[str, Any]:
     query = f'ALERTS{{alertname="{case.alert}", alertstate="firing"}}'
     samples = [{"labels": f"ALERTS{labels}", "value": 1} for labels in case.fires]
     return {
@@ -54,12 +54,12 @@ def _as_promtool_wants(case: Case) -> dict[str, Any]:
 
 def test_each_alert_has_cases_that_fire_and_cases_that_do_not() -> None:
     for name in alerts():
-        assert [case for case in CASES if case.alert == name and case.fires], f"nothing fires {name}"
-        assert [case for case in CASES if case.alert == name and not case.fires], f"nothing keeps {name} silent"
+        assert [case for case in CASES if case.alert == name and case.fires], f"no case fires {name}"
+        assert [case for case in CASES if case.alert == name and not case.fires], f"every case fires {name}"
     assert {case.alert for case in CASES} == set(alerts())
 
 
-def test_each_alert_says_how_bad_it_is_what_happens_and_what_to_do() -> None:
+def test_each_alert_has_a_severity_a_description_and_a_runbook() -> None:
     sections = re.findall(r"^## (.+)$", (ROOT / "docs/runbooks.md").read_text(), re.MULTILINE)
     for name, severities in alerts().items():
         for rule in severities:

@@ -1,4 +1,4 @@
-"""An OpenTelemetry collector of the tests: OTLP over HTTP on loopback, which keeps the spans that it is sent."""
+"""An OpenTelemetry collector that receives spans by OTLP over HTTP and keeps them in memory."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import (
 
 
 class CollectedSpan(NamedTuple):
-    """``node`` made it. Ids are hexadecimal, times nanoseconds since 1970."""
+    """A span exported by ``node``. Ids are hexadecimal; times are nanoseconds since 1970."""
 
     node: str
     name: str
@@ -37,10 +37,10 @@ class Collector:
         return [span for span in self.spans if span.trace == trace]
 
     async def take(self, request: web.Request) -> web.Response:
-        for told in ExportTraceServiceRequest.FromString(await request.read()).resource_spans:
-            resource = {pair.key: pair.value.string_value for pair in told.resource.attributes}
+        for batch in ExportTraceServiceRequest.FromString(await request.read()).resource_spans:
+            resource = {pair.key: pair.value.string_value for pair in batch.resource.attributes}
             assert resource["service.name"] == "orderbook"
-            for span in (span for scope in told.scope_spans for span in scope.spans):
+            for span in (span for scope in batch.scope_spans for span in scope.spans):
                 attributes = {pair.key: pair.value.string_value or pair.value.int_value for pair in span.attributes}
                 self.spans.append(
                     CollectedSpan(

@@ -1,8 +1,8 @@
-"""Clients of real nodes that write down what they saw, for the black-box oracle: nothing else judges.
+"""Clients of real nodes that record a history for the linearizability checker.
 
-Every client places, cancels and amends orders of one pair and reads its book, through whichever node answers. All
-times are of one clock, this process's. A call that ends as Unavailable was surely not executed and is no part of the
-history; one that ends OutcomeUnknown has no return.
+Each client places, cancels and amends orders of one pair and reads its book, through any available node. All times come
+from the clock of this process. A call that raises Unavailable was not executed and is omitted. A command that raises
+OutcomeUnknown is recorded without a return time.
 """
 
 from __future__ import annotations
@@ -21,21 +21,21 @@ from process.processes import SECONDS, Running
 
 PAIR = "ETH/USDC"
 DEPTH = 1000
-PATIENCE = 4.0  # of a client, until it gives a call up
+PATIENCE = 4.0  # seconds until a client gives up a call
 PAUSE = 0.05
 
 SIDES = {1: "bid", 2: "ask"}
 
 
 class HttpBookModel(BookModel):
-    """A reader over HTTP sees the levels, and not how many orders there are."""
+    """The book model without the total order count, which the HTTP response does not contain."""
 
     def observed(self, state: Any) -> Any:
         return super().observed(state)[1:]
 
 
 class RecordingClient:
-    """Does one thing after another until it is told to stop."""
+    """Runs random operations sequentially until it is stopped."""
 
     def __init__(self, running: Running, number: int, history: list[Operation], counts: Counter[str]) -> None:
         self.name = f"c{number}"
@@ -101,7 +101,7 @@ class RecordingClient:
 
 
 def in_words(event: dict[str, Any]) -> str:
-    """An event of the JSON surface as ``unit.book.market.short`` says it."""
+    """Format a JSON event like ``unit.book.market.short``."""
     kind = event["event"]
     if kind == "accepted":
         return f"accepted {event['order_id']} rests {event['resting']}"
@@ -117,7 +117,7 @@ def in_words(event: dict[str, Any]) -> str:
 
 
 class Recording:
-    """Clients at work, between ``start`` and ``judge``."""
+    """Concurrent clients that run from ``start`` until ``check``."""
 
     def __init__(self, running: Running, clients: int = 4) -> None:
         self.history: list[Operation] = []
@@ -132,7 +132,7 @@ class Recording:
         self._tasks = [asyncio.create_task(client.run(self._ended)) for client in self._clients]
 
     async def answered(self, more: int) -> None:
-        """Until so many more calls were answered."""
+        """Wait until ``more`` additional calls have been answered."""
         wanted = self.counts["answered"] + more
         async with asyncio.timeout(SECONDS):
             while self.counts["answered"] < wanted:
@@ -141,8 +141,8 @@ class Recording:
                         task.result()
                 await asyncio.sleep(0.01)
 
-    async def judge(self) -> None:
-        """No more calls; then an order must explain all that was seen."""
+    async def check(self) -> None:
+        """Stop the clients and check that the history is linearizable."""
         self._ended.set()
         await asyncio.gather(*self._tasks)
         order = linearize(self.history, HttpBookModel(DEPTH))

@@ -1,4 +1,4 @@
-"""Groups of real processes for tests: started, watched, always ended by their pid."""
+"""Start, observe and stop groups of real node processes."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ from orderbook.server.local_group import LocalGroup, NodeProcess, last_lines
 from orderbook.streams.orders.client import OrderStream
 from orderbook.streams.websockets import WebSocketFeedSource
 
-SECONDS = 100.0  # how long a test waits for what takes a moment on an idle machine
+SECONDS = 100.0  # timeout for steps that are quick on an idle machine
 KEY = "the key of the tests"
 ENVIRONMENT = {"ORDERBOOK_KEY": KEY}
 BATCH = 50
 
 
 class Running(NamedTuple):
-    """A group that is online. ``api`` asks any of its nodes."""
+    """A group that is online. ``api`` uses any of its nodes."""
 
     group: LocalGroup
     runtime: AsyncioRuntime
@@ -41,7 +41,7 @@ class Running(NamedTuple):
 
     @property
     def nodes(self) -> str:
-        """As ``--node`` and ``--group`` take them."""
+        """The addresses in the format of ``--node`` and ``--group``."""
         return ",".join(self.group.addresses())
 
     async def leader(self) -> NodeProcess:
@@ -49,11 +49,11 @@ class Running(NamedTuple):
         return next(node for node in self.group.nodes if node.name == name)
 
     async def settled(self) -> list[dict[str, Any]]:
-        """The status of every node, once all serve and have applied the same."""
+        """Wait until all nodes are online with the same applied index, and return their statuses."""
         return await until_applied(self.http, self.group)
 
     async def agreed(self) -> list[dict[str, Any]]:
-        """``settled``, and all nodes have one state hash."""
+        """Like ``settled``, but also assert that the state hashes are equal."""
         statuses = await self.settled()
         hashes = {status["name"]: status["state_hash"] for status in statuses}
         assert len(set(hashes.values())) == 1, f"the state hashes differ: {hashes}"
@@ -64,7 +64,7 @@ class Running(NamedTuple):
 async def running_group(
     root: Path, size: int = 3, pairs: Iterable[str] = (), environment: Mapping[str, str] = ENVIRONMENT
 ) -> AsyncIterator[Running]:
-    """``size`` nodes below ``root``, online; each keeps its client port when it starts again."""
+    """Run ``size`` nodes with their data under ``root``. Each keeps its client port across restarts."""
     runtime = AsyncioRuntime(raise_it)
     options = [part for pair in pairs for part in ("--pair", pair)]
     group = LocalGroup(runtime, root, size, options, free_ports(size))
@@ -97,9 +97,9 @@ async def end_group(group: LocalGroup) -> None:
 
 
 async def under_load(running: Running, job: Callable[[], Awaitable[None]], rate: int = 2000) -> int:
-    """Run ``job`` while a client sends orders; every answer must be in the log, once, and all nodes must agree.
+    """Run ``job`` while a client sends orders, and return the number of acknowledged commands.
 
-    How many commands were answered.
+    Assert that each of them is in the log exactly once, and that all nodes have the same state.
     """
     for pair in PAIRS:
         await running.api.define_pair({"pair": pair.pair, "tick": pair.tick, "lot": pair.lot})
@@ -119,7 +119,7 @@ async def under_load(running: Running, job: Callable[[], Awaitable[None]], rate:
         for step in (answered.wait, job):
             await step()
             answered.clear()
-        await answered.wait()  # orders are answered after it, too
+        await answered.wait()  # orders are still answered after the step
         ended.set()
         await sending
         statuses = await running.agreed()
@@ -143,7 +143,7 @@ class Finished(NamedTuple):
 
 
 async def start_command(*arguments: object) -> asyncio.subprocess.Process:
-    """``orderbook ...`` as a process of its own."""
+    """Start ``orderbook`` as a subprocess."""
     words = [str(argument) for argument in arguments]
     pipe = asyncio.subprocess.PIPE
     return await asyncio.create_subprocess_exec(sys.executable, "-m", "orderbook", *words, stdout=pipe, stderr=pipe)
@@ -167,14 +167,14 @@ async def command(*arguments: object) -> Finished:
 async def until(condition: Callable[[], object], what: str) -> None:
     try:
         async with asyncio.timeout(SECONDS):
-            while not condition():  # noqa: ASYNC110 - any condition
+            while not condition():  # noqa: ASYNC110 - an arbitrary condition must be polled
                 await asyncio.sleep(0.02)
     except TimeoutError:
-        raise AssertionError(f"never came true: {what}") from None
+        raise AssertionError(f"timed out, expected: {what}") from None
 
 
 def free_ports(count: int) -> int:
-    """The first of ``count`` ports in a row that nobody listens at, below those that the system draws."""
+    """Return the first of ``count`` consecutive free ports below the ephemeral range."""
     while True:
         first = random.SystemRandom().randrange(20_000, 32_000)
         if all(is_free(port) for port in range(first, first + count)):
@@ -182,7 +182,6 @@ def free_ports(count: int) -> int:
 
 
 def is_free(port: int) -> bool:
-    """Nobody listens there."""
     with socket.socket() as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:

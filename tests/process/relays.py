@@ -1,8 +1,8 @@
-"""What lies between the nodes of a group of real processes: a relay in front of each node's peer port.
+"""Network partitions between real processes, made with a relay in front of each node's peer port.
 
-Every node advertises its relay, so all connections between nodes pass one. A relay knows which node process dialled
-(its socket is found in /proc: Linux only), so what passes between two nodes can be held, in one direction or both:
-the connection stays open and silent, as when packets are dropped.
+Every node advertises its relay, so all peer connections pass through one. A relay identifies the connecting process
+through /proc (Linux only). It can hold the traffic between two nodes in either direction. The connection then stays
+open without delivering data, as if packets were dropped.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ from orderbook.server.endpoints import Endpoints
 from orderbook.server.local_group import LocalGroup, NodeProcess, last_lines
 from process.processes import ENVIRONMENT, SECONDS, Running, end_group, free_ports, raise_it
 
-OnWay = tuple[str, str]  # from node, to node
+Link = tuple[str, str]  # from node, to node
 
 
 class RelayedNode(NodeProcess):
-    """``relay_port`` is where the others find it."""
+    """A node that its peers reach at ``relay_port``."""
 
     relay_port = 0
 
@@ -39,15 +39,15 @@ class RelayedNode(NodeProcess):
 
 
 class Relays:
-    """All of a group's. ``hold`` and ``release`` name nodes."""
+    """The relays of a group. Nodes are identified by name."""
 
     def __init__(self, nodes: Iterable[RelayedNode]) -> None:
         self._nodes = list(nodes)
-        self._held: set[OnWay] = set()
+        self._held: set[Link] = set()
         self._changed = asyncio.Condition()
         self._servers: list[asyncio.Server] = []
         self._tasks: set[asyncio.Task[None]] = set()
-        self.bytes_held = 0  # came to a way that was held, and waited
+        self.bytes_held = 0  # bytes that were delayed on a held link
 
     async def start(self) -> None:
         for node in self._nodes:
@@ -74,16 +74,16 @@ class Relays:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    async def hold(self, *ways: OnWay) -> None:
-        """Nothing passes from the first to the second node of each any more; nobody is told."""
-        self._held.update(ways)
+    async def hold(self, *links: Link) -> None:
+        """Stop forwarding on these links without closing their connections."""
+        self._held.update(links)
 
     async def cut_off(self, name: str) -> None:
         others = [node.name for node in self._nodes if node.name != name]
         await self.hold(*((name, other) for other in others), *((other, name) for other in others))
 
     async def release(self) -> None:
-        """All of it goes on, and what waited arrives."""
+        """Resume forwarding on all links and deliver the held data."""
         self._held.clear()
         async with self._changed:
             self._changed.notify_all()
@@ -108,23 +108,23 @@ class Relays:
             for end in (writer, to_writer):
                 end.transport.abort()
 
-    async def _pump(self, source: asyncio.StreamReader, sink: asyncio.StreamWriter, way: OnWay) -> None:
+    async def _pump(self, source: asyncio.StreamReader, sink: asyncio.StreamWriter, link: Link) -> None:
         with suppress(ConnectionError):
             while data := await source.read(1 << 16):
-                if way in self._held:
+                if link in self._held:
                     self.bytes_held += len(data)
                     async with self._changed:
-                        await self._changed.wait_for(lambda: way not in self._held)
+                        await self._changed.wait_for(lambda: link not in self._held)
                 sink.write(data)
                 await sink.drain()
 
     def _dialler(self, port: int) -> str:
-        """The name of the node process whose socket has this local port."""
+        """Return the name of the node that owns the socket with this local port."""
         inode = _inode_of(port)
         for node in self._nodes:
             if node.process is not None and node.running and _holds(node.process.pid, inode):
                 return node.name
-        return "?"  # it is gone again
+        return "?"  # the socket is already closed
 
 
 def _inode_of(port: int) -> str:
@@ -160,7 +160,7 @@ class RelayedGroup(LocalGroup):
 
 @asynccontextmanager
 async def relayed_group(root: Path, pairs: Iterable[str] = ()) -> AsyncIterator[tuple[Running, Relays]]:
-    """As ``running_group``, of three nodes with relays between them."""
+    """Like ``running_group``, for three nodes with relays between them."""
     runtime = AsyncioRuntime(raise_it)
     options = [part for pair in pairs for part in ("--pair", pair)]
     group = RelayedGroup(runtime, root, 3, options, free_ports(3))

@@ -1,4 +1,4 @@
-"""File systems that soon can't grow: a tmpfs for one node."""
+"""A small tmpfs for one node, and functions that fill it."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ def small_file_system(directory: Path, megabytes: int) -> AbstractContextManager
 
 
 def fill(directory: Path) -> Path:
-    """Make a directory whose contents take all free bytes."""
+    """Create a directory that uses all free bytes, and return it."""
     others = directory / "of-others"
     others.mkdir()
     with (others / "large").open("wb", buffering=0) as file:
@@ -24,7 +24,7 @@ def fill(directory: Path) -> Path:
 
 
 def use_up_inodes(directory: Path) -> Path:
-    """Make a directory whose contents take all free inodes."""
+    """Create a directory that uses all free inodes, and return it."""
     others = directory / "of-others"
     others.mkdir()
     while free := os.statvfs(directory).f_favail:

@@ -1,8 +1,8 @@
-"""Requests that are made from /openapi.json of a running node: answered as it says, or refused as it says.
+"""A running node conforms to its /openapi.json.
 
-Of each operation both what the document allows and what it forbids is sent. Nothing ends as a fault of the node,
-every answer has a status, a content type and a body that the document knows, what it forbids is refused, and what it
-allows is not called malformed. SCHEMA_EXAMPLES says how many requests an operation and kind get.
+Valid and invalid requests are generated for each operation. None may cause a server error, and each response must have
+a documented status, content type and body. Invalid requests must be rejected, and valid ones must not be reported as
+malformed. SCHEMA_EXAMPLES sets the number of requests per operation and mode.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from process.processes import SECONDS, Running, running_group
 
 EXAMPLES = int(os.environ.get("SCHEMA_EXAMPLES", "12"))
 PAIR = "ETH/USDC"
-LONGEST = SECONDS + EXAMPLES * 15.0  # seconds, of a test
+LONGEST = SECONDS + EXAMPLES * 15.0  # timeout of a test, in seconds
 NAMES = ("not_a_server_error", "status_code_conformance", "content_type_conformance", "response_schema_conformance")
 
 
@@ -36,36 +36,35 @@ def checks_of(mode: GenerationMode) -> list[Any]:
 
 
 def is_not_malformed(_context: Any, response: Any, _case: Any) -> None:
-    """What the document allows may be refused by the group (422), not as something that is no request."""
+    """Assert that a valid request is not reported as malformed. The group may still reject it with 422."""
     assert response.status_code not in (400, 413, 415), response.text
 
 
-def waits_for_nothing(case: Any) -> Any:
-    """An index that the group hasn't reached is waited for until the request's deadline: 503, and rightly."""
+def without_waiting(case: Any) -> Any:
+    """Set ``min_index`` to 0. For a future index, the node would wait until the deadline and return 503."""
     if isinstance(case.query, dict) and str(case.query.get("min_index", "")).isdigit():
         case.query["min_index"] = 0
     return case
 
 
-def as_meant(case: Any) -> Any:
-    """Two things that no schema can say: 1.0 is no integer here, and ``min_index`` goes with weak reads only, which
-    wait for it."""
+def made_valid(case: Any) -> Any:
+    """Apply two rules that the schema cannot express: 1.0 is not an integer, and ``min_index`` needs a weak read."""
     if isinstance(case.query, dict):
         case.query.pop("min_index", None)
-    case.body = whole(case.body)
+    case.body = with_integers(case.body)
     return case
 
 
-def whole(value: Any) -> Any:
+def with_integers(value: Any) -> Any:
     if isinstance(value, dict):
-        return {key: whole(inner) for key, inner in value.items()}
+        return {key: with_integers(inner) for key, inner in value.items()}
     if isinstance(value, list):
-        return [whole(inner) for inner in value]
+        return [with_integers(inner) for inner in value]
     return int(value) if isinstance(value, float) and value.is_integer() else value
 
 
 def send(document: dict[str, Any], url: str, method: str, path: str, mode: GenerationMode) -> None:
-    """Requests to one operation. Raises what a check found."""
+    """Send generated requests to one operation. Raises the error of a failed check."""
     operation = schemathesis.openapi.from_dict(document)[path][method]
     checks = checks_of(mode)
 
@@ -80,14 +79,14 @@ def send(document: dict[str, Any], url: str, method: str, path: str, mode: Gener
         )
         @given(operation.as_strategy(generation_mode=mode))
         def call(case: Any) -> None:
-            case = as_meant(case) if mode.is_positive else waits_for_nothing(case)
+            case = made_valid(case) if mode.is_positive else without_waiting(case)
             response = case.call(base_url=url, session=session, timeout=30)
             case.validate_response(response, checks=checks)
 
         call()
 
 
-async def begun(running: Running) -> tuple[dict[str, Any], str]:
+async def prepare(running: Running) -> tuple[dict[str, Any], str]:
     [url] = running.group.addresses()
     for id in (1, 2, 3):
         await running.api.place({"id": id, "pair": PAIR, "side": "bid", "price": 5, "quantity": 9, "trader": "alice"})
@@ -95,17 +94,17 @@ async def begun(running: Running) -> tuple[dict[str, Any], str]:
         return await response.json(), url
 
 
-@pytest.mark.parametrize("mode", list(GenerationMode), ids=["what it allows", "what it forbids"])
-async def test_every_operation_keeps_the_documents_word_for(mode: GenerationMode, tmp_path: Path) -> None:
+@pytest.mark.parametrize("mode", list(GenerationMode), ids=["valid requests", "invalid requests"])
+async def test_every_operation_conforms_to_the_schema(mode: GenerationMode, tmp_path: Path) -> None:
     async with asyncio.timeout(LONGEST), running_group(tmp_path, size=1, pairs=[PAIR]) as running:
-        document, url = await begun(running)
+        document, url = await prepare(running)
         for route in ROUTES:
-            if mode.is_positive or has_something_to_forbid(document, route):
+            if mode.is_positive or has_input(document, route):
                 await asyncio.to_thread(send, document, url, route.method, route.path, mode)
-        await running.api.group(consistency="strong")  # it serves as before
+        await running.api.group(consistency="strong")  # the node still works
 
 
-def has_something_to_forbid(document: dict[str, Any], route: Route) -> bool:
-    """Parameters or a body: a request without any can't be wrong."""
+def has_input(document: dict[str, Any], route: Route) -> bool:
+    """Return whether the operation has parameters or a body. Otherwise a request cannot be invalid."""
     operation = document["paths"][route.path][route.method.lower()]
     return bool(operation["parameters"] or "requestBody" in operation)

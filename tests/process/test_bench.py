@@ -1,4 +1,4 @@
-"""``orderbook bench``, short: what it says, and that it is of a group that agreed on everything."""
+"""Short runs of ``orderbook bench`` report plausible results and equal state hashes."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ async def test_each_order_is_answered_and_all_nodes_agree(tmp_path: Path, load: 
     assert result["cpu_us_per_order"]["leader"] > 0 and len(result["cpu_us_per_order"]["follower"]) == 2
 
 
-async def test_a_short_soak_tells_what_each_node_held_and_loses_nothing(tmp_path: Path) -> None:
+async def test_a_short_soak_reports_resource_usage_and_loses_nothing(tmp_path: Path) -> None:
     samples = tmp_path / "samples.jsonl"
     ended = await command(
         *("bench", "--soak", "--seconds", 4, "--rate", 4000, "--resting", 3000, "--batch", 50, "--snapshot-every", 40),

@@ -1,4 +1,4 @@
-"""Clocks that were wrong once, and a group that was suspended: sessions and expiries go on as their clients expect."""
+"""Sessions and order expiry keep working after a clock error or a suspension of the group."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ async def resting(running: Running, trader: str) -> list[int]:
     return [order["id"] for order in (await running.api.orders(trader))["orders"]]
 
 
-async def test_a_group_that_was_suspended_keeps_the_sessions_of_clients_that_live(tmp_path: Path) -> None:
+async def test_a_suspended_group_keeps_the_sessions_of_live_clients(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path, pairs=[PAIR]) as running:
         client = await Network.connect(running.group.addresses())
         orders = client.streams.produce(Order, cancel_on_disconnect=True, session_timeout_ms=SESSION_MS)
@@ -45,7 +45,7 @@ async def test_a_group_that_was_suspended_keeps_the_sessions_of_clients_that_liv
         await client.close()
 
 
-async def test_clocks_that_were_ahead_once(tmp_path: Path) -> None:
+async def test_sessions_and_expiry_work_after_the_clocks_were_ahead(tmp_path: Path) -> None:
     (tmp_path / "sitecustomize.py").write_text(OTHER_CLOCK)
     ahead = {**ENVIRONMENT, "PYTHONPATH": os.pathsep.join([str(tmp_path), os.environ.get("PYTHONPATH", "")])}
     async with asyncio.timeout(SECONDS), running_group(tmp_path, pairs=[PAIR], environment=ahead) as running:
@@ -61,8 +61,8 @@ async def a_session_ends(running: Running) -> None:
     client = await Network.connect(running.group.addresses())
     orders = client.streams.produce(Order, cancel_on_disconnect=True, session_timeout_ms=1_000)
     await orders.send(Order(2, PAIR, Side.BID, 100, 1, "bob"))
-    await orders._on_close()  # the connection ends without a goodbye
-    await has_left(running, "bob")
+    await orders._on_close()  # disconnect without closing the session
+    await until_no_orders(running, "bob")
     await client.close()
 
 
@@ -80,10 +80,10 @@ async def log_time_is_set_back(running: Running) -> None:
     assert (done.code, f"set back by {DAYS - 1} days, 23:" in done.out) == (0, True), done
     assert "log time" not in (await command("status", *node)).err
     await place_for_a_moment()
-    await has_left(running, "carol")
+    await until_no_orders(running, "carol")
 
 
-async def has_left(running: Running, trader: str) -> None:
-    """Wait until none of the trader's orders rests."""
-    while await resting(running, trader):  # noqa: ASYNC110 - the condition is another process's
+async def until_no_orders(running: Running, trader: str) -> None:
+    """Wait until the trader has no resting orders."""
+    while await resting(running, trader):  # noqa: ASYNC110 - polls another process
         await asyncio.sleep(0.05)

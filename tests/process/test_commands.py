@@ -1,4 +1,4 @@
-"""The command line against a running group: decimals in and out, exit codes that mean something, JSON."""
+"""The command line against a running group: decimal values, exit codes and JSON output."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from unit.cli.run import run
 
 
 class Shell:
-    """Commands in this process, one after the other, while the loop goes on."""
+    """Runs commands in a thread of this process, so that the event loop is not blocked."""
 
     def __init__(self, nodes: str) -> None:
         self._nodes = nodes
@@ -28,22 +28,22 @@ class Shell:
         assert code in (None, result.exit_code), f"{words}: {result.output}"
         return result
 
-    async def told(self, *words: object, code: int = 0) -> str:
+    async def text(self, *words: object, code: int = 0) -> str:
         return " ".join((await self(*words, code=code)).stdout.split())
 
     async def answered(self, *words: object, code: int | None = 0) -> Any:
         return json.loads((await self(*words, "--json", code=code)).stdout)
 
 
-async def test_a_trader_s_day(tmp_path: Path) -> None:
+async def test_trading_commands(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path, size=1) as running:
-        shell = Shell(f"http://127.0.0.1:1,{running.nodes}")  # the first of them is down
+        shell = Shell(f"http://127.0.0.1:1,{running.nodes}")  # the first address is down
         pair = "ETH/USDC"
-        assert "ETH/USDC 0.01 0.001" in await shell.told("pairs", "--define", pair, "--tick", "0.01", "--lot", "0.001")
+        assert "ETH/USDC 0.01 0.001" in await shell.text("pairs", "--define", pair, "--tick", "0.01", "--lot", "0.001")
         watching = await start_command("watch", pair, "--json", "--seconds", 30, "--node", running.nodes)
         assert watching.stdout is not None
         first = b""
-        while b'"book"' not in first:  # it is subscribed; a line about the leader may come before
+        while b'"book"' not in first:  # wait for the subscription; a line about the leader may come first
             first += await watching.stdout.readline()
         await orders_are_placed(shell, pair)
         await orders_are_changed(shell, pair)
@@ -60,15 +60,15 @@ async def test_a_trader_s_day(tmp_path: Path) -> None:
 
 async def orders_are_placed(shell: Shell, pair: str) -> None:
     assert (
-        await shell.told("place", "ask", pair, "10", "3000.00", "--trader", "alice", "--id", 1)
+        await shell.text("place", "ask", pair, "10", "3000.00", "--trader", "alice", "--id", 1)
         == "accepted order 1: ask 10.000 ETH/USDC at 3000.00, 10.000 resting"
     )
     await shell("place", "ask", pair, 5, 3010, "--trader", "alice", "--id", 2)
     bid = ("place", "bid", pair, 15, 3005, "--trader", "bob", "--id", 4, "--key", "once")
-    done = await shell.told(*bid)
+    done = await shell.text(*bid)
     assert "filled 10.000 ETH/USDC at 3000.00 (bid 4, ask 1)" in done and "5.000 resting" in done
-    assert await shell.told(*bid) == done  # the same key: done once
-    assert "filled 0.500 ETH/USDC at 3005.00" in await shell.told("place", "ask", pair, "0.5", "market")
+    assert await shell.text(*bid) == done  # the same key, so it is executed only once
+    assert "filled 0.500 ETH/USDC at 3005.00" in await shell.text("place", "ask", pair, "0.5", "market")
     off = await shell("place", "bid", pair, 1, "3005.005", code=2)
     assert "3005.00, 3005.01" in off.output
     assert "the group has: ETH/USDC" in (await shell("place", "bid", "ETH/USD", 1, 3005, code=2)).output
@@ -84,22 +84,22 @@ async def orders_are_placed(shell: Shell, pair: str) -> None:
 
 
 async def orders_are_changed(shell: Shell, pair: str) -> None:
-    assert "amended order 4: bid 14.000" in await shell.told("amend", 4, "--quantity", 14)
+    assert "amended order 4: bid 14.000" in await shell.text("amend", 4, "--quantity", 14)
     assert (await shell.answered("amend", 4, "--quantity", 10, code=1))["error"]["reason"] == "quantity_below_filled"
-    assert "3.500 open (requested)" in await shell.told("cancel", 2, "--quantity", "1.5")
+    assert "3.500 open (requested)" in await shell.text("cancel", 2, "--quantity", "1.5")
     await shell("cancel", 99, code=1)
-    assert "4 ETH/USDC bid 3005.00 3.500 14.000 bob gtc" in await shell.told("orders", "--trader", "bob")
-    assert "1 3.500 3005.00" in await shell.told("book", pair, "--depth", 1)
+    assert "4 ETH/USDC bid 3005.00 3.500 14.000 bob gtc" in await shell.text("orders", "--trader", "bob")
+    assert "1 3.500 3005.00" in await shell.text("book", pair, "--depth", 1)
     await shell("halt", pair)
     assert (await shell.answered("place", "bid", pair, 1, 1, code=1))["error"]["reason"] == "pair_halted"
     await shell("resume", pair)
-    assert "cancelled orders of bob: 1" in await shell.told("cancel", "--all", "--trader", "bob")
+    assert "cancelled orders of bob: 1" in await shell.text("cancel", "--all", "--trader", "bob")
     odd = "[/b]\x1b[2J"
-    assert "1.000 resting" in await shell.told("place", "bid", pair, 1, 1, "--trader", odd)
-    assert "[/b]\\x1b[2J" in await shell.told("orders", "--trader", odd)
-    assert "orders of [/b]\\x1b[2J" in await shell.told("cancel", "--all", "--trader", odd)
-    assert "orders cancelled: 1" in await shell.told("halt", "--all", "--cancel")
-    assert "kill switch is on" in await shell.told("pairs")
+    assert "1.000 resting" in await shell.text("place", "bid", pair, 1, 1, "--trader", odd)
+    assert "[/b]\\x1b[2J" in await shell.text("orders", "--trader", odd)
+    assert "orders of [/b]\\x1b[2J" in await shell.text("cancel", "--all", "--trader", odd)
+    assert "orders cancelled: 1" in await shell.text("halt", "--all", "--cancel")
+    assert "kill switch is on" in await shell.text("pairs")
     await shell("resume", "--all")
     await shell("pairs", "--define", pair, "--tick", "0.5", code=1)  # a pair's tick never changes
 
@@ -107,12 +107,12 @@ async def orders_are_changed(shell: Shell, pair: str) -> None:
 async def test_limits_and_settings_are_shown_and_changed(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path, size=1, pairs=["A/B"]) as running:
         shell = Shell(running.nodes)
-        assert "max_open_orders: 1" in await shell.told("configuration", "max_open_orders=1", "--trader", "bob")
+        assert "max_open_orders: 1" in await shell.text("configuration", "max_open_orders=1", "--trader", "bob")
         await shell("place", "bid", "A/B", 1, 5, "--trader", "bob")
         await shell("place", "bid", "A/B", 1, 5, "--trader", "bob", code=1)
-        assert "max_keys: 5,000" in await shell.told("configuration", "max_keys=5000")
-        everybody = await shell.answered("configuration")
-        assert (everybody["limits"]["max_open_orders"], everybody["settings"]["max_keys"]) == (0, 5000)
+        assert "max_keys: 5,000" in await shell.text("configuration", "max_keys=5000")
+        defaults = await shell.answered("configuration")
+        assert (defaults["limits"]["max_open_orders"], defaults["settings"]["max_keys"]) == (0, 5000)
         for wrong, code, why in [
             (("max_key=1",), 1, "max_key"),
             (("max_keys=one",), 2, "expected a whole number"),
@@ -123,7 +123,7 @@ async def test_limits_and_settings_are_shown_and_changed(tmp_path: Path) -> None
             assert why in (await shell("configuration", *wrong, code=code)).output
 
 
-async def test_an_output_that_can_not_be_written_changes_no_outcome(tmp_path: Path) -> None:
+async def test_unwritable_output_does_not_change_the_outcome(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path, size=1, pairs=["A/B"]) as running:
         bid = ("place", "bid", "A/B", 1, 5, "--id", 1)
         codes = [
@@ -147,7 +147,7 @@ async def code_without_output(nodes: str, sink: str, *words: object) -> int:
     return await (await asyncio.create_subprocess_exec(*line)).wait()
 
 
-async def test_a_key_gives_the_first_answer_when_the_order_is_gone(tmp_path: Path) -> None:
+async def test_an_idempotency_key_returns_the_first_answer_after_the_order_is_gone(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path, size=1, pairs=["A/B", "C/D"]) as running:
         shell = Shell(running.nodes)
         await shell("place", "bid", "A/B", 5, 10, "--id", 1)
@@ -160,11 +160,13 @@ async def test_a_key_gives_the_first_answer_when_the_order_is_gone(tmp_path: Pat
         await shell("cancel", 1)
         for words, answer in zip(changes, first, strict=True):
             assert await shell.answered(*words, "--pair", "A/B") == answer
-            assert "order 1 is not open" in (unsaid := await shell(*words, code=4)).stderr and "--pair" in unsaid.stderr
+            assert (
+                "order 1 is not open" in (no_pair := await shell(*words, code=4)).stderr and "--pair" in no_pair.stderr
+            )
             await shell(*words[:-2], code=1)
 
 
-async def test_watch_says_when_no_node_is_left_and_ends_without_patience(tmp_path: Path) -> None:
+async def test_watch_reports_the_loss_of_all_nodes_and_exits_after_its_patience(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path, size=1, pairs=["A/B"]) as running:
         options = ("--node", running.nodes, "--seconds", SECONDS, "--patience")
         patient = await start_command("watch", "A/B", "--json", *options, SECONDS)
@@ -176,8 +178,8 @@ async def test_watch_says_when_no_node_is_left_and_ends_without_patience(tmp_pat
         plain, as_json = [await finish(watching) for watching in others]
         assert (plain.code, as_json.code) == (3, 3)
         assert "disconnected: no node is available" in plain.out and "unavailable: http://" in plain.err
-        told = json_lines(as_json.out)
-        assert {"live": False} in told and told[-1]["error"]["code"] == "unavailable"
+        printed = json_lines(as_json.out)
+        assert {"live": False} in printed and printed[-1]["error"]["code"] == "unavailable"
         await line_with(patient, b'{"live": false}')
         await running.group.start_node(node)
         await line_with(patient, b'{"live": true}')
@@ -186,13 +188,13 @@ async def test_watch_says_when_no_node_is_left_and_ends_without_patience(tmp_pat
 
 
 async def line_with(process: asyncio.subprocess.Process, word: bytes) -> None:
-    """Read on to the next line that has it."""
+    """Read output up to the next line that contains ``word``."""
     assert process.stdout is not None
     while word not in (line := await process.stdout.readline()):
-        assert line, f"it ended without {word!r}"
+        assert line, f"the process exited without printing {word!r}"
 
 
-async def test_an_operator_s_day(tmp_path: Path) -> None:
+async def test_administration_commands(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path, pairs=["A/B"]) as running:
         shell = Shell(running.nodes)
         status = await shell.answered("status")
@@ -203,14 +205,14 @@ async def test_an_operator_s_day(tmp_path: Path) -> None:
         ]
         leader = status[0]["leader"]
         follower = next(one["name"] for one in status if one["name"] != leader)
-        assert await shell.told("transfer", follower) == f"leader: {follower}"
-        assert await shell.told("transfer", follower) == f"leader: {follower}"  # it does already
+        assert await shell.text("transfer", follower) == f"leader: {follower}"
+        assert await shell.text("transfer", follower) == f"leader: {follower}"  # already the leader
         await shell("transfer", "node-9", code=1)
-        assert (await shell.told("snapshot", "--all")).count("snapshot at index") == 3
+        assert (await shell.text("snapshot", "--all")).count("snapshot at index") == 3
         await shell("members", "--remove", "node-9", code=2)
         left = (await shell.answered("members", "--remove", leader))["configuration"]["members"]
         assert leader not in [member["name"] for member in left] and len(left) == 2
-        await shell("members", "--add", leader)  # it comes back as a new member, and learns before it votes
+        await shell("members", "--add", leader)  # rejoins as a new member, first as a learner
         again = (await shell.answered("members"))["configuration"]["members"]
         assert [member["role"] for member in again] == ["voter", "voter", "voter"]
         lost = [node for node in running.group.nodes if node.name != follower]
@@ -222,9 +224,9 @@ async def test_an_operator_s_day(tmp_path: Path) -> None:
         assert (await recovery(survivor)).exit_code == 1  # there is a majority
         await running.group.kill(lost[1])
         alone = await shell("place", "bid", "A/B", 1, 1, "--patience", 0, code=None)
-        assert alone.exit_code in (3, 4), alone.output  # 4: the survivor still led, and has it in its log
+        assert alone.exit_code in (3, 4), alone.output  # 4 if the survivor was still leader and appended it
         await shell("recover", "node-9", "--last-term", 1, "--last-index", 1, code=2)
-        while (recovered := await recovery(survivor)).exit_code == 1:  # noqa: ASYNC110 - it believes in a leader yet
+        while (recovered := await recovery(survivor)).exit_code == 1:  # noqa: ASYNC110 - until the leader times out
             await asyncio.sleep(0.2)
         assert recovered.exit_code == 0 and "incarnation: " in recovered.stdout
         assert "members --add" in recovered.stderr
@@ -236,7 +238,7 @@ async def test_an_operator_s_day(tmp_path: Path) -> None:
         await shell("status", code=3)
 
 
-async def test_status_says_when_nodes_are_not_of_one_group(tmp_path: Path) -> None:
+async def test_status_reports_nodes_of_different_groups(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path / "one", size=1) as one:
         alone = await Shell(one.nodes)("status")
         assert "different groups" not in alone.stderr
@@ -246,7 +248,7 @@ async def test_status_says_when_nodes_are_not_of_one_group(tmp_path: Path) -> No
 
 
 async def recovery(survivor: Shell) -> Result:
-    """Ask a node to go on alone with what it has."""
-    [said] = await survivor.answered("status", code=None)
-    log_end = ("--last-term", said["last_term"], "--last-index", said["last_index"])
-    return await asyncio.to_thread(survivor.run, "recover", f"{said['name']}/{said['id']}", *log_end)
+    """Recover the group from the log of this node."""
+    [status] = await survivor.answered("status", code=None)
+    log_end = ("--last-term", status["last_term"], "--last-index", status["last_index"])
+    return await asyncio.to_thread(survivor.run, "recover", f"{status['name']}/{status['id']}", *log_end)

@@ -22,7 +22,7 @@ async def test_a_copy_of_all_members_is_refused_and_reported(tmp_path: Path) -> 
             await copy.start({"ORDERBOOK_KEY": KEY, "ORDERBOOK_MACHINE": "staging"})
             api = ApiClient(running.runtime, running.http, copy.addresses())
             for address in copy.addresses():
-                while not (await api.group(address, consistency="weak"))["name_refused"]:  # noqa: ASYNC110 - there is no event for it
+                while not (await api.group(address, consistency="weak"))["name_refused"]:  # noqa: ASYNC110 - polls another process
                     await asyncio.sleep(0.05)
 
         try:

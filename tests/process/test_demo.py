@@ -1,4 +1,4 @@
-"""``orderbook demo``: the tutorial's run, word for word, and then without its leader."""
+"""``orderbook demo`` prints the output of the tutorial, and then survives the loss of its leader."""
 
 from __future__ import annotations
 
@@ -33,13 +33,13 @@ all three state hashes are equal
 """
 
 
-async def test_the_tutorial_line_for_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_the_output_matches_the_tutorial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     done = await command("demo", "--auth", "none")
     assert done.code == 0, done.err
-    told = re.fullmatch(TUTORIAL.replace("...", r"\.\.\."), done.out)
-    assert told is not None, done.out
-    assert told["follower"] != told["leader"]
-    assert told["killed"] == told["restarted"] == told["back"] != told["successor"]
-    assert int(told["caught_up"]) >= int(told["index"])
-    assert os.listdir(tmp_path) == []  # what it made is gone
+    match = re.fullmatch(TUTORIAL.replace("...", r"\.\.\."), done.out)
+    assert match is not None, done.out
+    assert match["follower"] != match["leader"]
+    assert match["killed"] == match["restarted"] == match["back"] != match["successor"]
+    assert int(match["caught_up"]) >= int(match["index"])
+    assert os.listdir(tmp_path) == []  # the demo removes its files

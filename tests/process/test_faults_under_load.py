@@ -1,7 +1,7 @@
-"""Faults of followers, and of a leader that hears and isn't heard, judged by both oracles at once.
+"""Follower faults and a one-way partition of the leader, checked by two oracles at once.
 
-A trader sends batches without waiting, and what it was told is compared with the log; four clients place, cancel and
-read one order after another, and what they saw must be linearizable.
+A trader pipelines batches, and its acknowledgements are compared with the log. Four other clients place, cancel and
+read sequentially, and their history must be linearizable.
 """
 
 from __future__ import annotations
@@ -20,18 +20,18 @@ from process.processes import SECONDS, Running, running_group, under_load
 from process.relays import relayed_group
 from process.small_disks import fill, small_file_system, use_up_inodes
 
-SOME = 40  # answers to the four clients between two steps
+STEP_ANSWERS = 40  # answers to the four clients between two steps
 
 
-async def judged_by_both(running: Running, fault: Callable[[Recording], Awaitable[None]]) -> None:
+async def check_with_both_oracles(running: Running, fault: Callable[[Recording], Awaitable[None]]) -> None:
     recording = Recording(running)
 
     async def job() -> None:
         recording.start()
-        await recording.answered(SOME)
+        await recording.answered(STEP_ANSWERS)
         await fault(recording)
-        await recording.answered(SOME)
-        await recording.judge()
+        await recording.answered(STEP_ANSWERS)
+        await recording.check()
 
     try:
         await under_load(running, job)
@@ -47,30 +47,30 @@ async def test_a_follower_hangs_and_comes_back(tmp_path: Path) -> None:
             follower = next(node for node in running.group.nodes if node is not leader)
             assert follower.process is not None
             follower.process.send_signal(signal.SIGSTOP)
-            await seen.answered(SOME)
+            await seen.answered(STEP_ANSWERS)
             follower.process.send_signal(signal.SIGCONT)
             await running.settled()
 
-        await judged_by_both(running, hang)
+        await check_with_both_oracles(running, hang)
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="finds the dialling process in /proc")
-async def test_a_leader_hears_the_others_and_is_not_heard(tmp_path: Path) -> None:
+async def test_a_leader_can_receive_but_not_send(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), relayed_group(tmp_path, pairs=[PAIR]) as (running, relays):
 
         async def hold(seen: Recording) -> None:
             leader = await running.leader()
             await relays.hold(*((leader.name, node.name) for node in running.group.nodes if node is not leader))
-            await seen.answered(SOME)
-            assert relays.bytes_held > 0, "it went on sending"
+            await seen.answered(STEP_ANSWERS)
+            assert relays.bytes_held > 0, "the partition held back traffic"
             await relays.release()
             await running.settled()
 
-        await judged_by_both(running, hold)
+        await check_with_both_oracles(running, hold)
 
 
 @pytest.mark.parametrize(("use_up", "reason"), [(fill, "full"), (use_up_inodes, "no_inodes")])
-async def test_a_followers_file_system_cannot_grow_and_then_can(
+async def test_a_followers_disk_fills_up_and_is_freed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, use_up: Callable[[Path], Path], reason: str
 ) -> None:
     monkeypatch.setenv("ORDERBOOK_STORAGE__SEGMENT_BYTES", str(1 << 20))
@@ -83,13 +83,13 @@ async def test_a_followers_file_system_cannot_grow_and_then_can(
             async def fill_up(seen: Recording) -> None:
                 while (await running.leader()).name == full.name:
                     await running.api.transfer(other.name)
-                of_others = use_up(full.directory)
-                await running.api.snapshot(listening.clients)  # from the reserve
+                filler = use_up(full.directory)
+                await running.api.snapshot(listening.clients)  # uses the reserved space
                 while (await running.api.group(listening.clients, consistency="weak"))["disk"] != reason:
                     await seen.answered(1)
-                await seen.answered(SOME)
+                await seen.answered(STEP_ANSWERS)
                 assert full.running
-                shutil.rmtree(of_others)
+                shutil.rmtree(filler)
                 await running.settled()
 
-            await judged_by_both(running, fill_up)
+            await check_with_both_oracles(running, fill_up)

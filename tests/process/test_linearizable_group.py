@@ -1,4 +1,4 @@
-"""Real processes under faults, judged by what their clients saw alone; and a lie among it is noticed."""
+"""Client histories of real processes stay linearizable under faults, and a corrupted history is detected."""
 
 from __future__ import annotations
 
@@ -19,20 +19,20 @@ from process.processes import SECONDS, Running, running_group, until
 from process.relays import relayed_group
 from process.small_disks import fill, small_file_system
 
-SOME = 40  # answers between two faults
+STEP_ANSWERS = 40  # answers between two faults
 
 
 @asynccontextmanager
 async def recorded(running: Running) -> AsyncIterator[Recording]:
-    """What clients see while the body lets faults happen; judged at its end."""
+    """Record a history during the block, and check it on exit."""
     recording = Recording(running)
     recording.start()
     try:
-        await recording.answered(SOME)
+        await recording.answered(STEP_ANSWERS)
         yield recording
-        await recording.answered(SOME)
+        await recording.answered(STEP_ANSWERS)
         await running.agreed()
-        await recording.judge()
+        await recording.check()
     finally:
         await recording.stop()
 
@@ -42,7 +42,7 @@ async def test_while_leaders_are_killed(tmp_path: Path) -> None:
         for _ in range(2):
             leader = await running.leader()
             await running.group.kill(leader)
-            await seen.answered(SOME)
+            await seen.answered(STEP_ANSWERS)
             await running.group.start_node(leader)
             await running.settled()
         changed = [
@@ -50,7 +50,7 @@ async def test_while_leaders_are_killed(tmp_path: Path) -> None:
             for operation in seen.history
         ]
         assert changed != seen.history
-        with pytest.raises(NotLinearizable):  # the oracle can tell
+        with pytest.raises(NotLinearizable):  # the checker detects the corruption
             linearize(changed, HttpBookModel(DEPTH))
 
 
@@ -67,7 +67,7 @@ async def test_while_leaders_hang_and_come_back(tmp_path: Path) -> None:
         leader = await running.leader()
         assert leader.process is not None
         leader.process.send_signal(signal.SIGSTOP)
-        await seen.answered(SOME)
+        await seen.answered(STEP_ANSWERS)
         leader.process.send_signal(signal.SIGCONT)
         await running.settled()
 
@@ -81,14 +81,14 @@ async def test_while_the_leader_is_cut_off_from_the_others(tmp_path: Path) -> No
     ):
         leader = await running.leader()
         await relays.cut_off(leader.name)
-        await seen.answered(SOME)
-        assert relays.bytes_held > 0, "it went on sending"
+        await seen.answered(STEP_ANSWERS)
+        assert relays.bytes_held > 0, "the partition held back traffic"
         await relays.release()
         await running.settled()
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="finds the dialling process in /proc")
-async def test_while_nothing_gets_from_the_leader_to_one_and_from_that_one_to_the_third(tmp_path: Path) -> None:
+async def test_during_two_one_way_partitions(tmp_path: Path) -> None:
     async with (
         asyncio.timeout(SECONDS),
         relayed_group(tmp_path, pairs=[PAIR]) as (running, relays),
@@ -97,8 +97,8 @@ async def test_while_nothing_gets_from_the_leader_to_one_and_from_that_one_to_th
         leader = await running.leader()
         one, other = (node.name for node in running.group.nodes if node is not leader)
         await relays.hold((leader.name, one), (one, other))
-        await seen.answered(SOME)
-        assert relays.bytes_held > 0, "it went on sending"
+        await seen.answered(STEP_ANSWERS)
+        assert relays.bytes_held > 0, "the partition held back traffic"
         await relays.release()
         await running.settled()
 
@@ -115,7 +115,7 @@ async def test_while_the_leaders_disk_is_full(tmp_path: Path, monkeypatch: pytes
             await until_it_leads(running, full.name)
             others = fill(full.directory)
             await until_another_leads(running, full.name)
-            await seen.answered(SOME)
+            await seen.answered(STEP_ANSWERS)
             shutil.rmtree(others)
             if not full.running:
                 await running.group.start_node(full)
@@ -137,6 +137,6 @@ async def until_another_leads(running: Running, name: str) -> None:
 
     looking = asyncio.create_task(look())
     try:
-        await until(lambda: found and found[-1] != name, f"{name} gave its leadership away")
+        await until(lambda: found and found[-1] != name, f"{name} is no longer the leader")
     finally:
         looking.cancel()

@@ -15,7 +15,7 @@ from process.processes import SECONDS, Finished, command, finish, is_free, start
 
 @asynccontextmanager
 async def local(directory: Path, *options: object) -> AsyncIterator[tuple[str, list[Finished]]]:
-    """The nodes of a running one, as ``--node`` takes them; it is interrupted at the end, as by Ctrl-C."""
+    """Run ``orderbook local`` and yield its addresses and a list for its result. Send SIGINT on exit."""
     process = await start_command("local", "--dir", directory, "--auth", "none", "--port", 0, *options)
     ended: list[Finished] = []
     try:
@@ -30,7 +30,7 @@ async def local(directory: Path, *options: object) -> AsyncIterator[tuple[str, l
         ended.append(await finish(process))
 
 
-async def test_it_starts_again_with_its_data(tmp_path: Path) -> None:
+async def test_the_group_restarts_with_its_data(tmp_path: Path) -> None:
     directory = tmp_path / "group"
     async with local(directory, "--nodes", 3, "--pair", "ETH/USDC") as (nodes, ended):
         placed = await command("place", "bid", "ETH/USDC", 2, 100, "--id", 7, "--trader", "bob", "--node", nodes)
@@ -49,7 +49,7 @@ async def test_it_starts_again_with_its_data(tmp_path: Path) -> None:
     assert ended[0].code == 0
 
 
-async def test_after_a_start_that_failed_the_same_command_works(tmp_path: Path) -> None:
+async def test_a_failed_start_can_be_retried(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         first = ("--dir", tmp_path, "--auth", "none", "--nodes", 3, "--port", min(taken.getsockname()[1], 65500))
         failed = await command("local", *first)
@@ -58,13 +58,13 @@ async def test_after_a_start_that_failed_the_same_command_works(tmp_path: Path) 
         assert len(nodes.split(",")) == 3
 
 
-async def test_without_auth_it_does_not_start(tmp_path: Path) -> None:
+async def test_the_group_does_not_start_without_the_auth_option(tmp_path: Path) -> None:
     refused = await command("local", "--dir", tmp_path / "group")
     assert refused.code == 2 and "--auth none" in refused.err
     assert not (tmp_path / "group").exists()
 
 
-async def test_nodes_end_with_the_process_that_started_them(tmp_path: Path) -> None:
+async def test_nodes_exit_with_their_parent_process(tmp_path: Path) -> None:
     process = await start_command("local", "--dir", tmp_path / "group", "--auth", "none", "--port", 0, "--nodes", 1)
     assert process.stdout is not None
     async with asyncio.timeout(SECONDS):

@@ -1,4 +1,4 @@
-"""Nodes die, hang and come back while orders go on: nothing that was answered is lost, nothing is done twice."""
+"""Nodes crash, hang and restart under load. No acknowledged order is lost or executed twice."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ async def test_a_leader_that_hangs_is_replaced_and_comes_back(tmp_path: Path) ->
         await under_load(running, hang)
 
 
-async def test_five_nodes_go_on_without_two_and_start_again_after_all_were_killed(tmp_path: Path) -> None:
+async def test_five_nodes_tolerate_two_failures_and_restart_after_all_are_killed(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path, size=5, pairs=["ETH/USDC"]) as running:
         order = {"id": 1, "pair": "ETH/USDC", "side": "bid", "price": 100, "quantity": 5, "trader": "alice"}
         await running.api.place(order)
@@ -52,7 +52,7 @@ async def test_five_nodes_go_on_without_two_and_start_again_after_all_were_kille
         await running.api.place({**order, "id": 2})
         for node in running.group.nodes:
             await running.group.kill(node)
-        await until(lambda: not any(node.running for node in running.group.nodes), "all are dead")
+        await until(lambda: not any(node.running for node in running.group.nodes), "all nodes have exited")
         await running.group.start()
         await running.agreed()
         found = await running.api.orders("alice")

@@ -18,7 +18,7 @@ OPTIONS = ("--auth", "none", "--peer-port", 0, "--client-port", 0, "--probe-port
 
 
 @pytest.mark.parametrize(
-    ("options", "told"),
+    ("options", "expected"),
     [
         (("--name", "Node 1", "--data", "d"), "name = 'Node 1' (from --name)"),
         (("--name", "a", "--data", "d", "--peer-port", 70000), "peer_port = 70000 (from --peer-port)"),
@@ -31,11 +31,11 @@ OPTIONS = ("--auth", "none", "--peer-port", 0, "--client-port", 0, "--probe-port
         (("--name", "a", "--data", "d", "--auth", "maybe"), "auth.mode = 'maybe'"),
     ],
 )
-async def test_wrong_configuration_is_exit_code_2(tmp_path: Path, options: tuple[object, ...], told: str) -> None:
+async def test_wrong_configuration_is_exit_code_2(tmp_path: Path, options: tuple[object, ...], expected: str) -> None:
     base = OPTIONS if "--auth" not in options else OPTIONS[2:]
     done = await command("node", *base, *(tmp_path / o if o == "d" else o for o in options))
     assert done.code == 2
-    assert told in done.err
+    assert expected in done.err
     assert not (tmp_path / "d").exists()
 
 
@@ -47,13 +47,13 @@ async def test_a_value_from_the_environment_is_named_by_its_variable(
     assert done.code == 2 and "ORDERBOOK_RAFT__TICK" in done.err
 
 
-async def test_without_keys_only_auth_none_starts(tmp_path: Path) -> None:
+async def test_without_token_keys_a_node_requires_auth_none(tmp_path: Path) -> None:
     done = await command("node", *OPTIONS[2:], "--name", "a", "--data", tmp_path / "d")
     assert done.code == 2 and "with --auth none" in done.err
 
 
 async def test_a_directory_in_use_a_clean_stop_and_a_damaged_log(tmp_path: Path) -> None:
-    """One node through its exit codes: 3 for the second process, 0 at SIGTERM, 4 for damage below what was synced."""
+    """The exit code is 3 if the directory is in use, 0 after SIGTERM, and 4 if synced data is damaged."""
     async with asyncio.timeout(SECONDS), running_group(tmp_path, size=1, pairs=["A/B"]) as running:
         [node] = running.group.nodes
         second = await command("node", *OPTIONS, "--name", node.name, "--data", node.directory, "--initial-size", 1)
@@ -85,7 +85,7 @@ async def test_a_port_that_is_taken_is_exit_code_2(tmp_path: Path, key: str) -> 
     assert f"{key} = {port}" in done.err
 
 
-async def test_failover_bench_finds_nothing_lost_and_nothing_doubled(tmp_path: Path) -> None:
+async def test_the_failover_bench_finds_no_lost_or_duplicated_orders(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path) as running:
         bench = FailoverBench(running.runtime, running.http, running.group, kills=1, batch=50)
         result = await bench.measure(rate=2000)
@@ -98,7 +98,7 @@ async def test_failover_bench_finds_nothing_lost_and_nothing_doubled(tmp_path: P
 async def stopped(group: object, node: NodeProcess, number: signal.Signals) -> NodeProcess:
     assert node.process is not None
     os.kill(node.process.pid, number)
-    await until(lambda: not node.running, "it has ended")
+    await until(lambda: not node.running, "the node has exited")
     return node
 
 
@@ -107,6 +107,6 @@ def exit_code(node: NodeProcess) -> int | None:
 
 
 def newest_log(directory: Path) -> Path:
-    """The segment that holds the newest records."""
+    """Return the segment with the newest records."""
     logs = sorted(path for path in (directory / "member").rglob("*") if path.is_file() and b"A/B" in path.read_bytes())
     return logs[-1]

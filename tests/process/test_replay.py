@@ -1,4 +1,4 @@
-"""``orderbook replay`` through real processes: exact, whoever dies meanwhile."""
+"""``orderbook replay`` gives exact results even if the leader or the replay itself is killed."""
 
 from __future__ import annotations
 
@@ -28,17 +28,17 @@ async def test_recorded_flow_with_the_leader_killed_half_way(tmp_path: Path) -> 
             "replay", flow, "--instruments", DATA / "coinbase.instruments.json", "--group", running.nodes,
             "--events", events, "--book", book, "--state", state, "--speed", 6, "--json",
         )  # fmt: skip
-        await until(lambda: line_of(state) > half, "half of it is done")
+        await until(lambda: line_of(state) > half, "half of the file is replayed")
         leader = await running.leader()
         await running.group.kill(leader)
-        assert replay.returncode is None, "it ended before the leader was killed"
+        assert replay.returncode is None, "the replay ended before the leader was killed"
         done = await finish(replay)
         assert done.code == 0, done.err
         await running.group.start_node(leader)
         await running.agreed()
     expected = json.loads((DATA / "coinbase.expected.json").read_text())
-    told = json_lines(events.read_text())
-    fills = [event for event in told if event["event"] == "fill"]
+    written = json_lines(events.read_text())
+    fills = [event for event in written if event["event"] == "fill"]
     assert [[fill["pair"], fill["price"], fill["quantity"], fill["taker_side"]] for fill in fills] == expected["fills"]
     assert len(fills) == 97
     assert json.loads(done.out)["lines"] == 18_081
@@ -48,9 +48,9 @@ async def test_recorded_flow_with_the_leader_killed_half_way(tmp_path: Path) -> 
     assert not state.exists()
 
 
-async def test_an_interrupted_replay_goes_on_where_it_stopped(tmp_path: Path) -> None:
+async def test_an_interrupted_replay_resumes_where_it_stopped(tmp_path: Path) -> None:
     flow = tmp_path / "flow.jsonl"
-    flow.write_text("".join(json.dumps(line) + "\n" for line in made_flow(seconds=40)))
+    flow.write_text("".join(json.dumps(line) + "\n" for line in generated_flow(seconds=40)))
     plain, events, state = tmp_path / "match.jsonl", tmp_path / "events.jsonl", tmp_path / "flow.jsonl.replay.json"
     matched = await command("match", flow, "--events", plain, "--book", tmp_path / "match.json")
     assert matched.code == 0
@@ -59,23 +59,23 @@ async def test_an_interrupted_replay_goes_on_where_it_stopped(tmp_path: Path) ->
         recorded = 0
         for end in (signal.SIGKILL, signal.SIGINT, signal.SIGKILL):
             replay = await start_command("replay", flow, *options, "--speed", 4)
-            await until(lambda at_least=recorded: line_of(state) > at_least, "it goes on")
+            await until(lambda at_least=recorded: line_of(state) > at_least, "the replay makes progress")
             replay.send_signal(end)
             interrupted = await finish(replay)
             assert interrupted.code == (130 if end is signal.SIGINT else -end)
             recorded = line_of(state)
         other = await command("replay", flow, *options[:2])
-        assert other.code == 2 and str(events) in other.err  # events of the other half would be missing
+        assert other.code == 2 and str(events) in other.err  # resuming without --events would lose events
         done = await command("replay", flow, *options, "--json")
         assert done.code == 0, done.err
         assert f"resuming after line {recorded}" in done.err
-        await lobster_goes_the_same_way(tmp_path, running)
+        await check_lobster_replay(tmp_path, running)
     assert without_sequence(events) == without_sequence(plain)
     assert (tmp_path / "book.json").read_text() == (tmp_path / "match.json").read_text()
     assert json.loads(done.out)["lines"] == len(flow.read_text().splitlines())
 
 
-async def lobster_goes_the_same_way(tmp_path: Path, running: Running) -> None:
+async def check_lobster_replay(tmp_path: Path, running: Running) -> None:
     flow, plain, events = tmp_path / "AAPL_messages.csv", tmp_path / "lobster.match", tmp_path / "lobster.events"
     messages = ((1, 11, 100, 5853300, -1), (1, 12, 18, 5853200, 1), (4, 11, 40, 5853300, -1), (2, 11, 10, 5853300, -1))
     flow.write_text("".join(f"34200.0{n},{','.join(map(str, row))}\n" for n, row in enumerate(messages)))
@@ -86,12 +86,12 @@ async def lobster_goes_the_same_way(tmp_path: Path, running: Running) -> None:
     assert without_sequence(events) == without_sequence(plain) != []
 
 
-async def test_a_replay_whose_session_ended_meanwhile_is_refused(tmp_path: Path) -> None:
+async def test_a_replay_cannot_resume_after_its_session_has_ended(tmp_path: Path) -> None:
     flow, state = tmp_path / "flow.jsonl", tmp_path / "flow.jsonl.replay.json"
-    flow.write_text("".join(json.dumps(line) + "\n" for line in made_flow(seconds=40)))
+    flow.write_text("".join(json.dumps(line) + "\n" for line in generated_flow(seconds=40)))
     async with asyncio.timeout(SECONDS), running_group(tmp_path / "group", size=1) as running:
         replay = await start_command("replay", flow, "--group", running.nodes, "--batch", 7, "--speed", 4)
-        await until(lambda: line_of(state) > 0, "some of it is done")
+        await until(lambda: line_of(state) > 0, "the replay has started")
         replay.kill()
         await finish(replay)
         await close_session(running, json.loads(state.read_text())["session"])
@@ -99,7 +99,7 @@ async def test_a_replay_whose_session_ended_meanwhile_is_refused(tmp_path: Path)
         again = await command("replay", flow, "--group", running.nodes)
         assert again.code == 4, again.err
         assert "session" in again.err and str(state) in again.err
-        assert (await running.api.orders("alice"))["orders"] == before["orders"]  # nothing was sent anew
+        assert (await running.api.orders("alice"))["orders"] == before["orders"]  # nothing was sent again
         progress = json.loads(state.read_text())
         state.write_text(json.dumps({**progress, "incarnation": "00" * 16}))
         elsewhere = await command("replay", flow, "--group", running.nodes)
@@ -117,8 +117,8 @@ async def close_session(running: Running, session: int) -> None:
     await stream.close()
 
 
-def made_flow(seconds: int) -> list[dict[str, Any]]:
-    """Ten lines a second of recorded time: orders of two pairs that trade, cancels, and lines that are rejected."""
+def generated_flow(seconds: int) -> list[dict[str, Any]]:
+    """Generate ten lines per second: crossing orders in two pairs, cancels, amendments and lines that are rejected."""
     lines: list[dict[str, Any]] = []
     for number in range(1, seconds * 10 + 1):
         time = {"t": number / 10}
@@ -134,7 +134,7 @@ def made_flow(seconds: int) -> list[dict[str, Any]]:
 
 
 def line_of(state: Path) -> int:
-    """How far a replay is, by its progress file; -1 where there is none."""
+    """Return the line number in a replay's progress file, or -1 if the file does not exist."""
     return int(json.loads(state.read_text())["line"]) if state.exists() else -1
 
 
@@ -144,5 +144,5 @@ def without_sequence(events: Path) -> list[dict[str, Any]]:
 
 
 def sides(book: dict[str, Any]) -> dict[str, list[list[int]]]:
-    """Price and quantity of each level, best first."""
+    """Return the price and quantity of each level, best first."""
     return {side: [level[:2] for level in book[side]] for side in ("bids", "asks")}

@@ -1,5 +1,4 @@
-"""A group of processes with mutual TLS and tokens: orders flow, and everything that proves anything is replaced under
-load, without a restart and without an error that a client sees."""
+"""A group with mutual TLS and tokens. All credentials are rotated under load, without restarts or client errors."""
 
 from __future__ import annotations
 
@@ -32,7 +31,7 @@ HOUR = 3600.0
 
 
 class Secured:
-    """Three nodes whose credentials lie in one directory, and clients that have a file of their own."""
+    """Three nodes that share a credentials directory. Clients have separate CA and token files."""
 
     def __init__(self, root: Path) -> None:
         self.runtime = AsyncioRuntime(_raise)
@@ -40,7 +39,7 @@ class Secured:
         self.directory.mkdir()
         self.minter = Minter(AUDIENCE)
         self.authority = new_authority("first", time.time(), HOUR)
-        self.trust = root / "trust.crt"  # of clients
+        self.trust = root / "trust.crt"  # the CA file of clients
         self.token = root / "token"
         self.write(ca=self.authority.certificate, issued=self.issue(self.authority), jwks=self.minter.jwks)
         self.trust.write_text(self.authority.certificate)
@@ -76,7 +75,7 @@ class Secured:
         return ApiClient(self.runtime, http, self.group.addresses(), self.credentials(role, role), patience=patience)
 
     async def loaded(self, http: aiohttp.ClientSession, key: str, file: str) -> None:
-        """Every node reports that it has loaded this file."""
+        """Wait until every node reports that it has loaded this file."""
         api = self.api(http)
         for address in self.group.addresses():
             wanted = sha256((self.directory / file).read_bytes()).hexdigest()
@@ -100,7 +99,7 @@ async def secured(root: Path) -> AsyncIterator[tuple[Secured, aiohttp.ClientSess
             await asyncio.shield(made.group.stop())
 
 
-async def test_orders_flow_and_roles_hold(tmp_path: Path) -> None:
+async def test_orders_are_accepted_and_roles_are_enforced(tmp_path: Path) -> None:
     async with secured(tmp_path) as (made, http):
         order: dict[str, Any] = {"pair": PAIR, "side": "bid", "price": 5, "quantity": 9}
         trader = made.api(http, "trader")
@@ -110,9 +109,9 @@ async def test_orders_flow_and_roles_hold(tmp_path: Path) -> None:
             await trader.halt()
         with pytest.raises(ApiRejected, match="this requires the role trader, not observer"):
             await made.api(http, "observer").place(order)
-        stranger = ApiClient(made.runtime, http, made.group.addresses(), ClientCredentials(ca=made.trust))
+        anonymous = ApiClient(made.runtime, http, made.group.addresses(), ClientCredentials(ca=made.trust))
         with pytest.raises(ApiRejected, match="requires a token"):
-            await stranger.pairs()
+            await anonymous.pairs()
         status = await made.api(http).group()
         assert status["auth"] == "tokens" and all(member["active"] in (True, None) for member in _members(status))
         command = ["orders", "--node", ",".join(made.group.addresses()), "--ca", made.trust, "--token-file", made.token]
@@ -120,7 +119,7 @@ async def test_orders_flow_and_roles_hold(tmp_path: Path) -> None:
         assert done.code == 0 and json.loads(done.out)["orders"] == []
 
 
-async def test_everything_is_replaced_under_load(tmp_path: Path) -> None:
+async def test_all_credentials_are_rotated_under_load(tmp_path: Path) -> None:
     async with secured(tmp_path) as (made, http):
         client = await Network.connect(made.group.addresses(), token_file=made.token, ca=made.trust)
         orders = client.streams.produce(Order)
@@ -128,7 +127,7 @@ async def test_everything_is_replaced_under_load(tmp_path: Path) -> None:
         ended = asyncio.Event()
 
         async def trade() -> int:
-            """One order after the other until the end; each is accepted, whatever goes on."""
+            """Place orders until ``ended`` is set, and assert that each is accepted."""
             placed = 0
             while not ended.is_set():
                 placed += 1
@@ -146,12 +145,12 @@ async def test_everything_is_replaced_under_load(tmp_path: Path) -> None:
         assert [status["online"] for status in statuses] == [True] * 3
         assert [node.process.pid for node in made.group.nodes if node.process is not None] == processes
         listed = await made.api(http).call("GET", "/v1/book/ETH/USDC", query={"depth": 1000, "consistency": "strong"})
-        assert sum(row[1] for row in listed["bids"]) == placed, "each order rests, and rests once"
+        assert sum(row[1] for row in listed["bids"]) == placed, "each order is in the book exactly once"
         await client.close()
 
 
 async def _rotate(made: Secured, http: aiohttp.ClientSession) -> None:
-    """In the order in which nothing is ever refused: trust is added, proofs change, trust is dropped."""
+    """Rotate without downtime: trust the new keys, switch certificates and tokens, then remove the old keys."""
     newer, keys = new_authority("second", time.time(), HOUR), Minter(AUDIENCE)
     both = made.authority.certificate + newer.certificate
     made.write(ca=both, jwks=public_jwks([made.minter.key, keys.key]))

@@ -1,4 +1,4 @@
-"""``orderbook soak``: load on a running group, and what it says of it at the end."""
+"""``orderbook soak`` loads a running group and prints a summary."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from process.processes import SECONDS, command, finish, json_lines, running_grou
 PAIRS = ["ETH/USDC", "BTC/USDC"]
 
 
-async def test_nothing_is_lost_while_the_leader_dies_and_a_signal_ends_it(tmp_path: Path) -> None:
+async def test_soak_loses_nothing_in_a_failover_and_stops_on_sigterm(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path, pairs=PAIRS) as running:
         soaking = await start_command("soak", "--rate", 1000, "--json", "--node", running.nodes)
         assert soaking.stdout is not None
@@ -29,12 +29,12 @@ async def test_nothing_is_lost_while_the_leader_dies_and_a_signal_ends_it(tmp_pa
         summary = json_lines(ended.out)[-1]
         assert (summary["lost"], summary["duplicated"], summary["failed"]) == (0, 0, 0)
         assert summary["acknowledged"] == summary["sent"] > answered
-        assert summary["longest_gap_ms"] > summary["latency_ms"]["p50"], "nobody answered between two leaders"
+        assert summary["longest_gap_ms"] > summary["latency_ms"]["p50"], "the failover caused a gap"
         again = await command("soak", "--rate", 1000, "--seconds", 1, "--node", running.nodes)
-        assert again.code == 0 and "lost: 0" in again.out, "its ids are new ones"
+        assert again.code == 0 and "lost: 0" in again.out, "a second run uses new order ids"
 
 
-async def test_a_group_without_pairs_is_told_from_one_that_answers_nothing(tmp_path: Path) -> None:
+async def test_a_group_without_pairs_is_a_usage_error(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path, size=1) as running:
         ended = await command("soak", "--seconds", 1, "--node", running.nodes)
     assert ended.code == 2 and "pairs --define" in ended.err

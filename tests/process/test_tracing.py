@@ -1,4 +1,4 @@
-"""One order's way through real processes, as an OpenTelemetry collector sees it."""
+"""Traces of orders through real processes, as received by an OpenTelemetry collector."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ class TracedProgram:
         self.tracer = OpenTelemetryTracer(self.provider)
 
     def execute(self) -> CollectedSpan:
-        """The newest span of that name."""
+        """Return the newest ``orderbook.execute`` span."""
         span = [span for span in self.exporter.get_finished_spans() if span.name == "orderbook.execute"][-1]
         assert span.context is not None and span.start_time is not None and span.end_time is not None
         trace, id = f"{span.context.trace_id:032x}", f"{span.context.span_id:016x}"
@@ -58,7 +58,7 @@ def one(spans: Sequence[CollectedSpan], name: str, node: str) -> CollectedSpan:
     return span
 
 
-async def test_an_order_is_one_trace_from_the_client_over_the_leader_to_the_fill(
+async def test_one_trace_covers_an_order_from_the_client_to_the_fill(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with asyncio.timeout(SECONDS), collecting() as collector:
@@ -77,7 +77,7 @@ async def test_an_order_is_one_trace_from_the_client_over_the_leader_to_the_fill
                 outcome = await orders.send(Order(2, PAIR, Side.BID, 100, 5, "bob"))
             assert (await anext(fills)).bid_order_id == 2
             execute = program.execute()
-            await until(lambda: len(collector.of(execute.trace)) == 9, "all spans of the second order came")
+            await until(lambda: len(collector.of(execute.trace)) == 9, "all spans of the second order arrived")
             await client.close()
     spans = collector.of(execute.trace)
     assert execute.parent == f"{trade.get_span_context().span_id:016x}"
@@ -96,11 +96,11 @@ async def test_an_order_is_one_trace_from_the_client_over_the_leader_to_the_fill
     assert {span.attributes["orderbook.index"] for span in spans} == {index}
     assert fill.attributes["orderbook.fills"] == 1
     assert propose.attributes == {"orderbook.commands": 1, "orderbook.index": index, "orderbook.outcome": "ok"}
-    told = {str(value) for span in spans for value in span.attributes.values()}
-    assert told.isdisjoint({"alice", "bob", PAIR, "100"})
+    values = {str(value) for span in spans for value in span.attributes.values()}
+    assert values.isdisjoint({"alice", "bob", PAIR, "100"})
 
 
-async def test_a_header_says_whether_an_order_over_http_is_traced_and_as_a_part_of_what(
+async def test_the_traceparent_header_sets_sampling_and_the_parent_span(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with asyncio.timeout(SECONDS), collecting() as collector:
@@ -110,12 +110,12 @@ async def test_a_header_says_whether_an_order_over_http_is_traced_and_as_a_part_
             order = {"pair": PAIR, "side": "bid", "price": 1, "quantity": 1}
             not_sampled = {"traceparent": f"00-{'1' * 32}-{CALLER}-00"}
             sampled = {"traceparent": f"00-{TRACE}-{CALLER}-01", "tracestate": "vendor=1"}
-            await running.api.place(order)  # again until the leader takes them, as the others below are not
+            await running.api.place(order)  # retries until the leader is ready; the requests below do not retry
             for headers in (not_sampled, {"traceparent": "none"}, sampled):
                 url = running.group.addresses()[0] + "/v1/orders"
                 async with running.http.post(url, json=order, headers=headers) as response:
                     assert response.status == 201
-            await until(lambda: len(collector.of(TRACE)) == 4, "all spans of the last order came")
+            await until(lambda: len(collector.of(TRACE)) == 4, "all spans of the last order arrived")
             metrics = await scraped(running.http, running.group.nodes[0].endpoints())
     assert {span.trace for span in collector.spans} == {TRACE}
     [propose] = [span for span in collector.spans if span.name == "orderbook.propose"]
@@ -124,7 +124,9 @@ async def test_a_header_says_whether_an_order_over_http_is_traced_and_as_a_part_
     assert "orderbook_trace_spans_dropped_total 0.0" in metrics
 
 
-async def test_a_dead_collector_costs_spans_and_no_order(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_an_unreachable_collector_drops_spans_but_no_orders(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("ORDERBOOK_TRACING__ENDPOINT", f"http://127.0.0.1:{free_ports(1)}")
     monkeypatch.setenv("ORDERBOOK_TRACING__SAMPLE_RATIO", "1")
     monkeypatch.setenv("OTEL_EXPORTER_OTLP_TRACES_TIMEOUT", "1")

@@ -164,8 +164,7 @@ class Terminal:
 def _take_terminal() -> None:
     """Make standard input the controlling terminal of the new process.
 
-    Restore the default action of SIGINT, because processes that a shell starts in the background inherit that it is
-    ignored.
+    Also restore the default action of SIGINT, which is ignored in processes that a shell starts in the background.
     """
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     fcntl.ioctl(0, termios.TIOCSCTTY, 0)

@@ -82,7 +82,7 @@ async def test_earlier_trades_are_shown(tmp_path: Path) -> None:
             assert shown.text.count("buys") == 1
 
 
-async def test_it_adapts_to_the_size_of_the_terminal(tmp_path: Path) -> None:
+async def test_the_layout_adapts_to_the_size_of_the_terminal(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), group_with_a_book(tmp_path, 1) as running, watching(running) as shown:
         await shown.until(
             lambda one: "trades" in one.lines[1] and "live from" in one.text, "the trades beside the price levels"

@@ -1,5 +1,5 @@
-// Reads dashboards strictly, by Grafana's own types for dashboards, panels and Prometheus queries: a field that they
-// don't have, a missing one, or a value outside of its set is an error. One line for each file that isn't right.
+// Validates dashboards against Grafana's types for dashboards, panels and Prometheus queries. Unknown fields, missing
+// fields and invalid values are errors. Prints one line for each invalid file.
 package main
 
 import (

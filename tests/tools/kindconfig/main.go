@@ -1,4 +1,4 @@
-// Reads a kind configuration as kind does: strictly, by its own types. Prints it, complete with defaults, as JSON.
+// Parses a kind configuration strictly with kind's own types, and prints it as JSON with the defaults filled in.
 package main
 
 import (

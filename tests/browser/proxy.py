@@ -1,4 +1,4 @@
-"""What lies between a browser and a node: a way through, which can be shut without either being told to end."""
+"""A TCP proxy that can interrupt the connections between a browser and a node."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from typing import Self
 from urllib.parse import urlsplit
 
 
-class Doorway:
-    """``async with Doorway(url) as doorway``: ``doorway.url`` leads to the node until ``shut``, and after ``open``."""
+class Proxy:
+    """An async context manager that forwards ``url`` to a node, except between ``block`` and ``unblock``."""
 
     def __init__(self, node: str) -> None:
         self.url = ""
         self._to = urlsplit(node)
-        self._shut = False
+        self._blocked = False
         self._writers: set[asyncio.StreamWriter] = set()
         self._tasks: set[asyncio.Task[None]] = set()
 
@@ -25,17 +25,17 @@ class Doorway:
 
     async def __aexit__(self, *_error: object) -> None:
         self._server.close()
-        self.shut()
+        self.block()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    def shut(self) -> None:
-        """All connections break off, and no new one comes through."""
-        self._shut = True
+    def block(self) -> None:
+        """Abort all connections and reject new ones."""
+        self._blocked = True
         for writer in self._writers:
             writer.transport.abort()
 
-    def open(self) -> None:
-        self._shut = False
+    def unblock(self) -> None:
+        self._blocked = False
 
     async def _connected(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         task = asyncio.current_task()
@@ -43,7 +43,7 @@ class Doorway:
         self._tasks.add(task)
         ends = {writer}
         try:
-            if not self._shut:
+            if not self._blocked:
                 to_reader, to_writer = await asyncio.open_connection(self._to.hostname, self._to.port)
                 ends.add(to_writer)
                 self._writers |= ends

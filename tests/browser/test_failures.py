@@ -1,4 +1,4 @@
-"""What the page does when nodes die and connections break: it says so, goes on, and its ladder is the book again."""
+"""The page reports failed nodes and connections, reconnects, and shows the correct book again."""
 
 from __future__ import annotations
 
@@ -11,18 +11,18 @@ import pytest
 from playwright.async_api import Browser
 
 from browser.browsing import chromium, has_text, is_live, needs_chromium, shown
-from browser.doorway import Doorway
 from browser.market import Exchange
+from browser.proxy import Proxy
 from process.processes import running_group
 
 pytestmark = needs_chromium
-RETAINED = 1000  # entries that a node can resume a stream over: the fewest that may be configured
+RETAINED = 1000  # entries that a node keeps for resuming streams; the minimum setting
 RESTARTS = "orderBookPage.market.feeds[0].restarts"
 
 
 @asynccontextmanager
 async def market(root: Path) -> AsyncIterator[tuple[Exchange, Browser, str]]:
-    """A group of its own, with a pair in which something rests."""
+    """Run a browser and a new group that has one pair with resting orders."""
     async with running_group(root) as running, chromium() as browser:
         exchange = Exchange(running)
         pair = await exchange.pair()
@@ -53,16 +53,18 @@ async def test_when_the_leader_is_killed_a_followers_page_shows_the_new_one(tmp_
             new = await leader_after(exchange, leader.name)
             await page.wait_for_selector(is_leader(new))
             await has_text(page, "#leaders", f"{new} leads")
-            assert await page.locator("#leaders li").count() == 2, "who led before is still told"
+            assert await page.locator("#leaders li").count() == 2, "the previous leader is still listed"
             first = await page.locator("#leaders li").last.text_content()
-            assert first is not None and first.startswith("before "), "it led before the page was opened"
+            assert first is not None and first.startswith("before "), (
+                "the first leader was elected before the page opened"
+            )
             await page.wait_for_selector("#members tr[data-role=lost]")
             await exchange.place(pair, "bid", 2991, 100)
             await exchange.shows_the_book(page, pair)
             await is_live(page)
 
 
-async def test_the_page_of_a_node_that_is_killed_goes_on_with_another_one(tmp_path: Path) -> None:
+async def test_the_page_switches_to_another_node_when_its_node_is_killed(tmp_path: Path) -> None:
     async with market(tmp_path) as (exchange, browser, pair):
         group = exchange.running.group
         async with shown(browser, exchange.page_of(pair, 0)) as page:
@@ -74,7 +76,7 @@ async def test_the_page_of_a_node_that_is_killed_goes_on_with_another_one(tmp_pa
             await page.wait_for_function(
                 "() => /Live from node-[23]/.test(document.getElementById('state').textContent)"
             )
-            assert await page.evaluate(RESTARTS) == 0, "it went on where it was, by sequence"
+            assert await page.evaluate(RESTARTS) == 0, "the feed resumed at its last sequence"
             await page.fill("#entry-price", "29.95")
             await page.fill("#entry-quantity", "0.125")
             await page.click("#entry-send")
@@ -104,31 +106,31 @@ async def test_without_a_majority_the_last_known_book_stays_and_is_marked(tmp_pa
             await exchange.shows_the_book(page, pair)
 
 
-async def test_what_a_page_missed_is_made_up_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_the_page_catches_up_after_a_disconnection(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ORDERBOOK_STREAMS__RETAINED_ENTRIES", str(RETAINED))
     async with (
         market(tmp_path) as (exchange, browser, pair),
-        Doorway(exchange.running.group.addresses()[0]) as doorway,
-        shown(browser, f"{doorway.url}/#{pair}") as page,
+        Proxy(exchange.running.group.addresses()[0]) as proxy,
+        shown(browser, f"{proxy.url}/#{pair}") as page,
     ):
         await exchange.shows_the_book(page, pair)
-        doorway.shut()
+        proxy.block()
         await has_text(page, "#state", "Disconnected")
         await exchange.place(pair, "ask", 3001, 300)
-        await exchange.place(pair, "bid", 3000, 900)  # trades, too
-        doorway.open()
+        await exchange.place(pair, "bid", 3000, 900)  # also causes a fill
+        proxy.unblock()
         await exchange.shows_the_book(page, pair)
         await has_text(page, "#tape tbody", "▲ 30.00")
-        assert await page.evaluate(RESTARTS) == 0, "the node still had all of it"
+        assert await page.evaluate(RESTARTS) == 0, "the node retained all missed entries"
 
-        doorway.shut()
+        proxy.block()
         await has_text(page, "#state", "Disconnected")
-        for start in range(0, RETAINED + 100, 50):  # each an entry of its own, more than the node can resume over
+        for start in range(0, RETAINED + 100, 50):  # one entry per order, more than the node retains
             await asyncio.gather(
                 *(exchange.place(pair, "bid", 1000 + number, 10) for number in range(start, start + 50))
             )
         await exchange.place(pair, "ask", 3000, 950)
-        doorway.open()
+        proxy.unblock()
         await exchange.shows_the_book(page, pair)
         await has_text(page, "#tape tbody", "▼ 30.00")
-        assert await page.evaluate(RESTARTS) > 0, "it began again with a snapshot"
+        assert await page.evaluate(RESTARTS) > 0, "the feed restarted from a snapshot"

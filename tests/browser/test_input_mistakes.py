@@ -1,4 +1,4 @@
-"""Slips that would cost a trader money: the page keeps them from becoming orders and cancels, or asks first."""
+"""The page prevents costly input mistakes, or asks for confirmation."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ import pytest
 from playwright.async_api import Browser, Page, Route
 
 from browser.browsing import PHONE, has_text, is_live, needs_chromium, shown
-from browser.doorway import Doorway
 from browser.market import Exchange, base_of, enter
+from browser.proxy import Proxy
 
 pytestmark = [pytest.mark.asyncio(loop_scope="module"), needs_chromium]
 FOCUSED = "document.activeElement.closest('section, dialog')?.className + ' ' + document.activeElement.tagName"
@@ -44,7 +44,7 @@ async def test_the_second_click_on_cancel_cancels_nothing_else(browser: Browser,
         assert await exchange.open_orders(pair) == [2980]
 
 
-async def test_a_click_reaches_its_order_when_the_one_above_was_just_filled(
+async def test_a_click_cancels_the_intended_order_after_the_row_above_is_filled(
     browser: Browser, exchange: Exchange
 ) -> None:
     pair = await exchange.pair()
@@ -60,12 +60,12 @@ async def test_a_click_reaches_its_order_when_the_one_above_was_just_filled(
         assert await exchange.open_orders(pair) == [2970]
 
 
-async def test_a_click_does_not_count_while_rows_move(browser: Browser, exchange: Exchange) -> None:
+async def test_a_click_is_ignored_while_rows_move(browser: Browser, exchange: Exchange) -> None:
     pair = await exchange.pair()
     await place_own(exchange, pair, 2990, 2980)
     async with shown(browser, exchange.page_of(pair)) as page:
         await has_text(page, "#own tbody", "29.80")
-        await page.evaluate("orderBookPage.ownTable.moved = Infinity")  # it is still going on
+        await page.evaluate("orderBookPage.ownTable.moved = Infinity")  # the rows are still moving
         await page.get_by_role("button", name="at 29.90").click()
         await page.evaluate("orderBookPage.ownTable.moved = -Infinity")
         await page.get_by_role("button", name="at 29.80").click()
@@ -73,13 +73,13 @@ async def test_a_click_does_not_count_while_rows_move(browser: Browser, exchange
         assert await exchange.open_orders(pair) == [2990]
 
 
-async def test_a_price_is_taken_over_as_it_was_pressed(browser: Browser, exchange: Exchange) -> None:
+async def test_a_click_copies_the_price_shown_at_mouse_down(browser: Browser, exchange: Exchange) -> None:
     pair = await exchange.pair()
     await exchange.place(pair, "bid", 2980, 1000)
     async with shown(browser, exchange.page_of(pair)) as page:
         await is_live(page)
         await has_text(page, "#bids", "29.80")
-        await page.hover("#bids tr:first-child td:nth-child(3)")  # the whole row takes the click
+        await page.hover("#bids tr:first-child td:nth-child(3)")  # the whole row is clickable
         await page.mouse.down()
         await exchange.place(pair, "bid", 2990, 1000)
         await has_text(page, "#bids tr:first-child", "29.90")
@@ -87,7 +87,7 @@ async def test_a_price_is_taken_over_as_it_was_pressed(browser: Browser, exchang
         assert await page.input_value("#entry-price") == "29.80"
 
 
-async def test_nothing_that_was_entered_for_one_pair_goes_to_another(browser: Browser, exchange: Exchange) -> None:
+async def test_changing_the_pair_resets_the_form(browser: Browser, exchange: Exchange) -> None:
     one, other = await exchange.pair(), await exchange.pair()
     async with shown(browser, exchange.page_of(one)) as page:
         await is_live(page)
@@ -103,7 +103,7 @@ async def test_nothing_that_was_entered_for_one_pair_goes_to_another(browser: Br
         assert await page.text_content("#entry-send") == "Buy"
 
 
-async def test_a_fill_of_an_open_order_is_told_everywhere(browser: Browser, exchange: Exchange) -> None:
+async def test_a_fill_of_an_open_order_appears_in_all_panels(browser: Browser, exchange: Exchange) -> None:
     pair = await exchange.pair()
     async with shown(browser, exchange.page_of(pair)) as page:
         await is_live(page)
@@ -120,7 +120,7 @@ async def test_a_fill_of_an_open_order_is_told_everywhere(browser: Browser, exch
         await has_text(page, "#fills tbody", "Buy 30.00")
 
 
-async def test_what_an_order_leads_to_is_shown_before_it_is_sent(browser: Browser, exchange: Exchange) -> None:
+async def test_an_estimate_is_shown_before_an_order_is_sent(browser: Browser, exchange: Exchange) -> None:
     pair = await exchange.pair()
     await exchange.place(pair, "ask", 3000, 1000)
     await exchange.place(pair, "ask", 3010, 1000)
@@ -132,10 +132,10 @@ async def test_what_an_order_leads_to_is_shown_before_it_is_sent(browser: Browse
         await has_text(page, "#estimate-value", "≈ 45.05 USDC")
         await has_text(page, "#estimate-left", "none")
         await exchange.place(pair, "bid", 3000, 1000, "taker")
-        await has_text(page, "#estimate-left", "0.500 is cancelled")  # it follows the book
+        await has_text(page, "#estimate-left", "0.500 is cancelled")  # the estimate follows the book
 
 
-async def test_an_order_far_from_the_market_is_sent_after_a_question(browser: Browser, exchange: Exchange) -> None:
+async def test_an_order_far_from_the_market_needs_confirmation(browser: Browser, exchange: Exchange) -> None:
     pair = await exchange.pair()
     await exchange.place(pair, "ask", 3000, 1000)
     await exchange.place(pair, "ask", 6000, 1000)
@@ -158,14 +158,14 @@ async def test_an_order_far_from_the_market_is_sent_after_a_question(browser: Br
         assert len((await exchange.book(pair))["asks"]) == 2, "nothing was sent"
         await enter(page, "sell", "300", "0.1")
         await has_text(page, "#question-why", "This price, 300.00, is 900 % above the market (30.00).")
-        await page.evaluate("orderBookPage.form.askedAt = -Infinity")  # long ago
+        await page.evaluate("orderBookPage.form.askedAt = -Infinity")  # the dialog opened long ago
         await page.click("#question-send")
         await has_text(page, "#entry-outcome", "0.100 open")
         await enter(page, "buy", "30.5", "0.1")
         await has_text(page, "#entry-outcome", "0.100 filled at 30.00")
 
 
-async def test_a_hurried_click_answers_no_question(browser: Browser, exchange: Exchange) -> None:
+async def test_an_immediate_click_does_not_confirm(browser: Browser, exchange: Exchange) -> None:
     pair = await exchange.pair()
     await exchange.place(pair, "ask", 3000, 1000)
     async with shown(browser, exchange.page_of(pair)) as page:
@@ -173,21 +173,21 @@ async def test_a_hurried_click_answers_no_question(browser: Browser, exchange: E
         await exchange.shows_the_book(page, pair)
         await enter(page, "buy", "300", "0.1")
         await page.wait_for_selector("#question[open]")
-        await page.evaluate("orderBookPage.form.askedAt = Infinity")  # only now
+        await page.evaluate("orderBookPage.form.askedAt = Infinity")  # the dialog has just opened
         await page.click("#question-send")
         assert await page.locator("#question").is_visible()
 
 
-async def test_a_double_click_sends_one_order_and_tells_of_it(browser: Browser, exchange: Exchange) -> None:
+async def test_a_double_click_sends_one_order_and_shows_its_outcome(browser: Browser, exchange: Exchange) -> None:
     pair = await exchange.pair()
     async with shown(browser, exchange.page_of(pair)) as page:
         await is_live(page)
         await enter(page, "buy", "30", "1")
         await has_text(page, "#entry-outcome", "1.000 open")
         await page.hover("#entry-send")
-        await page.mouse.down(click_count=2)  # the answer was there before the second click
+        await page.mouse.down(click_count=2)  # the answer arrived before the second click
         await page.mouse.up(click_count=2)
-        assert await page.locator("#entry-quantity-error").is_hidden(), "that would read as if nothing was placed"
+        assert await page.locator("#entry-quantity-error").is_hidden(), "an error would suggest a failure"
         await has_text(page, "#entry-outcome", "1.000 open")
         assert await exchange.open_orders(pair) == [3000]
 
@@ -201,7 +201,7 @@ async def test_the_focus_stays_in_the_table_after_a_cancel_by_keyboard(browser: 
         await page.keyboard.press("Enter")
         await has_text(page, "#own tbody", "Cancelled")
         assert await page.evaluate(FOCUSED) == "own TR"
-        await page.keyboard.press("Enter")  # once too often
+        await page.keyboard.press("Enter")  # an accidental second press
         await page.wait_for_selector("#own tbody tr:nth-child(3)", state="detached")
         assert await page.evaluate(FOCUSED) == "own TR"
         await page.keyboard.press("Tab")
@@ -210,7 +210,7 @@ async def test_the_focus_stays_in_the_table_after_a_cancel_by_keyboard(browser: 
         assert await exchange.open_orders(pair) == [2970]
 
 
-async def test_the_prices_can_be_reached_by_keyboard_with_one_side_alone(browser: Browser, exchange: Exchange) -> None:
+async def test_prices_keep_the_keyboard_focus_when_one_side_is_empty(browser: Browser, exchange: Exchange) -> None:
     pair = await exchange.pair()
     order = await exchange.place(pair, "bid", 2990, 1000)
     async with shown(browser, exchange.page_of(pair)) as page:
@@ -223,7 +223,7 @@ async def test_the_prices_can_be_reached_by_keyboard_with_one_side_alone(browser
         assert await page.evaluate("document.activeElement.textContent") == "30.00"
 
 
-async def test_fingers_have_room(browser: Browser, exchange: Exchange) -> None:
+async def test_touch_targets_are_large_enough(browser: Browser, exchange: Exchange) -> None:
     pair = await exchange.pair()
     await place_own(exchange, pair, 2990, 2980)
     async with shown(browser, exchange.page_of(pair), viewport=PHONE, is_mobile=True, has_touch=True) as page:
@@ -241,34 +241,34 @@ async def test_fingers_have_room(browser: Browser, exchange: Exchange) -> None:
 # --- without an answer ------------------------------------------------------------------------------------------------
 
 
-async def test_what_became_of_an_order_is_learned_once_a_node_answers_again(
-    browser: Browser, exchange: Exchange
-) -> None:
+async def test_an_unknown_outcome_is_resolved_when_a_node_answers_again(browser: Browser, exchange: Exchange) -> None:
     await asyncio.gather(
-        _never_arrives(browser, exchange), _is_placed_unheard(browser, exchange), _is_cancelled_late(browser, exchange)
+        _never_arrives(browser, exchange),
+        _is_placed_without_answer(browser, exchange),
+        _is_cancelled_late(browser, exchange),
     )
 
 
 async def _never_arrives(browser: Browser, exchange: Exchange) -> None:
     pair = await exchange.pair()
     async with (
-        Doorway(exchange.running.group.addresses()[0]) as doorway,
-        shown(browser, f"{doorway.url}/#{pair}") as page,
+        Proxy(exchange.running.group.addresses()[0]) as proxy,
+        shown(browser, f"{proxy.url}/#{pair}") as page,
     ):
         await is_live(page)
-        doorway.shut()
+        proxy.block()
         await enter(page, "buy", "30", "1")
         await has_text(page, "#entry-outcome", "no answer. It may have been placed.")
-        doorway.open()
+        proxy.unblock()
         await has_text(
             page, "#entry-outcome", "not placed. No node answered in time. Send it again if you still want it."
         )
-        assert await exchange.open_orders(pair) == [], "its price is of another time"
-        await page.click("#entry-send")  # all is still there
+        assert await exchange.open_orders(pair) == [], "a stale order is not placed"
+        await page.click("#entry-send")  # the form has kept its values
         await has_text(page, "#entry-outcome", "1.000 open")
 
 
-async def _is_placed_unheard(browser: Browser, exchange: Exchange) -> None:
+async def _is_placed_without_answer(browser: Browser, exchange: Exchange) -> None:
     pair = await exchange.pair()
     async with shown(browser, exchange.page_of(pair)) as page:
         await is_live(page)
@@ -295,7 +295,7 @@ async def _is_cancelled_late(browser: Browser, exchange: Exchange) -> None:
 
 
 async def _without_answers(page: Page, *, arrives: bool) -> asyncio.Event:
-    """Commands of the page get no answer, whether they arrive or not, until the event is set."""
+    """Drop the answers to commands until the returned event is set. With ``arrives``, the node still executes them."""
     answers = asyncio.Event()
 
     async def lose(route: Route) -> None:

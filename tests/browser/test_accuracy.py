@@ -1,6 +1,4 @@
-"""What the page says is so: its figures say which time they cover, a refusal names the limit, and a panel that knows
-nothing does not say that there is nothing.
-"""
+"""The page is accurate and legible: statistics state their time span, and rejections name the limit."""
 
 from __future__ import annotations
 
@@ -30,7 +28,7 @@ FIGURES = (
 
 
 @pytest.mark.parametrize("width", [1440, 1100, PHONE["width"]])
-async def test_no_number_of_the_order_book_lies_over_another(browser: Browser, exchange: Exchange, width: int) -> None:
+async def test_numbers_in_the_order_book_do_not_overlap(browser: Browser, exchange: Exchange, width: int) -> None:
     pair = await exchange.pair(tick="0.000000000001", lot="0.00000001")
     for distance in range(5):
         await exchange.place(pair, "ask", 8_888_888_888_888 + distance, 88_888_888_888)
@@ -42,7 +40,7 @@ async def test_no_number_of_the_order_book_lies_over_another(browser: Browser, e
         assert await page.evaluate("document.documentElement.scrollWidth <= innerWidth")
 
 
-async def test_no_word_about_a_member_is_broken(browser: Browser, exchange: Exchange) -> None:
+async def test_cells_of_the_member_table_do_not_wrap(browser: Browser, exchange: Exchange) -> None:
     pair = await exchange.pair()
     async with shown(browser, exchange.page_of(pair), viewport={"width": 1140, "height": 900}) as page:
         await has_text(page, "#members", "follower")
@@ -50,8 +48,8 @@ async def test_no_word_about_a_member_is_broken(browser: Browser, exchange: Exch
         assert set(await page.evaluate(lines)) == {1}
 
 
-async def test_the_figures_name_the_time_that_they_cover(browser: Browser, exchange: Exchange) -> None:
-    """A node keeps the newest fills only: a page that is opened later knows less of the last five minutes."""
+async def test_statistics_state_their_time_span(browser: Browser, exchange: Exchange) -> None:
+    """A node keeps only the newest fills, so a page that is opened later may cover less than five minutes."""
     pair = await exchange.pair(fills_kept=2)
     async with shown(browser, exchange.page_of(pair)) as early:
         await is_live(early)
@@ -67,18 +65,18 @@ async def test_the_figures_name_the_time_that_they_cover(browser: Browser, excha
             assert "4.000" not in await late.evaluate(FIGURES)
 
 
-async def test_a_refusal_names_the_limit(browser: Browser, exchange: Exchange) -> None:
+async def test_a_rejection_names_the_limit(browser: Browser, exchange: Exchange) -> None:
     pair = await exchange.pair(min_price=1000, max_price=5000, max_quantity=9000)
     api = exchange.running.api
     async with shown(browser, exchange.page_of(pair)) as page:
         await is_live(page)
-        for price, quantity, told in (
+        for price, quantity, expected in (
             ("50.01", "1", "not placed. The highest price that this pair allows is 50.00."),
             ("9.99", "1", "not placed. The lowest price that this pair allows is 10.00."),
             ("30", "9.001", "not placed. The largest quantity that this pair allows is 9.000."),
         ):
             await enter(page, "buy", price, quantity)
-            await has_text(page, "#entry-outcome", told)
+            await has_text(page, "#entry-outcome", expected)
         before = len((await api.call("GET", "/v1/orders"))["orders"])
         limits = {"trader": "admin", "max_open_orders": before + 1}
         await api.call("PUT", "/v1/configuration", body={"limits": limits})
@@ -101,7 +99,7 @@ async def test_a_pair_that_is_halted_is_not_live(browser: Browser, exchange: Exc
         assert await page.locator("#entry-send").is_disabled()
 
 
-async def test_an_old_success_does_not_stay_beside_a_new_error(browser: Browser, exchange: Exchange) -> None:
+async def test_a_new_error_clears_the_previous_success_message(browser: Browser, exchange: Exchange) -> None:
     pair = await exchange.pair()
     async with shown(browser, exchange.page_of(pair)) as page:
         await is_live(page)
@@ -112,9 +110,7 @@ async def test_an_old_success_does_not_stay_beside_a_new_error(browser: Browser,
         assert await page.text_content("#entry-outcome") == ""
 
 
-async def test_the_pair_that_is_shown_stays_chosen_when_others_are_defined(
-    browser: Browser, exchange: Exchange
-) -> None:
+async def test_the_selected_pair_is_kept_when_others_are_defined(browser: Browser, exchange: Exchange) -> None:
     await exchange.pair()
     pair = await exchange.pair()
     async with shown(browser, exchange.page_of(pair)) as page:

@@ -1,7 +1,7 @@
-"""A group of three real nodes under load, an operator's metrics endpoint, and a Prometheus that scrapes both.
+"""Three real nodes under load, an operator's metrics endpoint, and a Prometheus that scrapes them.
 
-While it is scraped a leader is killed and comes back, snapshots are written, and clients ask for things by HTTP, right
-and wrong ones: what panels show of all that has happened then.
+To give the panels data, the scenario kills and restarts the leader, writes snapshots, and sends valid and invalid HTTP
+requests.
 """
 
 from __future__ import annotations
@@ -33,8 +33,8 @@ UNKNOWN_ORDER = 2**52 - 1
 
 
 @asynccontextmanager
-async def scraped_world(directory: Path) -> AsyncIterator[Prometheus]:
-    """When it is entered all of the above is over, and was scraped."""
+async def scraped_group(directory: Path) -> AsyncIterator[Prometheus]:
+    """Run the scenario, and yield Prometheus after it has scraped the results."""
     runtime = AsyncioRuntime(raise_it)
     metrics = _operator()
     options = [part for pair in PAIRS for part in ("--pair", pair)]
@@ -51,18 +51,18 @@ async def scraped_world(directory: Path) -> AsyncIterator[Prometheus]:
                 f"{operator.host}:{operator.port}", _labels("orderbook-operator", "system", "operator-0")
             )
             prometheus.scrape([at_operator, *map(_target, group.nodes)])
-            await _live(prometheus, group, http, runtime, at_operator)
-            metrics.acted(EvictPod("btc-1", "uid", "a roll"), Outcome.DONE)
+            await _run_scenario(prometheus, group, http, runtime, at_operator)
+            metrics.acted(EvictPod("btc-1", "uid", "rolling update"), Outcome.DONE)
             await _until(prometheus, "increase(orderbook_operator_actions_total[10s]) > 0")
             yield prometheus
     finally:
         await end_group(group)
 
 
-async def _live(
+async def _run_scenario(
     prometheus: Prometheus, group: LocalGroup, http: aiohttp.ClientSession, runtime: AsyncioRuntime, at_operator: Target
 ) -> None:
-    """What happens in this world; ends with orders that flow."""
+    """Generate load, snapshots, a failover and rejections."""
     api = ApiClient(runtime, http, group.addresses(), patience=SECONDS)
     soaking = await start_command("soak", "--rate", 200, "--node", ",".join(group.addresses()), "--ca", group.ca)
     watching = await start_command("watch", PAIRS[0], "--node", ",".join(group.addresses()), "--ca", group.ca)
@@ -88,15 +88,15 @@ async def _live(
         await _until(prometheus, 'count(up{job="orderbook"} == 1) == 3 and count(orderbook_ready == 1) == 3')
         await _until(prometheus, "count(changes(orderbook_fills_total[10s]) > 2) == 6")
         await _until(prometheus, 'min(orderbook_consistency_check_results_total{agreed="true"}) >= 1')
-        await _refused(prometheus, http, group.addresses()[0])
+        await _cause_rejections(prometheus, http, group.addresses()[0])
     finally:
         for process in (soaking, watching):
             process.send_signal(signal.SIGTERM)
             await finish(process)
 
 
-async def _refused(prometheus: Prometheus, http: aiohttp.ClientSession, address: str) -> None:
-    """Cancel an order that isn't there, until each member was seen to refuse it: other clients are rarely refused."""
+async def _cause_rejections(prometheus: Prometheus, http: aiohttp.ClientSession, address: str) -> None:
+    """Cancel an unknown order until all members report rejections. The regular load causes too few."""
     async with asyncio.timeout(SECONDS):
         while not await prometheus.query(
             'count(changes(orderbook_rejections_total{reason="unknown_order"}[10s]) > 2) == 3'
@@ -137,7 +137,7 @@ def _operator() -> Metrics:
 async def _until(prometheus: Prometheus, expr: str) -> None:
     try:
         async with asyncio.timeout(SECONDS):
-            while not await prometheus.query(expr):  # noqa: ASYNC110 - nobody tells us
+            while not await prometheus.query(expr):  # noqa: ASYNC110 - Prometheus must be polled
                 await asyncio.sleep(0.25)
     except TimeoutError:
-        raise AssertionError(f"never came true: {expr}") from None
+        raise AssertionError(f"timed out, expected: {expr}") from None

@@ -1,8 +1,7 @@
-"""A busy book: the page takes every change, draws once a frame, and ends with the right ladder.
+"""Under load, the page applies every change, renders once per frame, and ends with the correct ladder.
 
-Once with a real node and a client that drives it as fast as this machine lets them, and once with a node's side that
-costs next to nothing, at 10,000 changes a second. What was reached is printed; no figure is asserted beyond the order
-of magnitude.
+One test loads a real node as heavily as the machine allows. The other uses a fake node at 10,000 changes a second. The
+measured rates are printed; only their order of magnitude is asserted.
 """
 
 from __future__ import annotations
@@ -23,9 +22,9 @@ from orderbook.streams.orders.client import OrderStream
 from process.processes import running_group
 
 pytestmark = needs_chromium
-COMMANDS_A_SECOND = 14_000  # lead to about 10,000 changes of levels: some cancel each other out within their entry
+COMMANDS_PER_SECOND = 14_000  # about 10,000 level changes, because some cancel out within an entry
 BATCH = 20
-CHANGES = 30_000  # that the page must have taken before it is looked at
+CHANGES = 30_000  # applied by the page before it is checked
 PACE, PACE_SECONDS = 10_000, 5
 
 WATCH = """() => {
@@ -47,7 +46,7 @@ FIGURES = """() => ({
 
 
 async def measured(page: Page, changes: int) -> dict[str, Any]:
-    """After WATCH: what it took until ``changes`` were taken, and how often was drawn."""
+    """Wait until the page has applied ``changes`` since WATCH ran, and return the measurements."""
     await page.wait_for_function(TAKEN, arg=changes)
     figures: dict[str, Any] = await page.evaluate(FIGURES)
     seconds = figures["seconds"]
@@ -58,12 +57,12 @@ async def measured(page: Page, changes: int) -> dict[str, Any]:
     return figures
 
 
-def drawn_together(figures: dict[str, Any]) -> bool:
-    """Every picture shows many changes at once, and there was more than one."""
+def renders_in_batches(figures: dict[str, Any]) -> bool:
+    """Return whether several frames were rendered, with more than five changes per frame on average."""
     return bool(1 < figures["frames"] < figures["changes"] / 5)
 
 
-async def test_a_real_node_that_is_driven_hard_is_followed(tmp_path: Path) -> None:
+async def test_the_page_follows_a_real_node_under_heavy_load(tmp_path: Path) -> None:
     async with running_group(tmp_path, size=1) as running, chromium() as browser:
         exchange = Exchange(running)
         pair = await exchange.pair()
@@ -74,7 +73,7 @@ async def test_a_real_node_that_is_driven_hard_is_followed(tmp_path: Path) -> No
         try:
             async with shown(browser, exchange.page_of(pair)) as page:
                 await is_live(page)
-                sending = asyncio.create_task(trader.run(BATCH / COMMANDS_A_SECOND, ended))
+                sending = asyncio.create_task(trader.run(BATCH / COMMANDS_PER_SECOND, ended))
                 await page.evaluate(WATCH)
                 figures = await measured(page, CHANGES)
                 ended.set()
@@ -86,7 +85,7 @@ async def test_a_real_node_that_is_driven_hard_is_followed(tmp_path: Path) -> No
             await trader.close()
     assert not trader.errors
     assert restarts == [0, 0], "nothing was missed"
-    assert drawn_together(figures)
+    assert renders_in_batches(figures)
 
 
 async def test_ten_thousand_changes_a_second_are_drawn_frame_by_frame() -> None:
@@ -98,7 +97,7 @@ async def test_ten_thousand_changes_a_second_are_drawn_frame_by_frame() -> None:
             await is_live(page)
             await page.evaluate(WATCH)
             _, figures = await asyncio.gather(
-                node.go(PACE, PACE_SECONDS, frame=50), measured(page, PACE * PACE_SECONDS)
+                node.stream(PACE, PACE_SECONDS, frame=50), measured(page, PACE * PACE_SECONDS)
             )
             await page.wait_for_function("changes => orderBookPage.market.book.changes === changes", arg=node.sent)
             await page.evaluate("new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))")
@@ -108,6 +107,6 @@ async def test_ten_thousand_changes_a_second_are_drawn_frame_by_frame() -> None:
             }
             assert await ladder(page) == right
             assert await page.evaluate("orderBookPage.market.feeds.map((feed) => feed.restarts)") == [0, 0]
-            assert drawn_together(figures)
+            assert renders_in_batches(figures)
     finally:
         await node.server.close()
