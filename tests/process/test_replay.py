@@ -15,7 +15,7 @@ from orderbook.streams.orders.client import OrderStream
 from process.processes import SECONDS, Running, command, finish, json_lines, running_group, start_command, until
 
 ROOT = Path(__file__).parents[2]
-DATA = (ROOT / os.environ.get("RECORDED_FLOW", "../shared/data")).resolve()
+DATA = (ROOT / os.environ.get("RECORDED_FLOW", "recorded-flow")).resolve()
 
 
 @pytest.mark.skipif(not (DATA / "coinbase.jsonl").exists(), reason=f"no recorded flow in {DATA} (set RECORDED_FLOW)")

@@ -1,6 +1,6 @@
 """``match`` reproduces the book and the trades of thirty seconds of a real exchange.
 
-The data is in the directory RECORDED_FLOW, by default ``../shared/data`` beside the repository.
+The data is in the directory RECORDED_FLOW, which the Makefile sets.
 """
 
 import json
@@ -13,7 +13,7 @@ import pytest
 from unit.cli.run import json_lines, run
 
 ROOT = Path(__file__).parents[3]
-DATA = (ROOT / os.environ.get("RECORDED_FLOW", "../shared/data")).resolve()
+DATA = (ROOT / os.environ.get("RECORDED_FLOW", "recorded-flow")).resolve()
 
 pytestmark = pytest.mark.skipif(
     not (DATA / "coinbase.jsonl").exists(), reason=f"no recorded flow in {DATA} (set RECORDED_FLOW)"

@@ -48,7 +48,7 @@ def with_status(observed: Observation, status: dict[str, Any]) -> Observation:
     return replace(observed, resource=observed.resource.model_copy(update={"status": known}))
 
 
-OLD_POD = pod(1, created=0.0)
+OLD_POD = pod(1, created=0.0, ready_changed=0.0)
 HEALTHY = {
     "Ready": ("True", "AllMembersUp"),
     "Quorate": ("True", "LeaderConfirmed"),
