@@ -220,7 +220,7 @@ def _auth(group: OrderBookGroup) -> dict[str, str]:
         "AUTH__KEYS": f"{CREDENTIALS}/{names.TOKEN_KEYS}",
         "AUTH__AUDIENCE": names.audience(group.name, group.namespace),
         "AUTH__ANONYMOUS": group.spec.auth.anonymous,
-        **({} if group.spec.tls.auto else {"AUTH__CLEAR_TEXT": "true"}),
+        **({} if group.spec.tls.auto else {"AUTH__ALLOW_PLAINTEXT": "true"}),
     }
 
 
