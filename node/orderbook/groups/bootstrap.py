@@ -29,7 +29,7 @@ from typing import Any, NamedTuple
 
 from orderbook.groups.frames import NO_INCARNATION, Frame, FrameKind, pack_frame
 from orderbook.groups.identity import MAX_MEMBER_ID, first_incarnation
-from orderbook.groups.log_verification import KnownLog, known_log_from_wire
+from orderbook.groups.log_verification import KnownLog, known_log_from_wire, known_logs_from_wire
 from orderbook.network.channel import Channel
 from orderbook.packing import shown
 from orderbook.raft import Member
@@ -49,6 +49,7 @@ class View(NamedTuple):
     first_members: tuple[Member, ...]
     sees: tuple[Member, ...]
     known_log: KnownLog | None = None  # the receiver's log, as far as the sender knows it
+    logs_by_id: tuple[tuple[int, KnownLog], ...] = ()  # the same without a question, for each id of the receiver's name
 
     def to_wire(self) -> list[Any]:
         return [
@@ -59,6 +60,7 @@ class View(NamedTuple):
             [list(member) for member in self.first_members],
             [list(member) for member in self.sees],
             list(self.known_log) if self.known_log is not None else None,
+            [[id, *known] for id, known in self.logs_by_id],
         ]
 
 
@@ -91,7 +93,8 @@ def view_from_wire(fields: list[Any]) -> View:
     if type(incarnation) is not bytes or len(incarnation) not in (0, 16):
         raise ValueError("incarnation must have 16 bytes or none")
     own = _member([name, id])
-    return View(own, initial_size, incarnation, _members(first), _members(sees), known_log_from_wire(known_log))
+    logs = known_logs_from_wire(fields[7]) if len(fields) > 7 else ()  # older versions send seven fields
+    return View(own, initial_size, incarnation, _members(first), _members(sees), known_log_from_wire(known_log), logs)
 
 
 def _members(rows: Any) -> tuple[Member, ...]:

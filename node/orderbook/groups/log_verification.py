@@ -6,6 +6,10 @@ Therefore the other members remember how far its log reached. The leader knows t
 *marks* that each member writes to the log regularly. A member that starts asks them, and takes part only if its log is
 complete.
 
+A running member can be outdated too: while it was suspended, a copy of it may have acknowledged entries. So the first
+frame on each connection contains what the sender knows of the receiver's log. The receiver checks it before it
+processes any message of Raft from that connection.
+
 A loss isn't noticed if no reachable member knows of it; docs/reliability.md describes this limit.
 """
 
@@ -44,6 +48,13 @@ def known_log_from_wire(fields: Any) -> KnownLog | None:
     return KnownLog(*fields)
 
 
+def known_logs_from_wire(rows: Any) -> tuple[tuple[int, KnownLog], ...]:
+    """Return pairs of a member id and its log. Raises ValueError."""
+    if type(rows) is not list or not all(type(row) is list and row and type(row[0]) is int for row in rows):
+        raise ValueError(f"known logs must be lists that start with a member id, not {shown(rows)}")
+    return tuple((id, known) for id, *fields in rows if (known := known_log_from_wire(fields)) is not None)
+
+
 def lacks_entries(known: KnownLog, term: int, last_index: int) -> bool:
     """Return whether a log that ends at ``last_index``, of a member in ``term``, lacks acknowledged entries.
 
@@ -77,14 +88,30 @@ class KnownLogs:
         self._next_mark = 0.0
 
     def of(self, member: Member) -> KnownLog:
-        node = self._node
-        marked = max(self._state().marks.get(member.id, 0), self._logged.get(member.id, 0))
+        node, log = self._node, self._acknowledged_by(member.id)
         configuration = node.configuration
         known = {one.name: one.id for one in (*configuration.learners, *configuration.outgoing, *configuration.voters)}
         if known.get(member.name, member.id) != member.id and node.commit >= node.configuration_index:
-            marked = max(marked, node.configuration_index)  # a node with another id replaced the member there
-        match = next((known.match for known in node.progress() if known.id == member.id), 0)
+            return log._replace(marked=max(log.marked, node.configuration_index))  # another id replaced it there
+        return log
+
+    def _acknowledged_by(self, id: int) -> KnownLog:
+        node = self._node
+        marked = max(self._state().marks.get(id, 0), self._logged.get(id, 0))
+        match = next((known.match for known in node.progress() if known.id == id), 0)
         return KnownLog(marked, match, node.term if node.leads else 0)
+
+    def of_name(self, name: str) -> tuple[tuple[int, KnownLog], ...]:
+        """Return the id and the log of each member with this name. There are two while one replaces the other."""
+        configuration = self._node.configuration
+        members = dict.fromkeys((*configuration.voters, *configuration.outgoing, *configuration.learners))
+        return tuple((member.id, self._acknowledged_by(member.id)) for member in members if member.name == name)
+
+    def proof_of_loss(self, logs: Iterable[tuple[int, KnownLog]]) -> KnownLog | None:
+        """Return the one of a peer's ``logs`` that shows that this member lacks entries, or None."""
+        node = self._node
+        known = dict(logs).get(node.id)
+        return known if known is not None and lacks_entries(known, node.term, node.last_index) else None
 
     def tick(self, now: float) -> None:
         """Propose a mark if the log has grown and the last mark is old enough."""

@@ -78,6 +78,7 @@ class Membership:
         self._bootstrap: BootstrapProtocol | None = None
         self._verification: LogVerification | None = None
         self._announcing: Timer | None = None
+        self._restarted = False  # the member id was read from the disk, which may be an old copy
         self._closed = False
 
     @classmethod
@@ -114,11 +115,12 @@ class Membership:
             await run_on(worker, lambda: store.identify(identity))
         membership = cls(setup, store, worker, identity)
         membership.on_entered, membership.on_obsolete = on_entered, on_obsolete
+        membership._restarted = recovered.identity is not None
         if await membership._is_superseded():
             membership.superseded_by = setup.options.incarnation
             membership._ask_for_incarnations()
         elif identity.incarnation:
-            await membership._start(recovered, restarted=True)
+            await membership._start(recovered)
         else:
             left = await run_on(worker, lambda: previous_incarnation(setup.filesystem, setup.directory))
             membership._find_group(setup.options.incarnation or left)
@@ -193,7 +195,7 @@ class Membership:
         for peer in self._setup.channel.peers():
             self._on_connected(peer)
 
-    async def _start(self, recovered: Recovered, *, restarted: bool = False) -> None:
+    async def _start(self, recovered: Recovered) -> None:
         machine = self._setup.machine
         configuration, configuration_index = decode_configuration(self.identity.configuration), 0
         snapshot = recovered.snapshot
@@ -239,15 +241,20 @@ class Membership:
             self._setup.tracer,
         )
         self._bootstrap = None
-        others = {member.name for member in (*node.configuration.voters, *node.configuration.outgoing)}
-        others.discard(self.identity.name)
-        if restarted and others:
-            self._verification = self._verify_log(self.replica, others)
+        if self._restarted and self._other_voters(node):
+            self._verification = self._verify_log(self.replica)
         self.on_entered(self.replica)
         self.replica.start(verifying=self._verification is not None)
         self._announce_without_leader()
+        if self._restarted and self._verification is None:  # the group may have members that this log doesn't name
+            for peer in self._setup.channel.peers():
+                self._setup.channel.send(peer, pack_announcement(self._view_for(peer)._replace(sees=())))
 
-    def _verify_log(self, replica: Replica, others: set[str]) -> LogVerification:
+    def _other_voters(self, node: RawNode) -> set[str]:
+        configuration = node.configuration
+        return {member.name for member in (*configuration.voters, *configuration.outgoing)} - {self.identity.name}
+
+    def _verify_log(self, replica: Replica) -> LogVerification:
         options = self._setup.options
 
         def take_part() -> None:
@@ -258,7 +265,7 @@ class Membership:
         return LogVerification(
             self._runtime,
             replica.node,
-            others,
+            self._other_voters(replica.node),
             options.election_ticks * options.tick,
             take_part,
             lambda: replica.withdraw(Phase.OUTDATED),
@@ -336,31 +343,44 @@ class Membership:
             return
         self.unassigned_nodes.pop(peer, None)
         same_group = replica if view.incarnation == self.identity.incarnation else None
-        if same_group is not None and view.known_log is not None and self._verification is not None:
-            self._verification.answered(peer, view.known_log)
+        if same_group is not None:
+            self._check_own_log(same_group, peer, view)
         if not view.sees:
             known_log = same_group.known_logs.of(view.member) if same_group is not None else None
-            self._setup.channel.send(peer, pack_announcement(self._own_view()._replace(known_log=known_log)))
+            self._setup.channel.send(peer, pack_announcement(self._view_for(peer)._replace(known_log=known_log)))
         elif same_group is not None:
             same_group.notify_if_removed(peer, view.member)
 
+    def _check_own_log(self, replica: Replica, peer: str, view: View) -> None:
+        """Compare this member's log with what ``peer`` knows of it, whether or not this member has asked."""
+        proof = replica.known_logs.proof_of_loss(view.logs_by_id)
+        if proof is not None and self._verification is None:
+            self._verification = self._verify_log(replica)
+        known = view.known_log or proof
+        if known is not None and self._verification is not None:
+            self._verification.answered(peer, known)
+
     def _announce_without_leader(self) -> None:
-        """Announce this member regularly while it has no leader.
+        """Announce this member regularly while it has no leader, or waits to be replaced.
 
         The member may have been removed while it was down. The announcement prompts the current leader to notify it.
         """
         every = self._setup.options.announce_without_leader_every
         self._announcing = self._runtime.call_later(every, self._announce_without_leader)
-        if self.replica is not None and not self.replica.leader:
+        if self.replica is not None and (not self.replica.leader or self.replica.phase is Phase.OUTDATED):
             for peer in self._setup.channel.peers():
                 self._announce(peer)
 
     def _announce(self, peer: str) -> None:
         """Send this member's identity. During log verification, also ask how far this member's log had reached."""
-        view = self._own_view()
+        view = self._view_for(peer)
         if self._verification is not None and self._verification.asks(peer):
             view = view._replace(sees=())
         self._setup.channel.send(peer, pack_announcement(view))
+
+    def _view_for(self, peer: str) -> View:
+        logs = self.replica.known_logs.of_name(peer) if self.replica is not None else ()
+        return self._own_view()._replace(logs_by_id=logs)
 
     def _own_view(self) -> View:
         member = Member(self.identity.name, self.identity.member_id)

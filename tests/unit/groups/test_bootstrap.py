@@ -144,6 +144,7 @@ VIEWS = st.builds(
     st.lists(MEMBERS, max_size=5).map(tuple),
     st.lists(MEMBERS, max_size=5).map(tuple),
     st.none() | st.builds(KnownLog, *[st.integers(0, 2**63 - 1)] * 3),
+    st.lists(st.tuples(st.integers(1, 9), st.builds(KnownLog, *[st.integers(0, 9)] * 3)), max_size=2).map(tuple),
 )
 
 
@@ -151,6 +152,7 @@ VIEWS = st.builds(
 def test_a_view_survives_encoding(view):
     assert view_from_wire(view.to_wire()) == view
     assert view_from_wire([*view.to_wire(), "of a later version"]) == view
+    assert view_from_wire(view.to_wire()[:7]) == view._replace(logs_by_id=())
 
 
 GOOD = begun(A)._replace(sees=THREE).to_wire()
@@ -178,6 +180,10 @@ GOOD = begun(A)._replace(sees=THREE).to_wire()
         (6, [1, 2], "a known log must be"),
         (6, [1, 2, -1], "a known log must be"),
         (6, [1, 2, True], "a known log must be"),
+        (7, None, "known logs must be"),
+        (7, [[]], "known logs must be"),
+        (7, [["a", 1, 2, 3]], "known logs must be"),
+        (7, [[1, 2, 3]], "a known log must be"),
     ],
 )
 def test_each_field_of_a_view_is_checked(position, value, message):
