@@ -13,7 +13,7 @@ that the other doesn't have. Two rules prevent this:
    and reach different peers first would each keep some of them.
 
 During a network partition, some peers may see only one of the processes, and the others only the other. When the
-partition ends, the peers that see both report the conflict.
+partition ends, both keep their connections, and the peers that see both report the conflict.
 
 A peer has one live connection. The acceptor of a new connection decides between the two when the dialler has sent
 PROVE. A dialler sends PROVE only if it has no live connection to that process, and on one connection at a time.

@@ -15,6 +15,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from typing import NamedTuple
 
 from orderbook.backoff import Backoff
@@ -74,6 +75,7 @@ class Discovery:
         self._searches: dict[str, _Search] = {}  # by name
         self._probes: dict[str, asyncio.Task[None]] = {}  # by address
         self._watches: list[asyncio.Task[None]] = []
+        self._retry = asyncio.Event()
         self._running = False
 
     def add(self, address: str) -> None:
@@ -125,6 +127,11 @@ class Discovery:
         searches = [search.task for search in self._searches.values() if search.task is not None]
         for task in (*searches, *self._probes.values(), *self._watches):
             task.cancel()
+
+    def retry_now(self) -> None:
+        """End the present pauses between dials."""
+        self._retry.set()
+        self._retry.clear()
 
     def is_complete(self) -> bool:
         """Return whether all known peers are connected."""
@@ -191,7 +198,7 @@ class Discovery:
             if expired and not self._book.is_configured(name):
                 self._book.forget(name)
                 break
-            await asyncio.sleep(backoff.next())
+            await self._pause(backoff.next())
         if self._searches.get(name) is search:
             del self._searches[name]
             self._dial_missing()
@@ -203,9 +210,14 @@ class Discovery:
             await self._attempt(address)
             if address not in self._book.unnamed():
                 break
-            await asyncio.sleep(backoff.next())
+            await self._pause(backoff.next())
         del self._probes[address]
         self._dial_missing()
+
+    async def _pause(self, seconds: float) -> None:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                await self._retry.wait()
 
     async def _attempt(self, address: str) -> None:
         result = await self._dial(address)

@@ -373,6 +373,7 @@ class Peers:
             link.connection.send_control(ControlKind.SETTLED)
             self.settled(link)
         else:
+            self.discovery.retry_now()  # so that the other peers can refuse the name before this process owns it
             self.names.connected(self.discovery.is_complete())
         if self._channels and link.openings and all(o.group not in self._channels for o in link.openings.values()):
             fields = {"peer": name, "address": link.remote}
