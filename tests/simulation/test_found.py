@@ -3,8 +3,12 @@
 import pytest
 
 from faults.network import Conditions
+from orderbook.groups.membership import Membership
 from orderbook.groups.options import ReplicaOptions
+from orderbook.groups.snapshots import SnapshotSender
+from orderbook.storage import Store
 from simulation.machine import REGISTERS
+from simulation.node import End
 from simulation.schedule import Fault
 from simulation.world import World, draw_shape
 
@@ -26,6 +30,30 @@ def small_world(seed, faults, *, machines=3, seconds=8.0, options=None, **shape)
     return World(seed, faults, usual._replace(**shape))
 
 
+def a_follower(world):
+    return next(node for node in world.nodes.values() if node is not world.leader())
+
+
+def when(world, condition, action):
+    """Call ``action`` within a millisecond after ``condition`` becomes true."""
+    if condition():
+        action()
+    else:
+        world.later(0.001, when, world, condition, action)
+
+
+def record_calls(monkeypatch, owner, method):
+    """Return a list that receives the arguments of each call of a method, including ``self``."""
+    calls, original = [], getattr(owner, method)
+
+    def recorded(*arguments):
+        calls.append(arguments)
+        return original(*arguments)
+
+    monkeypatch.setattr(owner, method, recorded)
+    return calls
+
+
 @pytest.mark.parametrize("seed", range(8))
 def test_a_member_that_is_slow_to_receive_a_snapshot_catches_up_while_others_are_taken(seed):
     """Each new one took the place of the one on its way, and the receiver began again, for ever; or the log behind the
@@ -37,10 +65,68 @@ def test_a_member_that_is_slow_to_receive_a_snapshot_catches_up_while_others_are
     assert slow.run().healed_after < 30
 
 
-@pytest.mark.parametrize(("seed", "at"), [(2, 1.25), (2, 1.4), (2, 1.6), (3, 1.9)])
-def test_a_member_that_is_stopped_while_it_begins_its_group_ends_in_good_order(seed, at):
-    """Its log was closed under the job that wrote the identity of the group there."""
-    small_world(seed, [Fault(at, "stop", f"{seed}")], seconds=4.0, disk_seconds=(0.01, 0.06)).run()
+@pytest.mark.parametrize("newer", ["due during the transfer", "taken after the transfer"])
+def test_one_snapshot_transfer_is_enough_although_the_leader_takes_newer_snapshots(newer, monkeypatch):
+    """The leader keeps the snapshot that it sends, and the log after it until the receiver has caught up."""
+    world = small_world(0, [], seconds=9.0, options=ReplicaOptions(tail_entries=0), chunk_bytes=400)
+    started, finished = (record_calls(monkeypatch, SnapshotSender, method) for method in ("start", "_finish"))
+
+    def take_a_snapshot():
+        world.leader().act(lambda replica: replica.snapshots.take())
+
+    def delay_the_transfer():
+        a_follower(world).runtime.stalled_until = world.scheduler.now + 2.0
+        if newer == "due during the transfer":
+            schedule = world.leader().replica.snapshots._schedule
+            schedule.is_due = lambda index, newest: index > newest and not finished
+        else:
+            when(world, lambda: finished, take_a_snapshot)
+
+    world.later(3.0, lambda: a_follower(world).end_for(End.KILL, 1.5))
+    world.later(4.0, take_a_snapshot)
+    world.later(4.5, when, world, lambda: started, delay_the_transfer)
+    world.run()
+    assert world.leader().replica.snapshots.taken >= 2
+    assert len(started) == 1
+
+
+def test_a_member_that_is_stopped_during_the_bootstrap_closes_its_log_after_the_last_write(monkeypatch):
+    """The log was closed while a job wrote the identity of the group to it."""
+    world = small_world(0, [], seconds=4.0)
+    node, begin = world.nodes["n1"], Membership._begin
+    closed = record_calls(monkeypatch, Store, "close")
+
+    async def begin_and_stop(membership, *arguments):
+        if membership.identity.name == node.name and not closed:
+            node.runtime.stalled_until = world.scheduler.now + 0.5  # only for the job that writes the identity
+            node.runtime.call_soon(setattr, node.runtime, "stalled_until", 0.0)
+            node.runtime.spawn(node.group.close(), "close")
+            world.later(1.0, node.end_for, End.KILL, 0.0)
+        await begin(membership, *arguments)
+
+    monkeypatch.setattr(Membership, "_begin", begin_and_stop)
+    world.run()
+    assert len(closed) == 1
+
+
+def test_a_member_with_a_disk_from_before_the_bootstrap_is_replaced():
+    """Such a disk has a member id but no group. The member rejoined under this id without verifying its empty log."""
+    world = small_world(0, [])
+    disks, ids = {}, {}
+
+    def restore():
+        node = a_follower(world)
+        ids[node] = node.member_id
+        node.end_for(End.POWER, 0.1)
+        node.disk = disks[node]
+
+    world.peers.partition(["n1"], ["n2", "n3"])
+    world.later(1.0, lambda: disks.update({node: node.disk.copy() for node in world.nodes.values()}))
+    world.later(1.0, world.peers.heal)
+    world.later(5.0, restore)
+    world.run()
+    ((node, old_id),) = ids.items()
+    assert node.member_id != old_id
 
 
 @pytest.mark.parametrize("seed", range(6))
