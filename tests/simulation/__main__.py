@@ -10,6 +10,7 @@
 from __future__ import annotations
 
 import argparse
+import logging
 import os
 import sys
 import time
@@ -174,6 +175,7 @@ def main() -> int:
     parser.add_argument("--lines", type=int, default=SHOWN_LINES, help="how much of what happened is shown")
     parser.add_argument("--processes", type=int, default=os.cpu_count() or 1)
     options = parser.parse_args()
+    logging.getLogger("orderbook.network").setLevel(logging.ERROR)  # the faults cause many warnings
     if options.seeds is not None and options.coverage:
         return cover(*options.seeds, options.processes)
     if options.seeds is not None:

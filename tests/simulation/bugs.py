@@ -21,6 +21,8 @@ from orderbook.groups.leadership import LeaderClocks, MemberReports
 from orderbook.groups.proposals import Proposals
 from orderbook.groups.reads import Reads
 from orderbook.groups.state import Applied, ReplicatedState
+from orderbook.network import peers
+from orderbook.network.admission import NameOwnership, why_refused
 from orderbook.raft import Configuration, Entry, membership
 from orderbook.raft.durability import Durability
 from orderbook.raft.election import Election
@@ -39,7 +41,7 @@ from orderbook.streams.feeds.publisher import Feeds, Subscription
 from simulation import trading
 from simulation.machine import BOOK, REGISTERS, RegisterMachine
 from simulation.runtime import EPOCH_MS
-from simulation.schedule import Fault, draw_schedule
+from simulation.schedule import COPY_SEEDS, Fault, draw_schedule
 from simulation.world import World, draw_shape
 
 Patch = pytest.MonkeyPatch
@@ -300,6 +302,19 @@ def forget_acknowledgements_at_a_restart(patch: Patch) -> None:
     patch.setattr(group_membership, "marks_in", lambda entries: {})
 
 
+def verify_the_log_only_at_a_restart(patch: Patch) -> None:
+    patch.setattr(log_verification.KnownLogs, "proof_of_loss", lambda self, logs: None)
+
+
+def let_the_newest_process_take_the_name(patch: Patch) -> None:
+    patch.setattr(peers, "why_refused", lambda new, live: why_refused(new, live._replace(answers=False)))
+
+
+def own_the_name_at_the_first_connection(patch: Patch) -> None:
+    connected = NameOwnership.connected
+    patch.setattr(NameOwnership, "connected", lambda self, to_all: connected(self, True))
+
+
 def believe_the_leaders_clock(patch: Patch) -> None:
     read = LeaderClocks.read
     patch.setattr(LeaderClocks, "read", lambda self, now: (self._wall_ms(), read(self, now)[1]))
@@ -339,9 +354,10 @@ class Hunt(NamedTuple):
     seeds: int
     shape: dict[str, Any] = {}  # noqa: RUF012 - never changed
     often: tuple[str, ...] = ()
+    copies: bool = False
 
     def worlds(self) -> Iterator[World]:
-        for seed in range(self.seeds):
+        for seed in COPY_SEEDS[: self.seeds] if self.copies else range(self.seeds):
             shape = draw_shape(seed)._replace(**self.shape)
             faults = draw_schedule(seed, shape.seconds)
             for kind in self.often:
@@ -353,7 +369,7 @@ USUAL = Hunt(50)
 VERSIONS = Hunt(50, {"kind": REGISTERS, "versions": True})
 HALTS = Hunt(50, {"kind": BOOK, "clients": 6}, ("lose_power_everywhere",))
 RECOVERY = Hunt(100, {"recovers": True, "clients": 6}, ("partition", "lose_a_majority"))
-
+COPIES = Hunt(50, copies=True)
 OLD_DISKS = Hunt(50, {}, ("put_an_old_disk_back",))
 
 BUGS: dict[Callable[[Patch], None], Hunt] = {
@@ -389,6 +405,9 @@ BUGS: dict[Callable[[Patch], None], Hunt] = {
     keep_sessions_over_a_recovery: RECOVERY,
     take_part_with_an_old_disk: OLD_DISKS,
     forget_acknowledgements_at_a_restart: Hunt(100, {}, ("put_an_old_disk_back", "lose_power_everywhere")),
+    verify_the_log_only_at_a_restart: COPIES,
+    let_the_newest_process_take_the_name: COPIES,
+    own_the_name_at_the_first_connection: COPIES,
     believe_the_leaders_clock: Hunt(50, {}, ("jump_a_clock",)),
     count_the_time_in_which_the_group_was_suspended: Hunt(50, {}, ("suspend_everything",)),
     measure_durations_by_the_wall_clock: Hunt(50, {}, ("jump_all_clocks",)),
@@ -408,6 +427,8 @@ def row_of(bug: Callable[[Patch], None]) -> str:
         worlds.append("a majority that is lost")
     if hunt.shape.get("kind") is BOOK:
         worlds.append("order books with many clients")
+    if hunt.copies:
+        worlds.append("a copy of a member")
     if hunt.often:
         worlds.append("more of " + ", ".join(kind.replace("_", " ") for kind in hunt.often))
     return f"| {bug.__name__.replace('_', ' ')} | {hunt.seeds} | {'; '.join(worlds)} |"

@@ -27,7 +27,7 @@ from orderbook.book import CancelReason, EventKind, OrderBook, RejectReason, vie
 from orderbook.groups.log_queue import Done
 from orderbook.groups.replica import Phase, Replica
 from orderbook.groups.state import Applied
-from orderbook.raft import Configuration, Entry, EntryKind, RaftRole, RawNode, Ready, decode_configuration
+from orderbook.raft import Configuration, Entry, EntryKind, Outgoing, RaftRole, RawNode, Ready, decode_configuration
 from orderbook.raft.messages import AppendReply, Vote, VoteReply
 from orderbook.sessions.envelope import EntryType, Header
 from orderbook.sessions.errors import GroupError, Unavailable
@@ -78,6 +78,8 @@ class Laws:
         """``version_of``: of the machine's rules, what the program of a member of this name knows."""
         self.clocks = ClockLaws(now, clock_of)
         self.note = note
+        self.copied: set[str] = set()  # machines that run as the same member; see ``copies``
+        self.is_delivered: Callable[[str, Replica, Outgoing], bool] = lambda machine, replica, outgoing: True
         self.began_anew_at = 0.0  # when the survivor of a lost majority began the new life; 0: never
         self._now = now
         self.incarnation = b""
@@ -182,12 +184,13 @@ class Laws:
             first = work.entries[0].index
             self._entries_seen(work.entries, life.replica.node.term_at(first - 1))
             self.clocks.written(life.name, life.replica, work.entries)
-        for _, message in work.messages:
+        messages = [each for each in work.messages if self.is_delivered(life.name, life.replica, each)]
+        for _, message in messages:
             if isinstance(message, AppendReply) and not message.rejected:
                 self._promised(life, Promise(message.term, 0, message.index))
             elif isinstance(message, Vote):
                 self._promised(life, Promise(message.term, life.replica.node.id))
-        for to, message in work.messages:
+        for to, message in messages:
             if isinstance(message, VoteReply) and message.granted:
                 self._promised(life, Promise(message.term, to))
 
@@ -219,7 +222,7 @@ class Laws:
         node = replica.node
         if replica.phase in (Phase.QUARANTINED, Phase.HALTED):
             raise LawBroken(f"{life.name} is {replica.phase}: states differ")
-        if not life.took_part and replica.phase is Phase.MEMBER:
+        if not life.took_part and replica.phase is Phase.MEMBER and life.name not in self.copied:
             life.took_part = True
             self._comes_back(life.name, node)
         if node.term < life.term:

@@ -9,7 +9,7 @@ from random import Random
 from typing import NamedTuple
 
 from faults.disk import FaultyDisk, SimulatedCrash
-from faults.network import FaultyChannel, FaultyNetwork
+from faults.network import FaultyNetwork
 from orderbook.groups.group import Group, GroupSetup
 from orderbook.groups.options import ReplicaOptions
 from orderbook.groups.replica import Phase, Replica
@@ -21,10 +21,12 @@ from simulation.laws import Laws, Life
 from simulation.machine import Kind
 from simulation.runtime import Clock, Durations, SimulatedRuntime
 from simulation.scheduler import Scheduler
+from simulation.sockets import SocketNetwork
 
 DIRECTORY = "/data"
 HAND_OVER_SECONDS = 2.0
 GROUP = b"simulated group."
+KEY = b"simulated key"
 ENDS_A_NODE = (errno.EIO, errno.EROFS)  # whatever else keeps a file system from growing is waited for
 
 
@@ -57,11 +59,13 @@ class Surroundings(NamedTuple):
     disk_seconds: tuple[float, float]  # how long a job of a worker takes
     on_unexpected: Callable[[str, BaseException], None]
     on_refused: Callable[[Node], None]  # a damaged directory
+    sockets: SocketNetwork | None  # if set, members use it instead of ``peers``
 
 
 class Node:
     def __init__(self, name: str, seed: str, around: Surroundings, clock: Clock) -> None:
         self.name = name
+        self.member_name = name  # differs on a machine that runs a copy of another one
         self.clock = clock
         self.group: Group | None = None
         self.life: Life | None = None
@@ -75,8 +79,7 @@ class Node:
         self.disk = FaultyDisk(Random(f"{seed} disk {name}"))
         self.copy: Copy | None = None
         self._random = Random(f"{seed} node {name}")
-        self._around = around
-        self._channel: FaultyChannel | None = None
+        self.surroundings = around
 
     @property
     def up(self) -> bool:
@@ -104,7 +107,7 @@ class Node:
     def boot(self) -> None:
         if self.up:
             return
-        around = self._around
+        around = self.surroundings
         around.scheduler.note(self.name, "starts")
         self.lives += 1
         self.restart_at = None
@@ -119,7 +122,10 @@ class Node:
             durations=Durations(Random(self._random.getrandbits(64)), *around.disk_seconds),
         )
         self.disk.before = runtime.before_operation
-        channel = self._channel = around.peers.attach(self.name, runtime)
+        if around.sockets is None:
+            channel = around.peers.attach(self.name, runtime)
+        else:
+            channel = around.sockets.attach(self.member_name, runtime).channel(GROUP, KEY)
         Frontend(runtime, around.clients.attach(self.name, runtime), lambda: self.group)
         setup = GroupSetup(
             runtime,
@@ -128,7 +134,7 @@ class Node:
             channel,
             around.kind.machine(self.version),
             GROUP,
-            self.name,
+            self.member_name,
             around.options._replace(incarnation=self.given),
             around.store_options,
             self._failed,
@@ -140,18 +146,20 @@ class Node:
         self.group = await Group.open(setup)
         if self.damaged is not None and life > self.damaged:
             self.damaged = None
-            self._around.scheduler.note(self.name, "opened its damaged disk")
+            self.surroundings.scheduler.note(self.name, "opened its damaged disk")
 
     def end(self, how: End, why: str = "") -> None:
         """The process is gone, at once."""
         runtime = self.runtime
         if runtime is None:
             return
-        around = self._around
+        around = self.surroundings
         around.scheduler.note(self.name, f"ends ({how.value}) {why}".rstrip())
         self.runtime = self.group = self.life = None
         around.peers.detach(self.name)
         around.clients.detach(self.name)
+        if around.sockets is not None and how is End.KILL:
+            around.sockets.reset(self.name)
         disk = self.disk
 
         def cut_short() -> None:
@@ -163,7 +171,7 @@ class Node:
     def wipe(self) -> None:
         """Another machine takes the name: an empty disk."""
         assert not self.up
-        self._around.scheduler.note(self.name, "has a new disk")
+        self.surroundings.scheduler.note(self.name, "has a new disk")
         self.damaged = None
         self.disk = FaultyDisk(Random(self._random.getrandbits(64)))
 
@@ -188,7 +196,7 @@ class Node:
         """The process ends itself. It may where the disk failed it; otherwise the world has its finding."""
         if self.damaged is not None and isinstance(error, StorageError) and not isinstance(error, DiskFull):
             if self.group is None:
-                self._around.on_refused(self)
+                self.surroundings.on_refused(self)
             else:  # it may be able to do without what it can't read
                 self.end(End.KILL, f"by itself: {error}")
                 self._restart_later(3.0)
@@ -199,13 +207,13 @@ class Node:
             self._restart_later(3.0)
             return
         if not isinstance(error, DiskFull) and not (isinstance(error, OSError) and error.errno in ENDS_A_NODE):
-            self._around.on_unexpected(self.name, error)
+            self.surroundings.on_unexpected(self.name, error)
             return
         self.end(End.KILL, f"by itself: {error}")
         self._restart_later(3.0)
 
     def _restart_later(self, most: float) -> None:
-        self.restart_at = self._around.scheduler.now + self._random.random() * most
+        self.restart_at = self.surroundings.scheduler.now + self._random.random() * most
 
     def stop(self, seconds: float) -> None:
         """The process ends in good order: its leadership is handed over, its log closed."""
@@ -216,7 +224,7 @@ class Node:
             runtime.spawn(self._stop(group, seconds), "stop")
 
     async def _stop(self, group: Group, seconds: float) -> None:
-        self._around.scheduler.note(self.name, "stops")
+        self.surroundings.scheduler.note(self.name, "stops")
         await group.resign(HAND_OVER_SECONDS)
         await group.close()
         self.end_for(End.KILL, seconds)
@@ -229,7 +237,7 @@ class Node:
     def end_for(self, how: End, seconds: float) -> None:
         if self.up:
             self.end(how)
-            self.restart_at = self._around.scheduler.now + seconds
+            self.restart_at = self.surroundings.scheduler.now + seconds
 
     # --- watched ------------------------------------------------------------------------------------------------------
 
@@ -238,11 +246,11 @@ class Node:
         if replica is None or self.runtime is None:
             return
         if self.life is None or self.life.replica is not replica:
-            self.life = self._around.laws.begin(self.name, replica)
-        self._around.laws.check(self.life)
+            self.life = self.surroundings.laws.begin(self.name, replica)
+        self.surroundings.laws.check(self.life)
         if self.trap is not None and self.trap(replica):
             self.trap = None
-            after = self._random.random() * self._around.disk_seconds[1]
+            after = self._random.random() * self.surroundings.disk_seconds[1]
             self.runtime.call_later(after, self.end_for, End.POWER, self._random.random() * 2)
 
     def act(self, action: Callable[[Replica], None]) -> None:

@@ -142,6 +142,8 @@ class SimulatedRuntime:
 
     def spawn(self, coroutine: Coroutine[Any, Any, Any], name: str) -> asyncio.Task[Any]:
         task = self._loop.create_task(coroutine, name=name)
+        if not self.alive:  # spawned by a ``finally`` block while the process ends
+            coroutine.close()
         self._tasks[task] = None
         task.add_done_callback(self._ended)
         return task

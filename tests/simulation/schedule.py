@@ -29,7 +29,12 @@ class Fault(NamedTuple):
     seed: str
 
 
+COPY_SEEDS = range(209, 1 << 62, 10)  # worlds with a copy of a member; the tests use lower seeds for other worlds
+
+
 def draw_schedule(seed: int, seconds: float) -> list[Fault]:
+    if seed in COPY_SEEDS:
+        return _draw_with_copies(seed, seconds)
     random = Random(f"{seed} schedule")
     kinds = [kind for kind in FIRST_KINDS if random.random() < 0.45] or list(FIRST_KINDS)
     weights = [random.uniform(0.2, 1.0) for _ in kinds]
@@ -52,6 +57,14 @@ def _draw_later_kinds(seed: int, seconds: float) -> list[Fault]:
             times = [random.uniform(0, seconds) for _ in range(random.randrange(1, 9))]
             faults += [Fault(at, kind, f"{seed} {kind} {number}") for number, at in enumerate(sorted(times))]
     return faults
+
+
+def _draw_with_copies(seed: int, seconds: float) -> list[Fault]:
+    random = Random(f"{seed} schedule with copies")
+    kinds = [start_a_copy, interrupt_a_copied_member, *random.sample(MIXED_WITH_COPIES, 3)]
+    times = sorted(random.uniform(2, seconds) for _ in range(int(seconds * random.uniform(0.5, 1.5))))
+    chosen = [start_a_copy, *random.choices(kinds, k=len(times))]
+    return [Fault(at, kind.__name__, f"{seed} {at}") for at, kind in zip([2.0, *times], chosen, strict=True)]
 
 
 # --- targets ----------------------------------------------------------------------------------------------------------
@@ -382,6 +395,32 @@ def put_an_old_disk_back(world: World, random: Random) -> None:
         some_node(world, random).copy_disk()
 
 
+def start_a_copy(world: World, random: Random) -> None:
+    """Start a copy of a member's disk beside it, in place of an earlier copy. The original may stop at that moment."""
+    assert world.copies is not None
+    world.copies.stop()
+    world.copies.start(some_node(world, random), random)
+    if world.copies.original is not None and random.random() < 0.4:
+        _interrupt(world, world.copies.original, random)
+
+
+def interrupt_a_copied_member(world: World, random: Random) -> None:
+    """Pause or restart the original or the copy, so that the other process can take over."""
+    assert world.copies is not None
+    node = random.choice((world.copies.original, world.copies.copy))
+    if node is not None:
+        _interrupt(world, node, random)
+
+
+def _interrupt(world: World, node: Node, random: Random) -> None:
+    if random.random() < 0.5:
+        node.end_for(random.choice(list(End)), random.random() * 3)
+    elif node.runtime is not None and not node.runtime.paused:
+        node.runtime.paused = True
+        world.later(random.uniform(0.3, 3), world.scheduler.resume, node.runtime)
+
+
+MIXED_WITH_COPIES = (lose_power, kill, stop, lose_power_everywhere, lose_power_in_an_election, pause, transfer)
 FIRST_KINDS: dict[str, Callable[[World, Random], None]] = {
     kind.__name__: kind
     for kind in (
@@ -424,4 +463,4 @@ LATER_KINDS: dict[str, Callable[[World, Random], None]] = {
     kind.__name__: kind
     for kind in (put_an_old_disk_back, jump_all_clocks, suspend_everything, refuse_growth, shrink_the_book)
 }
-KINDS = FIRST_KINDS | LATER_KINDS
+KINDS = FIRST_KINDS | LATER_KINDS | {kind.__name__: kind for kind in (start_a_copy, interrupt_a_copied_member)}

@@ -23,6 +23,7 @@ from orderbook.storage import StoreOptions
 from simulation.black_box import check_black_box
 from simulation.bounds import small_bounds, with_small_bounds
 from simulation.client import Client, Habits
+from simulation.copies import Copies, OutsideGuarantee
 from simulation.history import check_histories
 from simulation.laws import LawBroken, Laws
 from simulation.machine import BOOK, PLAIN_BOOK, PLAIN_REGISTERS, REGISTERS, Kind
@@ -31,8 +32,9 @@ from simulation.node import Node, Surroundings
 from simulation.observer import Consumers
 from simulation.recovery import Recovery
 from simulation.runtime import Clock, SimulatedRuntime
-from simulation.schedule import KINDS, Fault, draw_schedule
+from simulation.schedule import COPY_SEEDS, KINDS, Fault, draw_schedule
 from simulation.scheduler import Event, Host, Scheduler
+from simulation.sockets import SocketNetwork
 
 HEALED_WITHIN = 60.0  # virtual seconds from the last fault until everything is as it should be
 LOOK_EVERY = 0.25
@@ -63,6 +65,7 @@ class Shape(NamedTuple):
     versions: bool  # there is a newer program, whose machine knows more
     recovers: bool  # a majority may be lost
     tight: bool  # the program's own bounds are small
+    copies: bool = False  # a copy of a member may start; members connect through ``sockets``
 
 
 class Report(NamedTuple):
@@ -107,7 +110,7 @@ def draw_shape(seed: int) -> Shape:
     bounds = Random(f"{seed} bounds")
     tight = bounds.random() < 0.2
     kind = random.choices((REGISTERS, BOOK, PLAIN_REGISTERS, PLAIN_BOOK), (4, 3, 2, 2))[0]
-    return Shape(
+    shape = Shape(
         machines,
         initial_size,
         [size for size in (1, 3, 5, 7) if size <= machines],
@@ -125,6 +128,11 @@ def draw_shape(seed: int) -> Shape:
         initial_size > 1 and random.random() < 0.25,
         tight,
     )
+    if seed in COPY_SEEDS:
+        size = max(initial_size, 3)
+        shape = shape._replace(options=shape.options._replace(initial_size=size))
+        return shape._replace(machines=size, initial_size=size, sizes=[size], versions=False, copies=True)
+    return shape
 
 
 class World:
@@ -157,6 +165,9 @@ class World:
         self.client_network = self._network(
             "clients", lambda first, second: (first in self.nodes) != (second in self.nodes)
         )
+        names = [f"n{number}" for number in range(1, self.shape.machines + 1)]
+        self.sockets = SocketNetwork(Random(f"{seed} sockets"), names) if self.shape.copies else None
+        self.copies = Copies(self, self.sockets) if self.sockets is not None else None
         self.nodes = self._machines()
         self.membership = Membership(self, list(self.nodes)[: self.shape.initial_size], self.shape.sizes)
         self.recovery = Recovery(self)
@@ -187,6 +198,7 @@ class World:
             shape.disk_seconds,
             self._unexpected,
             self._refused,
+            self.sockets,
         )
         drift = self.random.choice((0.0, 0.01, 0.1))
         slow = self.random.randrange(2 * shape.machines)  # the machine with the slow disk; often none
@@ -225,6 +237,9 @@ class World:
         try:
             with small_bounds() if self.shape.tight else nullcontext():
                 return self._run()
+        except OutsideGuarantee:
+            self.judged["runs outside the guarantee"] += 1
+            return self._report(0.0)
         finally:
             for process in [*self._processes, *(node.runtime for node in self.nodes.values())]:
                 if process is not None:
@@ -328,6 +343,8 @@ class World:
         self.scheduler.note("world", "healed")
         self._healing = True
         self._whole = False
+        if self.copies is not None:
+            self.copies.stop()
         for network in (self.peers, self.client_network):
             network.heal()
         for client in self.clients:
@@ -404,6 +421,8 @@ class World:
             try:
                 node.after_event()
                 self.consumers.after_event(node)
+                if self.copies is not None:
+                    self.copies.after_event()
             except LawBroken as problem:
                 self._problem = problem
         elif host is self._runtime:  # a fault may have ended any node
