@@ -1,10 +1,10 @@
-"""Long runs, and single ones again: ``PYTHONPATH=node:tests python -m simulation --seeds 0-999``.
+"""Run many seeds, or repeat one: ``PYTHONPATH=node:tests python -m simulation --seeds 0-999``.
 
---seed N        one seed; a failure comes with the last lines of what happened
---minimise      leave out faults of a failing seed as long as it still fails in the same way
---faults 0,4,7  only these faults of the seed's schedule
---coverage      with --seeds: which lines and branches of the program they reach, and which they never do
---seeds A-B     many seeds, on all cores, with progress and a summary; what fails is minimised at the end
+--seed N        run one seed; if it fails, print the end of its trace
+--minimise      with --seed: remove faults as long as the run still fails with the same type of error
+--faults 0,4,7  inject only these faults of the seed's schedule
+--coverage      with --seeds: report the line and branch coverage of the product
+--seeds A-B     run many seeds on all cores, minimise the first failures, and print a summary
 """
 
 from __future__ import annotations
@@ -27,19 +27,19 @@ from simulation.world import Report, World, draw_shape
 
 SHOWN_LINES = 80
 PROGRESS_EVERY = 100  # seeds
-MINIMISED = 3  # failing seeds of a long run
+MINIMISED = 3  # number of failing seeds that a long run minimises
 
 
 class Outcome(NamedTuple):
     seed: int
     report: Report | None
-    failure: str  # empty if all was well
+    failure: str  # empty if the run passed
 
 
 def try_seed(seed: int) -> Outcome:
     try:
         return Outcome(seed, World(seed).run(), "")
-    except Exception as error:  # noqa: BLE001 - that is what is looked for
+    except Exception as error:  # noqa: BLE001 - any error is a failure of the seed
         return Outcome(seed, None, f"{type(error).__name__}: {error}")
 
 
@@ -54,15 +54,15 @@ def run_one(seed: int, numbers: list[int] | None, lines: int) -> int:
     try:
         report = world.run()
     except Exception as error:  # noqa: BLE001
-        for at, who, what in list(world.scheduler.lines)[-lines:]:
-            print(f"{at:9.4f}  {who:10}  {what}")
+        for at, source, what in list(world.scheduler.lines)[-lines:]:
+            print(f"{at:9.4f}  {source:10}  {what}")
         traceback.print_exception(error)
         print(f"seed {seed} fails; again: {repeat_command(seed)}")
         return 1
     print(f"seed {seed}: {report.steps} steps, {report.virtual_seconds:.1f} virtual s, trace {report.digest}")
-    print(f"  {_in_words(report.counts)}\n  faults: {_in_words(report.faults)}")
-    print(f"  commands: {_in_words(report.commands)}\n  entries: {_in_words(report.entries)}")
-    print(f"  events: {_in_words(report.events) or 'of no book'}")
+    print(f"  {_describe(report.counts)}\n  faults: {_describe(report.faults)}")
+    print(f"  commands: {_describe(report.commands)}\n  entries: {_describe(report.entries)}")
+    print(f"  events: {_describe(report.events) or 'none'}")
     return 0
 
 
@@ -84,7 +84,7 @@ def _print_minimised(found: Minimised) -> None:
 
 
 class Total:
-    """What many runs add up to."""
+    """The summed statistics of many runs."""
 
     def __init__(self) -> None:
         self.failures: list[Outcome] = []
@@ -130,9 +130,9 @@ def run_many(first: int, last: int, processes: int) -> int:
     summary = total.line()
     for outcome in total.failures[:MINIMISED]:
         minimise(outcome.seed)
-    print(f"faults: {_in_words(total.faults)}\ncommands: {_in_words(total.commands)}")
-    print(f"entries: {_in_words(total.entries)}\nevents of books: {_in_words(total.events)}")
-    print(f"{_in_words(total.counts)}\n{summary}, on {processes} processes")
+    print(f"faults: {_describe(total.faults)}\ncommands: {_describe(total.commands)}")
+    print(f"entries: {_describe(total.entries)}\nevents of books: {_describe(total.events)}")
+    print(f"{_describe(total.counts)}\n{summary}, on {processes} processes")
     return 1 if total.failures else 0
 
 
@@ -151,7 +151,7 @@ def _outcomes(first: int, last: int, processes: int) -> Iterator[Outcome]:
         yield from pool.map(try_seed, seeds, chunksize=5)
 
 
-def _in_words(counter: Counter[str]) -> str:
+def _describe(counter: Counter[str]) -> str:
     return ", ".join(f"{name} {number}" for name, number in sorted(counter.items()))
 
 
@@ -172,7 +172,7 @@ def main() -> int:
     parser.add_argument("--faults", type=_numbers_of, help="comma-separated numbers of faults, or none")
     parser.add_argument("--coverage", action="store_true")
     parser.add_argument("--minimise", action="store_true")
-    parser.add_argument("--lines", type=int, default=SHOWN_LINES, help="how much of what happened is shown")
+    parser.add_argument("--lines", type=int, default=SHOWN_LINES, help="number of trace lines to print")
     parser.add_argument("--processes", type=int, default=os.cpu_count() or 1)
     options = parser.parse_args()
     logging.getLogger("orderbook.network").setLevel(logging.ERROR)  # the faults cause many warnings

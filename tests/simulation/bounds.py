@@ -1,4 +1,4 @@
-"""Small values for bounds that no world would meet otherwise: what follows from them must keep every law, too."""
+"""Reduces limits that a short run would never reach, so that the code for these limits is tested too."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ SMALL = {
 
 @contextmanager
 def small_bounds() -> Iterator[None]:
-    """They are those of all members: some decide what an entry does."""
+    """Reduce the limits for all members alike, because some of them affect the replicated state."""
     with ExitStack() as patches:
         for name, value in SMALL.items():
             patches.enter_context(patch(name, value))

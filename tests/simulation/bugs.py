@@ -1,6 +1,6 @@
-"""Deliberate bugs: each a small patch to the code under test, which the simulator must find.
+"""Planted bugs: small patches to the code under test, which the simulator must find.
 
-They show that the checks can fail. Each is a mistake that an implementation of this kind could make.
+They show that the checks can fail. Each one is a plausible mistake.
 """
 
 from __future__ import annotations
@@ -185,7 +185,7 @@ def forget_what_is_left_of_a_mass_cancel_in_a_snapshot(patch: Patch) -> None:
         return (chunk for chunk in dump(self) if msgpack.unpackb(chunk)[0] != "c")
 
     patch.setattr(OrderBook, "snapshot", dump_without_cancels)
-    patch.setattr(trading, "STEP", 1)  # so that more is left, for longer
+    patch.setattr(trading, "STEP", 1)  # mass cancels then take more entries
 
 
 def say_unavailable_for_what_may_be_in_a_log(patch: Patch) -> None:
@@ -298,7 +298,7 @@ def take_part_with_an_old_disk(patch: Patch) -> None:
 
 
 def forget_acknowledgements_at_a_restart(patch: Patch) -> None:
-    """The others know how far a member was, but those that start again too have yet to read it in their logs."""
+    """Ignore the marks that a restarted member has in its log but hasn't applied yet."""
     patch.setattr(group_membership, "marks_in", lambda entries: {})
 
 
@@ -349,7 +349,7 @@ def take_a_used_up_quota_for_a_broken_disk(patch: Patch) -> None:
 
 
 class Hunt(NamedTuple):
-    """In how many seeds a bug is found at the latest; in worlds of which shape, and with which faults more often."""
+    """How to search for a bug: the most seeds to try, changes to their shape, and faults to add."""
 
     seeds: int
     shape: dict[str, Any] = {}  # noqa: RUF012 - never changed
@@ -366,8 +366,8 @@ class Hunt(NamedTuple):
 
 
 USUAL = Hunt(50)
-VERSIONS = Hunt(50, {"kind": REGISTERS, "versions": True})
-HALTS = Hunt(50, {"kind": BOOK, "clients": 6}, ("lose_power_everywhere",))
+VERSIONS = Hunt(50, {"workload": REGISTERS, "versions": True})
+HALTS = Hunt(50, {"workload": BOOK, "clients": 6}, ("lose_power_everywhere",))
 RECOVERY = Hunt(100, {"recovers": True, "clients": 6}, ("partition", "lose_a_majority"))
 COPIES = Hunt(50, copies=True)
 OLD_DISKS = Hunt(50, {}, ("put_an_old_disk_back",))
@@ -418,14 +418,14 @@ BUGS: dict[Callable[[Patch], None], Hunt] = {
 
 
 def row_of(bug: Callable[[Patch], None]) -> str:
-    """Its row in docs/reliability.md."""
+    """Return the start of the bug's row in docs/reliability.md."""
     hunt = BUGS[bug]
     worlds = []
     if hunt.shape.get("versions"):
         worlds.append("programs of two versions")
     if hunt.shape.get("recovers"):
         worlds.append("a majority that is lost")
-    if hunt.shape.get("kind") is BOOK:
+    if hunt.shape.get("workload") is BOOK:
         worlds.append("order books with many clients")
     if hunt.copies:
         worlds.append("a copy of a member")

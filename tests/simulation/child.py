@@ -1,11 +1,11 @@
-"""A forked job in the simulator: it sees one moment, and its operations on the disk take their time.
+"""A simulated forked child.
 
-The job runs on a thread of its own, but only while the world waits for it: it stops before each operation on the disk
-and goes on when its next event comes. So all is in one order, the same in every run, and between two operations of the
-child the parent lives on, fails, or ends.
+The job runs on a separate thread, but never at the same time as the simulator. It stops before each disk operation and
+continues at its next event. The order is therefore deterministic, and the parent can run or fail between two
+operations.
 
-A real child has a copy of all memory. This one reads the parent's, so it must have read all that it needs before its
-first operation on the disk: it does as long as a snapshot is smaller than the buffer of its writer.
+Unlike a real child, the job shares the parent's memory. It must read all its data before its first disk operation. This
+holds as long as a snapshot is smaller than the buffer of its writer.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from faults.disk import SimulatedCrash
 
 
 class _Killed(BaseException):
-    """The child is gone. No ``except Exception`` gets to see it."""
+    """Ends the job of a killed child. ``except Exception`` doesn't catch it."""
 
 
 class Child:
@@ -33,13 +33,13 @@ class Child:
         self._thread.start()
 
     def step(self) -> None:
-        """Let it go on until it is about to do something to the disk, or ends."""
+        """Run the job until its next disk operation or its end."""
         if not self.ended:
             self._go.release()
             self._stopped.acquire()
 
     def before_operation(self) -> None:
-        """Called on the child's thread: the world goes on first."""
+        """Wait for the next step. Called on the child's thread."""
         if self._killed:
             raise _Killed
         self._stopped.release()
@@ -61,7 +61,7 @@ class Child:
             self.crash = crash
         except _Killed:
             self.error = RuntimeError("killed")
-        except BaseException as error:  # noqa: BLE001 - the parent is told
+        except BaseException as error:  # noqa: BLE001 - reported to the parent
             self.error = error
         self.ended = True
         self._stopped.release()

@@ -1,8 +1,7 @@
-"""Simulated clients: sessions over connections that break, and a record of all that they saw.
+"""Simulated clients, which record all their requests and answers.
 
-Most writes go through a session, which makes them exact. Some are sent under an idempotency key, again and again until
-there is an answer, as programs do over HTTP; now and then other bytes follow under a key that was used. Some are sent
-once with neither.
+Most writes use a session. Some use an idempotency key and are repeated until they are answered, as over HTTP. A few
+reuse a key for different commands. The others are sent once, without a session or a key.
 """
 
 from __future__ import annotations
@@ -22,45 +21,45 @@ from orderbook.sessions.client import Answered, Opened, SessionClient
 from orderbook.sessions.errors import GroupError, OutcomeUnknown, RequestRejected, Unavailable
 from orderbook.sessions.state import Outcome, digest_of
 from simulation.frontend import error_of, role_of
-from simulation.machine import Kind
+from simulation.machine import Workload
 from simulation.runtime import SimulatedRuntime
 
 
-class Fate(Enum):
+class Status(Enum):
     OPEN = "open"
     ANSWERED = "answered"
-    REFUSED = "refused"  # surely not run, or run and its result gone
+    REFUSED = "refused"  # not executed, or its stored result was dropped
     OUTCOME_UNKNOWN = "outcome_unknown"
-    UNAVAILABLE = "unavailable"  # surely not run
+    UNAVAILABLE = "unavailable"  # not executed
 
 
-class Way(Enum):
+class WriteMode(Enum):
     """How a batch reaches the group."""
 
     SESSION = "in a session"
     KEYED = "under a key"
     PLAIN = "plain"
-    MISUSED = "under a key of other bytes"
+    REUSED_KEY = "under a reused key"
 
 
-_WAYS = (Way.SESSION, Way.KEYED, Way.PLAIN)
+_MODES = (WriteMode.SESSION, WriteMode.KEYED, WriteMode.PLAIN)
 
 
 @dataclass
 class Write:
-    """One batch, as its client saw it. Times are the world's."""
+    """One batch, as its client saw it. Times are in true seconds."""
 
     client: str
     number: int
     digest: bytes
     invoked: float
     body: bytes = field(default=b"", repr=False)
-    fate: Fate = Fate.OPEN
+    status: Status = Status.OPEN
     returned: float = 0.0
-    index: int = 0  # where it was run, says the answer
+    index: int = 0  # log index according to the answer
     events: Any = None
     outcome: Outcome = Outcome.OK
-    way: Way = Way.SESSION
+    mode: WriteMode = WriteMode.SESSION
 
 
 @dataclass
@@ -68,7 +67,7 @@ class Read:
     client: str
     strong: bool
     invoked: float
-    min_index: int = 0  # asked for
+    min_index: int = 0  # as requested
     returned: float = 0.0
     index: int = -1  # -1: no answer
     value: Any = None
@@ -82,7 +81,7 @@ class _Request(NamedTuple):
 
 
 class ClientTransport:
-    """A ``SessionTransport`` to one node at a time; another one after a timeout, a break, or a refusal now and then."""
+    """A ``SessionTransport`` that changes its node after a timeout, a broken connection, and some errors."""
 
     def __init__(self, runtime: Runtime, channel: FaultyChannel, timeout: float) -> None:
         self.on_reconnected: Callable[[], None] = lambda: None
@@ -90,7 +89,7 @@ class ClientTransport:
         self._channel = channel
         self._timeout = timeout
         self._node = ""
-        self._refusing: list[str] = []  # nodes that were not online, since all of them were asked
+        self._refusing: list[str] = []  # nodes that were unavailable in this round
         self._next = 1
         self._waiting: dict[int, _Request] = {}
         channel.on_frame = self._on_frame
@@ -109,7 +108,7 @@ class ClientTransport:
     ) -> None:
         fields = ["batch", session, first, commands, acked, body]
         self._ask(fields, lambda reply: done(reply, None), lambda error: done(None, error))
-        if self._runtime.random.random() < 0.02:  # the same bytes once more, and nobody waits for the answer
+        if self._runtime.random.random() < 0.02:  # send a duplicate and ignore its answer
             self._ask(fields, lambda reply: None, lambda error: None)
 
     def keep_alive(self, session: int, acked: int, done: Answered) -> None:
@@ -143,7 +142,7 @@ class ClientTransport:
         self._waiting[number] = _Request(self._node, on_reply, on_error, timer)
 
     def _choose(self, peers: tuple[str, ...]) -> str:
-        """Each once before any again: of seven nodes six may belong to no group."""
+        """Choose a node that wasn't tried in this round, because most nodes may be unassigned."""
         left = [peer for peer in peers if peer not in self._refusing]
         if not left:
             self._refusing.clear()
@@ -174,7 +173,7 @@ class ClientTransport:
             self.on_reconnected()
 
     def _leave(self, node: str) -> None:
-        """Nothing more is expected from ``node``: whatever was sent there may have been run or not."""
+        """Give up on ``node``, and fail its pending requests with OutcomeUnknown."""
         lost = [number for number, request in self._waiting.items() if request.peer == node]
         for number in lost:
             request = self._waiting.pop(number)
@@ -186,7 +185,7 @@ class ClientTransport:
                 self.on_reconnected()
 
 
-class Habits(NamedTuple):
+class Behaviour(NamedTuple):
     """How a client behaves."""
 
     pause: float  # between two operations, on average
@@ -196,12 +195,12 @@ class Habits(NamedTuple):
     leaves: float  # the chance that it closes its session before an operation, and opens another one
     cancels: float  # the chance that a session's orders end with it
     request_timeout: float
-    keyed: float  # the chance that a write goes under a key,
-    plain: float  # and that it goes with neither session nor key
+    keyed: float  # the chance that a write uses an idempotency key
+    plain: float  # the chance that a write uses neither a session nor a key
 
 
 class Client:
-    """Writes and reads until it is told to stop; then waits for its answers."""
+    """Writes and reads until ``stop`` is called, and then waits for its answers."""
 
     def __init__(
         self,
@@ -209,21 +208,21 @@ class Client:
         number: int,
         runtime: SimulatedRuntime,
         channel: FaultyChannel,
-        kind: Kind,
+        workload: Workload,
         random: Random,
-        habits: Habits,
+        behaviour: Behaviour,
     ) -> None:
         self.name = name
         self.writes: list[Write] = []
         self.reads: list[Read] = []
-        self.commands: Counter[str] = Counter()  # written, by kind: statistics
+        self.commands: Counter[str] = Counter()  # statistics: commands by kind
         self._runtime = runtime
-        self._kind = kind
-        self._machine = kind.machine(1)
-        self._batch = kind.batches(random, number, role_of(name))
+        self._workload = workload
+        self._machine = workload.machine(1)
+        self._batch = workload.batches(random, number, role_of(name))
         self._random = random
-        self._habits = habits
-        self._transport = ClientTransport(runtime, channel, habits.request_timeout)
+        self._behaviour = behaviour
+        self._transport = ClientTransport(runtime, channel, behaviour.request_timeout)
         self._stopped = False
         self._open = 0  # writes without an answer
         self._seen = 0  # the highest index of any answer
@@ -231,13 +230,13 @@ class Client:
         runtime.call_later(random.random(), self._next)
 
     def _new_session(self) -> SessionClient:
-        habits = self._habits
+        behaviour = self._behaviour
         session = SessionClient(
             self._runtime,
             self._transport,
-            timeout_ms=habits.session_ms,
-            window=habits.window,
-            cancel_on_close=self._random.random() < habits.cancels,
+            timeout_ms=behaviour.session_ms,
+            window=behaviour.window,
+            cancel_on_close=self._random.random() < behaviour.cancels,
         )
         self._transport.on_reconnected = session.reconnected
         return session
@@ -250,54 +249,56 @@ class Client:
         self._stopped = True
 
     def now(self) -> float:
-        """The world's time: the one in which histories are compared."""
+        """Return the true time, in which histories are compared."""
         return self._runtime.scheduler.now
 
     def _next(self) -> None:
         if self._stopped:
             return
-        random, habits = self._random, self._habits
-        if random.random() < habits.reads:
+        random, behaviour = self._random, self._behaviour
+        if random.random() < behaviour.reads:
             self.read(random.random() < 0.7)
-        elif self._open < habits.window:
-            if random.random() < habits.leaves:
+        elif self._open < behaviour.window:
+            if random.random() < behaviour.leaves:
                 self._session.close()
                 self._session = self._new_session()
-            self.write(random.choices(_WAYS, (1 - habits.keyed - habits.plain, habits.keyed, habits.plain))[0])
-        self._runtime.call_later(random.expovariate(1 / habits.pause), self._next)
+            self.write(
+                random.choices(_MODES, (1 - behaviour.keyed - behaviour.plain, behaviour.keyed, behaviour.plain))[0]
+            )
+        self._runtime.call_later(random.expovariate(1 / behaviour.pause), self._next)
 
-    def write(self, way: Way = Way.SESSION) -> Write:
-        write, commands = self._begin(way)
-        if way is Way.KEYED:
+    def write(self, mode: WriteMode = WriteMode.SESSION) -> Write:
+        write, commands = self._begin(mode)
+        if mode is WriteMode.KEYED:
             self._send_keyed(write, commands)
-        elif way is Way.PLAIN:
+        elif mode is WriteMode.PLAIN:
             self._transport.send_plain(commands, write.body, lambda answer, error: self._end(write, answer, error))
         else:
             self._session.submit(commands, write.body, lambda answer, error: self._end(write, answer, error))
         return write
 
-    def _begin(self, way: Way) -> tuple[Write, int]:
+    def _begin(self, mode: WriteMode) -> tuple[Write, int]:
         number = len(self.writes)
         commands = self._batch(number)
-        self.commands.update(map(self._kind.name_of, commands))
+        self.commands.update(map(self._workload.name_of, commands))
         body = self._machine.encode(commands)
-        write = Write(self.name, number, digest_of(body), self.now(), body, way=way)
+        write = Write(self.name, number, digest_of(body), self.now(), body, mode=mode)
         self.writes.append(write)
         self._open += 1
         return write, len(commands)
 
     def _end(self, write: Write, answer: Any, error: GroupError | None) -> None:
-        assert write.fate is Fate.OPEN, f"{write} was answered twice"
+        assert write.status is Status.OPEN, f"{write} was answered twice"
         write.returned = self.now()
         self._open -= 1
         if error is None:
-            write.fate = Fate.ANSWERED
+            write.status = Status.ANSWERED
             write.index, write.events = answer
             self._seen = max(self._seen, write.index)
         elif isinstance(error, RequestRejected):
-            write.fate, write.outcome = Fate.REFUSED, error.outcome
+            write.status, write.outcome = Status.REFUSED, error.outcome
         else:
-            write.fate = Fate.OUTCOME_UNKNOWN if isinstance(error, OutcomeUnknown) else Fate.UNAVAILABLE
+            write.status = Status.OUTCOME_UNKNOWN if isinstance(error, OutcomeUnknown) else Status.UNAVAILABLE
 
     def _send_keyed(self, write: Write, commands: int) -> None:
         key = f"key {write.number}"
@@ -308,24 +309,24 @@ class Client:
                 return
             self._end(write, answer, error)
             if not self._stopped and self._random.random() < 0.1:
-                self._misuse(key)
+                self._reuse_key(key)
 
         def send() -> None:
             self._transport.send_keyed(key, commands, write.body, done)
 
         send()
 
-    def _misuse(self, key: str) -> None:
-        write, commands = self._begin(Way.MISUSED)
+    def _reuse_key(self, key: str) -> None:
+        write, commands = self._begin(WriteMode.REUSED_KEY)
         self._transport.send_keyed(key, commands, write.body, lambda answer, error: self._end(write, answer, error))
 
-    def read_at_last(self) -> None:
-        """A strong read, asked for again until it is answered."""
+    def read_until_answered(self) -> None:
+        """Repeat a strong read until it is answered."""
         read = self.read(strong=True)
 
         def look() -> None:
             if read.returned and read.index < 0:
-                self.read_at_last()
+                self.read_until_answered()
             elif not read.returned:
                 self._runtime.call_later(0.1, look)
 

@@ -1,8 +1,8 @@
-"""The laws of a group's two clocks, which the leader writes into each entry.
+"""The laws of the two clocks that the leader writes into each entry.
 
-- log time is at most 500 ms ahead of the median of the voters' clocks, as far ahead as each of them ever was;
-- elapsed time moves on as the leader runs: neither wall clocks nor suspensions change that;
-- a session ends by elapsed time, neither earlier nor later than its timeout says.
+- Log time is at most 500 ms ahead of the median of the voters' clocks. Each clock counts with its greatest lead so far.
+- Elapsed time advances while the leader runs. Wall clocks and suspensions don't affect it.
+- A session ends exactly when its timeout has passed in elapsed time.
 """
 
 from __future__ import annotations
@@ -19,45 +19,45 @@ from simulation.runtime import EPOCH_MS, Clock
 
 LEAD_MS = ReplicaOptions().clock_lead_ms
 LONGEST_TICK_MS = ReplicaOptions().election_ticks * ReplicaOptions().tick * 1000
-LATE_MS = 250  # a tick may be put off, and a clock may run at twice the pace
+LATE_MS = 250  # a tick may be postponed, and a clock may run at double speed
 
 
 class LawBroken(AssertionError):
-    """The code under test did what it must never do."""
+    """The code under test violated an invariant."""
 
 
 class ClockLaws:
-    """``clock_of``: the clock of the machine of a member; ``now``: true seconds."""
+    """``clock_of(name)`` returns the clock of a machine. ``now()`` returns the true time in seconds."""
 
     def __init__(self, now: Callable[[], float], clock_of: Callable[[str], Clock]) -> None:
         self._now = now
         self._clock_of = clock_of
         self._leadership: dict[int, tuple[float, float]] = {}  # by term: how long the leader had run, and elapsed time
         self._configurations: dict[str, tuple[Configuration, Configuration, float]] = {}
-        """By leader: the last two, and since when the last one is in force."""
-        self._elapsed_ms = 0  # by the entries that were applied
+        """By leader: the active configuration, the previous one, and the time of the change."""
+        self._elapsed_ms = 0  # according to the applied entries
         self._sessions: dict[int, tuple[int, int]] | None = {}  # by id: last active, timeout; None: not known
 
-    def begin_anew(self) -> None:
-        """A lost majority was recovered: what its sessions were is not known before they end."""
+    def start_incarnation(self) -> None:
+        """After a recovery, suspend the checks of sessions until the recovery's entry has ended them all."""
         self._leadership.clear()
         self._sessions = None
 
     def written(self, name: str, replica: Replica, entries: tuple[Entry, ...]) -> None:
-        """A member hands entries to its log. Those of its own term it wrote as the leader, at this moment."""
+        """Check the times of the entries that a leader has just created."""
         for entry in entries:
             if replica.leads and entry.term == replica.node.term and entry.kind == EntryKind.NORMAL and entry.payload:
                 envelope = decode_entry(entry.payload)
-                self._near_the_median(name, replica, envelope.stamp)
-                self._moves_on(name, replica, envelope.elapsed)
+                self._check_log_time(name, replica, envelope.stamp)
+                self._check_elapsed_time(name, replica, envelope.elapsed)
 
-    def _near_the_median(self, name: str, replica: Replica, stamp_ms: int) -> None:
+    def _check_log_time(self, name: str, replica: Replica, stamp_ms: int) -> None:
         now, current = self._now(), replica.node.configuration
         known, before, since = self._configurations.get(name, (current, current, now))
         if known != current:
             known, before, since = current, known, now
         self._configurations[name] = known, before, since
-        asked = (current, before) if now - since < LONGEST_TICK_MS / 1000 else (current,)  # it looks once a tick
+        asked = (current, before) if now - since < LONGEST_TICK_MS / 1000 else (current,)  # updated each tick
         latest_ms = max(self._latest(name, configuration) for configuration in asked)
         if stamp_ms > latest_ms:
             raise LawBroken(f"{name} writes log time {stamp_ms}; by the voters' clocks it is {latest_ms} at most")
@@ -67,14 +67,14 @@ class ClockLaws:
         return min(self._median(leader, voters) for voters in halves) + LEAD_MS
 
     def _median(self, leader: str, voters: tuple[Member, ...]) -> float:
-        """As late as it may be. The leader's own pace tells it how late it is for a voter that it doesn't hear."""
+        """Return an upper bound of the median. The leader extrapolates the clock of a silent voter at its own rate."""
         now = self._now()
         clocks = [self._clock_of(voter.name) for voter in voters]
         latest = sorted((clock.most_ahead_ms(now) for clock in clocks), reverse=True)[len(clocks) // 2]
         fastest = max(clock.fastest for clock in (self._clock_of(leader), *clocks))
         return EPOCH_MS + now * 1000 * max(1.0, fastest) + latest
 
-    def _moves_on(self, name: str, replica: Replica, elapsed_ms: int) -> None:
+    def _check_elapsed_time(self, name: str, replica: Replica, elapsed_ms: int) -> None:
         term, state_ms = replica.node.term, replica.state.elapsed_ms
         ran_ms = replica.runtime.ran() * 1000  # type: ignore[attr-defined]  # a simulated one
         before = self._leadership.get(term)
@@ -88,7 +88,7 @@ class ClockLaws:
         self._leadership[term] = ran_ms, max(elapsed_ms, state_ms)
 
     def applied(self, applied: Applied, payload: bytes, state: ReplicatedState) -> None:
-        """The first member applied an entry."""
+        """Check elapsed time and sessions when an entry is applied for the first time."""
         envelope, sessions = decode_entry(payload), self._sessions
         if applied.type == EntryType.RECOVERY:
             self._elapsed_ms, self._sessions = state.elapsed_ms, {}
@@ -96,12 +96,12 @@ class ClockLaws:
             return
         now_ms = self._elapsed_ms = max(self._elapsed_ms, envelope.elapsed)
         if state.elapsed_ms != now_ms:
-            raise LawBroken(f"elapsed time is {state.elapsed_ms} at {applied.log_index}; the log says {now_ms}")
+            raise LawBroken(f"elapsed time is {state.elapsed_ms} at {applied.log_index}; the log has {now_ms}")
         due = {id for id, (active_ms, timeout_ms) in sessions.items() if active_ms + timeout_ms <= now_ms}
         session, ended = envelope.header.session, set(applied.closed)
         if applied.type == EntryType.CLOSE_SESSION and applied.outcome is Outcome.OK:
             ended.discard(session)
-        if ended - due or (due - ended and not state.sessions.are_due(now_ms)):  # a long one may take several entries
+        if ended - due or (due - ended and not state.sessions.are_due(now_ms)):  # closing may take several entries
             raise LawBroken(f"sessions {sorted(due)} are due at {applied.log_index}, and {sorted(ended)} end")
         for id in applied.closed:
             sessions.pop(id, None)

@@ -58,7 +58,7 @@ class Copies:
         if self.copy is not None or original.replica is None or original.replica.phase is not Phase.MEMBER:
             return
         self.original = original
-        self.copy = Node(f"{original.name}-copy", str(random.random()), original.surroundings, copy(original.clock))
+        self.copy = Node(f"{original.name}-copy", str(random.random()), original.environment, copy(original.clock))
         self.copy.member_name = original.name
         self.copy.disk = original.disk.copy()
         world.nodes[self.copy.name] = self.copy

@@ -1,11 +1,11 @@
-"""Bits that flip on a disk, and what has to come of it: the directory is refused or repaired, and nothing is served.
+"""Flips bits on a disk. A member must then reject or repair its directory, and never serve damaged data.
 
-In the log any byte is taken that the file itself proves to have been durable: below the greatest mark, or in a segment
-before the last one that has begun. (Damage behind that can't be told from a torn write; nothing is promised of it.)
-Of snapshots any byte is taken, of the parts of received ones too.
+In the log, only bytes that are provably durable are damaged: those before the last mark, or in an earlier segment.
+Later damage looks like a torn write and is outside the guarantees. In snapshots, any byte may be damaged, also in
+partly received ones.
 
-The member is started anew after the damage. Either it refuses its directory, and is replaced as one that lost its disk;
-or it opens it, and the laws look at what it found: every entry as it was first seen, and all that it had confirmed.
+The member restarts after the damage. If it rejects its directory, it is replaced. Otherwise the laws check that its
+entries are unchanged and that it has all that it acknowledged.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ LOG, SNAPSHOT = "log", "snapshot"
 
 
 def flip_a_bit(disk: FaultyDisk, directory: str, what: str, random: Random) -> str | None:
-    """Where it did, in words; None if there is nothing of the kind."""
+    """Flip a bit and describe its position. Return None if the disk has no such file."""
     places = _places_in_log(disk, directory) if what == LOG else _places_in_snapshots(disk, directory)
     places = [place for place in places if place[1]]
     if not places:
@@ -32,7 +32,7 @@ def flip_a_bit(disk: FaultyDisk, directory: str, what: str, random: Random) -> s
 
 
 def _places_in_log(disk: FaultyDisk, directory: str) -> list[tuple[str, int]]:
-    """(path, how many bytes from its beginning on may be hit) of each segment."""
+    """Return the path of each segment, and the length of its prefix that may be damaged."""
     places: list[tuple[str, int]] = []
     for name in disk.list_directory(directory):
         sequence = segment_sequence(name)

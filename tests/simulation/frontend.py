@@ -6,7 +6,7 @@ request   [number, "open", timeout, cancel]  ["batch", session, first, commands,
 reply     [number, "ok", ...]  [number, "unavailable", reason]  [number, "outcome_unknown"]
           [number, "refused", outcome, detail]
 
-A client's name says what it may do, in the place of a token: those of traders begin with ``t``.
+A client's name determines its role: names that begin with ``t`` are traders, and all others are administrators.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ def role_of(client: str) -> Role:
 
 
 class Frontend:
-    """A node's side."""
+    """Serves the requests of simulated clients on a node."""
 
     def __init__(self, runtime: Runtime, channel: FaultyChannel, group: Callable[[], Group | None]) -> None:
         self._runtime = runtime
@@ -57,7 +57,7 @@ class Frontend:
         elif kind == "read":
             self._runtime.spawn(self._read(group, reply, *fields), "read")
         elif kind in ("plain", "keyed"):
-            self._submit_alone(group.replica, client, fields, reply)
+            self._submit_without_session(group.replica, client, fields, reply)
         else:
             self._submit(self._transport(client, group.replica), kind, fields, reply)
 
@@ -67,8 +67,8 @@ class Frontend:
             known = self._transports[client] = (replica, LocalTransport(replica, client, role_of(client)))
         return known[1]
 
-    def _submit_alone(self, replica: Replica, client: str, fields: list[Any], reply: Reply) -> None:
-        """As the server does for a request over HTTP, with an Idempotency-Key or without."""
+    def _submit_without_session(self, replica: Replica, client: str, fields: list[Any], reply: Reply) -> None:
+        """Submit commands without a session, as the HTTP server does."""
         *key, commands, body = fields
         entry_type = EntryType.PLAIN_COMMANDS
         if key:
@@ -125,7 +125,7 @@ def _error(error: GroupError) -> list[Any]:
 
 
 def error_of(reply: list[Any]) -> GroupError | None:
-    """The error in a reply without its number; None for an answer."""
+    """Return the error of a reply, or None for an answer. ``reply`` excludes the request number."""
     status, *fields = reply
     if status == "ok":
         return None
@@ -133,4 +133,4 @@ def error_of(reply: list[Any]) -> GroupError | None:
         return Unavailable(fields[0])
     if status == "refused":
         return RequestRejected(Outcome(fields[0]), fields[1])
-    return OutcomeUnknown("said the node")
+    return OutcomeUnknown("reported by the node")

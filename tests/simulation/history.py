@@ -1,10 +1,10 @@
-"""What the clients saw, against what the group did.
+"""The log check: compares the histories of the clients with the log of the group.
 
-The group's log gives every write its place; so the histories are linearizable if real time never contradicts these
-places, and every answer is what the state at its place says.
+The log gives each write an index. The histories are linearizable if the order of the indexes agrees with real time, and
+each answer matches the state at its index.
 
-Where a lost majority was recovered, what the survivor did not have is lost, and rightly so: of what was begun before
-that moment only those answers count that stand in the part of the log that was kept.
+A recovery from a lost majority may lose entries. Requests that began before it are checked only if their entries were
+kept.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import msgpack
 
 from linearizability.real_time import Timed, contradiction
 from orderbook.sessions.state import Outcome
-from simulation.client import Client, Fate, Read, Way, Write
+from simulation.client import Client, Read, Status, Write, WriteMode
 from simulation.laws import LawBroken, Laws
 from simulation.machine import RecordingMachine, Run
 
@@ -25,11 +25,11 @@ if TYPE_CHECKING:
 
 
 class HistoryBroken(LawBroken):
-    """A client was told what is not so."""
+    """A client received a wrong answer."""
 
 
 def check_histories(world: World) -> None:
-    """After all is healed and every member holds the same state."""
+    """Check all histories. All members must have the same state by now."""
     leader = world.leader()
     assert leader is not None and leader.replica is not None
     machine = leader.replica.state.machine
@@ -37,12 +37,12 @@ def check_histories(world: World) -> None:
     runs: dict[bytes, list[Run]] = {}
     for run in machine.runs:
         runs.setdefault(run.digest, []).append(run)
-    recovered_at, kept = world.laws.began_anew_at, world.laws.kept
+    recovered_at, kept = world.laws.recovered_at, world.laws.kept
     for client in world.clients:
         for write in client.writes:
-            if write.way is Way.MISUSED and recovered_at:
-                continue  # the key that it misuses may be among what was lost
-            if write.invoked <= recovered_at and (write.fate is not Fate.ANSWERED or write.index > kept):
+            if write.mode is WriteMode.REUSED_KEY and recovered_at:
+                continue  # the recovery may have discarded the reused key
+            if write.invoked <= recovered_at and (write.status is not Status.ANSWERED or write.index > kept):
                 continue
             _check_write(write, runs.get(write.digest, []), world.laws)
         _check_session_order(client, runs)
@@ -55,38 +55,38 @@ def check_histories(world: World) -> None:
 
 def _check_write(write: Write, runs: list[Run], laws: Laws) -> None:
     if len(runs) > 1:
-        raise HistoryBroken(f"{write} was run {len(runs)} times: {runs}")
-    if write.fate is Fate.OPEN:
+        raise HistoryBroken(f"{write} was executed {len(runs)} times: {runs}")
+    if write.status is Status.OPEN:
         raise HistoryBroken(f"{write} was never answered")
-    if write.fate is Fate.UNAVAILABLE and runs:
-        raise HistoryBroken(f"{write} was run though its client was told that it surely was not")
-    if write.way is Way.MISUSED:
-        _check_misused(write, runs)
+    if write.status is Status.UNAVAILABLE and runs:
+        raise HistoryBroken(f"{write} was executed, although it failed with Unavailable")
+    if write.mode is WriteMode.REUSED_KEY:
+        _check_reused_key(write, runs)
         return
-    if write.fate is Fate.REFUSED:  # nothing that these clients do deserves it
-        raise HistoryBroken(f"{write} was refused; it was run: {runs}")
-    if write.fate is Fate.ANSWERED:
+    if write.status is Status.REFUSED:  # these clients send only valid requests
+        raise HistoryBroken(f"{write} was rejected; executions: {runs}")
+    if write.status is Status.ANSWERED:
         if not runs:
             raise HistoryBroken(f"{write} was answered, and is in no log")
         if runs[0].index != write.index:
-            raise HistoryBroken(f"{write} was run at {runs[0].index}")
+            raise HistoryBroken(f"{write} was executed at {runs[0].index}")
         ran = laws.answers[write.index]
         if not _equal(write.events, ran.answer[ran.answer_start :]):
-            raise HistoryBroken(f"{write} was answered otherwise than by its run: {ran}")
+            raise HistoryBroken(f"{write} has an answer that differs from its result: {ran}")
 
 
-def _check_misused(write: Write, runs: list[Run]) -> None:
-    """Other bytes under a key that an answered batch had used."""
-    refused = write.fate is Fate.REFUSED and write.outcome is Outcome.KEY_REUSED
-    if runs or not (refused or write.fate in (Fate.OUTCOME_UNKNOWN, Fate.UNAVAILABLE)):
-        raise HistoryBroken(f"{write} came under a key of other bytes, and was not refused: {runs}")
+def _check_reused_key(write: Write, runs: list[Run]) -> None:
+    """Check that different commands under a used key were not executed."""
+    refused = write.status is Status.REFUSED and write.outcome is Outcome.KEY_REUSED
+    if runs or not (refused or write.status in (Status.OUTCOME_UNKNOWN, Status.UNAVAILABLE)):
+        raise HistoryBroken(f"{write} reused a key and was not rejected: {runs}")
 
 
 def _check_session_order(client: Client, runs: dict[bytes, list[Run]]) -> None:
-    """Within one session, in the order in which they were submitted."""
+    """Check that the writes of each session were executed in the order of their submission."""
     last: dict[int, tuple[int, int]] = {}
     for write in client.writes:
-        for run in runs.get(write.digest, []) if write.way is Way.SESSION else ():
+        for run in runs.get(write.digest, []) if write.mode is WriteMode.SESSION else ():
             index, number = last.get(run.session, (0, -1))
             if run.index <= index:
                 raise HistoryBroken(f"{client.name}'s {write.number} ran at {run.index}, {number} before it at {index}")
@@ -97,19 +97,19 @@ def _check_read(read: Read, laws: Laws) -> None:
     if read.index < read.min_index:
         raise HistoryBroken(f"{read} asked for {read.min_index} at least")
     if read.index > laws.last_committed:
-        raise HistoryBroken(f"{read} saw what is not committed; the last is {laws.last_committed}")
+        raise HistoryBroken(f"{read} saw uncommitted state; the commit index is {laws.last_committed}")
     expected = laws.observed(read.index)
     if expected is not None and not _equal(read.value, expected):
-        raise HistoryBroken(f"{read} saw something else than the state at its index: {expected}")
+        raise HistoryBroken(f"{read} differs from the state at its index: {expected}")
 
 
 def _check_real_time(clients: list[Client], after: float, before: float) -> None:
-    """What began after something else had ended has a later place; a strong read sees all that had ended."""
+    """Check that each write and strong read is ordered after all operations that ended before it began."""
 
     def within(each: Write | Read) -> bool:
         return after < each.invoked and each.returned <= before
 
-    writes = [each for client in clients for each in client.writes if each.fate is Fate.ANSWERED and within(each)]
+    writes = [each for client in clients for each in client.writes if each.status is Status.ANSWERED and within(each)]
     reads = [each for client in clients for each in client.reads if each.strong and each.index >= 0 and within(each)]
     timed = [Timed(each.invoked, each.returned, each.index, False, str(each)) for each in writes]
     timed += [Timed(each.invoked, each.returned, each.index, True, str(each)) for each in reads]
@@ -118,5 +118,5 @@ def _check_real_time(clients: list[Client], after: float, before: float) -> None
 
 
 def _equal(one: Any, other: Any) -> bool:
-    """Tuples became lists on their way."""
+    """Compare two values, treating tuples and lists alike."""
     return bool(msgpack.packb(one) == msgpack.packb(other))

@@ -1,18 +1,18 @@
-"""The laws of a group, checked after every event: the Raft paper's figure 3, and what this design adds.
+"""The invariants (laws) of a group, checked after every event. They extend figure 3 of the Raft paper.
 
-- at most one leader a term, and every leader's log holds all that earlier terms committed;
-- an entry is known by (index, term): its content and the term before it are the same in every log (log matching);
-- what is committed at an index never changes, on any member, ever; commit and applied never go back in one life;
-- a leader commits, by an entry of its term, what a quorum has on disk, itself only after its own write;
-- a member votes once a term, also across a restart, and comes back with all that it confirmed;
-- configurations change one at a time, and by way of a joint one where majorities might not overlap;
-- state hash, answer and what a reader sees are functions of the index; log time goes back only where an admin sets it;
-- log time and elapsed time are right, and sessions end by elapsed time (``clock_laws``);
-- a request that ended as Unavailable is in no log, neither before nor after;
-- the machine's version is raised only when every member's program knows it;
-- what a book holds is well formed, and its quantities add up, after every entry.
+- A term has at most one leader. Its log contains everything that earlier terms committed.
+- Entries with the same index and term have the same content and the same previous term (log matching).
+- A committed entry never changes. The commit index and the applied index of a process never decrease.
+- A leader commits only up to an entry of its own term that a quorum has on disk.
+- A member id votes once in a term. After a restart, a member still has its vote and all acknowledged entries.
+- Configurations change one at a time, through a joint configuration if the majorities might not overlap.
+- The state hash, the answer and the result of a query depend only on the index.
+- Log time decreases only at the command of an administrator. ``clock_laws`` has further laws about time.
+- A request that failed with Unavailable is never executed.
+- The version of the state machine is raised only when all members support it.
+- After every entry, an order book is well formed and its quantities add up.
 
-When a lost majority was recovered a new life begins: of the old one only what the survivor's log holds still counts.
+A recovery from a lost majority starts a new incarnation. Only the entries in the survivor's log remain binding.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from simulation.machine import Observe
 from simulation.runtime import Clock
 from unit.book.invariants import Ledger, check_structure
 
-__all__ = ["LawBroken", "Laws", "Life"]
+__all__ = ["LawBroken", "Laws", "WatchedReplica"]
 
 
 class Content(NamedTuple):
@@ -46,8 +46,8 @@ class Content(NamedTuple):
     digest: bytes
 
 
-class Life:
-    """What is remembered of one member between the start and the end of its process."""
+class WatchedReplica:
+    """The last observed state of a replica, from its start until its end."""
 
     def __init__(self, name: str, replica: Replica) -> None:
         self.name = name
@@ -60,7 +60,7 @@ class Life:
 
 
 class Promise(NamedTuple):
-    """What a member told others in a term."""
+    """The vote and the highest acknowledgement that a member sent in a term."""
 
     term: int = 0
     vote: int = 0
@@ -75,27 +75,27 @@ class Laws:
         version_of: Callable[[str], int],
         clock_of: Callable[[str], Clock],
     ) -> None:
-        """``version_of``: of the machine's rules, what the program of a member of this name knows."""
+        """``version_of(name)`` returns the highest version of the state machine that a node supports."""
         self.clocks = ClockLaws(now, clock_of)
         self.note = note
         self.copied: set[str] = set()  # machines that run as the same member; see ``copies``
         self.is_delivered: Callable[[str, Replica, Outgoing], bool] = lambda machine, replica, outgoing: True
-        self.began_anew_at = 0.0  # when the survivor of a lost majority began the new life; 0: never
+        self.recovered_at = 0.0  # time of the recovery from a lost majority; 0 without one
         self._now = now
         self.incarnation = b""
-        self.kept = 0  # after a recovery: up to here the log is what was committed in the life before,
-        self._recovered_at = 0  # and up to here what the survivor had, and the configuration that it began with
+        self.kept = 0  # last committed index that survived the recovery
+        self._recovery_index = 0  # index of the configuration that the recovery appended
         self._version_of = version_of
         self._ledger: Ledger | None = Ledger()
         self.leaders: dict[int, int] = {}  # term -> member
         self.committed: dict[int, int] = {}  # index -> term of the entry
-        self._committed_in: dict[int, int] = {}  # index -> term in which that was decided, at or after the entry's own
+        self._committed_in: dict[int, int] = {}  # index -> term in which it was committed
         self.last_committed = 0
-        self.answers: dict[int, Applied] = {}  # index -> as first applied
+        self.answers: dict[int, Applied] = {}  # index -> result on the first member that applied it
         self.observations: dict[int, Any] = {}  # index -> what a reader sees there
         self.configurations: list[tuple[int, Configuration]] = []  # committed ones, in order
-        self.entries: Counter[str] = Counter()  # applied ones by type, and
-        self.events: Counter[str] = Counter()  # what the books said: statistics
+        self.entries: Counter[str] = Counter()  # statistics: applied entries by type
+        self.events: Counter[str] = Counter()  # statistics: events of the order book
         self._contents: dict[tuple[int, int], Content] = {}
         self._hashes: dict[int, int] = {}
         self._newest: Applied | None = None
@@ -103,26 +103,26 @@ class Laws:
         self._ran: set[tuple[int, int]] = set()  # (member, request) of entries that were applied
         self._denied: set[tuple[int, int]] = set()  # of requests that ended as Unavailable
 
-    # --- a life -------------------------------------------------------------------------------------------------------
+    # --- replicas -----------------------------------------------------------------------------------------------------
 
-    def begin(self, name: str, replica: Replica) -> Life:
-        """A member has just been made from what its disk holds. Watches it from now on."""
+    def begin(self, name: str, replica: Replica) -> WatchedReplica:
+        """Start to watch a replica that was just created from its disk."""
         node = replica.node
         log = node._state.log
         if self.incarnation not in (b"", replica.identity.incarnation):
-            self._begin_anew(name, node)
+            self._start_incarnation(name, node)
         self.incarnation = replica.identity.incarnation
         self._entries_seen(log.entries(log.first_index, log.last_index), log.term_at(log.first_index - 1))
-        life = Life(name, replica)
+        watched = WatchedReplica(name, replica)
         make_ready = node.ready
 
         def ready() -> Ready:
             work = make_ready()
-            self._handed_over(life, work)
+            self._check_ready(watched, work)
             return work
 
         node.ready = ready  # type: ignore[method-assign]
-        replica.on_applied.append(lambda applied: self._applied(life, applied))
+        replica.on_applied.append(lambda applied: self._applied(watched, applied))
         submit = replica.submit
 
         def submit_watched(kind: EntryType, header: Header, body: bytes, done: Done, timeout: float = 0.0) -> None:
@@ -130,28 +130,28 @@ class Laws:
 
             def answered(applied: Applied | None, error: GroupError | None) -> None:
                 if isinstance(error, Unavailable):
-                    self._said_unavailable(life, request, error)
+                    self._record_unavailable(watched, request, error)
                 done(applied, error)
 
             submit(kind, header, body, answered, timeout)
 
         replica.submit = submit_watched  # type: ignore[method-assign]
-        return life
+        return watched
 
-    def _comes_back(self, name: str, node: RawNode) -> None:
-        """A member that started takes part: it must know what it told the others."""
+    def _check_restart(self, name: str, node: RawNode) -> None:
+        """Check that a restarted member still has its term, its vote and its acknowledged entries."""
         promise = self._promises.get(node.id, Promise())
         if node.term < promise.term:
-            raise LawBroken(f"{name} was in term {promise.term} and comes back in {node.term}")
+            raise LawBroken(f"{name} was in term {promise.term} and restarts in {node.term}")
         if node.term == promise.term:
             if promise.vote not in (0, node.vote):
-                raise LawBroken(f"{name} voted for {promise.vote} in {node.term} and comes back with {node.vote}")
+                raise LawBroken(f"{name} voted for {promise.vote} in {node.term} and restarts with {node.vote}")
             if node.last_index < promise.index:
-                raise LawBroken(f"{name} confirmed {promise.index} and comes back with {node.last_index}")
+                raise LawBroken(f"{name} acknowledged {promise.index} and restarts with {node.last_index}")
 
-    def _begin_anew(self, name: str, survivor: RawNode) -> None:
-        """A lost majority was recovered. What the survivor does not have, or has otherwise, is lost."""
-        self.began_anew_at = self._now()
+    def _start_incarnation(self, name: str, survivor: RawNode) -> None:
+        """After a recovery, discard the entries that are missing or different in the survivor's log."""
+        self.recovered_at = self._now()
         first, last = survivor.first_index, survivor.last_index - 2  # the recovery itself appended two
         kept = min(last, self.last_committed)
         for index in range(first, kept + 1):
@@ -159,7 +159,7 @@ class Laws:
                 kept = index - 1
                 break
         self.note(name, f"is the survivor: {kept} of {self.last_committed} committed entries are kept")
-        self.kept, self.last_committed, self._recovered_at = kept, kept, last + 1
+        self.kept, self.last_committed, self._recovery_index = kept, kept, last + 1
         for by_index in (self.committed, self._committed_in, self.answers, self.observations, self._hashes):
             for index in [index for index in by_index if index > kept]:
                 del by_index[index]  # type: ignore[attr-defined]
@@ -171,28 +171,28 @@ class Laws:
         self.configurations.clear()
         self._newest = None
         self._ledger = None
-        self.clocks.begin_anew()
+        self.clocks.start_incarnation()
 
-    def _said_unavailable(self, life: Life, request: int, error: Unavailable) -> None:
-        place = (life.replica.node.id, request)
+    def _record_unavailable(self, watched: WatchedReplica, request: int, error: Unavailable) -> None:
+        place = (watched.replica.node.id, request)
         self._denied.add(place)
         if place in self._ran:
-            raise LawBroken(f"{life.name} says {error!r} for request {request}, which was run")
+            raise LawBroken(f"{watched.name} returns {error!r} for request {request}, which was executed")
 
-    def _handed_over(self, life: Life, work: Ready) -> None:
+    def _check_ready(self, watched: WatchedReplica, work: Ready) -> None:
         if work.entries:
             first = work.entries[0].index
-            self._entries_seen(work.entries, life.replica.node.term_at(first - 1))
-            self.clocks.written(life.name, life.replica, work.entries)
-        messages = [each for each in work.messages if self.is_delivered(life.name, life.replica, each)]
+            self._entries_seen(work.entries, watched.replica.node.term_at(first - 1))
+            self.clocks.written(watched.name, watched.replica, work.entries)
+        messages = [each for each in work.messages if self.is_delivered(watched.name, watched.replica, each)]
         for _, message in messages:
             if isinstance(message, AppendReply) and not message.rejected:
-                self._promised(life, Promise(message.term, 0, message.index))
+                self._promised(watched, Promise(message.term, 0, message.index))
             elif isinstance(message, Vote):
-                self._promised(life, Promise(message.term, life.replica.node.id))
+                self._promised(watched, Promise(message.term, watched.replica.node.id))
         for to, message in messages:
             if isinstance(message, VoteReply) and message.granted:
-                self._promised(life, Promise(message.term, to))
+                self._promised(watched, Promise(message.term, to))
 
     def _entries_seen(self, entries: tuple[Entry, ...], before: int | None) -> None:
         for entry in entries:
@@ -204,104 +204,104 @@ class Laws:
                 self._contents[entry.index, entry.term] = content
             before = entry.term
 
-    def _promised(self, life: Life, new: Promise) -> None:
-        member = life.replica.node.id
+    def _promised(self, watched: WatchedReplica, new: Promise) -> None:
+        member = watched.replica.node.id
         old = self._promises.get(member, Promise())
         if new.term > old.term:
             self._promises[member] = new
         elif new.term == old.term:
             if new.vote and old.vote not in (0, new.vote):
-                raise LawBroken(f"{life.name} votes for {old.vote} and {new.vote} in term {new.term}")
+                raise LawBroken(f"{watched.name} votes for {old.vote} and {new.vote} in term {new.term}")
             self._promises[member] = Promise(new.term, new.vote or old.vote, max(new.index, old.index))
 
     # --- each event ---------------------------------------------------------------------------------------------------
 
-    def check(self, life: Life) -> None:
-        """After an event of this member."""
-        replica = life.replica
+    def check(self, watched: WatchedReplica) -> None:
+        """Check the laws after an event of this member."""
+        replica = watched.replica
         node = replica.node
         if replica.phase in (Phase.QUARANTINED, Phase.HALTED):
-            raise LawBroken(f"{life.name} is {replica.phase}: states differ")
-        if not life.took_part and replica.phase is Phase.MEMBER and life.name not in self.copied:
-            life.took_part = True
-            self._comes_back(life.name, node)
-        if node.term < life.term:
-            raise LawBroken(f"the term of {life.name} goes back from {life.term} to {node.term}")
-        life.term = node.term
-        if node.role is RaftRole.LEADER and life.led != node.term:
-            life.led = node.term
-            self._leads(life)
-        if node.commit != life.commit:
-            self._commit_moved(life)
-        if replica.state.index != life.applied:
-            self._applied_moved(life)
+            raise LawBroken(f"{watched.name} is {replica.phase}: states differ")
+        if not watched.took_part and replica.phase is Phase.MEMBER and watched.name not in self.copied:
+            watched.took_part = True
+            self._check_restart(watched.name, node)
+        if node.term < watched.term:
+            raise LawBroken(f"the term of {watched.name} goes back from {watched.term} to {node.term}")
+        watched.term = node.term
+        if node.role is RaftRole.LEADER and watched.led != node.term:
+            watched.led = node.term
+            self._leads(watched)
+        if node.commit != watched.commit:
+            self._commit_moved(watched)
+        if replica.state.index != watched.applied:
+            self._applied_moved(watched)
         if node.has_ready() and not replica._turn_scheduled and replica.phase not in (Phase.STOPPED, Phase.OUTDATED):
-            raise LawBroken(f"{life.name} has work of raft's, and no turn that would do it")
+            raise LawBroken(f"{watched.name} has pending Raft work but no scheduled turn")
         if (leader := node._roles.leader) is not None and not node.has_ready():
             for follower, progress in leader._followers:
                 if progress.may_send(node.last_index, leader._announced):
-                    raise LawBroken(f"{life.name} may send something to {follower}, and has forgotten it")
+                    raise LawBroken(f"{watched.name} could send to {follower}, but reports no pending work")
 
-    def _leads(self, life: Life) -> None:
-        node = life.replica.node
-        self.note(life.name, f"leads in term {node.term}, last {node.last_index}, committed {node.commit}")
+    def _leads(self, watched: WatchedReplica) -> None:
+        node = watched.replica.node
+        self.note(watched.name, f"leads in term {node.term}, last {node.last_index}, committed {node.commit}")
         leader = self.leaders.setdefault(node.term, node.id)
         if leader != node.id:
             raise LawBroken(f"two leaders in term {node.term}: {leader} and {node.id}")
         for index in range(node.first_index, self.last_committed + 1):
             if self._committed_in[index] < node.term and node.term_at(index) != self.committed[index]:
                 raise LawBroken(
-                    f"{life.name} leads in {node.term} with term {node.term_at(index)} at {index}; "
+                    f"{watched.name} leads in {node.term} with term {node.term_at(index)} at {index}; "
                     f"{self.committed[index]} was committed there"
                 )
 
-    def _commit_moved(self, life: Life) -> None:
-        node = life.replica.node
-        if node.commit < life.commit:
-            raise LawBroken(f"the commit index of {life.name} goes back from {life.commit} to {node.commit}")
-        for index in range(max(life.commit + 1, node.first_index), node.commit + 1):
+    def _commit_moved(self, watched: WatchedReplica) -> None:
+        node = watched.replica.node
+        if node.commit < watched.commit:
+            raise LawBroken(f"the commit index of {watched.name} goes back from {watched.commit} to {node.commit}")
+        for index in range(max(watched.commit + 1, node.first_index), node.commit + 1):
             term = node.term_at(index)
             assert term is not None
             known = self.committed.setdefault(index, term)
             if known != term:
-                raise LawBroken(f"{life.name} commits {index} of term {term}; it was committed with {known}")
+                raise LawBroken(f"{watched.name} commits {index} of term {term}; it was committed with {known}")
             if index > self.last_committed:
-                self._first_committed(index, term, life)
+                self._first_committed(index, term, watched)
         if node.role is RaftRole.LEADER:
-            self._counted(life)
-        life.commit = node.commit
+            self._check_quorum(watched)
+        watched.commit = node.commit
 
-    def _counted(self, life: Life) -> None:
-        """A leader moved its commit index."""
-        node = life.replica.node
+    def _check_quorum(self, watched: WatchedReplica) -> None:
+        """Check that a quorum supports the new commit index of a leader."""
+        node = watched.replica.node
         if node.term_at(node.commit) != node.term:
-            raise LawBroken(f"{life.name} commits {node.commit} of an earlier term by counting")
+            raise LawBroken(f"{watched.name} commits {node.commit} of an earlier term by counting")
         configuration = node.configuration
         for voters in (configuration.voters, configuration.outgoing):
             have = sum(self._has(node, member.id) for member in voters)
             if voters and have <= len(voters) // 2:
-                raise LawBroken(f"{life.name} commits {node.commit}, which {have} of {len(voters)} have on disk")
+                raise LawBroken(f"{watched.name} commits {node.commit}, which {have} of {len(voters)} have on disk")
 
     def _has(self, leader: RawNode, member: int) -> bool:
-        """Whether what the leader commits is durable at a member, by its own word."""
+        """Return whether a member has reported the leader's commit index as durable."""
         if member == leader.id:
             return leader.stable_index >= leader.commit
         promise = self._promises.get(member, Promise())
         return promise.term > leader.term or (promise.term == leader.term and promise.index >= leader.commit)
 
-    def _first_committed(self, index: int, term: int, life: Life) -> None:
+    def _first_committed(self, index: int, term: int, watched: WatchedReplica) -> None:
         if index != self.last_committed + 1:
-            raise LawBroken(f"{life.name} commits {index} when {self.last_committed} was the last")
+            raise LawBroken(f"{watched.name} commits {index} when {self.last_committed} was the last")
         self.last_committed = index
-        self._committed_in[index] = life.replica.node.term
-        log = life.replica.node._state.log
+        self._committed_in[index] = watched.replica.node.term
+        log = watched.replica.node._state.log
         (entry,) = log.entries(index, index)
         if entry.kind == EntryKind.CONFIGURATION:
             self._configuration_committed(index, decode_configuration(entry.payload))
 
     def _configuration_committed(self, index: int, new: Configuration) -> None:
-        self.note("group", f"configuration at {index}: {_in_words(new)}")
-        if self.configurations and index > self._recovered_at:
+        self.note("group", f"configuration at {index}: {_describe(new)}")
+        if self.configurations and index > self._recovery_index:
             _, old = self.configurations[-1]
             if old.outgoing and (new.outgoing or new.voters != old.voters):
                 raise LawBroken(f"the joint configuration is left for another one at {index}")
@@ -311,22 +311,22 @@ class Laws:
                 raise LawBroken(f"more than one voter changes at {index} without a joint configuration")
         self.configurations.append((index, new))
 
-    def _applied_moved(self, life: Life) -> None:
-        state = life.replica.state
-        if state.index < life.applied:
-            raise LawBroken(f"applied of {life.name} goes back from {life.applied} to {state.index}")
+    def _applied_moved(self, watched: WatchedReplica) -> None:
+        state = watched.replica.state
+        if state.index < watched.applied:
+            raise LawBroken(f"the applied index of {watched.name} goes back from {watched.applied} to {state.index}")
         if state.index > self.last_committed:
-            raise LawBroken(f"{life.name} applied {state.index}; only {self.last_committed} is committed")
-        life.applied = state.index
-        self._same_hash(life, state.index, state.state_hash)
+            raise LawBroken(f"{watched.name} applied {state.index}; only {self.last_committed} is committed")
+        watched.applied = state.index
+        self._same_hash(watched, state.index, state.state_hash)
 
-    def _applied(self, life: Life, applied: Applied) -> None:
-        """One entry was applied by this member, right now."""
-        state, index = life.replica.state, applied.log_index
+    def _applied(self, watched: WatchedReplica, applied: Applied) -> None:
+        """Check the entry that this member has just applied."""
+        state, index = watched.replica.state, applied.log_index
         place = (applied.origin, applied.request)
         self._ran.add(place)
         if place in self._denied:
-            raise LawBroken(f"{place} is run at {index}; its client was told that it surely wasn't")
+            raise LawBroken(f"{place} is executed at {index}, although it failed with Unavailable")
         first = self.answers.setdefault(index, applied)
         if first is applied:
             self.observations[index] = state.machine.query(Observe())
@@ -334,19 +334,19 @@ class Laws:
             if self._newest is not None and self._newest.now_ms > applied.now_ms and not is_set:
                 raise LawBroken(f"log time goes back from {self._newest.now_ms} to {applied.now_ms} at {index}")
             self._newest = applied
-            (entry,) = life.replica.node._state.log.entries(index, index)
+            (entry,) = watched.replica.node._state.log.entries(index, index)
             self.clocks.applied(applied, entry.payload, state)
-            self._look_at_the_machine(life, applied)
+            self._check_machine(watched, applied)
         elif _answer_of(first) != _answer_of(applied):
-            raise LawBroken(f"{life.name} answers {applied} at {index}; another answered {first}")
-        self._same_hash(life, index, state.state_hash)
+            raise LawBroken(f"{watched.name} answers {applied} at {index}; another answered {first}")
+        self._same_hash(watched, index, state.state_hash)
 
-    def _look_at_the_machine(self, life: Life, applied: Applied) -> None:
-        """Once an entry: the members' states are equal anyway."""
+    def _check_machine(self, watched: WatchedReplica, applied: Applied) -> None:
+        """Check the state machine. One member is enough, because all states are equal."""
         self.entries[EntryType(applied.type).name.lower()] += 1
         if applied.type == EntryType.SET_MACHINE_VERSION:
-            self._version_is_known(life, applied.log_index)
-        machine = getattr(life.replica.state.machine, "inner", None)
+            self._version_is_known(watched, applied.log_index)
+        machine = getattr(watched.replica.state.machine, "inner", None)
         if isinstance(machine, OrderBook):
             check_structure(machine)
             self.events.update(map(_name_of, applied.events))
@@ -354,22 +354,22 @@ class Laws:
                 self._ledger.follow([tuple(event) for event in applied.events])
                 self._ledger.check(machine)
 
-    def _version_is_known(self, life: Life, index: int) -> None:
-        version = life.replica.state.machine_version
-        configuration = life.replica.node._state.configurations.at(index).configuration
+    def _version_is_known(self, watched: WatchedReplica, index: int) -> None:
+        version = watched.replica.state.machine_version
+        configuration = watched.replica.node._state.configurations.at(index).configuration
         for member in (*configuration.voters, *configuration.outgoing, *configuration.learners):
             if self._version_of(member.name) < version:
-                raise LawBroken(f"version {version} is in force at {index}; the program of {member.name} is older")
+                raise LawBroken(f"version {version} is in force at {index}; {member.name} doesn't support it")
 
-    def _same_hash(self, life: Life, index: int, own: int) -> None:
+    def _same_hash(self, watched: WatchedReplica, index: int, own: int) -> None:
         known = self._hashes.setdefault(index, own)
         if known != own:
-            raise LawBroken(f"{life.name} has state hash {own:x} at {index}; another had {known:x}")
+            raise LawBroken(f"{watched.name} has state hash {own:x} at {index}; another had {known:x}")
 
-    # --- asked by the checks at the end -------------------------------------------------------------------------------
+    # --- used by the final checks ----- -------------------------------------------------------------------------------
 
     def observed(self, index: int) -> Any:
-        """What a reader sees of the state after ``index``. Raft's own entries change nothing that is seen."""
+        """Return the result of ``Observe`` after ``index``. Raft's own entries don't change it."""
         while index not in self.observations:
             if index == 0:
                 return None
@@ -378,14 +378,14 @@ class Laws:
 
 
 def _answer_of(applied: Applied) -> bytes:
-    """What must be equal on all members; events of a snapshot are lists where they were tuples."""
+    """Return the answer in a comparable form. It is packed because a snapshot turns tuples into lists."""
     fields = [getattr(applied, field) for field in Applied.__slots__]
     packed: bytes = msgpack.packb([int(applied.outcome), *fields[1:4], *fields[5:]])
     return packed
 
 
 def _name_of(event: Any) -> str:
-    """Its kind, and the reason where it has one."""
+    """Return the kind of an event, with its reason if it has one."""
     kind = EventKind(event[0])
     named: Any = view(event)
     if kind is EventKind.REJECTED:
@@ -395,7 +395,7 @@ def _name_of(event: Any) -> str:
     return kind.name.lower()
 
 
-def _in_words(configuration: Configuration) -> str:
+def _describe(configuration: Configuration) -> str:
     parts = [f"{part} {','.join(member.name for member in members)}" for part, members in _parts(configuration)]
     return "; ".join(parts)
 

@@ -1,7 +1,6 @@
-"""An asyncio event loop on the virtual clock: coroutines, futures and tasks of one process run in scheduled order.
+"""An asyncio event loop for one process, on the virtual clock.
 
-Only what tasks and futures need is there; sockets, threads and signals are not, and asking for them raises
-NotImplementedError.
+It supports only tasks, futures and timers. Methods for sockets, threads and signals raise NotImplementedError.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ class VirtualLoop(AbstractEventLoop):
         self._unhandled = unhandled
 
     def run_event(self, event: Event) -> None:
-        """Run an event as this loop's turn."""
+        """Run an event with this loop as the running loop."""
         outside = asyncio._get_running_loop()
         asyncio._set_running_loop(self)
         try:
@@ -80,7 +79,7 @@ class VirtualLoop(AbstractEventLoop):
         return False
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
-        """A future's error that nobody took, at the time of its collection: told only while the process lives."""
+        """Report an exception that was never retrieved from its future, unless the process has ended."""
         error = context.get("exception")
         if self._host.alive and error is not None:
             self._unhandled(error)

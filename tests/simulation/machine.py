@@ -1,8 +1,7 @@
-"""What the simulated groups replicate: a machine that records every batch it runs, around one that does something.
+"""The state machines of simulated groups, and their workloads.
 
-Two machines do something: ``RegisterMachine``, a few registers with leases that end by log time, and the order book.
-``Kind`` says for each how clients make batches and what a reader sees of it. In the plain kinds nothing depends on log
-time; so what clients see of them can be judged without looking at the log.
+``RecordingMachine`` records each executed batch. It wraps either the order book or ``RegisterMachine``, which has
+registers with leases. The plain workloads don't depend on log time, so their answers can be checked without the log.
 """
 
 from __future__ import annotations
@@ -37,7 +36,7 @@ class Run(NamedTuple):
 
 
 class Observe(NamedTuple):
-    """The query of a reader: all of the machine that the checks compare."""
+    """The query of simulated clients. It returns the part of the state that the checks compare."""
 
 
 class RecordingMachine(StateMachine):
@@ -133,7 +132,7 @@ class RegisterMachine(StateMachine):
 
     def apply(self, context: ApplyContext, body: bytes, count: int) -> list[Event]:
         if context.machine_version > self.version:
-            raise AssertionError(f"version {context.machine_version} is in force; this member knows {self.version}")
+            raise AssertionError(f"version {context.machine_version} is in force; this member supports {self.version}")
         events = self.tick(context)
         commands = msgpack.unpackb(body)
         for offset, (key, verb, number) in enumerate(commands):
@@ -167,11 +166,11 @@ class RegisterMachine(StateMachine):
         yield
 
 
-MakeBatch = Callable[[int], list[Any]]  # from the number of a batch of its client
+MakeBatch = Callable[[int], list[Any]]  # takes the client's number of the batch
 
 
-class Sight(NamedTuple):
-    """What clients see of a plain machine, in the words of a model of ``linearizability``."""
+class ModelAdapter(NamedTuple):
+    """Translates the requests and answers of a plain workload for a model of ``linearizability``."""
 
     model: Any
     call_of: Callable[[bytes], Any]  # from the body of a batch
@@ -179,14 +178,14 @@ class Sight(NamedTuple):
     seen: Callable[[Any], Any]  # from the value of a read
 
 
-class Kind(NamedTuple):
-    """A machine and its use. What ``batches(random, client, role)`` makes for a client equals no other batch."""
+class Workload(NamedTuple):
+    """A state machine and the commands for it. All batches from ``batches(random, client, role)`` are distinct."""
 
-    machine: Callable[[int], RecordingMachine]  # by the version of its rules that it knows at most
+    machine: Callable[[int], RecordingMachine]  # takes the highest supported version
     batches: Callable[[Random, int, Role], MakeBatch]
     name_of: Callable[[Any], str]  # of a command, for statistics
-    sight: Sight | None = None
-    roles: bool = False  # the machine knows what traders may do
+    adapter: ModelAdapter | None = None
+    roles: bool = False  # the state machine checks the permissions of traders
 
 
 def register_batches(random: Random, client: int, role: Role, *, leases: bool = True) -> MakeBatch:
@@ -231,7 +230,7 @@ def _book_answer(events: Any) -> Any:
 
 
 def _book_call(body: bytes) -> Any:
-    """Rows of full length: the codec leaves out what is None at their ends."""
+    """Return the commands of a batch, with the trailing None fields that the codec omits."""
     lengths = {1: 12, 2: 3, 3: 4, 4: 3}  # place, cancel, amend, cancel all
     return tuple(tuple(row) + (None,) * (lengths[row[0]] - len(row)) for row in msgpack.unpackb(body))
 
@@ -258,17 +257,17 @@ def _verb_of(command: Any) -> str:
     return str(command[1])
 
 
-REGISTERS = Kind(_registers, register_batches, _verb_of)
-BOOK = Kind(_book, Trading, name_of_order_command, roles=True)
-PLAIN_REGISTERS = Kind(
+REGISTERS = Workload(_registers, register_batches, _verb_of)
+BOOK = Workload(_book, Trading, name_of_order_command, roles=True)
+PLAIN_REGISTERS = Workload(
     _registers,
     partial(register_batches, leases=False),
     _verb_of,
-    Sight(RegisterModel(), msgpack.unpackb, _registers_answer, _frozen),
+    ModelAdapter(RegisterModel(), msgpack.unpackb, _registers_answer, _frozen),
 )
-PLAIN_BOOK = Kind(
+PLAIN_BOOK = Workload(
     _plain_book,
     partial(Trading, plain=True),
     name_of_order_command,
-    Sight(BookModel(SEEN_LEVELS), _book_call, _book_answer, _book_seen),
+    ModelAdapter(BookModel(SEEN_LEVELS), _book_call, _book_answer, _book_seen),
 )

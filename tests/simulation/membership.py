@@ -1,11 +1,11 @@
-"""Who shall be in the group: changes of membership, disks that are lost, and members that were removed.
+"""Membership changes, and lost or damaged disks.
 
-It plays the operator's part, with a god's eye: it looks at the leader, proposes one change at a time, and replaces a
-voter that lost its disk by the member that came under its name. Removed members come back as new ones by themselves.
+This module acts as the operator, but can inspect every node directly. It proposes one change at a time, and replaces a
+voter that lost its disk by the new node with the same name. Removed members return as unassigned nodes.
 
-A disk is lost or damaged only when the group can bear it, one at a time: enough other voters hold everything that was
-ever committed. Otherwise acknowledged commands would be lost, and rightly so. Nor is a change proposed that was decided
-before a disk was lost (its leader may have been paused): a group that moves to that member alone can't go on.
+Only one disk is lost or damaged at a time, and only if a quorum of other voters has all committed entries. Otherwise
+the loss would be outside the guarantees. A change that was planned before the loss is dropped, because it could make
+the lost member the only voter.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from simulation.node import DIRECTORY, Copy, End, Node
 if TYPE_CHECKING:
     from simulation.world import World
 
-LOOK_EVERY = 0.4
+POLL_EVERY = 0.4
 
 
 class Membership:
@@ -32,41 +32,41 @@ class Membership:
         self._wanted = names
         self._sizes = sizes
         self._lost: Node | None = None  # the voter that is being replaced
-        world.later(LOOK_EVERY, self._look)
+        world.later(POLL_EVERY, self._poll)
 
     def want(self, random: Random) -> None:
-        """Other voters than before: perhaps more or fewer."""
+        """Choose a new set of voters, possibly of another size."""
         names = list(self._world.nodes)
         self._wanted = sorted(random.sample(names, random.choice(self._sizes)))
         self._world.scheduler.note("membership", f"wants {','.join(self._wanted)}")
 
     @property
     def busy(self) -> bool:
-        """A disk is lost or damaged, and its member not replaced."""
+        """Whether a member with a lost or damaged disk still has to be replaced."""
         return self._lost is not None
 
     def lose_a_disk(self, node: Node) -> None:
-        if self._can_bear_without(node):
+        if self._tolerates_loss_of(node):
             self._lost = node
-            node.end(End.POWER, "for good")
+            node.end(End.POWER, "permanently")
             self._replace(node)
 
     def put_an_old_disk_back(self, node: Node) -> None:
-        """Only one of which every other voter knows that it is old: it can't be told otherwise, and may be harm."""
+        """Restore an old disk, but only if all other voters can recognize it. The guarantees cover no other case."""
         leader = self._world.leader()
         if node.copy is None or leader is None or leader.replica is None or self._lost is not None:
             return
         voters = {member.name for member in leader.replica.node.configuration.voters}
         others = [self._world.nodes[name] for name in voters - {node.name}]
-        if node.name in voters and others and all(_knows_better(other, node.copy) for other in others):
+        if node.name in voters and others and all(_recognizes_as_old(other, node.copy) for other in others):
             self._lost = node
             node.put_copy_back()
             node.restart_at = self._world.scheduler.now + self._world.random.random() * 2
             self._world.happened["an old disk is back"] += 1
 
     def damage_a_disk(self, what: str, random: Random) -> None:
-        """Bits flip, under the living process or while it is down; it is started anew in any case."""
-        nodes = [node for node in self._world.nodes.values() if self._can_bear_without(node)]
+        """Flip a bit on the disk of a running or stopped member, and restart the member."""
+        nodes = [node for node in self._world.nodes.values() if self._tolerates_loss_of(node)]
         if not nodes:
             return
         node = random.choice(nodes)
@@ -75,7 +75,7 @@ class Membership:
         where = flip_a_bit(node.disk, DIRECTORY, what, random)
         if where is not None:
             self._lost = node
-            node.damaged = node.lives
+            node.damaged = node.starts
             self._world.scheduler.note(node.name, f"damage in {where}")
             self._world.happened[f"a bit of a {what}"] += 1
         if node.up:
@@ -84,7 +84,7 @@ class Membership:
             node.restart_at = self._world.scheduler.now + random.random() * 2
 
     def refused(self, node: Node) -> None:
-        """A member refuses its damaged directory: it comes back with an empty one."""
+        """Give an empty disk to a member that rejected its damaged directory."""
         self._world.happened["a damaged directory refused"] += 1
         node.end(End.KILL, "refuses its directory")
         self._replace(node)
@@ -93,7 +93,7 @@ class Membership:
         node.wipe()
         node.restart_at = self._world.scheduler.now + self._world.random.random() * 2
 
-    def _can_bear_without(self, node: Node) -> bool:
+    def _tolerates_loss_of(self, node: Node) -> bool:
         world = self._world
         leader = world.leader()
         if leader is None or leader.replica is None or self._lost is not None or not world.incarnation:
@@ -117,8 +117,8 @@ class Membership:
 
     # --- the operator -------------------------------------------------------------------------------------------------
 
-    def _look(self) -> None:
-        self._world.later(LOOK_EVERY * self._world.random.uniform(0.5, 1.5), self._look)
+    def _poll(self) -> None:
+        self._world.later(POLL_EVERY * self._world.random.uniform(0.5, 1.5), self._poll)
         leader = self._world.leader()
         if leader is None or leader.replica is None or not _settled(leader.replica):
             return
@@ -145,7 +145,7 @@ class Membership:
             self.refusals += 1
 
     def _next(self, configuration: Configuration) -> tuple[list[Member], list[Member]] | None:
-        """The next change on the way to who is wanted."""
+        """Return the voters and learners of the next step towards the wanted members."""
         voters, learners = list(configuration.voters), list(configuration.learners)
         if self._lost is not None:
             node = self._lost
@@ -169,7 +169,7 @@ class Membership:
 
     @property
     def settled(self) -> bool:
-        """All that was wanted is done."""
+        """Whether the group has the wanted members and no change is in progress."""
         leader = self._world.leader()
         if leader is None or leader.replica is None or self._lost is not None:
             return False
@@ -177,8 +177,8 @@ class Membership:
         return _settled(leader.replica) and self._next(configuration) is None
 
 
-def _knows_better(node: Node, copy: Copy) -> bool:
-    """Whether this member knows, and has on its disk, that the log of the copied one went on."""
+def _recognizes_as_old(node: Node, copy: Copy) -> bool:
+    """Return whether this member has a durable mark beyond the end of the copied log."""
     replica = node.replica
     if replica is None or replica.phase is not Phase.MEMBER or replica.identity.incarnation != copy.incarnation:
         return False

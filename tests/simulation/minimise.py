@@ -1,8 +1,7 @@
-"""Which faults of a failing seed are enough to make it fail: what a failure is reported with.
+"""Reduces the schedule of a failing seed to the faults that the failure needs (Zeller's delta debugging).
 
-The schedule is drawn before the run, so that one fault can be left out and the others stay the same. Parts of it are
-left out, the greater ones first, as long as the run still fails with an error of the same type (Zeller's delta
-debugging). It ends when no single fault can be left out, or after so many runs; then more than needed may be left.
+Parts of the schedule are removed, the larger ones first, as long as the run still fails with an error of the same type.
+The number of runs is limited, so the result may not be minimal.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ RUNS = 200
 
 
 class Minimised(NamedTuple):
-    """``faults``: their numbers in the seed's schedule, and what they are."""
+    """``faults`` holds each remaining fault with its position in the seed's schedule."""
 
     seed: int
     faults: list[tuple[int, Fault]]
@@ -25,14 +24,14 @@ class Minimised(NamedTuple):
 
 
 def minimised(seed: int, runs: int = RUNS) -> Minimised | None:
-    """None if the seed doesn't fail."""
+    """Minimise the faults of a seed. Return None if the seed doesn't fail."""
     schedule = draw_schedule(seed, draw_shape(seed).seconds)
     everything = list(range(len(schedule)))
 
     def failure(numbers: list[int]) -> Exception | None:
         try:
             World(seed, [schedule[number] for number in numbers]).run()
-        except Exception as error:  # noqa: BLE001 - that is what is looked for
+        except Exception as error:  # noqa: BLE001 - any error is a failure of the seed
             return error
         return None
 
@@ -44,7 +43,7 @@ def minimised(seed: int, runs: int = RUNS) -> Minimised | None:
 
 
 def fewest(items: list[int], fails: Callable[[list[int]], bool], runs: int) -> list[int]:
-    """A part of ``items`` with which ``fails`` still holds, found by leaving out, in at most ``runs`` tries."""
+    """Return a small subset of ``items`` for which ``fails`` is true, with at most ``runs`` calls."""
     kept = list(items)
     size = len(kept)
     while size and runs > 0:

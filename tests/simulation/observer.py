@@ -1,7 +1,6 @@
-"""Consumers in the simulator: they read the feed of events from whichever node answers, some slowly.
+"""Simulated consumers, which read the event feed from any node that answers. Some of them are slow.
 
-What they saw is compared with what any node ever applied: in order, each event once, and every hole announced by a Gap
-that names its end.
+Each consumer must receive the applied events once and in order. A ``Gap`` must announce any events that are missing.
 """
 
 from __future__ import annotations
@@ -28,13 +27,13 @@ Place = tuple[int, int]  # log index, ordinal
 
 
 class Observer:
-    """One reader in a process of its own."""
+    """A consumer that runs as a separate process."""
 
     def __init__(self, runtime: SimulatedRuntime, random: Random, source: LocalFeedSource) -> None:
         self.runtime = runtime
         self.random = random
-        self.pause = random.choice((0.0, 0.0, 0.5))  # the chance of a rest between two events
-        self.lives: list[tuple[bytes, list[Any]]] = []  # incarnation, and what was seen of it: (place, event) and Gaps
+        self.pause = random.choice((0.0, 0.0, 0.5))  # the chance of a pause between two events
+        self.histories: list[tuple[bytes, list[Any]]] = []  # for each incarnation: (place, event) and Gaps
         self.feed: Feed[Any] | None = None
         self._source = source
 
@@ -46,27 +45,27 @@ class Observer:
         feed = self.feed = Feed(self.runtime, self._source, FeedKind.EVENTS, start=(0, 0), patience=3.0, ahead=ahead)
         await feed.when().subscribed()
         assert feed.token is not None
-        self.lives.append((feed.token.incarnation, []))
+        self.histories.append((feed.token.incarnation, []))
         while True:
             try:
                 event = await anext(feed)
             except Reset as reset:
-                self.lives.append((reset.incarnation, [Gap((0, 0), reset.first_available)]))
+                self.histories.append((reset.incarnation, [Gap((0, 0), reset.first_available)]))
             except Gap as gap:
-                self.lives[-1][1].append(gap)
+                self.histories[-1][1].append(gap)
             else:
-                self.lives[-1][1].append((event.sequence, event.fields))
+                self.histories[-1][1].append((event.sequence, event.fields))
             if self.random.random() < self.pause:
-                await self._rest(self.random.random() * 0.3)
+                await self._sleep(self.random.random() * 0.3)
 
-    async def _rest(self, seconds: float) -> None:
+    async def _sleep(self, seconds: float) -> None:
         over: list[bool] = []
         conditions = Conditions()
         self.runtime.call_later(seconds, lambda: (over.append(True), conditions.check()))
-        await conditions.until(lambda: bool(over), None, "a rest")
+        await conditions.until(lambda: bool(over), None, "a pause")
 
     def caught_up(self, incarnation: bytes, last: Place) -> bool:
-        token = self.feed.token if self.feed is not None and self.lives else None
+        token = self.feed.token if self.feed is not None and self.histories else None
         return token is not None and token.incarnation == incarnation and token.next >= last
 
 
@@ -95,11 +94,11 @@ class Consumers:
         return served[1] if served is not None else None
 
     def after_event(self, node: Node) -> None:
-        """A node's group may be another one than before the event."""
+        """Start or stop the feeds of a node if the event opened or closed its group."""
         group, served = node.group, self._served.get(node.name)
         if served is not None and served[0] is not group:
             del self._served[node.name]
-            served[1]._disconnect_all("killed")  # its connections break; nothing more is said
+            served[1]._disconnect_all("killed")  # its connections break without a message
         if group is not None and node.name not in self._served:
             assert node.runtime is not None
             self._served[node.name] = (group, Feeds(node.runtime, group, self._options))
@@ -111,41 +110,41 @@ class Consumers:
         if self._applied.setdefault(key, events) != events:
             raise LawBroken(f"two members have different events at {applied.log_index}")
 
-    # --- in the end ---------------------------------------------------------------------------------------------------
+    # --- final checks -------------------------------------------------------------------------------------------------
 
     def hurry(self) -> None:
-        """All is well: nobody rests any more."""
+        """Let all observers read without pauses."""
         for observer in self.observers:
             observer.pause = 0.0
 
     def caught_up(self, incarnation: bytes) -> bool:
-        last = max((index for life, index in self._applied if life == incarnation), default=0)
+        last = max((index for each, index in self._applied if each == incarnation), default=0)
         return all(observer.caught_up(incarnation, (last, 0)) for observer in self.observers)
 
     def check(self) -> int:
-        """How many events were seen, all observers together. Raises LawBroken."""
+        """Check all observers, and return the total number of received events. Raises LawBroken."""
         seen = 0
         for observer in self.observers:
-            for life, rows in observer.lives:
-                seen += self._check(life, rows)
+            for incarnation, rows in observer.histories:
+                seen += self._check(incarnation, rows)
         return seen
 
-    def _applied_in(self, life: bytes) -> dict[int, list[tuple[Any, ...]]]:
-        """By log index. What a survivor has kept is a part of the new life, though nobody may apply it anew."""
+    def _applied_in(self, incarnation: bytes) -> dict[int, list[tuple[Any, ...]]]:
+        """Return the events of an incarnation by log index, including those that a recovery kept."""
         laws = self._world.laws
-        kept = laws.kept if life == laws.incarnation else 0
+        kept = laws.kept if incarnation == laws.incarnation else 0
         found: dict[int, list[tuple[Any, ...]]] = {}
-        for (incarnation, index), events in self._applied.items():
-            if incarnation == life or index <= kept:
+        for (each, index), events in self._applied.items():
+            if each == incarnation or index <= kept:
                 found[index] = events
         return found
 
-    def _check(self, life: bytes, seen: list[Any]) -> int:
+    def _check(self, incarnation: bytes, seen: list[Any]) -> int:
         holes = [item for item in seen if isinstance(item, Gap)]
         rows = [item for item in seen if not isinstance(item, Gap)]
         if [row[0] for row in rows] != sorted({row[0] for row in rows}):
             raise LawBroken("a consumer saw events out of order, or one twice")
-        applied = sorted(self._applied_in(life).items())
+        applied = sorted(self._applied_in(incarnation).items())
         expected = [((index, ordinal), event) for index, events in applied for ordinal, event in enumerate(events)]
         expected = [row for row in expected if not any(hole.wanted <= row[0] < hole.first_available for hole in holes)]
         if expected[: len(rows)] != rows:

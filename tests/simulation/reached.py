@@ -1,7 +1,7 @@
-"""Which lines and branches of the program the simulator reaches: coverage.py over many seeds, on all cores.
+"""Measures the line and branch coverage of many seeds with coverage.py, on all cores.
 
-Each process runs a part of the seeds under ``coverage run --branch``, the engine interpreted, as compiled modules
-leave no trace. What they saw is combined into one table by file, with every branch that no seed took.
+Each process runs a part of the seeds. The engine runs interpreted, because compiled modules can't be traced. The
+results are combined into one table, which lists the lines and branches that no seed reached.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from coverage import Coverage
 import orderbook
 
 PACKAGES = ("raft", "storage", "groups", "streams", "book")
-NOT_RUN = (  # the real disk; what only the server, programs of users or the command line call
+NOT_RUN = (  # the real disk, and code that only the server or the command line calls
     "storage/disk.py",
     "groups/administration.py",
     "book/_compiled.py",
@@ -27,7 +27,7 @@ NOT_RUN = (  # the real disk; what only the server, programs of users or the com
 
 
 class Reached(NamedTuple):
-    """Of one file or of many. ``missing``: lines, and branches as (from, to), a negative end being an exit."""
+    """The coverage of a file or package. ``missing`` lists lines and branches; a negative target is an exit."""
 
     name: str
     lines: int
@@ -38,7 +38,7 @@ class Reached(NamedTuple):
 
 
 def reached(first: int, last: int, processes: int) -> tuple[list[Reached], int]:
-    """By file, and how many processes failed: a failing seed is printed, and counts with what it reached."""
+    """Return the coverage by file, and the number of failed processes. Failing seeds count for the coverage."""
     source = Path(orderbook.__file__).parent
     with tempfile.TemporaryDirectory() as directory:
         running = [
@@ -98,10 +98,10 @@ def _ranges(lines: list[int]) -> list[str]:
 
 
 def table(files: list[Reached]) -> str:
-    """By file, then by package and in all."""
+    """Return a table with a row for each file, each package, and the total."""
     packages = [_sum(package, files) for package in PACKAGES if any(_is_of(file, package) for file in files)]
     rows = [f"{'file':32} {'lines':>7} {'branches':>9}  never reached"]
-    rows += [_row(file) for file in [*files, *packages, _sum("", files)._replace(name="in all")]]
+    rows += [_row(file) for file in [*files, *packages, _sum("", files)._replace(name="total")]]
     return "\n".join(rows)
 
 

@@ -1,7 +1,7 @@
-"""Somebody decides that a lost majority is lost for good, and that one survivor goes on: the operator's part.
+"""The loss of a majority, and the administrator's recovery from one survivor.
 
-All other machines get empty disks: whoever held more is gone. The survivor is asked to recover until it has begun a new
-life of the group; then the others are given its incarnation and start, and the membership grows as it is wanted.
+All other machines get empty disks. The recovery is requested until the survivor has a new incarnation. Then the other
+nodes start with this incarnation, and ``membership`` adds them.
 """
 
 from __future__ import annotations
@@ -21,16 +21,16 @@ ASK_EVERY = 0.5
 
 class Recovery:
     def __init__(self, world: World) -> None:
-        self.at = 0.0  # when the new life began, by the world's clock; 0: never
+        self.at = 0.0  # true time at which the recovery completed; 0 before
         self._world = world
         self._survivor: Node | None = None
 
     @property
-    def under_way(self) -> bool:
+    def in_progress(self) -> bool:
         return self._survivor is not None and not self.at
 
     def lose_all_but_one(self, random: Random) -> None:
-        """At most once in a world, and not while a single disk is lost or damaged."""
+        """Destroy all other disks, at most once in a run, and not while a member is being replaced."""
         world = self._world
         leader = world.leader()
         if self._survivor is not None or world.membership.busy or leader is None or leader.replica is None:
@@ -43,7 +43,7 @@ class Recovery:
         survivor = self._survivor = least if random.random() < 0.5 else random.choice(present)
         for node in world.nodes.values():
             if node is not survivor:
-                node.end(End.POWER, "for good")
+                node.end(End.POWER, "permanently")
                 node.wipe()
                 node.restart_at = None
         world.later(ASK_EVERY, self._ask)
@@ -52,7 +52,7 @@ class Recovery:
         world, node = self._world, self._survivor
         assert node is not None
         if node.identity is not None and node.identity.incarnation not in (b"", world.incarnation):
-            self._begun(node)
+            self._start_others(node)
             return
         world.later(ASK_EVERY, self._ask)
         if node.runtime is not None and node.replica is not None:
@@ -65,16 +65,16 @@ class Recovery:
         raft = replica.node
         try:
             await group.recover(Member(identity.name, identity.member_id), raft.last_term, raft.last_index)
-        except GroupError as refusal:  # it may still believe in a leader
+        except GroupError as refusal:  # the survivor may not have noticed the loss of the leader yet
             self._world.scheduler.note(node.name, f"is not recovered: {refusal}")
 
-    def _begun(self, node: Node) -> None:
+    def _start_others(self, node: Node) -> None:
         world = self._world
         assert node.identity is not None
         world.incarnation = node.identity.incarnation
         self.at = world.scheduler.now
         world.happened["a lost majority recovered"] += 1
-        world.scheduler.note("recovery", "a new life has begun")
+        world.scheduler.note("recovery", "a new incarnation has started")
         for other in world.nodes.values():
             if other is not node:
                 other.given = world.incarnation

@@ -1,10 +1,10 @@
-"""``orderbook.runtime.Runtime`` of a simulated process: virtual clock, seeded generator, workers with drawn durations.
+"""The ``Runtime`` of a simulated process, with a virtual clock, a seeded generator and simulated threads.
 
-One runtime is one life of a process. When it ends, everything it had scheduled is gone, and a job that a worker had
-under way may be cut short between any two of its operations on the disk.
+Each start of a process has a new runtime. When the process ends, its scheduled events are dropped. A job in progress
+may be interrupted between any two disk operations.
 
-Jobs of workers run at one virtual moment each, a drawn time after they were submitted and a drawn time before their
-answer. A forked job sees the state of the moment of its fork; each of its operations on the disk has its own moment.
+A worker's job runs in one step, with random delays before it and before its result. A forked job sees the state at the
+time of the fork, and each of its disk operations is a separate step.
 """
 
 from __future__ import annotations
@@ -36,23 +36,23 @@ class Clock:
         self.offset_ms = offset_ms
         self.start = start
         self._most_ahead_ms = offset_ms
-        self._since = 0.0  # true time of the last change of the rate,
-        self._passed = 0.0  # and what had passed by then
+        self._since = 0.0  # true time of the last change of the rate
+        self._passed = 0.0  # time on this clock until that change
 
     def run_at(self, rate: float, now: float) -> None:
-        """From now on; nothing jumps."""
+        """Change the rate without a jump."""
         self.most_ahead_ms(now)
         self._passed, self._since = self._elapsed(now), now
         self.rate = rate
         self.fastest = max(self.fastest, rate)
 
     def jump(self, distance_ms: int, now: float) -> None:
-        """The wall clock is set."""
+        """Move the wall clock by ``distance_ms``."""
         self.most_ahead_ms(now)
         self.offset_ms += distance_ms
 
     def most_ahead_ms(self, now: float) -> int:
-        """By how much the wall clock is ahead of true time, or once was."""
+        """Return the greatest lead that the wall clock has had over true time."""
         ahead_ms = self.wall_ms(now) - EPOCH_MS - int(now * 1000)
         self._most_ahead_ms = max(self._most_ahead_ms, ahead_ms)
         return self._most_ahead_ms
@@ -68,7 +68,7 @@ class Clock:
 
 
 class Durations:
-    """How long things take, in seconds: drawn evenly on a logarithmic scale between two bounds."""
+    """Random durations in seconds, log-uniform between two bounds."""
 
     def __init__(self, random: Random, shortest: float = 50e-6, longest: float = 3e-3) -> None:
         self._random = random
@@ -94,8 +94,8 @@ class SimulatedRuntime:
         self.random = random
         self.name = name
         self.alive = True
-        self._paused_at: float | None = None  # by its own clock, as
-        self._paused_seconds = 0.0  # what it has been paused for before
+        self._paused_at: float | None = None  # on the clock of this machine
+        self._paused_seconds = 0.0  # sum of all earlier pauses
         self.stalled_until = 0.0  # jobs that touch the disk wait until then
         self.fork_fails = False  # the next forked job is killed after some of its operations on the disk, or all
         self.scheduler = scheduler
@@ -106,7 +106,7 @@ class SimulatedRuntime:
         self._loop = VirtualLoop(scheduler, self, self._clock, self._report)
         self._tasks: dict[asyncio.Task[Any], None] = {}
         self._workers: list[SimulatedWorker] = []
-        self._children: dict[Child, int | None] = {}  # and after how many more operations each is killed
+        self._children: dict[Child, int | None] = {}  # child -> operations until it is killed
         self._running_child: Child | None = None
 
     # --- Runtime ------------------------------------------------------------------------------------------------------
@@ -125,11 +125,11 @@ class SimulatedRuntime:
         self._paused_at = self.monotonic() if paused else None
 
     def ran(self) -> float:
-        """For how long it has run, in seconds of its own clock."""
+        """Return the time on this machine's clock without the pauses, in seconds."""
         return self.monotonic() - self._clock.start - self._paused_seconds
 
     def give_way(self) -> None:
-        """Nobody else is there."""
+        """Do nothing, because simulated threads don't compete for the processor."""
 
     def wall_ms(self) -> int:
         return self._clock.wall_ms(self.scheduler.now)
@@ -163,7 +163,7 @@ class SimulatedRuntime:
         left = self._children[child]
         if left is not None:
             self._children[child] = left - 1
-        self._let_go_on(child, child.kill if left == 0 else child.step)
+        self._run_child(child, child.kill if left == 0 else child.step)
         if not child.ended:
             start = max(self.scheduler.now, self.stalled_until)
             self.scheduler.at(start + self.duration(), self, self._step, child, done)
@@ -174,7 +174,7 @@ class SimulatedRuntime:
         error = child.error or (RuntimeError("killed") if left is not None else None)
         self.call_later(self.duration(), done, error and RuntimeError(f"the child failed: {error!r}"))
 
-    def _let_go_on(self, child: Child, how: Callable[[], None]) -> None:
+    def _run_child(self, child: Child, how: Callable[[], None]) -> None:
         self._running_child = child
         try:
             how()
@@ -182,11 +182,11 @@ class SimulatedRuntime:
             self._running_child = None
 
     def before_operation(self, number: int, kind: str, path: str) -> None:
-        """What the disk calls before each operation: one of a child waits for its moment."""
+        """Make a forked child wait for its next step. The disk calls this before each operation."""
         if self._running_child is not None:
             self._running_child.before_operation()
 
-    # --- the world's side ---------------------------------------------------------------------------------------------
+    # --- used by the world --------------------------------------------------------------------------------------------
 
     def duration(self) -> float:
         return self._durations.draw()
@@ -200,25 +200,25 @@ class SimulatedRuntime:
             self._report(error)
 
     def crashed(self, crash: SimulatedCrash) -> None:
-        """The machine stopped within a job."""
+        """Report a power failure during a job."""
         self._on_crash(crash)
 
     def end(self, cut_short: Callable[[], None] = lambda: None) -> None:
-        """The process is gone. ``cut_short`` is called before a job that was under way gets to run a little more."""
+        """End the process. ``cut_short`` is called before an unfinished job runs, to arrange its interruption."""
         if not self.alive:
             return
         self.alive = False
         self.scheduler.forget(self)
         for child in list(self._children):
             for _ in range(self.random.randrange(4)):
-                self._let_go_on(child, child.step)
-            self._let_go_on(child, child.kill)
+                self._run_child(child, child.step)
+            self._run_child(child, child.kill)
         self._children.clear()
         for worker in self._workers:
             worker.abandon(cut_short)
         tasks, self._tasks = self._tasks, {}
         for task in tasks:
-            task._log_destroy_pending = False  # type: ignore[attr-defined]  # asyncio's own way to say that it is known
+            task._log_destroy_pending = False  # type: ignore[attr-defined]  # suppresses asyncio's warning
             if not task.done() and task is not asyncio.current_task(self._loop):
                 _close(task)
 
@@ -238,7 +238,7 @@ class SimulatedRuntime:
 
 
 class SimulatedWorker:
-    """A thread that blocks: its jobs run one at a time, in order, each at one virtual moment."""
+    """A simulated thread. Its jobs run in order, each in one step."""
 
     def __init__(self, runtime: SimulatedRuntime, name: str) -> None:
         self._runtime = runtime
@@ -259,7 +259,7 @@ class SimulatedWorker:
         self._closed = True
 
     def abandon(self, cut_short: Callable[[], None]) -> None:
-        """The process ends. The job under way may have got a part of its work done, or all of it."""
+        """Drop all jobs because the process ends. The job in progress runs partly or completely."""
         self._jobs.clear()
         if self._begun is not None:
             job, _ = self._begun
@@ -267,7 +267,7 @@ class SimulatedWorker:
             cut_short()
             try:
                 job()
-            except (SimulatedCrash, Exception):  # noqa: BLE001 - nobody is left to be told
+            except (SimulatedCrash, Exception):  # noqa: BLE001 - the process has ended
                 return
 
     def _begin(self) -> None:
@@ -287,7 +287,7 @@ class SimulatedWorker:
         except SimulatedCrash:
             self._begun = None
             raise
-        except BaseException as problem:  # noqa: BLE001 - it belongs to the submitter
+        except BaseException as problem:  # noqa: BLE001 - passed to ``done``
             error = problem
         finally:
             asyncio._set_running_loop(loop)
@@ -300,7 +300,7 @@ class SimulatedWorker:
 
 
 def _close(task: asyncio.Task[Any]) -> None:
-    """Drop a coroutine of a process that is gone; what its ``finally`` blocks do reaches nobody."""
+    """Close a coroutine of an ended process, and ignore errors of its ``finally`` blocks."""
     try:
         task.get_coro().close()  # type: ignore[union-attr]
     except (SimulatedCrash, Exception):  # noqa: BLE001

@@ -1,6 +1,7 @@
-"""The faults of a run: drawn from the seed before it begins, so that one can be left out and the others stay the same.
+"""The kinds of faults, and the schedule that a seed draws from them.
 
-Each seed uses some of the kinds, often or seldom: a run with every kind at once looks like every other such run.
+The schedule is drawn before the run, so one fault can be removed without changing the others. Each seed uses only some
+of the kinds, because runs with all kinds would be too similar (swarm testing).
 """
 
 from __future__ import annotations
@@ -49,7 +50,7 @@ def draw_schedule(seed: int, seconds: float) -> list[Fault]:
 
 
 def _draw_later_kinds(seed: int, seconds: float) -> list[Fault]:
-    """Each from a generator of its own: so the others of a seed stay as they were."""
+    """Draw each kind from a separate generator, so that adding a kind doesn't change the other faults of a seed."""
     faults = []
     for kind in LATER_KINDS:
         random = Random(f"{seed} schedule of {kind}")
@@ -71,7 +72,7 @@ def _draw_with_copies(seed: int, seconds: float) -> list[Fault]:
 
 
 def some_node(world: World, random: Random) -> Node:
-    """Any node, the leader more often than its share."""
+    """Return a random node, with a bias towards the leader."""
     leader = world.leader()
     if leader is not None and random.random() < 0.3:
         return leader
@@ -99,7 +100,7 @@ def kill(world: World, random: Random) -> None:
 
 
 def stop(world: World, random: Random) -> None:
-    """As SIGTERM does."""
+    """Stop a node gracefully, as SIGTERM does."""
     some_node(world, random).stop(random.random() * 3)
 
 
@@ -119,7 +120,7 @@ def fail_a_sync(world: World, random: Random) -> None:
 
 
 def fail_an_operation(world: World, random: Random) -> None:
-    """Any: a write, a creation, a rename, an unlink, a sync of a directory."""
+    """Fail a write, a file creation, a rename, an unlink, or the sync of a directory."""
     disk = some_node(world, random).disk
     disk.fail_at = disk.operations + random.randrange(30)
 
@@ -135,7 +136,7 @@ def _clear_the_disk(node: Node) -> None:
 
 
 def refuse_growth(world: World, random: Random) -> None:
-    """For another reason than a full disk."""
+    """Make a file system reject growth for a reason other than a full disk."""
     node = some_node(world, random)
     obstacle = random.choice([each for each in OBSTACLES if each != "full"])
     node.disk.obstruct(obstacle, random.randrange(1 << 12), random.randrange(2))
@@ -148,8 +149,8 @@ def stall_the_disk(world: World, random: Random) -> None:
         runtime.stalled_until = world.scheduler.now + _for_a_while(random, 10)
 
 
-def lose_power_behind_a_disk(world: World, random: Random) -> None:
-    """The leader's disk stalls, the leader goes on, and then loses what it has not written; perhaps others too."""
+def lose_power_with_a_stalled_disk(world: World, random: Random) -> None:
+    """Stall the leader's disk, then cut its power and perhaps that of all other nodes."""
     leader = world.leader()
     if leader is None or leader.runtime is None:
         return
@@ -160,7 +161,7 @@ def lose_power_behind_a_disk(world: World, random: Random) -> None:
 
 
 def lose_power_in_an_election(world: World, random: Random) -> None:
-    """Right after a member entered a new term: its vote may be given and not written."""
+    """Cut the power of members just after they enter a new term, when a vote may not be durable yet."""
     for node in world.nodes.values():
         replica = node.replica
         if replica is not None and random.random() < 0.5:
@@ -169,7 +170,7 @@ def lose_power_in_an_election(world: World, random: Random) -> None:
 
 
 def lose_power_at_a_commit(world: World, random: Random) -> None:
-    """Right after a member learned of something new that is committed."""
+    """Cut the power of a member just after its commit index advances."""
     node = some_node(world, random)
     replica = node.replica
     if replica is not None:
@@ -177,8 +178,10 @@ def lose_power_at_a_commit(world: World, random: Random) -> None:
 
 
 def pause_the_leader(world: World, random: Random) -> None:
-    """Long enough for another one to be elected. It wakes up and still believes that it leads; where its peers can't
-    reach it either, it does so for a while."""
+    """Pause the leader until another one may be elected.
+
+    It resumes in the role of leader. In half of the cases, a partition keeps it in that role a little longer.
+    """
     leader = world.leader()
     if leader is None or leader.runtime is None or leader.runtime.paused:
         return
@@ -192,7 +195,7 @@ def pause_the_leader(world: World, random: Random) -> None:
 
 
 def pause(world: World, random: Random) -> None:
-    """As SIGSTOP does: nothing runs, and all of it later."""
+    """Pause a process, as SIGSTOP does."""
     runtime = some_node(world, random).runtime
     if runtime is not None and not runtime.paused:
         runtime.paused = True
@@ -200,7 +203,7 @@ def pause(world: World, random: Random) -> None:
 
 
 def suspend_everything(world: World, random: Random) -> None:
-    """As a snapshot of the host of all machines does. Clients run elsewhere, and go on."""
+    """Pause all nodes, as a snapshot of their common host does. Clients continue."""
     seconds = _for_a_while(random, 20)
     for node in world.nodes.values():
         if node.runtime is not None and not node.runtime.paused:
@@ -243,7 +246,7 @@ def block_one_way(world: World, random: Random) -> None:
 
 
 def cut_a_pair(world: World, random: Random) -> None:
-    """Two don't reach each other, and both reach everyone else."""
+    """Disconnect two nodes from each other only."""
     one, other = a_pair(world, random)
     if one != other:
         world.peers.partition([one], [other])
@@ -257,13 +260,13 @@ def break_a_connection(world: World, random: Random) -> None:
         world.client_network.break_connection(client, random.choice(list(world.nodes)))
 
 
-def slow_a_way(world: World, random: Random) -> None:
+def slow_one_direction(world: World, random: Random) -> None:
     sender, receiver = a_pair(world, random)
     world.peers.slow(sender, receiver, random.uniform(0.01, 0.5), random.choice((0.0, 2e4, 2e5)))
     world.later(random.uniform(0.5, 6), world.peers.slow, sender, receiver, 0.0)
 
 
-def do_evil(world: World, random: Random) -> None:
+def disturb_frames(world: World, random: Random) -> None:
     world.peers.evil = Evil(random.random() * 0.3, random.random() * 0.3, random.random() * 0.3)
 
     def stop() -> None:
@@ -278,7 +281,7 @@ def jump_a_clock(world: World, random: Random) -> None:
 
 
 def jump_all_clocks(world: World, random: Random) -> None:
-    """All are ahead, by up to three years, and then right again; an admin may set log time back."""
+    """Set all clocks ahead by up to three years, then correct them. An administrator may set log time back."""
     distance = int(10 ** random.uniform(2, 11))
     _jump_all(world, distance)
     right_after = random.uniform(0.3, 5)
@@ -335,7 +338,7 @@ def change_settings(world: World, random: Random) -> None:
 
 def shrink_the_book(world: World, random: Random) -> None:
     """Let the book take only a few orders for a while, unless a model without this limit judges the answers."""
-    if world.shape.kind.sight is not None:
+    if world.shape.workload.adapter is not None:
         return
     _configure(world, "max_machine_bytes", random.randrange(1, 5_000))
     world.later(random.uniform(1, 5), _configure, world, "max_machine_bytes", 0)
@@ -370,14 +373,14 @@ def damage_a_snapshot(world: World, random: Random) -> None:
 
 
 def upgrade(world: World, random: Random) -> None:
-    """A node gets a newer program, in worlds where there is one."""
+    """Upgrade a node, if the world has two versions."""
     old = [node for node in world.nodes.values() if node.version == 1]
     if world.shape.versions and old:
         random.choice(old).upgrade(random.random() * 2)
 
 
 def lose_a_majority(world: World, random: Random) -> None:
-    """For good, in worlds where that may be: somebody decides that one survivor goes on."""
+    """Destroy all members but one and recover the group from it, if the world allows this."""
     if world.shape.recovers and world.scheduler.now > world.shape.seconds / 3:
         world.recovery.lose_all_but_one(random)
 
@@ -387,7 +390,7 @@ def change_members(world: World, random: Random) -> None:
 
 
 def put_an_old_disk_back(world: World, random: Random) -> None:
-    """Or copy one, for later."""
+    """Restore a disk from its copy, or make a copy for a later fault."""
     copied = [node for node in world.nodes.values() if node.copy is not None]
     if copied and random.random() < 0.6:
         world.membership.put_an_old_disk_back(random.choice(copied))
@@ -433,7 +436,7 @@ FIRST_KINDS: dict[str, Callable[[World, Random], None]] = {
         fail_an_operation,
         fill_the_disk,
         stall_the_disk,
-        lose_power_behind_a_disk,
+        lose_power_with_a_stalled_disk,
         lose_power_in_an_election,
         lose_power_at_a_commit,
         pause,
@@ -443,8 +446,8 @@ FIRST_KINDS: dict[str, Callable[[World, Random], None]] = {
         block_one_way,
         cut_a_pair,
         break_a_connection,
-        slow_a_way,
-        do_evil,
+        slow_one_direction,
+        disturb_frames,
         jump_a_clock,
         change_a_clocks_pace,
         transfer,

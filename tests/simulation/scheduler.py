@@ -1,11 +1,10 @@
-"""One virtual clock and one heap of events for the whole world.
+"""The virtual clock and the event queue of a world.
 
-An event belongs to a ``Host`` (a process, the network, the schedule of faults). It runs when it is the earliest one;
-time stands still while it runs. Events of the same moment run in the order in which they were asked for, as on an event
-loop. A host that ended runs nothing more; one that is paused (SIGSTOP, a long stall) runs it all later, in order.
+Each event belongs to a ``Host``, such as a process or a network. The earliest event runs next and takes no virtual
+time. Events with the same time run in the order in which they were scheduled. The events of an ended host are dropped.
+Those of a paused host run in order when it resumes.
 
-Everything that happens goes into a running hash, so that two runs can be compared, and the last few hundred lines are
-kept for the report of a failure.
+All events go into a hash, so that two runs can be compared. The end of the trace is kept for the report of a failure.
 """
 
 from __future__ import annotations
@@ -20,18 +19,18 @@ KEPT_LINES = 2000
 
 
 class OutOfSteps(AssertionError):
-    """The world went on for longer than it may: something waits for what never comes, or spins."""
+    """The run exceeded its limit of events, probably because of a busy loop."""
 
 
 class Host(Protocol):
-    """Whose event it is."""
+    """The owner of events."""
 
     name: str
     alive: bool
     paused: bool
 
     def run(self, event: Event) -> None:
-        """Call ``event.call(*event.args)``; what it raises is this host's business."""
+        """Call ``event.call(*event.args)`` and handle its exceptions."""
         ...
 
 
@@ -60,7 +59,7 @@ class Scheduler:
         self.lines: deque[tuple[float, str, str]] = deque(maxlen=KEPT_LINES)
         self._heap: list[tuple[float, int, Event]] = []
         self._number = 0
-        self._held: dict[str, list[Event]] = {}  # what paused hosts have still to do
+        self._held: dict[str, list[Event]] = {}  # events of paused hosts
         self._hash = blake2b(digest_size=16)
 
     def at(self, when: float, host: Host, call: Callable[..., object], *args: Any) -> Event:
@@ -71,7 +70,7 @@ class Scheduler:
         return event
 
     def resume(self, host: Host) -> None:
-        """A paused host goes on with what came in meanwhile."""
+        """Resume a paused host, and schedule the events that became due during the pause."""
         host.paused = False
         for event in self._held.pop(host.name, []):
             self._number += 1
@@ -79,7 +78,7 @@ class Scheduler:
             heappush(self._heap, (self.now, self._number, event))
 
     def forget(self, host: Host) -> None:
-        """A host ended while it was paused."""
+        """Drop the events of a host that ended while it was paused."""
         self._held.pop(host.name, None)
 
     def step(self) -> None:
@@ -99,7 +98,10 @@ class Scheduler:
         self.after_event(host)
 
     def run_until(self, condition: Callable[[], bool], *, until: float, max_steps: int) -> bool:
-        """Step until ``condition`` holds (True) or it is ``until``, or nothing is left (False). Raises OutOfSteps."""
+        """Run events until ``condition`` holds, and return True. Raises OutOfSteps.
+
+        Return False if the time ``until`` comes first, or if no events are left.
+        """
         limit = self.steps + max_steps
         while not condition():
             if not self._heap:
@@ -109,18 +111,18 @@ class Scheduler:
                 return False
             self.step()
             if self.steps > limit:
-                raise OutOfSteps(f"{max_steps} events, and it is only {self.now:.3f} s")
+                raise OutOfSteps(f"{max_steps} events in only {self.now:.3f} s")
         return True
 
-    def note(self, who: str, what: str) -> None:
-        """Something worth a line in the report of a failure; part of the hash too."""
-        self._hash.update(f"{who} {what}".encode())
-        self.lines.append((self.now, who, what))
+    def note(self, source: str, what: str) -> None:
+        """Add a line to the trace and to the hash."""
+        self._hash.update(f"{source} {what}".encode())
+        self.lines.append((self.now, source, what))
 
     def mix(self, data: bytes) -> None:
-        """Content that must be equal in two runs of one seed, and is not worth a line."""
+        """Add data to the hash only."""
         self._hash.update(data)
 
     def digest(self) -> str:
-        """Of everything that happened so far."""
+        """Return the hash of the run so far."""
         return self._hash.hexdigest()

@@ -1,4 +1,4 @@
-"""The simulator finds deliberate bugs, each within a stated number of seeds: its checks can fail."""
+"""The simulator finds each planted bug within the stated number of seeds."""
 
 from pathlib import Path
 
@@ -13,12 +13,12 @@ def test_the_simulator_finds(bug, monkeypatch):
     for world in BUGS[bug].worlds():
         try:
             world.run()
-        except Exception:  # noqa: BLE001 - whatever it is that tells it
+        except Exception:  # noqa: BLE001 - any failure counts
             return
     pytest.fail(f"not found within {BUGS[bug].seeds} seeds")
 
 
-def test_the_table_in_the_docs_is_this_one():
+def test_the_table_in_the_docs_lists_all_bugs():
     text = (Path(__file__).parents[2] / "docs" / "reliability.md").read_text()
     for bug in BUGS:
         assert any(line.startswith(row_of(bug)) for line in text.splitlines())

@@ -1,4 +1,4 @@
-"""Consumers over groups whose machines crash, are cut off, wiped, removed and come back; the world itself judges."""
+"""Consumers receive complete feeds under all faults. ``World.run`` does the checks."""
 
 import pytest
 
@@ -15,13 +15,13 @@ def run(seed, ring):
 
 
 @pytest.mark.parametrize("ring", [15, 100_000])
-def test_observers_saw_what_was_applied_whatever_happened(ring):
+def test_observers_receive_the_applied_events_despite_faults(ring):
     gaps = resumed = 0
     for seed in range(18):
         world, _ = run(seed, ring)
         gaps += sum(observer.feed.statistics.gaps for observer in world.consumers.observers)
         resumed += sum(observer.feed.statistics.connections > 1 for observer in world.consumers.observers)
-        assert world.judged["events seen"] > 0
+        assert world.checked["events seen"] > 0
     assert resumed > 0
     assert gaps > 0 or ring > 15
 

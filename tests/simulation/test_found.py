@@ -1,4 +1,4 @@
-"""What the simulator found, each in the smallest world that shows it."""
+"""Regression tests, each in the smallest world that reproduces its bug."""
 
 import pytest
 
@@ -14,13 +14,13 @@ from simulation.world import World, draw_shape
 
 
 def small_world(seed, faults, *, machines=3, seconds=8.0, options=None, **shape):
-    """Three machines on which nothing is slow or odd but what the test says."""
+    """Return a world of three machines with default options and only the given faults."""
     usual = draw_shape(seed)._replace(
         machines=machines,
         initial_size=3,
         sizes=[3],
         clients=3,
-        kind=REGISTERS,
+        workload=REGISTERS,
         seconds=seconds,
         options=options or ReplicaOptions(),
         disk_seconds=(0.0001, 0.002),
@@ -56,8 +56,7 @@ def record_calls(monkeypatch, owner, method):
 
 @pytest.mark.parametrize("seed", range(8))
 def test_a_member_that_is_slow_to_receive_a_snapshot_catches_up_while_others_are_taken(seed):
-    """Each new one took the place of the one on its way, and the receiver began again, for ever; or the log behind the
-    one that it had received was gone before it could go on from there."""
+    """The leader cut its log after the transferred snapshot too early, so the receiver needed one after another."""
     options = ReplicaOptions(snapshot_entries=10, tail_entries=0, check_every=5)
     slow = small_world(
         seed, [Fault(2.0, "lose_a_disk", "x")], options=options, disk_seconds=(0.001, 0.06), chunk_bytes=400
@@ -130,16 +129,16 @@ def test_a_member_with_a_disk_from_before_the_bootstrap_is_replaced():
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_a_consumer_gets_what_a_survivor_has_kept_as_a_part_of_its_new_life(seed):
-    """The survivor goes on with the state that it has, so that nobody applies those entries once more."""
+def test_a_consumer_receives_the_survivors_events_in_the_new_incarnation(seed):
+    """The survivor continues with its state, so these entries aren't applied again in the new incarnation."""
     options = ReplicaOptions(snapshot_entries=1, tail_entries=100)
     faults = [Fault(4.0, "lose_a_majority", f"{seed}")]
     small_world(seed, faults, options=options, recovers=True, observers=2, ring=100_000).run()
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_a_version_waits_for_the_members_that_a_joint_configuration_is_about_to_leave(seed):
-    """Only the incoming half was asked: a member that still voted could not apply the entry (seed 735)."""
+def test_a_version_waits_for_the_outgoing_voters_of_a_joint_configuration(seed):
+    """The leader asked only the incoming voters. An outgoing voter could then not apply the entry."""
     world = small_world(seed, [])
     newest = world.nodes["n1"]
     newest.version = 2

@@ -1,4 +1,4 @@
-"""The simulated runtime keeps the promises of ``orderbook.runtime``, and a few of its own."""
+"""The simulated runtime meets the contract of ``orderbook.runtime``, and injects its faults."""
 
 import asyncio
 from random import Random
@@ -31,11 +31,11 @@ class VirtualDriver:
 
 
 @pytest.mark.parametrize("promise", CONTRACT, ids=lambda promise: promise.__name__)
-def test_the_simulated_runtime_keeps(promise):
+def test_the_simulated_runtime_meets_the_contract(promise):
     promise(VirtualDriver())
 
 
-def test_a_clock_that_runs_fast_sees_its_timers_early_by_true_time():
+def test_timers_fire_early_on_a_fast_clock():
     driver = VirtualDriver(clock=Clock(rate=2.0, offset_ms=5000, start=100.0))
     seen = []
     before = driver.runtime.wall_ms()
@@ -96,7 +96,7 @@ def test_a_paused_process_does_everything_later_and_in_order():
     assert seen == [0, 1, 2]
 
 
-def test_a_job_under_way_is_cut_short_at_any_operation_when_the_process_ends():
+def test_a_running_job_is_interrupted_at_any_operation_when_the_process_ends():
     found = set()
     for seed in range(60):
         driver = VirtualDriver(seed)
@@ -119,7 +119,7 @@ def test_a_job_under_way_is_cut_short_at_any_operation_when_the_process_ends():
     assert found == {(), ("a",), ("a", "b"), ("a", "b", "c")}
 
 
-def test_a_crash_in_a_job_or_a_callback_is_the_worlds_business_and_nobody_elses():
+def test_a_crash_in_a_job_or_a_callback_is_reported_only_to_the_world():
     driver = VirtualDriver()
     answers = []
 
@@ -143,7 +143,7 @@ def test_a_job_waits_while_the_disk_stalls():
 
 
 def forking(seed, end_after=None, fails=False):
-    """A parent that changes its state while its child writes three files: what the child wrote, and its answers."""
+    """Fork a job that writes three files while the state changes. Return the files, their times, and the results."""
     driver = VirtualDriver(seed)
     disk = FaultyDisk(Random(seed))
     disk.make_directory("/d")
@@ -171,14 +171,14 @@ def forking(seed, end_after=None, fails=False):
     return disk.list_directory("/d"), moments, answers
 
 
-def test_a_forked_job_sees_one_moment_and_each_of_its_operations_has_its_own():
+def test_a_forked_job_sees_the_state_at_the_fork_and_its_operations_take_time():
     files, moments, answers = forking(1)
     assert files == ["a7", "b7", "c7"]
     assert len(set(moments)) == 3
     assert answers == [None]
 
 
-def test_a_forked_job_that_is_killed_has_done_a_part_of_its_work_or_all_and_is_told():
+def test_a_forked_job_can_be_killed_at_any_operation_and_reports_an_error():
     found = set()
     for seed in range(40):
         files, _, answers = forking(seed, fails=True)
@@ -213,7 +213,7 @@ def test_a_clock_that_changes_its_pace_does_not_jump():
     assert clock.monotonic(13.0) == 113.0
 
 
-def test_the_same_seed_gives_the_same_run_and_another_one_another():
+def test_only_the_same_seed_gives_the_same_run():
     def run(seed):
         driver = VirtualDriver(seed)
         worker = driver.runtime.worker("disk")
@@ -232,7 +232,7 @@ def test_the_same_seed_gives_the_same_run_and_another_one_another():
     assert run(1) != run(2)
 
 
-def test_a_world_that_spins_is_stopped():
+def test_a_busy_loop_is_stopped():
     driver = VirtualDriver()
 
     def again():

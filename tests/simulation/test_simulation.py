@@ -1,4 +1,4 @@
-"""Worlds of faults, one a seed. A failure prints the seed and the command that repeats it."""
+"""Runs one world for each seed. A failure prints the seed and the command that repeats it."""
 
 import os
 import subprocess
@@ -24,7 +24,7 @@ def run(seed):
 
 
 @pytest.mark.parametrize("first", range(0, SEEDS, CHUNK))
-def test_every_law_holds_and_every_client_was_told_the_truth(first):
+def test_every_law_holds_and_every_answer_is_correct(first):
     for seed in range(first, first + CHUNK):
         run(seed)
 
@@ -72,11 +72,11 @@ def test_a_failure_is_minimised_to_the_faults_that_it_needs(monkeypatch, capsys)
 
 
 @pytest.mark.parametrize("needed", [[], [3], [0, 9], [2, 5, 6]])
-def test_what_is_not_needed_is_left_out(needed):
+def test_minimising_removes_all_unneeded_faults(needed):
     assert fewest(list(range(10)), lambda numbers: set(needed) <= set(numbers), 200) == needed
 
 
-def test_leaving_out_ends_after_so_many_runs():
+def test_minimising_stops_at_its_limit_of_runs():
     tried = []
 
     def fails(numbers):

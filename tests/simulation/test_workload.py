@@ -1,4 +1,4 @@
-"""What clients of the simulated order book ask for, and what becomes of it: nothing of the book is left out."""
+"""The simulated workload covers all commands and events of the order book."""
 
 from collections import Counter
 
@@ -7,13 +7,13 @@ import pytest
 from orderbook.book import CancelReason, EventKind, RejectReason
 from orderbook.book import commands as all_commands
 from orderbook.sessions.envelope import EntryType
-from simulation.client import Fate, Way
+from simulation.client import Status, WriteMode
 from simulation.machine import BOOK
-from simulation.trading import OddCommand
+from simulation.trading import MalformedCommand
 from simulation.world import World, draw_shape
 
-SEEDS = 60  # at most: as many as are needed
-BEYOND_SMALL_WORLDS = {  # levels of 2^63 lots, a thousand pairs: unit/book has them
+SEEDS = 60  # at most; the test ends when it has seen everything
+BEYOND_SMALL_WORLDS = {  # these need huge books, and are tested in unit/book
     RejectReason.LEVEL_FULL,
     RejectReason.TOO_MANY_PAIRS,
     RejectReason.INVALID_LIMIT,
@@ -21,13 +21,13 @@ BEYOND_SMALL_WORLDS = {  # levels of 2^63 lots, a thousand pairs: unit/book has 
 }
 
 
-def test_every_command_is_asked_for_and_every_event_seen():
+def test_every_command_is_sent_and_every_event_seen():
     seen: Counter[object] = Counter()
     for seed in range(SEEDS):
-        world = World(seed, shape=draw_shape(seed)._replace(kind=BOOK, clients=6, versions=False))
+        world = World(seed, shape=draw_shape(seed)._replace(workload=BOOK, clients=6, versions=False))
         report = world.run()
         seen += report.commands + report.events + report.entries
-        seen.update((write.way, write.fate) for client in world.clients for write in client.writes)
+        seen.update((write.mode, write.status) for client in world.clients for write in client.writes)
         if not _wanted() - set(seen):
             return
     pytest.fail(f"never seen: {sorted(map(str, _wanted() - set(seen)))}")
@@ -35,10 +35,10 @@ def test_every_command_is_asked_for_and_every_event_seen():
 
 def _wanted() -> set[object]:
     names = {name for name, each in vars(all_commands).items() if hasattr(each, "encoded")} - {"Command", "PlaceOrder"}
-    ways = {(way, Fate.REFUSED if way is Way.MISUSED else Fate.ANSWERED) for way in Way}
-    kept_out = {EntryType.RECOVERY, EntryType.SET_MACHINE_VERSION}  # of other worlds
+    modes = {(mode, Status.REFUSED if mode is WriteMode.REUSED_KEY else Status.ANSWERED) for mode in WriteMode}
+    kept_out = {EntryType.RECOVERY, EntryType.SET_MACHINE_VERSION}  # these need other shapes
     entries = {entry.name.lower() for entry in set(EntryType) - kept_out}
-    return names | _places() | _events() | {OddCommand.__name__} | entries | ways
+    return names | _places() | _events() | {MalformedCommand.__name__} | entries | modes
 
 
 def _places() -> set[str]:

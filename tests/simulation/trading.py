@@ -1,7 +1,7 @@
-"""What clients of a simulated order book ask for: every command there is, each client in proportions of its own.
+"""Generates all kinds of commands for the order book. Each client uses different proportions.
 
-A batch always places an order, under an id of which no other batch makes use: so no two batches are equal, and a batch
-is known by its bytes. Orders stand around one price, so that they meet. Halts are seldom and resumed often.
+Each batch places an order with a new id, so its bytes identify the batch. Prices are close together, so that orders
+trade. Halts are rare and short.
 """
 
 from __future__ import annotations
@@ -41,12 +41,12 @@ PAIRS = (PAIR, "BTC/USDC")
 OTHERS_PAIR = "SOL/USDC"  # defined by clients, if at all
 TRADERS = ("trader0", "trader1", "trader2")
 PRICES = (95, 106)
-PLACES_OF_AN_ORDER = 12  # in its positional form
-STEP = 2  # orders that mass cancels look at in an entry, and that takers match
+ORDER_FIELDS = 12  # in its positional form
+STEP = 2  # orders that a mass cancel examines, or a taker matches, in one entry
 
 
 class SteppingBook(OrderBook):
-    """Mass cancels and large orders go on over many entries though the books are small here."""
+    """An order book that spreads even small mass cancels and orders over several entries."""
 
     def fresh(self) -> SteppingBook:
         return SteppingBook(self.pairs)
@@ -56,8 +56,8 @@ class SteppingBook(OrderBook):
         return super()._begin(context)
 
 
-class OddCommand(NamedTuple):
-    """No command: its form is wrong, or a value in it."""
+class MalformedCommand(NamedTuple):
+    """A command with a wrong structure or an invalid value."""
 
     row: tuple[Any, ...]
 
@@ -66,7 +66,7 @@ class OddCommand(NamedTuple):
 
 
 class Trading:
-    """One client's batches. ``plain``: only what a model of the book knows, and nothing that log time decides."""
+    """Generates the batches of a client. ``plain`` limits them to commands that the model of the book supports."""
 
     def __init__(self, random: Random, client: int, role: Role, *, plain: bool = False) -> None:
         self._random = random
@@ -93,15 +93,15 @@ class Trading:
         return self._client * 1_000_000 + number * 10
 
     def _earlier(self, number: int) -> int:
-        """An id that this client used before, or uses in this batch."""
+        """Return an id that this client used before, or uses in this batch."""
         random = self._random
         return self._id(random.randrange(max(0, number - 6), number + 1)) + random.randrange(2)
 
     def _price(self) -> int:
         return self._random.randrange(*PRICES)
 
-    def _whose(self) -> str:
-        """For whom: traders act for themselves, and are refused if they try otherwise."""
+    def _trader(self) -> str:
+        """Return the trader of a command. Traders sometimes name another one, which the book must reject."""
         if self._is_trader and self._random.random() < 0.9:
             return ""
         return self._random.choice(TRADERS)
@@ -122,7 +122,7 @@ class Trading:
             random.choice((Side.BID, Side.ASK)),
             None if market else self._price(),
             random.randrange(1, 20),
-            trader=self._whose(),
+            trader=self._trader(),
             type=OrderType.MARKET if market else OrderType.LIMIT,
             time_in_force=in_force,
             expires=EPOCH_MS + random.randrange(1_000, 25_000) if in_force is TimeInForce.GTD else None,
@@ -149,7 +149,7 @@ class Trading:
 
     def _cancel_all(self, earlier: int) -> Command:
         pair = None if self._random.random() < 0.5 else self._pair()
-        return CancelAll(self._random.choice(TRADERS) if self._plain else self._whose(), pair)
+        return CancelAll(self._random.choice(TRADERS) if self._plain else self._trader(), pair)
 
     def _define_pair(self, earlier: int) -> Command:
         pair = self._random.choice((*PAIRS, OTHERS_PAIR, OTHERS_PAIR))
@@ -167,12 +167,12 @@ class Trading:
 
     def _configure(self, earlier: int) -> Command:
         random = self._random
-        whose = random.choice(("", *TRADERS))
+        trader = random.choice(("", *TRADERS))
         return random.choice(
             (
-                Configure(random.choice((0, 0, 3, 12)), trader=whose),
-                Configure(None, random.choice((0, 0, 5)), random.choice((100, 2000)), trader=whose),
-                Configure(trader=whose),
+                Configure(random.choice((0, 0, 3, 12)), trader=trader),
+                Configure(None, random.choice((0, 0, 5)), random.choice((100, 2000)), trader=trader),
+                Configure(trader=trader),
             )
         )
 
@@ -182,15 +182,17 @@ class Trading:
     def _resume(self, earlier: int) -> Command:
         return Resume()
 
-    def _odd(self, earlier: int) -> Command:
-        """An order with something wrong in one place, or what is no command at all."""
+    def _malformed(self, earlier: int) -> Command:
+        """Return an order with one corrupted field, or a row that isn't a command."""
         random = self._random
         if random.random() < 0.2:
-            return OddCommand(random.choice(((99, earlier), (2,))))
+            return MalformedCommand(random.choice(((99, earlier), (2,))))
         row = PlaceOrder(self._order(earlier)).encoded()
-        row += (None,) * (PLACES_OF_AN_ORDER - len(row))
-        place = random.randrange(1, PLACES_OF_AN_ORDER)
-        return OddCommand((*row[:place], random.choice((True, 0, -1, "", "odd", 2**53, [], 1.5)), *row[place + 1 :]))
+        row += (None,) * (ORDER_FIELDS - len(row))
+        place = random.randrange(1, ORDER_FIELDS)
+        return MalformedCommand(
+            (*row[:place], random.choice((True, 0, -1, "", "odd", 2**53, [], 1.5)), *row[place + 1 :])
+        )
 
 
 Make = Callable[[Trading, int], Command]
@@ -208,7 +210,7 @@ KINDS: dict[Make, float] = {
     Trading._configure: 0.5,
     Trading._halt: 0.05,
     Trading._resume: 1.5,
-    Trading._odd: 1.0,
+    Trading._malformed: 1.0,
 }
 PLAIN_KINDS: dict[Make, float] = {
     Trading._place_again: 0.5,
@@ -219,7 +221,7 @@ PLAIN_KINDS: dict[Make, float] = {
 
 
 def name_of(command: Command) -> str:
-    """What a report counts it as."""
+    """Return the name of a command in the statistics."""
     if isinstance(command, PlaceOrder):
         order = command.order
         return f"place {order.type.name.lower()} {order.time_in_force.name.lower()}"

@@ -1,7 +1,7 @@
-"""A world: machines, clients, two networks, faults, and the checks over all of it. One seed, one run.
+"""One run of the simulator: machines, clients, networks, faults and checks, all determined by a seed.
 
-Faults happen for a while; then everything is healed and the group has a bounded time to be whole again: every client
-has its answers, every member holds the same. What the clients saw is then compared with what the group did.
+Faults are injected for a while. Then they are removed, and the group must become healthy within a time limit: every
+client has its answers, and all members have the same state. Finally, the clients' histories are compared with the log.
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ from orderbook.sessions.envelope import EntryType, Header
 from orderbook.storage import StoreOptions
 from simulation.black_box import check_black_box
 from simulation.bounds import small_bounds, with_small_bounds
-from simulation.client import Client, Habits
+from simulation.client import Behaviour, Client
 from simulation.copies import Copies, OutsideGuarantee
 from simulation.history import check_histories
 from simulation.laws import LawBroken, Laws
-from simulation.machine import BOOK, PLAIN_BOOK, PLAIN_REGISTERS, REGISTERS, Kind
+from simulation.machine import BOOK, PLAIN_BOOK, PLAIN_REGISTERS, REGISTERS, Workload
 from simulation.membership import Membership
-from simulation.node import Node, Surroundings
+from simulation.node import Environment, Node
 from simulation.observer import Consumers
 from simulation.recovery import Recovery
 from simulation.runtime import Clock, SimulatedRuntime
@@ -36,40 +36,40 @@ from simulation.schedule import COPY_SEEDS, KINDS, Fault, draw_schedule
 from simulation.scheduler import Event, Host, Scheduler
 from simulation.sockets import SocketNetwork
 
-HEALED_WITHIN = 60.0  # virtual seconds from the last fault until everything is as it should be
-LOOK_EVERY = 0.25
+HEALED_WITHIN = 60.0  # virtual seconds from the last fault until the group must be healthy
+POLL_EVERY = 0.25
 MAX_STEPS = 3_000_000
 SOAK_MS = 1_000
 
 
 class NotHealed(AssertionError):
-    """The faults are over, and the group is still not whole."""
+    """The group didn't become healthy after the faults were removed."""
 
 
 class Shape(NamedTuple):
-    """What a seed chooses besides the faults."""
+    """The parameters that a seed determines, except for the faults."""
 
     machines: int
     initial_size: int
     sizes: list[int]
     clients: int
-    kind: Kind
+    workload: Workload
     seconds: float
     options: ReplicaOptions
     store_options: StoreOptions
     disk_seconds: tuple[float, float]
     conditions: Conditions
-    chunk_bytes: int  # of a snapshot on its way to another member
+    chunk_bytes: int  # in a snapshot transfer
     observers: int
-    ring: int  # how many log indexes a node keeps for them
-    versions: bool  # there is a newer program, whose machine knows more
+    ring: int  # log entries that a node retains for observers
+    versions: bool  # nodes are upgraded to a newer version of the state machine
     recovers: bool  # a majority may be lost
-    tight: bool  # the program's own bounds are small
+    tight: bool  # the limits of the product are reduced; see ``bounds``
     copies: bool = False  # a copy of a member may start; members connect through ``sockets``
 
 
 class Report(NamedTuple):
-    """What a run was."""
+    """The statistics of a run."""
 
     seed: int
     digest: str
@@ -109,13 +109,13 @@ def draw_shape(seed: int) -> Shape:
     )
     bounds = Random(f"{seed} bounds")
     tight = bounds.random() < 0.2
-    kind = random.choices((REGISTERS, BOOK, PLAIN_REGISTERS, PLAIN_BOOK), (4, 3, 2, 2))[0]
+    workload = random.choices((REGISTERS, BOOK, PLAIN_REGISTERS, PLAIN_BOOK), (4, 3, 2, 2))[0]
     shape = Shape(
         machines,
         initial_size,
         [size for size in (1, 3, 5, 7) if size <= machines],
         random.randrange(2, 7),
-        kind,
+        workload,
         random.uniform(6, 20),
         with_small_bounds(options, bounds) if tight else options,
         store_options,
@@ -124,7 +124,7 @@ def draw_shape(seed: int) -> Shape:
         random.choice((700, 4000, ReplicaOptions().snapshot_chunk_bytes)),
         random.choice((0, 0, 1, 2)),
         random.choice((15, 100, 100_000)),
-        kind is REGISTERS and random.random() < 0.5,
+        workload is REGISTERS and random.random() < 0.5,
         initial_size > 1 and random.random() < 0.25,
         tight,
     )
@@ -136,7 +136,7 @@ def draw_shape(seed: int) -> Shape:
 
 
 class World:
-    """``faults`` and ``shape`` take the place of what the seed would draw."""
+    """If ``faults`` or ``shape`` is given, it replaces the one that the seed would draw."""
 
     def __init__(self, seed: int, faults: Sequence[Fault] | None = None, shape: Shape | None = None) -> None:
         self.seed = seed
@@ -155,13 +155,13 @@ class World:
         )
         self.happened: Counter[str] = Counter()
         self.clients: list[Client] = []
-        self.judged: Counter[str] = Counter()  # what was looked at in the end
-        self._processes: list[SimulatedRuntime] = []  # all but the nodes'
+        self.checked: Counter[str] = Counter()  # statistics of the final checks
+        self._processes: list[SimulatedRuntime] = []  # except for those of nodes
         self._problem: BaseException | None = None
         self._healing = False
         self._runtime = self.process("world")
         self.peers = self._network("peers", lambda first, second: True)
-        self.peers.spared = _is_not_rafts
+        self.peers.spared = _needs_reliable_delivery
         self.client_network = self._network(
             "clients", lambda first, second: (first in self.nodes) != (second in self.nodes)
         )
@@ -187,12 +187,12 @@ class World:
 
     def _machines(self) -> dict[str, Node]:
         shape = self.shape
-        around = Surroundings(
+        environment = Environment(
             self.scheduler,
             self.laws,
             self.peers,
             self.client_network,
-            shape.kind,
+            shape.workload,
             shape.options._replace(snapshot_chunk_bytes=shape.chunk_bytes),
             shape.store_options,
             shape.disk_seconds,
@@ -206,39 +206,39 @@ class World:
         for number in range(1, shape.machines + 1):
             if number == slow:
                 fastest, slowest = shape.disk_seconds
-                around = around._replace(disk_seconds=(fastest * 10, slowest * 10))
+                environment = environment._replace(disk_seconds=(fastest * 10, slowest * 10))
             clock = Clock(1 + self.random.uniform(-drift, drift), int(self.random.gauss(0, 200)))
-            node = nodes[f"n{number}"] = Node(f"n{number}", str(self.seed), around, clock)
+            node = nodes[f"n{number}"] = Node(f"n{number}", str(self.seed), environment, clock)
             if shape.versions:
                 node.version = self.random.choice((1, 2))
-                self.later(self.random.random() * shape.seconds * 1.5, self._roll, node)
-            around = around._replace(disk_seconds=shape.disk_seconds)
+                self.later(self.random.random() * shape.seconds * 1.5, self._upgrade, node)
+            environment = environment._replace(disk_seconds=shape.disk_seconds)
         return nodes
 
-    def _roll(self, node: Node) -> None:
-        """A newer program on every machine, sooner or later; on some not before all is over."""
+    def _upgrade(self, node: Node) -> None:
+        """Upgrade a node, unless the faults have ended. Some nodes therefore keep the old version."""
         if not self._healing and node.version == 1:
             node.upgrade(self.random.random())
 
-    # --- asked by faults ----------------------------------------------------------------------------------------------
+    # --- used by faults -----------------------------------------------------------------------------------------------
 
     def later(self, seconds: float, call: Callable[..., object], *args: Any) -> Event:
         return self._runtime.call_later(seconds, call, *args)
 
     def leader(self) -> Node | None:
-        """Who leads in the newest term, of those whose process runs."""
+        """Return the running leader with the highest term."""
         leading = [node for node in self.nodes.values() if node.replica is not None and node.replica.leads]
         return max(leading, key=lambda node: node.replica.node.term if node.replica else 0, default=None)
 
     # --- the run ------------------------------------------------------------------------------------------------------
 
     def run(self) -> Report:
-        """Raises what is wrong: LawBroken, NotHealed, or the error that a process ended with."""
+        """Run the world. Raises LawBroken, NotHealed, or the unexpected error of a process."""
         try:
             with small_bounds() if self.shape.tight else nullcontext():
                 return self._run()
         except OutsideGuarantee:
-            self.judged["runs outside the guarantee"] += 1
+            self.checked["runs outside the guarantee"] += 1
             return self._report(0.0)
         finally:
             for process in [*self._processes, *(node.runtime for node in self.nodes.values())]:
@@ -254,18 +254,18 @@ class World:
             self.later(self.random.random() * 3, self._add_client, number)
         for fault in self.schedule:
             self._runtime.call_later(fault.at, self._inject, fault)
-        self.later(LOOK_EVERY, self._look)
+        self.later(POLL_EVERY, self._poll)
         self._advance(lambda: self.scheduler.now >= shape.seconds, shape.seconds)
         self._heal()
-        healed = self._advance(self._is_whole, self.scheduler.now + HEALED_WITHIN)
+        healed = self._advance(self._is_healthy, self.scheduler.now + HEALED_WITHIN)
         healed_after = self.scheduler.now - shape.seconds
         if not healed:
-            raise NotHealed(f"not whole {HEALED_WITHIN} s after the last fault: {self._in_words()}")
-        self._last_words()
+            raise NotHealed(f"not healthy {HEALED_WITHIN} s after the last fault: {self._describe()}")
+        self._final_requests()
         self._consumers_catch_up()
         check_histories(self)
-        if shape.kind.sight is not None and not self.recovery.at:
-            self.judged.update(check_black_box(self.clients, shape.kind.sight))
+        if shape.workload.adapter is not None and not self.recovery.at:
+            self.checked.update(check_black_box(self.clients, shape.workload.adapter))
         return self._report(healed_after)
 
     def _advance(self, condition: Callable[[], bool], until: float) -> bool:
@@ -279,44 +279,44 @@ class World:
 
     def _add_client(self, number: int) -> None:
         random = Random(f"{self.seed} client {number}")
-        trader = self.shape.kind.roles and random.random() < 0.3
+        trader = self.shape.workload.roles and random.random() < 0.3
         name = f"{'t' if trader else 'c'}{number}"
         runtime = self.process(name)
-        judged = self.shape.kind.sight is not None  # by a search: what overlaps must be little
-        habits = Habits(
-            pause=random.choice((0.2, 0.5) if judged else (0.02, 0.05, 0.2)),
-            window=random.choice((1, 2) if judged else (1, 4, 16)),
+        searched = self.shape.workload.adapter is not None  # the linearizability search needs few concurrent operations
+        behaviour = Behaviour(
+            pause=random.choice((0.2, 0.5) if searched else (0.02, 0.05, 0.2)),
+            window=random.choice((1, 2) if searched else (1, 4, 16)),
             reads=random.choice((0.0, 0.3, 0.7)),
             session_ms=random.choice((1_500, 5_000, 30_000)),
             leaves=random.choice((0.0, 0.01, 0.05)),
-            cancels=0.0 if judged else 0.5,
+            cancels=0.0 if searched else 0.5,
             request_timeout=random.choice((0.5, 2.0, 6.0)),
             keyed=random.choice((0.0, 0.1, 0.4)),
             plain=random.choice((0.0, 0.1)),
         )
         channel = self.client_network.attach(name, runtime)
-        self.clients.append(Client(name, number, runtime, channel, self.shape.kind, random, habits))
+        self.clients.append(Client(name, number, runtime, channel, self.shape.workload, random, behaviour))
 
     def _inject(self, fault: Fault) -> None:
         self.scheduler.note("fault", fault.kind)
         self.happened[fault.kind] += 1
         KINDS[fault.kind](self, Random(fault.seed))
 
-    def _look(self) -> None:
-        """Start what is due to start; see whether everything is well."""
-        self.later(LOOK_EVERY * self.random.uniform(0.1, 1.0), self._look)
+    def _poll(self) -> None:
+        """Start the nodes that are due, and check whether the group is healthy."""
+        self.later(POLL_EVERY * self.random.uniform(0.1, 1.0), self._poll)
         if not self.incarnation:
-            self._begun()
+            self._note_bootstrap()
         for node in self.nodes.values():
             if node.restart_at is not None and node.restart_at <= self.scheduler.now:
                 self._give_incarnation(node)
                 node.boot()
         if self.shape.versions:
             self._raise_versions_soon()
-        self._whole = self._healing and self._look_whole()
+        self._healthy = self._healing and self._check_health()
 
-    def _begun(self) -> None:
-        """The group exists: spare machines are given its incarnation, and start."""
+    def _note_bootstrap(self) -> None:
+        """After the bootstrap, store the incarnation and schedule the start of the spare machines."""
         for node in self.nodes.values():
             if node.identity is not None and node.identity.incarnation:
                 self.incarnation = node.identity.incarnation
@@ -325,7 +325,7 @@ class World:
                 spare.restart_at = self.scheduler.now + self.random.random()
 
     def _raise_versions_soon(self) -> None:
-        """The members need to know a version for a second of log time only, and not for an hour."""
+        """Reduce the time for which all members must support a new version, from an hour to a second."""
         leader = self.leader()
         if leader is not None and leader.replica is not None:
             replica = leader.replica
@@ -335,14 +335,14 @@ class World:
                 leader.act(lambda here: here.submit(EntryType.CONFIGURE, header, body, lambda answer, error: None))
 
     def _give_incarnation(self, node: Node) -> None:
-        """The operator does, once it has read it. Without spare machines the members can do without."""
+        """Configure the incarnation, as the operator does. This is optional in a world without spare machines."""
         if self.shape.machines > self.shape.initial_size or self.random.random() < 0.5:
             node.given = self.incarnation
 
     def _heal(self) -> None:
         self.scheduler.note("world", "healed")
         self._healing = True
-        self._whole = False
+        self._healthy = False
         if self.copies is not None:
             self.copies.stop()
         for network in (self.peers, self.client_network):
@@ -359,16 +359,16 @@ class World:
                 node.runtime.fork_fails = False
                 if node.runtime.paused:
                     self.scheduler.resume(node.runtime)
-            elif node.restart_at is None and number < self.shape.initial_size and not self.recovery.under_way:
+            elif node.restart_at is None and number < self.shape.initial_size and not self.recovery.in_progress:
                 node.restart_at = self.scheduler.now
 
-    # --- what must be in the end --------------------------------------------------------------------------------------
+    # --- final checks ---------- --------------------------------------------------------------------------------------
 
-    def _is_whole(self) -> bool:
-        return self._whole
+    def _is_healthy(self) -> bool:
+        return self._healthy
 
-    def _look_whole(self) -> bool:
-        if self.recovery.under_way or any(client.waits for client in self.clients) or not self.membership.settled:
+    def _check_health(self) -> bool:
+        if self.recovery.in_progress or any(client.waits for client in self.clients) or not self.membership.settled:
             return False
         members = self._members()
         if members is None or not all(node.group is not None and node.group.is_online for node in members):
@@ -379,7 +379,7 @@ class World:
         return len(states) == 1
 
     def _members(self) -> list[Node] | None:
-        """The nodes of the configuration in force; None while one of them is not there."""
+        """Return the nodes of the active configuration, or None if one of them is missing."""
         leader = self.leader()
         if leader is None or leader.replica is None:
             return None
@@ -388,32 +388,32 @@ class World:
         present = [node for node, member in members if node.replica is not None and node.member_id == member.id]
         return present if len(present) == len(members) else None
 
-    def _last_words(self) -> None:
-        """A write and a strong read of each client end soon, now that all is well."""
+    def _final_requests(self) -> None:
+        """Check that each client can complete a write and a strong read after the faults."""
         for client in self.clients:
             client.write()
-            client.read_at_last()
+            client.read_until_answered()
 
         def answered() -> bool:
             return all(client.reads[-1].index >= 0 and not client.waits for client in self.clients)
 
         if not self._advance(answered, self.scheduler.now + 15):
-            raise NotHealed(f"the last requests have no answer: {self._in_words()}")
-        self._whole = False
-        if not self._advance(self._is_whole, self.scheduler.now + 15):
-            raise NotHealed(f"not whole after the last requests: {self._in_words()}")
+            raise NotHealed(f"the last requests have no answer: {self._describe()}")
+        self._healthy = False
+        if not self._advance(self._is_healthy, self.scheduler.now + 15):
+            raise NotHealed(f"not healthy after the last requests: {self._describe()}")
 
     def _consumers_catch_up(self) -> None:
         leader = self.leader()
         assert leader is not None and leader.identity is not None
-        life = leader.identity.incarnation
+        incarnation = leader.identity.incarnation
         self.consumers.hurry()
-        if not self._advance(lambda: self.consumers.caught_up(life), self.scheduler.now + 30):
+        if not self._advance(lambda: self.consumers.caught_up(incarnation), self.scheduler.now + 30):
             tokens = [observer.feed and observer.feed.token for observer in self.consumers.observers]
-            raise NotHealed(f"consumers did not catch up: {tokens}; {self._in_words()}")
-        self.judged["events seen"] += self.consumers.check()
+            raise NotHealed(f"consumers did not catch up: {tokens}; {self._describe()}")
+        self.checked["events seen"] += self.consumers.check()
 
-    # --- watched ------------------------------------------------------------------------------------------------------
+    # --- checks -------------------------------------------------------------------------------------------------------
 
     def _after_event(self, host: Host) -> None:
         node = self.nodes.get(host.name)
@@ -440,12 +440,12 @@ class World:
     def _world_failed(self, error: BaseException) -> None:
         self._unexpected("world", error)
 
-    def _in_words(self) -> str:
+    def _describe(self) -> str:
         words = []
         for node in self.nodes.values():
             replica = node.replica
             if replica is None:
-                words.append(f"{node.name} {'up, no member' if node.up else 'down'}")
+                words.append(f"{node.name} {'up, unassigned' if node.up else 'down'}")
             else:
                 raft = replica.node
                 place = f"commit {raft.commit} applied {replica.state.index} last {raft.last_index}"
@@ -455,12 +455,12 @@ class World:
 
     def _report(self, healed_after: float) -> Report:
         writes = [write for client in self.clients for write in client.writes]
-        counts = Counter(write.fate.value for write in writes)
-        counts.update(self.judged)
+        counts = Counter(write.status.value for write in writes)
+        counts.update(self.checked)
         counts["reads"] = sum(read.index >= 0 for client in self.clients for read in client.reads)
         leader = self.leader()
         counts["versions raised"] = int(leader is not None and _version_in_force(leader) > 1)
-        counts["lives"] = sum(node.lives for node in self.nodes.values())
+        counts["starts"] = sum(node.starts for node in self.nodes.values())
         counts["terms"] = len(self.laws.leaders)
         counts["entries"] = self.laws.last_committed
         counts["configurations"] = len(self.laws.configurations)
@@ -483,8 +483,10 @@ def _version_in_force(node: Node) -> int:
     return node.replica.state.machine_version if node.replica is not None else 0
 
 
-def _is_not_rafts(frame: bytes) -> bool:
-    """Raft must bear loss, repetition and reordering. Beginning a group, and handing proposals on, rest on connections
-    that keep order and repeat nothing."""
+def _needs_reliable_delivery(frame: bytes) -> bool:
+    """Return whether a frame needs a connection that neither loses, repeats nor reorders frames.
+
+    Raft tolerates these faults. The bootstrap and forwarded proposals don't.
+    """
     unpacked = unpack_frame(frame)
     return unpacked is not None and unpacked.kind not in (FrameKind.RAFT, FrameKind.SNAPSHOT_CHUNK)
