@@ -5,6 +5,7 @@ import pytest
 from faults.network import Conditions
 from orderbook.groups.membership import Membership
 from orderbook.groups.options import ReplicaOptions
+from orderbook.groups.replica import Phase
 from orderbook.groups.snapshots import SnapshotSender
 from orderbook.storage import Store
 from simulation.machine import REGISTERS
@@ -73,12 +74,16 @@ def test_one_snapshot_transfer_is_enough_although_the_leader_takes_newer_snapsho
     def take_a_snapshot():
         world.leader().act(lambda replica: replica.snapshots.take())
 
-    def delay_the_transfer():
+    def stall_the_receiver():
         a_follower(world).runtime.stalled_until = world.scheduler.now + 2.0
+
+    def delay_the_transfer():
         if newer == "due during the transfer":
+            stall_the_receiver()
             schedule = world.leader().replica.snapshots._schedule
             schedule.is_due = lambda index, newest: index > newest and not finished
         else:
+            when(world, lambda: a_follower(world).replica.phase is Phase.RESTORING, stall_the_receiver)
             when(world, lambda: finished, take_a_snapshot)
 
     world.later(3.0, lambda: a_follower(world).end_for(End.KILL, 1.5))

@@ -80,6 +80,16 @@ def test_a_lost_peer_is_dialled_again(world):
     assert world.dialled == ["x:1", "x:1"]
 
 
+def test_retry_now_ends_the_pause_of_each_missing_peer_once(world):
+    world.find(a=["x:1"])
+    world.runtime.call_soon(world.discovery.add, "x:2")
+    world.run(30)
+    world.dialled.clear()
+    world.runtime.call_soon(world.discovery.retry_now)
+    world.run(0.001)
+    assert sorted(world.dialled) == ["x:1", "x:2"]
+
+
 def test_a_name_that_was_refused_is_not_stored(world):
     world.answers["x:1"] = DialResult("a", Reason.NOT_PROVEN, "a rival")
     world.runtime.call_soon(world.discovery.add, "x:1")
