@@ -46,7 +46,7 @@ class AcceptedSocket(web.WebSocketResponse[bool]):
 PeerSocket = DialledSocket | AcceptedSocket
 
 SMALL_BYTES = 64 << 10
-_BINARY = 0x82  # a binary message in a single frame
+_TEXT, _BINARY = 0x81, 0x82  # a whole message in a single frame
 _SHORT, _MEDIUM, _LONG = Struct(">BB"), Struct(">BBH"), Struct(">BBQ")
 WebSocket = ClientWebSocketResponse[Any] | web.WebSocketResponse[Any]
 
@@ -59,19 +59,19 @@ def write_now(socket: WebSocket, transport: asyncio.WriteTransport | None, messa
     """
     if transport is None or len(message) > SMALL_BYTES or transport.get_write_buffer_size() or transport.is_closing():
         return False
-    transport.write(binary_frame(message, masked=isinstance(socket, ClientWebSocketResponse)))
+    transport.write(websocket_frame(message, masked=isinstance(socket, ClientWebSocketResponse)))
     return True
 
 
-def binary_frame(message: bytes, *, masked: bool) -> bytes:
-    """Return a binary message as one frame (RFC 6455, section 5.2). Only clients mask their frames."""
-    size = len(message)
+def websocket_frame(message: bytes, *, masked: bool, text: bool = False) -> bytes:
+    """Return a message as one frame (RFC 6455, section 5.2). Only clients mask their frames."""
+    kind, size = _TEXT if text else _BINARY, len(message)
     if size < 126:
-        head = _SHORT.pack(_BINARY, size | masked << 7)
+        head = _SHORT.pack(kind, size | masked << 7)
     elif size < 1 << 16:
-        head = _MEDIUM.pack(_BINARY, 126 | masked << 7, size)
+        head = _MEDIUM.pack(kind, 126 | masked << 7, size)
     else:
-        head = _LONG.pack(_BINARY, 127 | masked << 7, size)
+        head = _LONG.pack(kind, 127 | masked << 7, size)
     if not masked:
         return head + message
     key = getrandbits(32).to_bytes(4, "big")

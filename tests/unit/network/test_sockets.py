@@ -2,7 +2,7 @@
 
 import pytest
 
-from orderbook.network.sockets import binary_frame
+from orderbook.network.sockets import websocket_frame
 
 
 def parts(frame: bytes) -> tuple[int, bool, bytes]:
@@ -21,8 +21,8 @@ def parts(frame: bytes) -> tuple[int, bool, bytes]:
 @pytest.mark.parametrize("size", [0, 1, 3, 4, 125, 126, 127, 65_535, 65_536])
 def test_a_frame_contains_the_message(size: int, masked: bool) -> None:
     message = bytes(place * 7 % 256 for place in range(size))
-    assert parts(binary_frame(message, masked=masked)) == (0x82, masked, message)
+    assert parts(websocket_frame(message, masked=masked)) == (0x82, masked, message)
 
 
 def test_each_frame_has_a_new_mask() -> None:
-    assert len({binary_frame(bytes(8), masked=True) for _ in range(20)}) > 1
+    assert len({websocket_frame(bytes(8), masked=True) for _ in range(20)}) > 1

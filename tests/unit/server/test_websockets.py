@@ -42,6 +42,8 @@ class Socket:
 class Client:
     def __init__(self, **options: Any) -> None:
         self.socket, self.request = Socket(), Mock()
+        self.request.transport.is_closing.return_value = False
+        self.request.transport.get_write_buffer_size.return_value = 0
         self.connection = WebSocketConnection(
             cast("web.Request", self.request), cast("web.WebSocketResponse", self.socket), "a", Role.TRADER, **options
         )

@@ -82,9 +82,9 @@ class LevelChange(f.Document):
 
 
 class FeedLevels(f.Document):
-    """The changes of one log entry. Apply them exactly once.
+    """The sum of the changes since the previous message, through the log entry `index`. Apply them exactly once.
 
-    After a reconnection, ignore messages with an `index` that was already applied.
+    To reconnect, pass `next` of the last message that you have applied as `from`.
     """
 
     type: Literal["levels"]

@@ -117,7 +117,7 @@ async def _serve(
     grant: Grant,
     sockets: ClientSockets,
 ) -> None:
-    connection = WebSocketConnection(request, socket, grant.name, grant.role, text=wanted.text)
+    connection = WebSocketConnection(request, socket, grant.name, grant.role)
     writing = runtime.spawn(connection.write(), f"write {wanted.kind} feed")
     subscription = None
     try:

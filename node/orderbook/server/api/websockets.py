@@ -28,6 +28,7 @@ from orderbook.roles import Role
 from orderbook.runtime import Runtime, Timer
 from orderbook.server.api.access import Access, Grant
 from orderbook.sessions.errors import Unavailable
+from orderbook.streams.feeds.packets import Packet
 
 MAX_STREAMS = 1000
 MAX_STREAMS_PER_PRINCIPAL = 250
@@ -65,7 +66,7 @@ class WebSocketConnection:
     ) -> None:
         self.principal = principal
         self.role = role
-        self.queued_bytes = 0
+        self._queued_bytes = 0
         self._transport = request.transport
         self._socket = socket
         self._max_queued = max_queued
@@ -76,17 +77,36 @@ class WebSocketConnection:
         self._reason: str | None = None
         self._abort_timer: asyncio.TimerHandle | None = None
 
+    @property
+    def queued_bytes(self) -> int:
+        """The size of the queue and of the transport's buffer."""
+        transport = self._transport
+        if transport is None or transport.is_closing():
+            return self._queued_bytes
+        return self._queued_bytes + transport.get_write_buffer_size()
+
+    def send_packet(self, packet: Packet) -> bool:
+        """Write the frames of a feed directly to the transport. Don't use ``send`` on the same connection."""
+        transport = self._transport
+        if self._reason is not None or transport is None or transport.is_closing() or self._socket.closed:
+            return False
+        if transport.get_write_buffer_size() + packet.size > self._max_queued:
+            self.close("slow_consumer")
+            return False
+        transport.write(packet.websocket_bytes)
+        return True
+
     def send(self, data: bytes) -> bool:
         if self._reason is not None:
             return False
-        if self.queued_bytes + len(data) > self._max_queued:
+        if self._queued_bytes + len(data) > self._max_queued:
             self._queue.clear()
             self.close("slow_consumer")
             return False
         idle = self._idle and not self._queue and not self._text
         if idle and write_now(self._socket, self._transport, data):
             return True
-        self.queued_bytes += len(data)
+        self._queued_bytes += len(data)
         self._queue.append(data)
         self._wake.set()
         return True
@@ -121,7 +141,7 @@ class WebSocketConnection:
                         await self._socket.send_str(data.decode())
                     else:
                         await self._socket.send_bytes(data)
-                    self.queued_bytes -= len(data)
+                    self._queued_bytes -= len(data)
                 if self._reason is not None:
                     break
                 self._wake.clear()

@@ -12,8 +12,8 @@ It raises an error only if events may be missing:
 
 A feed of the book raises neither ``Gap`` nor ``Reset``. It continues with new snapshots.
 
-If the application reads slowly, at most ``ahead`` items are buffered. Then the feed stops reading, the node disconnects
-it, and it resumes later.
+If the application reads slowly, at most ``ahead`` items are buffered. Then the feed stops reading, and the node waits
+for as long as it keeps the events.
 """
 
 from __future__ import annotations

@@ -8,7 +8,8 @@ kind        fields
 SUBSCRIBED  incarnation, index, ordinal: the feed starts at this sequence
 EVENTS      log index, log time in ms, [[ordinal, event], ...], whether more events of this entry follow
 BOOK        pair, bids, asks: all price levels at the start, as [[price, quantity, orders], ...], best first
-LEVELS      log index, log time in ms, [[pair, side, price, quantity, orders], ...]: the changes of price levels
+LEVELS      log index, log time in ms, [[pair, side, price, quantity, orders], ...]: the sum of the changes to
+            each price level, from the end of the previous frame through this index
 MARK        index: everything before (index, 0) was sent. Sent at least once a second, also as a heartbeat
 GAP         index: the requested events are gone; this node has those from (index, 0) on. The last frame
 RESET       incarnation, index: the group was recovered, and has another incarnation than requested. The last frame
@@ -19,7 +20,7 @@ sends the incarnation and the first sequence that it has not received.
 
 Compatibility: a later version may append fields and add kinds. Receivers ignore both.
 
-Browsers receive the same frames as JSON objects, see ``feed_document``.
+Browsers receive the same frames as JSON objects, see ``encode_feed_frame``.
 """
 
 from __future__ import annotations
@@ -37,7 +38,8 @@ from orderbook.streams.orders.frames import SUBPROTOCOL
 
 MSGPACK_SUBPROTOCOL = SUBPROTOCOL
 JSON_SUBPROTOCOL = "orderbook.v1.json"
-OLDEST = "oldest"  # sent in place of a sequence, to request all events that the node has
+OLDEST = "oldest"  # requests all events that the node has, instead of a sequence
+_JSON = json.JSONEncoder(separators=(",", ":"), default=str)
 _MAX_NUMBER = (1 << 63) - 1
 
 
@@ -163,21 +165,16 @@ def _check_rows(name: str, rows: list[Any], types: tuple[type, ...]) -> None:
             raise MalformedFeedFrame(f"a row of {name} must be [{expected}], not {shown(row)}")
 
 
-def feed_text(frame: bytes, is_book: bool = True) -> bytes:
-    """Return a packed frame as JSON text, see ``feed_document``."""
-    return json.dumps(feed_document(frame, is_book), separators=(",", ":"), default=str).encode()
+def encode_feed_frame(kind: FeedFrameKind, *fields: Any, text: bool, is_book: bool = True) -> bytes:
+    """Encode a frame as msgpack, or with ``text`` as a JSON object.
 
-
-def feed_document(frame: bytes, is_book: bool = True) -> dict[str, Any]:
-    """Return a packed frame as a JSON object: ``type`` is the kind, and ``next`` the sequence to resume from.
-
-    If ``is_book``, the events are those of an order book, and get field names.
+    In JSON, ``type`` is the kind, and ``next`` the sequence to resume from. If ``is_book``, the events are those of an
+    order book, and get field names.
     """
-    values = unpack_feed_frame(frame)
-    if values is None:
-        raise ValueError("unknown kind of frame")
-    kind = FeedFrameKind(values[0])
-    fields = values[1:]
+    return _JSON.encode(_document(kind, fields, is_book)).encode() if text else pack_feed_frame(kind, *fields)
+
+
+def _document(kind: FeedFrameKind, fields: tuple[Any, ...], is_book: bool) -> dict[str, Any]:
     document: dict[str, Any] = {"type": kind.name.lower()}
     if kind is FeedFrameKind.SUBSCRIBED:
         document |= {"incarnation": fields[0].hex(), "next": fields[1:3]}
@@ -185,7 +182,7 @@ def feed_document(frame: bytes, is_book: bool = True) -> dict[str, Any]:
         index, time_ms, rows, more = fields[:4]
         after = [index, rows[-1][0] + 1] if more else [index + 1, 0]
         document |= {"index": index, "time_ms": time_ms, "next": after}
-        document["events"] = [_event(event, [index, ordinal], is_book) for ordinal, event in rows]
+        document["events"] = [_event(event, (index, ordinal), is_book) for ordinal, event in rows]
     elif kind is FeedFrameKind.BOOK:
         document |= {"pair": fields[0], "bids": fields[1], "asks": fields[2]}
     elif kind is FeedFrameKind.LEVELS:
@@ -204,7 +201,7 @@ def feed_document(frame: bytes, is_book: bool = True) -> dict[str, Any]:
     return document
 
 
-def _event(event: list[Any], sequence: list[int], is_book: bool) -> dict[str, Any]:
+def _event(event: tuple[Any, ...], sequence: tuple[int, int], is_book: bool) -> dict[str, Any]:
     if is_book:
-        return to_json(tuple(event), sequence=(sequence[0], sequence[1]))
+        return to_json(event, sequence=sequence)
     return {"sequence": sequence, "fields": event}

@@ -10,13 +10,14 @@ from orderbook.roles import Role
 from orderbook.sessions.errors import Unavailable
 from orderbook.streams.feeds.frames import FeedRequest
 from orderbook.streams.feeds.market_data import SubscriptionRejected
+from orderbook.streams.feeds.packets import Packet
 from orderbook.streams.feeds.publisher import FeedNotFound, Feeds, Subscription
 
 MAX_QUEUED_BYTES = 32 << 20
 
 
 class LocalConnection:
-    """A ``ClientConnection`` in the same process. The reader calls ``receive``."""
+    """A ``SubscriberConnection`` in the same process. The reader calls ``receive``."""
 
     def __init__(self, principal: str, role: Role, max_queued: int = MAX_QUEUED_BYTES) -> None:
         self.principal = principal
@@ -39,6 +40,9 @@ class LocalConnection:
         self._queue.append(data)
         self._changed.set()
         return True
+
+    def send_packet(self, packet: Packet) -> bool:
+        return all(map(self.send, packet.frames))
 
     def close(self, reason: str) -> None:
         if self.reason is None:

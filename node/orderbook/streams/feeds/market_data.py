@@ -54,9 +54,9 @@ class BookSnapshot(NamedTuple):
 
 
 class BookDelta(NamedTuple):
-    """The changes of price levels by one log entry. Quantities and orders are differences.
+    """The changes of price levels by one or more log entries. ``sequence`` and ``time_ms`` are those of the last one.
 
-    A level with no orders left is gone. ``Depth`` applies the changes.
+    Quantities and orders are differences. A level with no orders left is gone. ``Depth`` applies the changes.
     """
 
     sequence: EventSequence

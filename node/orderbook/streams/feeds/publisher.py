@@ -6,16 +6,17 @@ the leader.
 
 Rules:
 
-1. A subscriber is *behind* until it has been sent everything that this node has applied. Then it is *live*.
-2. All live subscribers are at the same position of the log. Therefore each entry is encoded only once for all
-   subscribers with the same view, in the loop iteration after it was applied.
-3. Subscribers that are behind are served in time slices, from ``RecentEvents``, and not faster than they read.
-4. A subscriber may request events that this node has not applied yet, because it was connected to a faster node. It
-   counts as behind until this node has applied them.
+1. New entries are published in rounds. After a round the feeds pause for several times its duration, so that orders
+   get most of the time. Under load a round therefore covers many entries, and costs one write for each subscriber.
+2. A subscriber is *live* if it was sent everything up to the last round. Otherwise it is *behind*. Subscribers that are
+   behind are served in time slices, and not faster than they read.
+3. Subscribers with the same view get the same bytes, whether they are live or behind (``packets``).
+4. A subscriber may request events that this node has not applied yet, because it was connected to a faster node. It is
+   behind until they are there.
 5. A subscription without a sequence starts with the next event of the group. A node that is still catching up does not
    know this position, and rejects the subscription as unavailable.
-6. A live subscriber that does not read is disconnected when its connection is full. One that is behind is disconnected
-   when the events that it needs are dropped. Both get the reason ``slow_consumer`` and can resume.
+6. A subscriber that does not read falls behind. When the events that it needs are dropped, it is disconnected with the
+   reason ``slow_consumer``.
 7. Without subscribers, an applied entry costs one append to ``RecentEvents``.
 """
 
@@ -32,13 +33,16 @@ from orderbook.groups.state import Applied, ReplicatedState
 from orderbook.roles import Role
 from orderbook.runtime import Runtime, Timer
 from orderbook.sessions.errors import Unavailable
-from orderbook.streams.connection import ClientConnection
-from orderbook.streams.feeds.frames import FeedFrameKind, FeedKind, FeedRequest, feed_text, pack_feed_frame
+from orderbook.streams.feeds.frames import FeedFrameKind, FeedKind, FeedRequest, encode_feed_frame
+from orderbook.streams.feeds.packets import Packet, PacketCache, SubscriberConnection
 from orderbook.streams.feeds.recent_events import EVENT_BYTES, RecentEvents
-from orderbook.streams.feeds.view import EntryRows, FeedView, ViewKey
+from orderbook.streams.feeds.view import ViewKey
 from orderbook.tracing import MalformedContext, Span, Tracer, context_of
 
 ALL_LEVELS = 1 << 31
+PAUSE_FACTOR = 6  # the pause after a round, as a multiple of its duration
+MAX_PAUSE_SECONDS = 0.08
+MANY_EVENTS = 2000  # no pause after a round with so many, because larger rounds would save nothing
 _SERVING = (Phase.MEMBER, Phase.RESTORING)
 
 
@@ -49,9 +53,9 @@ class FeedOptions(NamedTuple):
     retained_bytes: int = 256 << 20
     mark_every: float = 0.5  # between two MARK frames
     leaderless: float = 5.0  # disconnect subscribers when there was no leader for this time
-    slice: float = 0.005  # time per loop iteration for serving subscribers that are behind
-    live_slice: float = 0.05  # for live subscribers; those that are not served in this time are behind
-    ahead_bytes: int = 4 << 20  # queued for a subscriber that is behind; far less than its connection can hold
+    slice: float = 0.005  # for subscribers that are behind, before other callbacks of the loop run
+    live_slice: float = 0.05  # for a round; live subscribers that are not served in this time are behind
+    ahead_bytes: int = 1 << 20  # a subscriber gets nothing more while so much is queued for it
     paced: float = 0.02  # how often to check whether such a subscriber has read
 
 
@@ -89,14 +93,13 @@ class SubscriberStatistics(NamedTuple):
 
 
 class Subscription:
-    """One subscriber. ``position`` is the next sequence to send while it is behind."""
+    """One subscriber. ``position`` is the next sequence to send."""
 
-    def __init__(self, connection: ClientConnection, key: ViewKey, position: tuple[int, int]) -> None:
+    def __init__(self, connection: SubscriberConnection, key: ViewKey, position: tuple[int, int]) -> None:
         self.connection = connection
         self.key = key
         self.position = position
-        self.view: FeedView | None = None  # None before the start and after the end
-        self.live = False
+        self.view = key.shared()
         self.frames = 0
 
 
@@ -109,15 +112,15 @@ class Feeds:
         self.recent = RecentEvents(self.options.retained_entries, self.options.retained_bytes)
         self._runtime = runtime
         self._group = group
+        self._packets = PacketCache(self.recent, self.options.ahead_bytes, self.is_book)
         self._state: ReplicatedState | None = None
-        self._live_at = 0  # the last log index that live subscribers were sent
+        self._live_at = 0  # the last log index of the last round
         self._unsent = 0  # number of events after it
         self._spans = _FillSpans(group.tracer, runtime.monotonic) if group.tracer is not None else None
-        self._live: dict[ViewKey, dict[Subscription, None]] = {}
-        self._behind: dict[Subscription, None] = {}
-        self._views: dict[ViewKey, FeedView] = {}
-        self._subscribers: dict[ViewKey, int] = {}  # number of subscribers of each view
+        self._live: dict[Subscription, None] = {}
+        self._behind: dict[Subscription, None] = {}  # in the order in which they are served
         self._is_scheduled = False
+        self._pause: Timer | None = None  # until the next round
         self._paced: Timer | None = None
         self._marking: Timer | None = None
         self._led_at = runtime.monotonic()
@@ -148,7 +151,7 @@ class Feeds:
         if request.pair is not None and self.is_book and request.pair not in self._pairs():
             raise FeedNotFound("unknown_pair", f"this group has no pair {request.pair}")
 
-    def subscribe(self, connection: ClientConnection, request: FeedRequest) -> Subscription:
+    def subscribe(self, connection: SubscriberConnection, request: FeedRequest) -> Subscription:
         """Send a feed to ``connection`` until it is closed. Raises what ``check`` raises."""
         self.check(request, connection.role)
         self._follow_state()
@@ -177,22 +180,12 @@ class Feeds:
 
     def unsubscribe(self, subscription: Subscription) -> None:
         """Remove a subscriber. Does nothing if it was removed already."""
-        view, subscription.view = subscription.view, None
-        if view is None:
-            return
+        self._live.pop(subscription, None)
         self._behind.pop(subscription, None)
-        key = view.key
-        live = self._live.get(key)
-        if live is not None:
-            live.pop(subscription, None)
-            if not live:
-                del self._live[key]
-        self._subscribers[key] -= 1
-        if not self._subscribers[key]:
-            del self._subscribers[key], self._views[key]
-        if not self._subscribers and self._marking is not None:
+        if not self._live and not self._behind and self._marking is not None:
             self._marking.cancel()
             self._marking = None
+            self._packets.clear()
 
     def subscribers(self) -> list[SubscriberStatistics]:
         last = self.recent.last
@@ -201,8 +194,8 @@ class Feeds:
                 each.key.principal,
                 each.key.kind,
                 each.key.pair,
-                each.live,
-                last - (self._live_at if each.live else min(last, each.position[0] - 1)),
+                each in self._live,
+                max(0, last + 1 - each.position[0]),
                 each.connection.queued_bytes,
                 each.frames,
             )
@@ -211,6 +204,7 @@ class Feeds:
 
     def close(self, reason: str = "going_away") -> None:
         """Disconnect all subscribers. Each gets a last MARK, so that it can resume at another node."""
+        self._serve_live()
         self._mark_all()
         self._disconnect_all(reason)
 
@@ -218,8 +212,10 @@ class Feeds:
         for subscription in self._subscriptions():
             self.unsubscribe(subscription)
             subscription.connection.close(reason)
-        if self._paced is not None:
-            self._paced.cancel()
+        for timer in (self._paced, self._pause):
+            if timer is not None:
+                timer.cancel()
+        self._paced = self._pause = None
 
     # --- changes of the group -----------------------------------------------------------------------------------------
 
@@ -228,7 +224,7 @@ class Feeds:
             self._disconnect_all("stopped")
             self.recent.restart(applied.log_index)
             self._live_at = self.recent.last
-        if self._subscribers:
+        if self._live or self._behind:
             self._before_recording(applied)
             if self._spans is not None and self._live and applied.metadata is not None:
                 self._spans.begin(applied)
@@ -241,7 +237,8 @@ class Feeds:
         if self._unsent * EVENT_BYTES * 2 > self.options.retained_bytes or indexes * 2 > self.options.retained_entries:
             self._serve_live()
             self._unsent = len(applied.events)
-        self._schedule()
+        if self._pause is None:
+            self._schedule()
 
     def _on_change(self) -> None:
         replica = self._group.replica
@@ -261,9 +258,9 @@ class Feeds:
         if replica.state.index == self.recent.last:
             return  # no events are missing
         self.recent.restart(replica.state.index + 1)
+        self._packets.clear()
         for subscription in self._subscriptions():
-            if subscription.live:
-                self._fall_behind(subscription, self._live_at + 1)
+            self._fall_behind(subscription)
             if subscription.position < (self.recent.first, 0):
                 self._end_with_gap(subscription)
         self._live_at = self.recent.last
@@ -277,90 +274,86 @@ class Feeds:
 
     def _serve(self) -> None:
         self._is_scheduled = False
-        self._serve_live()
+        if self._pause is None and self.recent.last > self._live_at:
+            began, events = self._runtime.monotonic(), self._unsent
+            self._serve_live()
+            pause = min((self._runtime.monotonic() - began) * PAUSE_FACTOR, MAX_PAUSE_SECONDS)
+            if pause and events < MANY_EVENTS:
+                self._pause = self._runtime.call_later(pause, self._end_pause)
         if self._behind:
             self._serve_behind()
 
     def _serve_live(self) -> None:
-        """Send the new entries to all live subscribers.
-
-        A large entry with many views could block the node for long. Subscribers that are not served within
-        ``live_slice`` are behind from then on.
-        """
-        recent, frames = self.recent, self.statistics.frames
-        if self._live and recent.last > self._live_at:
-            until = self._runtime.monotonic() + self.options.live_slice
-            for entry in recent.after(self._live_at + 1):
-                rows = EntryRows(entry)
-                for key in list(self._live):
-                    if self._runtime.monotonic() > until:
-                        for subscription in list(self._live[key]):
-                            self._fall_behind(subscription, entry.log_index)
-                        continue
-                    for frame in self._views[key].frames(rows):
-                        for subscription in list(self._live.get(key, ())):
-                            self._send(subscription, frame.data)
-        self._live_at = recent.last
-        self._unsent = 0
+        """Run a round: send the new entries to the live subscribers. Those that don't get all of them fall behind."""
+        frames = self.statistics.frames
+        self._live_at, self._unsent = self.recent.last, 0
+        until = self._runtime.monotonic() + self.options.live_slice
+        for subscription in list(self._live):
+            if self._runtime.monotonic() <= until:
+                self._send_missing(subscription, until)
+            if subscription.position[0] <= self._live_at:
+                self._fall_behind(subscription)
         if self._spans is not None:
             self._spans.end(self.statistics.frames - frames)
 
     def _serve_behind(self) -> None:
         """Serve the subscribers that are behind in turn, until the time slice is over."""
         until = self._runtime.monotonic() + self.options.slice
-        must_read = False
         for subscription in list(self._behind):
             if subscription.position < (self.recent.first, 0):
                 self.statistics.slow_consumers += 1
                 self.unsubscribe(subscription)
                 subscription.connection.close("slow_consumer")
-            elif self._catch_up(subscription, until):
-                must_read = True
+                continue
+            self._send_missing(subscription, until)
+            if subscription in self._behind:
+                del self._behind[subscription]
+                is_live = subscription.position == (self._live_at + 1, 0)
+                (self._live if is_live else self._behind)[subscription] = None
             if self._runtime.monotonic() > until:
                 self._schedule()
                 break
-        if must_read and self._paced is None:
-            self._paced = self._runtime.call_later(self.options.paced, self._end_pace)
 
-    def _catch_up(self, subscription: Subscription, until: float) -> bool:
-        """Send a subscriber what it has missed. Return True if it must read before it gets more."""
-        view, (index, ordinal) = subscription.view, subscription.position
-        if view is None:
-            return False
-        for entry in self.recent.after(index):
-            for frame in view.frames_from(EntryRows(entry), ordinal if entry.log_index == index else 0):
-                if subscription.connection.queued_bytes > self.options.ahead_bytes:
-                    return True
-                if not self._send(subscription, frame.data):
-                    return False
-                subscription.position = frame.next
-            subscription.position = (entry.log_index + 1, 0)
+    def _send_missing(self, subscription: Subscription, until: float) -> None:
+        """Send a subscriber the events up to the last round. Stop at the time ``until``, or when it must read first."""
+        while subscription.position[0] <= self._live_at and self._has_room(subscription):
+            packets = self._packets.packets(subscription.view, subscription.position, self._live_at)
+            for number, packet in enumerate(packets):
+                if (number and not self._has_room(subscription)) or not self._send(subscription, packet):
+                    return
             if self._runtime.monotonic() > until:
-                self._behind[subscription] = self._behind.pop(subscription)  # move it to the end of the queue
-                return False
-        if subscription.position <= (self.recent.last + 1, 0):
-            del self._behind[subscription]
-            subscription.live = True
-            self._live.setdefault(subscription.key.shared(), {})[subscription] = None
+                return
+
+    def _has_room(self, subscription: Subscription) -> bool:
+        """Return whether a subscriber has read enough to get more. If not, check again later."""
+        if subscription.connection.queued_bytes <= self.options.ahead_bytes:
+            return True
+        if self._paced is None:
+            self._paced = self._runtime.call_later(self.options.paced, self._end_pace)
         return False
+
+    def _end_pause(self) -> None:
+        self._pause = None
+        self._schedule()
 
     def _end_pace(self) -> None:
         self._paced = None
         self._schedule()
 
-    def _send(self, subscription: Subscription, frame: bytes) -> bool:
-        subscription.frames += 1
-        self.statistics.frames += 1
-        self.statistics.bytes += len(frame)
-        if subscription.connection.send(frame):
-            return True
-        self.statistics.slow_consumers += 1
-        self.unsubscribe(subscription)
-        return False
+    def _send(self, subscription: Subscription, packet: Packet) -> bool:
+        if packet.frames and not subscription.connection.send_packet(packet):
+            self.unsubscribe(subscription)
+            return False
+        subscription.position = packet.next
+        subscription.frames += len(packet.frames)
+        self.statistics.frames += len(packet.frames)
+        self.statistics.bytes += packet.size
+        return True
 
     def _send_frame(self, subscription: Subscription, kind: FeedFrameKind, *fields: object) -> bool:
-        frame = pack_feed_frame(kind, *fields)
-        return self._send(subscription, feed_text(frame) if subscription.key.text else frame)
+        text = subscription.key.text
+        frame = encode_feed_frame(kind, *fields, text=text)
+        return self._send(subscription, Packet([frame], subscription.position, text))
 
     def _send_levels(self, subscription: Subscription) -> None:
         """Send all price levels. This node has applied exactly the entries before the subscriber's position."""
@@ -381,27 +374,20 @@ class Feeds:
     # --- subscribers --------------------------------------------------------------------------------------------------
 
     def _add(self, subscription: Subscription) -> None:
-        key = subscription.key.shared()
-        if key not in self._views:
-            self._views[key] = FeedView(key, self.is_book, self._as_text if key.text else _unchanged)
-        subscription.view = self._views[key]
-        self._subscribers[key] = self._subscribers.get(key, 0) + 1
         self._behind[subscription] = None
         if self._marking is None:
             self._led_at = self._runtime.monotonic()
             self._marking = self._runtime.call_later(self.options.mark_every, self._mark)
         self._schedule()
 
-    def _fall_behind(self, subscription: Subscription, index: int) -> None:
-        """Mark a live subscriber as behind. It continues from the log index ``index``."""
-        subscription.live = False
-        subscription.position = (index, 0)
-        self._live.pop(subscription.key.shared(), None)
-        self._behind[subscription] = None
-        self._schedule()
+    def _fall_behind(self, subscription: Subscription) -> None:
+        if subscription in self._live:
+            del self._live[subscription]
+            self._behind[subscription] = None
+            self._schedule()
 
     def _subscriptions(self) -> list[Subscription]:
-        return [*self._behind, *(subscription for live in self._live.values() for subscription in live)]
+        return [*self._behind, *self._live]
 
     def _mark(self) -> None:
         self._marking = self._runtime.call_later(self.options.mark_every, self._mark)
@@ -415,20 +401,11 @@ class Feeds:
             self._mark_all()
 
     def _mark_all(self) -> None:
-        self._serve_live()
         for subscription in self._subscriptions():
-            index = self._live_at + 1 if subscription.live else subscription.position[0]
-            self._send_frame(subscription, FeedFrameKind.MARK, index)
+            self._send_frame(subscription, FeedFrameKind.MARK, subscription.position[0])
 
     def _pairs(self) -> Sequence[str]:
         return [pair.pair for pair in self._group.machine.query(Pairs())]
-
-    def _as_text(self, frame: bytes) -> bytes:
-        return feed_text(frame, self.is_book)
-
-
-def _unchanged(frame: bytes) -> bytes:
-    return frame
 
 
 class _FillSpans:

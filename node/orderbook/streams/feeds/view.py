@@ -1,4 +1,4 @@
-"""What a subscriber may see of a log entry, and the frames that contain it.
+"""What a subscriber may see of the log, and the frames that contain it.
 
 ======  ================  ===========================================  ==========================
 feed    admin             trader                                       observer
@@ -14,7 +14,8 @@ public.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from functools import cached_property
 from typing import NamedTuple
 
 from orderbook.book.constants import FILL
@@ -23,14 +24,13 @@ from orderbook.book.levels import level_changes
 from orderbook.book.visibility import private
 from orderbook.roles import Role
 from orderbook.state_machine import Event
-from orderbook.streams.feeds.frames import FeedFrameKind, FeedKind, pack_feed_frame
+from orderbook.streams.feeds.frames import FeedFrameKind, FeedKind, encode_feed_frame
+from orderbook.streams.feeds.market_data import EventSequence
 from orderbook.streams.feeds.recent_events import AppliedEvents
 
 Rows = list[tuple[int, Event]]  # events with their ordinals
-Encode = Callable[[bytes], bytes]
-MAX_CACHED_BYTES = 256 << 10
+RowsByIndex = dict[int, Rows]  # in the order of the log
 MAX_ROWS = 1000  # events in a frame; an entry with more needs several frames
-_FRAME_OVERHEAD = 64  # bytes that a cached frame takes in addition to its data
 
 _PAIR_POSITIONS = {kind: view._fields.index("pair") for kind, view in VIEWS.items() if "pair" in view._fields}
 
@@ -55,107 +55,93 @@ class Frame(NamedTuple):
     """An encoded frame, and the sequence to resume from after it."""
 
     data: bytes
-    next: tuple[int, int]
+    next: EventSequence
 
 
-Frames = tuple[Frame, ...]
+class Excerpt:
+    """The events from the sequence ``start`` until before ``next``. Work that several views need is done once."""
 
-
-class EntryRows:
-    """The events of one entry, selected for the views. Selections that several views need are computed once."""
-
-    def __init__(self, entry: AppliedEvents) -> None:
-        self.entry = entry
-        self._by_trader: dict[str, Rows] | None = None
-        self._fills: Rows | None = None
-
-    @property
-    def all(self) -> Rows:
-        return list(enumerate(self.entry.events))
-
-    @property
-    def fills(self) -> Rows:
-        if self._fills is None:
-            self._fills = [row for row in enumerate(self.entry.events) if row[1][0] == FILL]
-        return self._fills
-
-    def of(self, trader: str) -> Rows:
-        """Return the events of the trader's orders, and those for everyone."""
-        if self._by_trader is None:
-            self._by_trader = {}
-            for row in enumerate(self.entry.events):
-                for owner in traders_of(row[1]) or ("",):
-                    self._by_trader.setdefault(owner, []).append(row)
-        own, common = self._by_trader.get(trader, []), self._by_trader.get("", [])
-        return sorted(own + common) if own and common and trader else own or common
-
-
-class FeedView:
-    """Encodes entries for all subscribers with the same ``ViewKey``. An entry is encoded once for all of them."""
-
-    def __init__(self, key: ViewKey, is_book: bool, encode: Encode) -> None:
-        self.key = key
-        self.encoded = 0  # entries, for statistics
+    def __init__(self, entries: list[AppliedEvents], start: EventSequence, next: EventSequence, is_book: bool) -> None:
+        self.next = next
         self._is_book = is_book
-        self._encode = encode
-        self._cache: dict[int, Frames] = {}  # by log index; for subscribers that catch up
-        self._cached_bytes = 0
+        self._times = {entry.log_index: entry.time_ms for entry in entries}
+        self._rows: RowsByIndex = {entry.log_index: list(enumerate(entry.events)) for entry in entries}
+        index, ordinal = start
+        if index in self._rows:
+            del self._rows[index][:ordinal]
+        self._anonymous_fills: dict[ViewKey, dict[int, list[Frame]]] = {}
 
-    def frames(self, rows: EntryRows) -> Frames:
-        """Return the frames of an entry. There are none if the subscribers may see nothing of it."""
-        index = rows.entry.log_index
-        if index in self._cache:
-            return self._cache[index]
-        frames = self._frames_of(rows, 0)
-        self._cache[index] = frames
-        self._cached_bytes += _size(frames)
-        while self._cached_bytes > MAX_CACHED_BYTES:
-            self._cached_bytes -= _size(self._cache.pop(next(iter(self._cache))))
-        return frames
-
-    def frames_from(self, rows: EntryRows, ordinal: int) -> Frames:
-        """Return the frames of an entry without the events before ``ordinal``."""
-        return self._frames_of(rows, ordinal) if ordinal else self.frames(rows)
-
-    def _frames_of(self, rows: EntryRows, ordinal: int) -> Frames:
-        visible = self._visible(rows)
-        if ordinal:
-            visible = [row for row in visible if row[0] >= ordinal]
-        index, time_ms = rows.entry.log_index, rows.entry.time_ms
-        if self.key.kind is FeedKind.BOOK:
-            changes = net_changes((row[1] for row in visible), self.key.pair)
-            if not changes:
-                return ()
-            self.encoded += 1
-            packed = pack_feed_frame(FeedFrameKind.LEVELS, index, time_ms, changes)
-            return (Frame(self._encode(packed), (index + 1, 0)),)
-        self.encoded += bool(visible)
-        frames = []
-        for start in range(0, len(visible), MAX_ROWS):
-            part, more = visible[start : start + MAX_ROWS], start + MAX_ROWS < len(visible)
-            packed = pack_feed_frame(FeedFrameKind.EVENTS, index, time_ms, part, more)
-            frames.append(Frame(self._encode(packed), (index, part[-1][0] + 1) if more else (index + 1, 0)))
-        return tuple(frames)
-
-    def _visible(self, rows: EntryRows) -> Rows:
-        kind, pair, principal, role, _ = self.key
-        if kind is FeedKind.BOOK or (kind is FeedKind.EVENTS and role == Role.ADMIN):
-            visible = rows.all
-        elif kind is FeedKind.FILLS:
-            visible = rows.fills
-            if role != Role.ADMIN:
-                visible = [(ordinal, _fill_for(event, principal)) for ordinal, event in visible]
-        elif role == Role.TRADER:
-            visible = _filtered(rows.of(principal), lambda event: private(event, principal))
+    def frames(self, view: ViewKey) -> Iterable[Frame]:
+        """Return the frames for a view. There are none if its subscribers may see nothing."""
+        if view.kind is FeedKind.BOOK:
+            return self._level_frames(view)
+        if view.role != Role.TRADER:
+            by_index = self._encode(view, self._rows)
+        elif view.kind is FeedKind.FILLS:
+            by_index = self._fills_of_trader(view)
         else:
-            visible = _filtered(rows.all, public)
+            by_index = self._encode(view, self._rows_of_trader(view.principal))
+        return [frame for frames in by_index.values() for frame in frames]
+
+    def _level_frames(self, view: ViewKey) -> list[Frame]:
+        changes = net_changes((event for rows in self._rows.values() for _, event in rows), view.pair)
+        if not changes:
+            return []
+        index = max(self._rows)
+        data = encode_feed_frame(FeedFrameKind.LEVELS, index, self._times[index], changes, text=view.text)
+        return [Frame(data, (index + 1, 0))]
+
+    def _fills_of_trader(self, view: ViewKey) -> dict[int, list[Frame]]:
+        """Encode only the entries that concern the trader. For the others, use the frames of an observer."""
+        observer = view._replace(principal="", role=Role.OBSERVER)
+        if observer not in self._anonymous_fills:
+            self._anonymous_fills[observer] = self._encode(observer, self._rows)
+        own = {index: self._rows[index] for index in self._by_trader.get(view.principal, ())}
+        return self._anonymous_fills[observer] | self._encode(view, own)
+
+    def _rows_of_trader(self, trader: str) -> RowsByIndex:
+        """Return the events of the trader's orders, and those for everyone."""
+        own, common = self._by_trader.get(trader, {}), self._by_trader.get("", {})
+        if not (own and common and trader):
+            return own or common
+        return {index: sorted(own.get(index, []) + common.get(index, [])) for index in sorted(own | common)}
+
+    @cached_property
+    def _by_trader(self) -> dict[str, RowsByIndex]:
+        by_trader: dict[str, RowsByIndex] = {}
+        for index, rows in self._rows.items():
+            for row in rows:
+                for owner in traders_of(row[1]) or ("",):
+                    by_trader.setdefault(owner, {}).setdefault(index, []).append(row)
+        return by_trader
+
+    def _encode(self, view: ViewKey, by_index: RowsByIndex) -> dict[int, list[Frame]]:
+        return {
+            index: list(self._event_frames(index, visible, view.text))
+            for index, rows in by_index.items()
+            if (visible := self._visible(view, rows))
+        }
+
+    def _event_frames(self, index: int, rows: Rows, text: bool) -> Iterator[Frame]:
+        for start in range(0, len(rows), MAX_ROWS):
+            part, more = rows[start : start + MAX_ROWS], start + MAX_ROWS < len(rows)
+            fields = (index, self._times[index], part, more)
+            data = encode_feed_frame(FeedFrameKind.EVENTS, *fields, text=text, is_book=self._is_book)
+            yield Frame(data, (index, part[-1][0] + 1) if more else (index + 1, 0))
+
+    def _visible(self, view: ViewKey, rows: Rows) -> Rows:
+        kind, pair, principal, role, _ = view
+        if kind is FeedKind.FILLS:
+            rows = [row for row in rows if row[1][0] == FILL]
+            if role != Role.ADMIN:
+                rows = [(ordinal, _fill_for(event, principal)) for ordinal, event in rows]
+        elif role == Role.TRADER:
+            rows = _filtered(rows, lambda event: private(event, principal))
+        elif role != Role.ADMIN:
+            rows = _filtered(rows, public)
         if pair is None or not self._is_book:
-            return visible
-        return [row for row in visible if concerns(row[1], pair)]
-
-
-def _size(frames: Frames) -> int:
-    return _FRAME_OVERHEAD + sum(len(frame.data) for frame in frames)
+            return rows
+        return [row for row in rows if concerns(row[1], pair)]
 
 
 def _filtered(rows: Rows, view: Callable[[Event], Event | None]) -> Rows:

@@ -18,6 +18,7 @@ from orderbook.sessions.envelope import EntryType, Header, encode_request, stamp
 from orderbook.state_machine import Event
 from orderbook.storage import Identity
 from orderbook.streams.feeds.frames import FeedFrameKind, FeedKind, FeedRequest, unpack_feed_frame
+from orderbook.streams.feeds.packets import Packet
 from orderbook.streams.feeds.publisher import FeedOptions, Feeds, Subscription
 from orderbook.tracing import Tracer
 from unit.groups.virtual_runtime import VirtualRuntime
@@ -156,7 +157,7 @@ class LogNode:
 
 
 class Reader:
-    """A ``ClientConnection`` that keeps all frames. Its queue of ``room`` bytes fills unless it is ``reading``."""
+    """A connection that keeps all frames. Its queue of ``room`` bytes fills unless it is ``reading``."""
 
     subscription: Subscription
     feeds: Feeds
@@ -168,7 +169,12 @@ class Reader:
         self.reading = True
         self.reason: str | None = None
         self.data: list[bytes] = []
+        self.packets: list[Packet] = []
         self._room = room
+
+    def send_packet(self, packet: Packet) -> bool:
+        self.packets.append(packet)
+        return all(map(self.send, packet.frames))
 
     def send(self, data: bytes) -> bool:
         if self.reason is not None:

@@ -277,7 +277,7 @@ async def test_the_token_advances_with_invisible_events(nodes):
     await until(lambda: feed.token == ResumeToken(INCARNATION, (3, 0)))
 
 
-async def test_a_slow_reader_is_disconnected_and_misses_nothing(nodes):
+async def test_a_slow_reader_falls_behind_and_misses_nothing(nodes):
     source = nodes.source(max_queued=3_000)
     feed = nodes.feed(source=source, ahead=5, start=(0, 0))
     quick = nodes.feed(start=(0, 0))
@@ -285,9 +285,8 @@ async def test_a_slow_reader_is_disconnected_and_misses_nothing(nodes):
         nodes.do(ask(number, 300))
         await asyncio.sleep(0)
     assert [event.sequence for event in await take(quick, 200)] == [row[0] for row in nodes.logged()[:200]]
-    assert sum(node.feeds.statistics.slow_consumers for node in nodes.by_name.values()) > 0
+    assert any(each.lag > 100 for node in nodes.by_name.values() for each in node.feeds.subscribers())
     assert [(e.sequence, e.fields) for e in await take(feed, 201)] == nodes.logged()
-    assert feed.statistics.connections > 1
     assert quick.statistics.connections == 1
 
 

@@ -51,35 +51,61 @@ def test_a_feed_can_start_at_the_beginning_of_the_log(node):
 def test_an_entry_is_encoded_once_for_each_view(node):
     readers = [node.listen(role=Role.OBSERVER, principal=f"o{n}") for n in range(5)]
     readers += [node.listen(role=Role.ADMIN, principal=f"a{n}") for n in range(5)]
-    views = {id(reader.subscription.view): reader.subscription.view for reader in readers}
-    assert len(views) == 2
+    node.do(ask(1, 300))
+    assert len({reader.packets[-1] for reader in readers}) == 2
+
+
+def test_subscribers_that_resume_at_different_sequences_share_packets(node):
     for number in range(1, 11):
         node.do(ask(number, 300))
-    assert [view.encoded for view in views.values()] == [10, 10]
+    first, earlier = node.listen(start=(6, 0)), node.listen(start=(3, 0))
+    assert earlier.packets[-1] is first.packets[-1]
+    assert (first.rows(), earlier.rows()) == (logged(node, (6, 0)), logged(node, (3, 0)))
 
 
-def test_resuming_subscribers_share_encoded_entries(node):
-    for number in range(1, 11):
-        node.do(ask(number, 300))
-    reader = node.listen(start=(3, 0))
-    before = reader.subscription.view.encoded
-    others = [node.listen(start=(3, 0)) for _ in range(5)]
-    assert reader.subscription.view.encoded == before
-    assert all(other.rows() == reader.rows() for other in others)
-
-
-def test_only_the_newest_frames_are_cached(node, monkeypatch):
-    monkeypatch.setattr("orderbook.streams.feeds.view.MAX_CACHED_BYTES", 1_000)
+def test_only_the_newest_packets_are_cached(node, monkeypatch):
+    monkeypatch.setattr("orderbook.streams.feeds.packets.MAX_CACHED_BYTES", 5_000)
+    live = node.listen()
     for number in range(1, 31):
         node.do(ask(number, 300))
-    node.listen()
-    reader = node.listen(start=(2, 0))
-    view = reader.subscription.view
-    assert view.encoded == 30
-    assert node.listen(start=(27, 0)).rows() == logged(node, (27, 0))
-    assert view.encoded == 30
-    assert node.listen(start=(2, 0)).rows() == reader.rows() == logged(node, (2, 0))
-    assert view.encoded > 50
+    assert node.listen(start=(30, 0)).packets[1:] == live.packets[-2:]
+    late = node.listen(start=(2, 0))
+    assert late.packets[1] is not live.packets[1]
+    assert late.rows() == live.rows() == logged(node, (2, 0))
+
+
+def test_entries_that_are_applied_during_a_pause_are_sent_in_one_packet(node, monkeypatch):
+    reader = node.listen()
+    send_packet = reader.send_packet
+
+    def send_slowly(packet) -> bool:
+        node.runtime.now += 0.005
+        return send_packet(packet)
+
+    monkeypatch.setattr(reader, "send_packet", send_slowly)
+    for number in range(1, 11):
+        node.do(ask(number, 300))
+    assert len(reader.rows()) == 1
+    joined = node.listen(FeedKind.BOOK, pair=PAIR)
+    node.do(ask(11, 300))
+    node.runtime.advance(0.1)
+    assert [len(packet.frames) for packet in reader.packets[1:]] == [1, 10]
+    assert reader.rows() == logged(node, (2, 0))
+    assert [frame[3] for frame in joined.frames()[1:]] == [[[300, 100, 10]], [[PAIR, 2, 300, 10, 1]]]
+
+
+def test_a_subscriber_of_the_book_that_is_behind_gets_the_sum_of_the_changes(node):
+    for number in range(1, 11):
+        node.do(ask(number, 300))
+    (frame,) = node.listen(FeedKind.BOOK, start=(2, 0)).frames(FeedFrameKind.LEVELS)
+    assert (frame[1], frame[3]) == (node.index, [[PAIR, 2, 300, 100, 10]])
+
+
+def test_traders_share_the_frames_of_fills_that_are_not_theirs(node):
+    carol, dave, bob = (node.listen(FeedKind.FILLS, principal=n, role=Role.TRADER) for n in ("carol", "dave", "bob"))
+    node.do(ask(1, 300), bid(2, 300))
+    assert carol.data[-1] is dave.data[-1]
+    assert [reader.rows()[0][1][11:] for reader in (carol, bob)] == [("", ""), ("bob", "")]
 
 
 def test_a_feed_can_be_resumed_within_a_large_entry(node):
@@ -260,15 +286,24 @@ def test_marks_contain_the_position_also_without_visible_events(node):
     assert reader.frames(FeedFrameKind.MARK)[-1] == [FeedFrameKind.MARK, node.index + 1]
 
 
-def test_only_the_live_subscriber_that_does_not_read_is_disconnected(node):
+def test_a_subscriber_that_stops_reading_falls_behind_and_delays_no_other(node):
+    node = LogNode(node.log, FeedOptions(ahead_bytes=1_000))
+    node.follow()
     slow, other = node.listen(room=2_000), node.listen()
     slow.reading = False
     for number in range(1, 101):
         node.do(ask(number, 300))
-    assert slow.reason == "slow_consumer"
     assert other.rows() == logged(node, (2, 0))
-    assert node.feeds.statistics.slow_consumers == 1
-    assert len(node.feeds.subscribers()) == 1
+    assert [subscriber.live for subscriber in node.feeds.subscribers()] == [False, True]
+    slow.reading, slow.queued_bytes = True, 0
+    node.runtime.advance(0.1)
+    assert (slow.reason, slow.rows()) == (None, other.rows())
+
+
+def test_a_subscriber_with_a_closed_connection_is_removed(node):
+    node.listen().close("closed")
+    node.do(ask(1, 300))
+    assert node.feeds.subscribers() == []
 
 
 def test_a_subscriber_that_is_behind_gets_no_more_than_it_reads(node):
@@ -297,6 +332,7 @@ def test_subscribers_that_are_behind_are_served_in_turn(node, monkeypatch):
     for number in range(1, 31):
         node.do(ask(number, 300))
     monkeypatch.setattr(node.runtime, "monotonic", slow_clock)
+    monkeypatch.setattr("orderbook.streams.feeds.packets.EXCERPT_EVENTS", 1)
     monkeypatch.setattr(node, "_run", lambda: None)
     readers = [node.listen(start=(2, 0)) for _ in range(3)]
     slices = 0
