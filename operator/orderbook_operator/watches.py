@@ -229,6 +229,8 @@ class Watches:
 
         def here(function: Callable[..., None]) -> Callable[..., None]:
             def call(*arguments: Any) -> None:
+                if stop.is_set():  # a watch that missed its cancellation must not report on its successor
+                    return
                 with suppress(RuntimeError):  # the loop is closed: the process ends
                     loop.call_soon_threadsafe(function, *arguments)
 
@@ -246,13 +248,14 @@ class Watches:
 
         threading.Thread(target=work, name="watches", daemon=True).start()
         end = asyncio.wrap_future(ended)
+        signs_of_end = (end, asyncio.wrap_future(ending))
         try:
-            await asyncio.wait((end,), timeout=START_SECONDS)
+            is_ending, _ = await asyncio.wait(signs_of_end, timeout=START_SECONDS, return_when=asyncio.FIRST_COMPLETED)
             # A kind that an API server didn't list when kopf started is never watched.
             missed = {plural for place in self._places.values() for plural in place.unanswered}
-            if missed and not end.done():
+            if missed and not is_ending:
                 return f"no {', '.join(sorted(missed))} were asked for within {START_SECONDS:g} s"
-            await asyncio.wait((end, asyncio.wrap_future(ending)), return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait(signs_of_end, return_when=asyncio.FIRST_COMPLETED)
             await asyncio.wait((end,), timeout=END_SECONDS)
             return end.result() if end.done() else "kopf ended"
         finally:

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import json
+import threading
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 from random import Random
 from typing import Any
 
+import kopf
 import pytest
 import pytest_asyncio
 
@@ -180,12 +182,25 @@ async def test_a_token_that_has_expired_is_read_again(
         await until(lambda: not opened.why_broken())
 
 
-async def test_the_watches_restart_when_kopf_exits(server: ApiServer, cluster: Cluster, woken: Woken) -> None:
+async def test_the_watches_restart_when_kopf_fails_even_if_it_never_exits(
+    server: ApiServer, cluster: Cluster, woken: Woken, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    run_kopf, released = kopf.operator, threading.Event()
+
+    async def run_and_hang(**options: Any) -> None:
+        try:
+            await run_kopf(**options)
+        finally:
+            released.wait(60)
+
+    monkeypatch.setattr("orderbook_operator.watches.END_SECONDS", 0.1)
+    monkeypatch.setattr(kopf, "operator", run_and_hang)
     async with watching(cluster, woken, "trading") as opened:
         await until(lambda: not opened.why_broken())
-        server.end_watches({"type": "ERROR", "object": {"code": 500, "message": "the test says so"}})
-        await until(lambda: "the test says so" in opened.why_broken())
+        server.end_watches({"type": "ERROR", "object": {"code": 500, "message": "a fault of the test"}})
+        await until(opened.why_broken)
         await until(lambda: not opened.why_broken())
+    released.set()
 
 
 async def test_a_missing_crd_is_reported_until_it_is_restored(
