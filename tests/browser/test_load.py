@@ -7,6 +7,7 @@ measured rates are printed; only their order of magnitude is asserted.
 from __future__ import annotations
 
 import asyncio
+from itertools import count
 from pathlib import Path
 from typing import Any
 
@@ -24,7 +25,7 @@ from process.processes import running_group
 pytestmark = needs_chromium
 COMMANDS_PER_SECOND = 14_000  # about 10,000 level changes, because some cancel out within an entry
 BATCH = 20
-CHANGES = 30_000  # applied by the page before it is checked
+BATCHES = 2_000  # a fixed number, so that a slow browser doesn't get more to do
 PACE, PACE_SECONDS = 10_000, 5
 
 WATCH = """() => {
@@ -68,17 +69,20 @@ async def test_the_page_follows_a_real_node_under_heavy_load(tmp_path: Path) -> 
         pair = await exchange.pair()
         await exchange.place(pair, "bid", 1, 1)
         stream = OrderStream(running.runtime, running.http, running.group.addresses())
-        trader = PacedTrader(running.runtime, stream, OrderFlow(1, pairs=[pair]), BATCH, lambda *_answer: None)
-        ended = asyncio.Event()
+        ended, answers = asyncio.Event(), count(1)
+
+        def answered(*_answer: object) -> None:
+            if next(answers) == BATCHES:
+                ended.set()
+
+        trader = PacedTrader(running.runtime, stream, OrderFlow(1, pairs=[pair]), BATCH, answered)
         try:
             async with shown(browser, exchange.page_of(pair)) as page:
                 await is_live(page)
-                sending = asyncio.create_task(trader.run(BATCH / COMMANDS_PER_SECOND, ended))
                 await page.evaluate(WATCH)
-                figures = await measured(page, CHANGES)
-                ended.set()
-                await sending
+                await trader.run(BATCH / COMMANDS_PER_SECOND, ended)
                 await exchange.shows_the_book(page, pair)
+                figures = await measured(page, 1)
                 restarts = await page.evaluate("orderBookPage.market.feeds.map((feed) => feed.restarts)")
         finally:
             ended.set()

@@ -46,7 +46,7 @@ async def test_the_page_follows_the_permissions_of_the_token(tmp_path: Path) -> 
             for panel in ("#middle", "#tape-empty", "#fills-empty", "#own-empty", "#price-chart", "#depth-chart"):
                 await has_text(page, panel, "Visible with a valid token only.")
             await use(page, "no token")
-            await has_text(page, "#token-error", "This is no token")
+            await has_text(page, "#token-error", "This is not a token")
             await page.keyboard.press("Escape")
             await use(page, Minter("trading").token("trader", "eve"))
             await has_text(page, "#state", "The token was rejected")

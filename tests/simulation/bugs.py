@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import errno
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any, NamedTuple
 
@@ -212,7 +213,14 @@ def accept_a_damaged_snapshot(patch: Patch) -> None:
     def crc_of_nothing(data: Any, crc: int = 0) -> int:
         return 0
 
+    restore = ReplicatedState.restore
+
+    def restore_what_can_be_read(self: ReplicatedState, chunks: Any) -> Iterator[None]:
+        with suppress(ValueError):
+            yield from restore(self, chunks)
+
     patch.setattr(snapshot_file, "crc32", crc_of_nothing)
+    patch.setattr(ReplicatedState, "restore", restore_what_can_be_read)  # the second check, by the state hash
 
 
 def let_a_learner_vote(patch: Patch) -> None:
@@ -395,7 +403,7 @@ BUGS: dict[Callable[[Patch], None], Hunt] = {
     say_unavailable_for_what_may_be_in_a_log: USUAL,
     skip_the_sync_of_whole_files: USUAL,
     accept_a_torn_record: USUAL,
-    accept_a_damaged_snapshot: Hunt(150, {}, ("damage_a_snapshot",)),
+    accept_a_damaged_snapshot: Hunt(50, {}, ("damage_a_snapshot",)),
     let_a_learner_vote: USUAL,
     lose_a_queue_place_in_a_snapshot: USUAL,
     resume_one_event_late: USUAL,

@@ -10,10 +10,11 @@ from simulation.bugs import BUGS, row_of
 @pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.__name__)
 def test_the_simulator_finds(bug, monkeypatch):
     bug(monkeypatch)
-    for world in BUGS[bug].worlds():
+    for tried, world in enumerate(BUGS[bug].worlds(), 1):
         try:
             world.run()
-        except Exception:  # noqa: BLE001 - any failure counts
+        except Exception as error:  # noqa: BLE001 - any failure counts
+            print(f"found after {tried} seeds: {error!r:.200}")
             return
     pytest.fail(f"not found within {BUGS[bug].seeds} seeds")
 

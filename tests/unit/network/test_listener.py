@@ -255,7 +255,7 @@ async def test_a_client_that_does_not_read_is_disconnected() -> None:
     scene = Scene(unread_seconds=0.2)
     client = socket.create_connection(("127.0.0.1", await scene.open()))
     client.sendall(b"x")
-    await until(lambda: scene.protocols, "it is handed over")
+    await until(lambda: scene.protocols and scene.protocols[0].is_open, "it is handed over")
     scene.protocols[0].transport.write(bytes(64 << 20))
     await until(lambda: scene.protocols[0].is_lost, "the kernel closes the connection")
     client.close()

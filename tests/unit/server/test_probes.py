@@ -81,7 +81,7 @@ async def test_a_member_that_has_to_catch_up_is_not_ready(
     await members.begin("a")
     group = probes.health.group = members.groups["a"]
     assert group.replica is not None
-    monkeypatch.setattr(group.replica.state, "index", group.replica.state.index - 1)
+    monkeypatch.setattr(group.replica._apply_lag, "keeps_up", lambda applied, commit: False)
     assert await probes.ask("/readyz") == "catching_up"
 
 
