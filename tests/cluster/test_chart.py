@@ -123,7 +123,7 @@ def test_an_image_can_be_named_by_its_digest() -> None:
         (("--set", "image.tag="), "/image/tag"),
         (("--set", "image.repositry=x"), "repositry"),
         (("--set", "namespaces={Desk}"), "/namespaces/0"),
-        (("--set", "serviceAccount.create=false"), "serviceAccount.name is needed"),
+        (("--set", "serviceAccount.create=false"), "serviceAccount.name is required"),
     ],
 )
 def test_an_invalid_value_is_rejected_by_name(settings: tuple[str, ...], named: str) -> None:
