@@ -124,7 +124,7 @@ class NameOwnership:
         return self._runtime.monotonic() < self._paused_until
 
     def connected(self, to_all: bool) -> None:
-        """A connection is live. ``to_all`` is set if there is one to each known peer."""
+        """A connection is live. ``to_all`` is set if each known peer has admitted one."""
         if self.owned:
             return
         if to_all:

@@ -94,6 +94,7 @@ class Link:
         self.dialled = dial > 0
         self.peer: Hello | None = None
         self.admitted = False
+        self.confirmed = False  # the peer has admitted it too; a dialler decides only after ACCEPT
         self.settled = False  # the peer owns its name
         self.silent: Link | None = None  # the live link of another process with the peer's name, if it didn't answer
         self.openings: dict[int, Opening] = {}

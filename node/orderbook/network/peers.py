@@ -374,7 +374,7 @@ class Peers:
             self.settled(link)
         else:
             self.discovery.retry_now()  # so that the other peers can refuse the name before this process owns it
-            self.names.connected(self.discovery.is_complete())
+            self.names.connected(to_all=False)
         if self._channels and link.openings and all(o.group not in self._channels for o in link.openings.values()):
             fields = {"peer": name, "address": link.remote}
             self.counts.no_common_group += 1
@@ -412,6 +412,8 @@ class Peers:
 
     def received_addresses(self, link: Link, addresses: list[tuple[str, str]]) -> None:
         self.discovery.received(link.name, addresses)
+        link.confirmed = True  # a peer sends its addresses as soon as it has admitted a link
+        self.names.connected(self.discovery.is_complete() and all(live.confirmed for live in self._live.values()))
 
     def unknown_control(self) -> None:
         self.counts.unknown_controls += 1

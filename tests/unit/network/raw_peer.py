@@ -69,6 +69,7 @@ class RawPeer:
         await self.control(ControlKind.PROVE, last, [[number, group, self.proof(group, key)]])
         kind, fields = await self.receive_control()
         assert kind == ControlKind.ACCEPT, fields
+        await self.control(ControlKind.ADDRESSES, [])
         return fields
 
     # --- receiving ----------------------------------------------------------------------------------------------------

@@ -50,6 +50,16 @@ async def test_a_process_that_dials_another_one_with_its_name_waits(members):
     assert first.peers.names.refusal == ""
 
 
+async def test_a_process_does_not_own_its_name_before_the_peer_that_dialled_it_has_decided(members):
+    one, first = await members.start("one", takeover_after=1.0), await members.start("other")
+    await members.connect(one, first)
+    second, owned = await members.start("other", takeover_after=60.0), []
+    second.peers.names._open_channels = lambda: owned.append(True)
+    one.peers.discovery.add(second.address)
+    await until(lambda: second.peers.names.refusal)
+    assert not owned
+
+
 async def test_one_of_two_processes_that_start_together_gets_all_connections(members):
     """Each process starts with one connection and closes it. A later attempt of one process reaches both members."""
     patient = {"takeover_after": 5.0, "dial_timeout": 10.0}
