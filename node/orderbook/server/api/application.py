@@ -24,7 +24,7 @@ from orderbook.server.api.access import Access, Grant, OpenAccess
 from orderbook.server.api.calls import Call, Principal, Route, Security
 from orderbook.server.api.errors import ApiError, errors_as_json, invalid, invalid_by
 from orderbook.server.api.feeds import add_relay_route, add_stream_routes
-from orderbook.server.api.fields import Parameters, count_keys
+from orderbook.server.api.fields import NoParameters, Parameters, count_keys
 from orderbook.server.api.order_stream import ORDER_STREAM_STATISTICS, order_stream
 from orderbook.server.api.request_turns import RequestTurns
 from orderbook.server.api.routes import ROUTES
@@ -43,6 +43,7 @@ from orderbook.tracing import TRACEPARENT, TRACESTATE, Context
 MAX_BODY_BYTES = 1 << 20
 BODY_SECONDS = 30.0
 IDEMPOTENCY_KEY = "Idempotency-Key"
+_NO_PARAMETERS = NoParameters()
 
 ParametersType = TypeVar("ParametersType", bound=Parameters)
 
@@ -141,6 +142,8 @@ def _dispatch(
 
 
 def _parameters(place: str, model: type[ParametersType], values: Any) -> ParametersType:
+    if not values and isinstance(_NO_PARAMETERS, model):
+        return _NO_PARAMETERS
     if isinstance(values, MultiMapping) and len(values) != len(set(values)):
         repeated = sorted(name for name in set(values) if len(values.getall(name)) > 1)
         raise invalid((f"{place}.{name[:80]}", "the parameter is repeated") for name in repeated)
@@ -172,6 +175,8 @@ def _trace_context(request: web.Request) -> Context | None:
 
 async def _read_body(request: web.Request, seconds: float) -> bytes:
     """Return the complete body. Raises ApiError after ``seconds``."""
+    if request.content.is_eof():  # the usual case, which needs no timer
+        return await request.read()
     try:
         async with asyncio.timeout(seconds):
             return await request.read()

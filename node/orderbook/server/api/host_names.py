@@ -11,6 +11,7 @@ are accepted too, because browsers always send it.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import lru_cache
 from ipaddress import ip_address
 from urllib.parse import urlsplit
 
@@ -33,6 +34,7 @@ class HostNames:
         )
 
 
+@lru_cache(maxsize=64)
 def host_of(authority: str) -> str:
     """Return the host of ``host:port``, or "" if it is invalid."""
     try:
@@ -45,6 +47,7 @@ def _plain(name: str) -> str:
     return name.lower().removesuffix(".")
 
 
+@lru_cache(maxsize=64)
 def _is_address(host: str) -> bool:
     try:
         ip_address(host)
