@@ -1,4 +1,4 @@
-"""Random commands that meet each other often: few prices, few traders, few ids."""
+"""Random commands that often interact, because they use few prices, traders and ids."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ def places(draw: st.DrawFn) -> Row:
     kind, tif, post_only = draw(_terms)
     price = None if kind == 2 else draw(_prices)
     expires = draw(st.integers(1, 80)) if tif == 4 else None
-    who = draw(st.sampled_from(["alice", "bob", "carol"]))
+    trader = draw(st.sampled_from(["alice", "bob", "carol"]))
     mode = draw(st.sampled_from([None, None, None, 1, 2, 3, 4]))
     side = draw(st.sampled_from([1, 2]))
-    return (1, draw(_ids), PAIR, side, price, draw(_quantities), who, kind, tif, expires, post_only, mode)
+    return (1, draw(_ids), PAIR, side, price, draw(_quantities), trader, kind, tif, expires, post_only, mode)
 
 
 cancels = st.tuples(st.just(2), _ids, st.none() | _quantities)
@@ -54,7 +54,7 @@ WILD: tuple[Any, ...] = (
 
 
 def random_row(random: Random) -> Row:
-    """A command for long runs, now and then with a wild value in some place of it."""
+    """Return a random command. A few of them have an arbitrary value in one field."""
     row = _likely_row(random)
     if random.random() < 0.97:
         return row
@@ -70,12 +70,12 @@ def _likely_row(random: Random) -> Row:
         tif = random.choice([None] * 6 + [2, 3] + ([] if kind else [4]))
         terms = (kind, tif, random.randint(1, 9_000) if tif == 4 else None, random.choice([None] * 9 + [True]))
         price = None if kind else random.randint(90, 110)
-        who = random.choice(["alice", "bob", "carol", "dave"])
+        trader = random.choice(["alice", "bob", "carol", "dave"])
         pair = random.choice([PAIR, PAIR, "BTC/USDC", "NO/PAIR"])
         id_or_none = id if random.random() < 0.9 else None
         mode = random.choice([None, 1, 2, 3, 4])
         quantity = random.randint(1, 2 ** random.randint(1, 52))
-        return (1, id_or_none, pair, random.randint(1, 2), price, quantity, who, *terms, mode)
+        return (1, id_or_none, pair, random.randint(1, 2), price, quantity, trader, *terms, mode)
     if draw < 0.8:
         return (2, id, random.choice([None, random.randint(1, 50)]))
     if draw < 0.93:

@@ -1,7 +1,7 @@
-"""A naive matcher: one sorted list a side, everything by scanning. It shares no code with the engine.
+"""A naive matcher that scans lists. It shares no code with the engine.
 
-It takes commands in their positional form and tells what happens in the words of ``unit.book.market.short``. It knows
-orders, cancels (of all at one stroke, too), amends and expiry; who may do what, limits and halts are not its matter.
+It takes commands in their positional form and returns events in the format of ``unit.book.market.short``. It supports
+orders, cancels, mass cancels, amends and expiry, but not permissions, limits or halts.
 """
 
 from __future__ import annotations
@@ -36,8 +36,8 @@ class NaiveBook:
     def run(self, row: tuple[Any, ...], now: int) -> list[str]:
         due = sorted((o for o in self.resting if o.expires <= now), key=lambda o: (o.expires, o.arrival))
         self.resting = [o for o in self.resting if o.expires > now]
-        told = [f"expired {o.id} {o.open}" for o in due]
-        return told + {1: self.place, 2: self.cancel, 3: self.amend, 4: self.cancel_all}[row[0]](*row[1:], now=now)
+        reported = [f"expired {o.id} {o.open}" for o in due]
+        return reported + {1: self.place, 2: self.cancel, 3: self.amend, 4: self.cancel_all}[row[0]](*row[1:], now=now)
 
     def place(self, id: int, _: str, side: int, price: int | None, quantity: int, *terms: Any, now: int) -> list[str]:
         trader, kind, tif, expires, post_only, mode = terms
@@ -51,14 +51,14 @@ class NaiveBook:
             return [f"rejected {id} would_cross"]
         if tif == FOK and self.fillable(new) < quantity:
             return [f"rejected {id} would_not_fill"]
-        told, stopped = self.trade(new)
+        reported, stopped = self.trade(new)
         rests = new.open > 0 and not stopped and kind != MARKET and tif not in (IOC, FOK)
         if rests:
             self.rest(new)
         elif new.open:
             reason = "self_trade_taker" if stopped else "market_remainder" if kind == MARKET else "ioc_remainder"
-            told.append(f"cancelled {id} {new.open} {reason}")
-        return [f"accepted {id} rests {new.open if rests else 0}", *told]
+            reported.append(f"cancelled {id} {new.open} {reason}")
+        return [f"accepted {id} rests {new.open if rests else 0}", *reported]
 
     def cancel(self, id: int, quantity: int | None, *, now: int) -> list[str]:
         for order in self.resting:
@@ -72,8 +72,8 @@ class NaiveBook:
     def cancel_all(self, trader: str, pair: str | None, *, now: int) -> list[str]:
         gone = [o for o in self.resting if o.trader == trader]
         self.resting = [o for o in self.resting if o.trader != trader]
-        told = [f"cancelled {o.id} {o.open} requested" for o in gone]
-        return [*told, f"cancelled_all {trader} {pair or ''}".rstrip() + f" {len(gone)}"]
+        reported = [f"cancelled {o.id} {o.open} requested" for o in gone]
+        return [*reported, f"cancelled_all {trader} {pair or ''}".rstrip() + f" {len(gone)}"]
 
     def amend(self, id: int, price: int | None, total: int | None, *, now: int) -> list[str]:
         found = [o for o in self.resting if o.id == id]
@@ -90,12 +90,12 @@ class NaiveBook:
             return [f"rejected {id} would_cross"]
         self.resting.remove(order)
         order.open, order.total, order.price = order.open + total - order.total, total, price
-        told, stopped = self.trade(order)
+        reported, stopped = self.trade(order)
         if order.open and not stopped:
             self.rest(order)
         elif order.open:
-            told.append(f"cancelled {id} {order.open} self_trade_taker")
-        return [f"amended {id} {total}@{price} rests {0 if stopped else order.open}", *told]
+            reported.append(f"cancelled {id} {order.open} self_trade_taker")
+        return [f"amended {id} {total}@{price} rests {0 if stopped else order.open}", *reported]
 
     def rest(self, order: Resting) -> None:
         self.arrivals += 1
@@ -103,7 +103,7 @@ class NaiveBook:
         self.resting.append(order)
 
     def opposite(self, side: int, limit: int) -> list[Resting]:
-        """The orders of the other side that one at ``limit`` would meet, in the order of meeting."""
+        """Return the orders of the other side that match at ``limit``, by priority."""
         others = [o for o in self.resting if o.side != side and (o.price <= limit if side == BID else o.price >= limit)]
         return sorted(others, key=lambda o: (o.price if side == BID else -o.price, o.arrival))
 
@@ -117,21 +117,21 @@ class NaiveBook:
         return found
 
     def trade(self, taker: Resting) -> tuple[list[str], bool]:
-        told = []
+        reported = []
         for maker in self.opposite(taker.side, taker.price):
             if not taker.open:
                 break
             if maker.trader == taker.trader and taker.mode != ALLOW:
                 if taker.mode in (OLDEST, BOTH):
                     self.resting.remove(maker)
-                    told.append(f"cancelled {maker.id} {maker.open} self_trade")
+                    reported.append(f"cancelled {maker.id} {maker.open} self_trade")
                 if taker.mode in (NEWEST, BOTH):
-                    return told, True
+                    return reported, True
                 continue
             quantity = min(taker.open, maker.open)
             taker.open, maker.open = taker.open - quantity, maker.open - quantity
             bid, ask = (taker, maker) if taker.side == BID else (maker, taker)
-            told.append(f"fill {bid.id}x{ask.id} {quantity}@{maker.price}")
+            reported.append(f"fill {bid.id}x{ask.id} {quantity}@{maker.price}")
             if not maker.open:
                 self.resting.remove(maker)
-        return told, False
+        return reported, False

@@ -1,4 +1,4 @@
-"""The engine says the same as the naive matcher, and its invariants hold after every command."""
+"""The engine produces the same events as the naive matcher, and its invariants hold after every command."""
 
 import re
 from collections import Counter
@@ -25,9 +25,9 @@ def test_same_events_and_same_book(flow: list[tuple[int, Row]]) -> None:
         assert levels == [(price, sum(open), len(open)) for price, open in zip(prices, at, strict=True)]
 
 
-def test_the_flows_meet_whatever_a_book_answers() -> None:
-    """All 17 kinds of answers come up, in as many flows as ``test_same_events_and_same_book`` has."""
-    told: Counter[str] = Counter()
+def test_the_flows_cover_all_kinds_of_results() -> None:
+    """All 17 kinds of results occur in as many flows as ``test_same_events_and_same_book`` runs."""
+    reported: Counter[str] = Counter()
 
     @settings(max_examples=100)
     @given(flow=steps)
@@ -35,11 +35,11 @@ def test_the_flows_meet_whatever_a_book_answers() -> None:
         naive, now = NaiveBook(), 0
         for waited, row in flow:
             now += waited
-            told.update(re.sub(r"[\dx]*\d+[\d@]*", "", line) for line in naive.run(row, now))
+            reported.update(re.sub(r"[\dx]*\d+[\d@]*", "", line) for line in naive.run(row, now))
 
     run()
-    assert len(told) == 17, told
-    assert min(told.values()) >= 3, told
+    assert len(reported) == 17, reported
+    assert min(reported.values()) >= 3, reported
 
 
 @pytest.mark.parametrize("limit", [1, 2, 3])
@@ -53,26 +53,26 @@ def test_orders_that_take_many_entries_trade_as_in_one(limit: int, flow: list[tu
             continue
         market.context.now_ms += waited
         market.machine._book.matches_limit = limit
-        told = market.rows(row)
+        reported = market.rows(row)
         while market.machine._book.unfinished:
             market.machine = restored(market.machine)
             market.machine._book.matches_limit = limit
-            told += market.tick(market.context.now_ms)
+            reported += market.tick(market.context.now_ms)
         expected = naive.run(row, market.context.now_ms)
-        assert _without_rest(told) == _without_rest(expected)
+        assert _without_rest(reported) == _without_rest(expected)
     assert sorted(order.key for order in market.machine._book.orders.by_arrival()) == sorted(
         order.id for order in naive.resting
     )
 
 
-def _without_rest(told: list[str]) -> list[str]:
-    """What is told of an order before it is known how much of it will rest."""
-    return [line.partition(" rests ")[0] for line in told if not line.startswith("continued ")]
+def _without_rest(reported: list[str]) -> list[str]:
+    """Remove the parts of events that depend on the quantity that will rest."""
+    return [line.partition(" rests ")[0] for line in reported if not line.startswith("continued ")]
 
 
 @settings(max_examples=40, deadline=None)
 @given(before=steps, after=steps)
-def test_replay_and_snapshot_give_the_same_hash_and_the_same_future(
+def test_replay_and_snapshot_give_the_same_hash_and_the_same_later_events(
     before: list[tuple[int, Row]], after: list[tuple[int, Row]]
 ) -> None:
     original, replayed = Market(), Market()
@@ -92,9 +92,11 @@ def test_replay_and_snapshot_give_the_same_hash_and_the_same_future(
 @pytest.mark.parametrize("size", [2, 7, 60])
 @settings(max_examples=20, deadline=None)
 @given(flow=steps)
-def test_a_batch_is_its_commands_one_by_one(size: int, flow: list[tuple[int, Row]]) -> None:
-    rows = [row for _, row in flow if row[0] != 1 or row[8] != 4]  # no expiry: it comes at the start of entries only
+def test_a_batch_equals_its_commands_applied_one_by_one(size: int, flow: list[tuple[int, Row]]) -> None:
+    rows = [
+        row for _, row in flow if row[0] != 1 or row[8] != 4
+    ]  # no expiry, because it happens only at the start of an entry
     batched, single = Market(), Market()
-    told = [line for start in range(0, len(rows), size) for line in batched.rows(*rows[start : start + size])]
-    assert told == [line for row in rows for line in single.rows(row)]
+    reported = [line for start in range(0, len(rows), size) for line in batched.rows(*rows[start : start + size])]
+    assert reported == [line for row in rows for line in single.rows(row)]
     assert batched.machine.state_hash == single.machine.state_hash

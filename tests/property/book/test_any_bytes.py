@@ -1,4 +1,4 @@
-"""Whatever bytes stand in the log: so many answers, and the book goes on."""
+"""For any bytes in the log, each command gets an event and the book stays consistent."""
 
 from typing import Any
 

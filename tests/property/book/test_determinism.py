@@ -1,4 +1,4 @@
-"""Equal events, snapshots and hashes under any hash seed, compiled and interpreted."""
+"""Events, snapshots and hashes are equal under any hash seed, both compiled and interpreted."""
 
 import os
 import subprocess
@@ -22,7 +22,7 @@ compiled_here = pytest.mark.skipif(
 
 @cache
 def transcript(hash_seed: str, *options: str) -> list[str]:
-    """What ``transcript.py`` prints: the form, the fingerprint, the hashes."""
+    """Return the output of ``transcript.py``: the form, the fingerprint and the hashes."""
     flows = [str(RECORDED)] if RECORDED.exists() else []
     script = str(Path(__file__).with_name("transcript.py"))
     path = os.pathsep.join(str(folder) for folder in (ROOT / "node", TESTS))
@@ -32,12 +32,12 @@ def transcript(hash_seed: str, *options: str) -> list[str]:
     return done.stdout.split()
 
 
-def test_two_hash_seeds_give_the_same() -> None:
+def test_two_hash_seeds_give_the_same_results() -> None:
     assert transcript("1") == transcript("2")
 
 
 @compiled_here
-def test_the_compiled_and_the_interpreted_form_give_the_same() -> None:
+def test_the_compiled_and_the_interpreted_form_give_the_same_results() -> None:
     form, *compiled = transcript("1")
     other, *interpreted = transcript("1", "-X", OPTION)
     assert (form, other) == ("compiled", "interpreted")
@@ -45,7 +45,7 @@ def test_the_compiled_and_the_interpreted_form_give_the_same() -> None:
 
 
 @compiled_here
-def test_every_statement_about_the_book_holds_for_the_interpreted_form_too() -> None:
+def test_the_unit_tests_of_the_book_pass_in_the_interpreted_form() -> None:
     statements = str(TESTS / "unit" / "book")
     command = [sys.executable, "-X", OPTION, "-m", "pytest", "-q", "-x", "-p", "no:cacheprovider", statements]
     done = subprocess.run(command, check=False, capture_output=True, text=True, cwd=ROOT)

@@ -1,4 +1,4 @@
-"""Cancels of all that take many entries lead to the same trades and answers as a cancel of all at one stroke."""
+"""A mass cancel over many entries gives the same trades and results as an immediate one."""
 
 from collections import Counter
 
@@ -11,13 +11,13 @@ from unit.book.market import Market, restored
 
 
 class Slow:
-    """A market whose entries look at few orders for a mass cancel, beside a naive book that cancels all at once."""
+    """A market that cancels a few orders in each entry, and a naive book that cancels all at once."""
 
     def __init__(self, limit: int) -> None:
         self.limit = limit
         self.market, self.naive = Market(), NaiveBook()
-        self.owed: Counter[tuple[str, str]] = Counter()  # (id, open quantity) of what has yet to leave the market
-        self.went_on = 0
+        self.owed: Counter[tuple[str, str]] = Counter()  # (id, open quantity) of orders with a pending cancel
+        self.continued = 0
         self.slow_down()
 
     def slow_down(self) -> None:
@@ -30,35 +30,35 @@ class Slow:
         self.slow_down()
 
     def entry(self, rows: list[Row]) -> None:
-        """Run an entry in both; say that they differ in nothing but when orders leave."""
-        self.went_on += bool(self.owed)
+        """Apply an entry to both books. They may differ only in the time at which orders are removed."""
+        self.continued += bool(self.owed)
         expected: list[str] = []
         for row in rows:
-            told = self.naive.run(row, self.market.context.now_ms)
+            reported = self.naive.run(row, self.market.context.now_ms)
             if row[0] == 4:
-                self.owed.update(_order(line) for line in told if line.startswith("cancelled "))
-                told = [line for line in told if line.startswith("expired")]
-            expected += told
+                self.owed.update(_order(line) for line in reported if line.startswith("cancelled "))
+                reported = [line for line in reported if line.startswith("expired")]
+            expected += reported
         self._compare(self.market.rows(*rows), expected)
 
-    def _compare(self, told: list[str], expected: list[str]) -> None:
-        """What the market told beyond ``expected`` is owed by a mass cancel: orders leave by that or by expiry."""
-        surplus = Counter(filter(_may_be_owed, told)) - Counter(filter(_may_be_owed, expected))
+    def _compare(self, reported: list[str], expected: list[str]) -> None:
+        """Check that all additional events cancel or expire an order with a pending cancel."""
+        surplus = Counter(filter(_may_be_owed, reported)) - Counter(filter(_may_be_owed, expected))
         self.owed.subtract(_order(line) for line in surplus.elements())
-        assert min(self.owed.values(), default=0) >= 0, (told, expected)
+        assert min(self.owed.values(), default=0) >= 0, (reported, expected)
         self.owed = +self.owed
-        rest = [line for line in told if not _may_be_owed(line) and not line.startswith("cancelled_all")]
-        assert rest == [line for line in expected if not _may_be_owed(line)], (told, expected)
-        assert not Counter(expected) - Counter(told), (told, expected)
+        rest = [line for line in reported if not _may_be_owed(line) and not line.startswith("cancelled_all")]
+        assert rest == [line for line in expected if not _may_be_owed(line)], (reported, expected)
+        assert not Counter(expected) - Counter(reported), (reported, expected)
 
     def drain(self) -> None:
-        """The leader's ticks, until nothing is under way."""
+        """Apply ticks until all mass cancels are finished."""
         book = self.market.machine._book
         while book.pending.is_under_way():
             left = book.pending.mixed()
             assert self.market.machine.next_deadline() == book.now
             self._compare(self.market.tick(book.now), [])
-            assert book.pending.mixed() != left, "it gets on"
+            assert book.pending.mixed() != left, "each tick makes progress"
         assert not self.owed
 
 
@@ -77,7 +77,7 @@ def _order(line: str) -> tuple[str, str]:
     limit=st.sampled_from([1, 1, 2, 3, 7]),
     restores=st.sets(st.integers(0, 20), max_size=3),
 )
-def test_trades_and_answers_are_those_of_a_cancel_at_one_stroke(
+def test_trades_and_results_equal_those_of_an_immediate_cancel(
     entries: list[tuple[int, list[Row]]], limit: int, restores: set[int]
 ) -> None:
     slow = Slow(limit)
@@ -103,4 +103,4 @@ def test_the_flows_of_this_test_do_leave_orders_to_later_entries() -> None:
     slow.entry([(1, 9, "ETH/USDC", ASK, 100, 5, "alice", None, None, None, None, None)])
     assert slow.market.asks == [(100, 5, 1)]
     slow.drain()
-    assert slow.went_on == 1
+    assert slow.continued == 1

@@ -1,6 +1,6 @@
-"""Print one line, the fingerprint of long runs: run with other hash seeds and in the other form, it must be the same.
+"""Print a fingerprint of long runs. It must not depend on the hash seed or on the form of the engine.
 
-python [-X orderbook_interpreted] transcript.py FLOW...
+Usage: python [-X orderbook_interpreted] transcript.py FLOW...
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""What holds in a book after every entry, checked from the inside (structure) and from the events (the ledger)."""
+"""Invariants of a book after every entry, checked on its structure and against a ledger of its events."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ def check_structure(machine: OrderBook) -> None:
         for side in (pair.bids, pair.asks):
             found += _check_side(side, [order for order in book.unfinished.values() if order.side is side])
         if pair.bids.best is not None and pair.asks.best is not None:
-            assert pair.bids.best.price < pair.asks.best.price, "a crossed book"
+            assert pair.bids.best.price < pair.asks.best.price, "the book is crossed"
     index = book.orders.by_arrival()
     assert {order.key: order.arrival for order in found} == {order.key: order.arrival for order in index}
     assert len(book.orders) == len(index) == len({order.arrival for order in index})
-    assert book.orders_hash == sum(order.mixed() for order in found) & HASH_MASK, "the hash follows the orders"
+    assert book.orders_hash == sum(order.mixed() for order in found) & HASH_MASK, "the hash matches the orders"
     _check_traders(book)
     _check_sessions(book)
     _check_expiries(book)
@@ -34,17 +34,17 @@ def _check_side(side: Any, unfinished: list[Any]) -> list[Any]:
     found: list[Any] = list(unfinished)
     levels = list(side.levels.best_first())
     prices = [level.price for level in levels]
-    assert prices == sorted(prices, reverse=side.is_bid), "levels in the order of price"
+    assert prices == sorted(prices, reverse=side.is_bid), "levels are sorted by price"
     assert side.best is (levels[0] if levels else None)
     for level in levels:
         queue = _walk(level, "previous", "next")
-        assert queue, "an empty level"
+        assert queue, "a level is empty"
         assert level.total == sum(order.open for order in queue) > 0
         assert level.count == len(queue)
         assert all(order.level is level and order.side is side and order.price == level.price for order in queue)
         assert all(0 < order.open <= order.quantity for order in queue)
         arrivals = [order.arrival for order in queue]
-        assert arrivals == sorted(arrivals), "a queue in the order of arrival"
+        assert arrivals == sorted(arrivals), "a queue is sorted by arrival"
         found += queue
     assert len(side.levels) == len(levels)
     assert all(side.levels.get(level.price) is level for level in levels)
@@ -60,7 +60,7 @@ def _check_traders(book: Any) -> None:
         assert trader.name == name
         assert trader.is_registered
         assert trader.open_orders == len(orders)
-        assert not trader.is_idle(), "a trader of whom there is nothing to know"
+        assert not trader.is_idle(), "an idle trader is still registered"
         assert [order.arrival for order in orders] == sorted(order.arrival for order in orders)
         assert all(order.trader is trader for order in orders)
         held += len(orders)
@@ -72,7 +72,7 @@ def _check_sessions(book: Any) -> None:
     for id, session in book.sessions.items():
         orders = _walk(session, "session_previous", "session_next")
         assert session.id == id
-        assert orders, "a session without orders"
+        assert orders, "a session has no orders"
         assert all(order.session is session for order in orders)
         held += len(orders)
     assert held == sum(order.session is not None for order in book.orders.by_arrival())
@@ -114,7 +114,7 @@ def _walk(holder: Any, previous: str, following: str) -> list[Any]:
 
 
 class Ledger:
-    """Quantities and levels, told by events alone."""
+    """Quantities and price levels, computed from events only."""
 
     def __init__(self) -> None:
         self.levels = LevelBook()

@@ -1,8 +1,10 @@
-"""A book to talk to in short sentences, which checks all invariants after every entry.
+"""A test driver that returns events as short strings and checks all invariants after every entry.
 
-market = Market()
-market.sell(1, 10, at=300, trader="alice")
-assert market.buy(2, 15, at=300, trader="bob") == ["accepted 2 rests 5", "fill 2x1 10@300"]
+Example::
+
+    market = Market()
+    market.sell(1, 10, at=300, trader="alice")
+    assert market.buy(2, 15, at=300, trader="bob") == ["accepted 2 rests 5", "fill 2x1 10@300"]
 """
 
 from __future__ import annotations
@@ -37,7 +39,7 @@ PAIR = "ETH/USDC"
 
 
 class Context:
-    """Where, when and for whom the next entry is applied."""
+    """The log position, time and principal of the next entry."""
 
     def __init__(self) -> None:
         self.index = 0
@@ -78,14 +80,14 @@ class Market:
         return [short(event) for event in events]
 
     def rows(self, *rows: Any) -> list[str]:
-        """Commands in their positional form, right or wrong."""
+        """Apply commands in their positional form. They may be invalid."""
         return [short(event) for event in self.entry(pack(rows), len(rows))]
 
     def do(self, *commands: Command) -> list[str]:
         return [short(event) for event in self.entry(self.machine.encode(commands), len(commands))]
 
     def as_trader(self, name: str) -> Market:
-        """The same market for a principal who is a trader."""
+        """Send the following commands as a trader."""
         return self._as(name, Role.TRADER)
 
     def as_observer(self, name: str) -> Market:
@@ -110,7 +112,7 @@ class Market:
     def amend(self, id: int, *, price: int | None = None, quantity: int | None = None, trader: str = "") -> list[str]:
         return self.do(AmendOrder(id, price, quantity, trader))
 
-    # What there is
+    # Queries
 
     @property
     def bids(self) -> list[tuple[int, int, int]]:
@@ -131,7 +133,7 @@ class Market:
 
 
 def order(id: int | None, side: Side, quantity: int, price: int | None, trader: str, **terms: Any) -> Order:
-    """An order with terms by their short names: tif="ioc", kind="market", expires=, post_only=, self_trade=, pair=."""
+    """Create an order. The terms are ``tif``, ``kind``, ``expires``, ``post_only``, ``self_trade`` and ``pair``."""
     named: dict[str, Any] = {"pair": PAIR, **terms}
     if "tif" in named:
         named["time_in_force"] = TimeInForce[named.pop("tif").upper()]
@@ -141,7 +143,7 @@ def order(id: int | None, side: Side, quantity: int, price: int | None, trader: 
 
 
 def short(event: Event) -> str:
-    """An event in a few words."""
+    """Describe an event in a few words."""
     named: Any = view(event)
     kind = EventKind(event[0])
     if kind is EventKind.ACCEPTED:
@@ -164,12 +166,12 @@ def short(event: Event) -> str:
 
 
 def restored(machine: OrderBook) -> OrderBook:
-    """The same state in another machine, by way of a snapshot."""
+    """Copy a machine through a snapshot."""
     other = OrderBook()
     for _ in other.restore(list(machine.snapshot())):
         pass
     return other
 
 
-def fills(told: Sequence[str]) -> list[str]:
-    return [line for line in told if line.startswith("fill")]
+def fills(reported: Sequence[str]) -> list[str]:
+    return [line for line in reported if line.startswith("fill")]

@@ -1,4 +1,4 @@
-"""Pairs, limits of pairs, halts: replicated, changed only by an admin's logged commands."""
+"""Pairs, their limits and halts are replicated state that only an admin's commands change."""
 
 import pytest
 
@@ -43,7 +43,7 @@ def test_defining_a_pair_again_does_not_undo_changed_limits() -> None:
     assert market.buy(1, 6, at=300) == ["rejected 1 quantity_above_limit"]
 
 
-def test_what_a_leader_proposes_at_first_defines_the_pairs_it_was_told() -> None:
+def test_the_initial_commands_define_the_configured_pairs() -> None:
     market = Market()
     machine = OrderBook(["BTC/USD", PairSpec("SOL/USD", tick="0.001")])
     for body in machine.initial_commands():
@@ -71,7 +71,7 @@ def test_limits_of_a_pair_have_their_ranges(limits: list[object]) -> None:
     assert Market().rows([10, "BTC/USD", "1", "1", *limits]) == ["rejected 0 invalid_limit"]
 
 
-def test_there_is_a_bound_on_pairs() -> None:
+def test_the_number_of_pairs_is_limited() -> None:
     market = Market()
     market.do(*(DefinePair(PairSpec(f"A{number}/USD")) for number in range(MAX_PAIRS - 1)))
     assert market.do(DefinePair(PairSpec("B/USD"))) == ["rejected 0 too_many_pairs"]
@@ -89,7 +89,7 @@ def test_a_pair_has_a_price_band_and_a_largest_quantity() -> None:
     assert market.buy(3, 100, at=None, kind="market") == ["accepted 3 rests 0", "fill 3x2 100@400"]
 
 
-def test_changed_limits_hold_for_what_comes() -> None:
+def test_changed_limits_apply_to_later_orders() -> None:
     market = Market()
     market.buy(1, 100, at=300)
     assert market.do(ChangePair(PAIR, max_quantity=50, min_price=400)) == [f"pair_changed {PAIR} 50 400 {MAX_INTEGER}"]
@@ -99,7 +99,7 @@ def test_changed_limits_hold_for_what_comes() -> None:
     assert market.do(ChangePair(PAIR, max_price=399)) == ["rejected 0 invalid_limit"]
 
 
-def test_a_halted_pair_takes_cancels_only() -> None:
+def test_a_halted_pair_accepts_only_cancels() -> None:
     market = Market("ETH/USDC", "BTC/USDC")
     market.buy(1, 10, at=300)
     assert market.do(HaltPair(PAIR)) == [f"halted {PAIR}"]
@@ -138,4 +138,4 @@ def test_the_kill_switch_stops_all_pairs() -> None:
     assert market.do(Halt(cancel=True)) == ["killed", "cancelled 1 10 trading_halted", "cancelled 2 9 trading_halted"]
     assert market.do(Resume()) == ["resumed"]
     assert market.buy(4, 10, at=300, pair="BTC/USDC") == ["accepted 4 rests 10"]
-    assert market.buy(5, 10, at=300) == ["rejected 5 pair_halted"], "what was halted by itself stays halted"
+    assert market.buy(5, 10, at=300) == ["rejected 5 pair_halted"], "a pair that was halted separately stays halted"

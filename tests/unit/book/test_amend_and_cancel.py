@@ -1,4 +1,4 @@
-"""open = total - filled; who keeps the place in the queue and who loses it."""
+"""Amends and cancels: their effect on the open quantity and on the position in the queue."""
 
 import pytest
 
@@ -7,7 +7,7 @@ from unit.book.market import PAIR, Market, fills
 
 
 def queue(*quantities: int) -> Market:
-    """A market with bids of bob at 300, ids from 1."""
+    """Return a market with bids of bob at 300, with ids from 1."""
     market = Market()
     for id, quantity in enumerate(quantities, start=1):
         market.buy(id, quantity, at=300)
@@ -18,26 +18,26 @@ def next_fill(market: Market) -> str:
     return fills(market.sell(99, 1, at=300))[0]
 
 
-def test_less_at_the_same_price_keeps_the_place() -> None:
+def test_a_smaller_quantity_at_the_same_price_keeps_priority() -> None:
     market = queue(10, 10)
     assert market.amend(1, quantity=4) == ["amended 1 4@300 rests 4, keeps its place"]
     assert next_fill(market) == "fill 1x99 1@300"
 
 
-def test_the_same_again_keeps_the_place() -> None:
+def test_an_amend_without_changes_keeps_priority() -> None:
     market = queue(10, 10)
     assert market.amend(1, price=300, quantity=10) == ["amended 1 10@300 rests 10, keeps its place"]
     assert market.amend(1) == ["amended 1 10@300 rests 10, keeps its place"]
     assert next_fill(market) == "fill 1x99 1@300"
 
 
-def test_more_goes_to_the_back() -> None:
+def test_a_larger_quantity_loses_priority() -> None:
     market = queue(10, 10)
     assert market.amend(1, quantity=11) == ["amended 1 11@300 rests 11"]
     assert next_fill(market) == "fill 2x99 1@300"
 
 
-def test_a_new_price_goes_to_the_back_there() -> None:
+def test_a_new_price_loses_priority() -> None:
     market = queue(10)
     market.buy(2, 10, at=301)
     assert market.amend(1, price=301) == ["amended 1 10@301 rests 10"]
@@ -45,7 +45,7 @@ def test_a_new_price_goes_to_the_back_there() -> None:
     assert next_fill(market) == "fill 2x99 1@301"
 
 
-def test_less_at_a_new_price_goes_to_the_back_there() -> None:
+def test_a_smaller_quantity_at_a_new_price_loses_priority() -> None:
     market = queue(10, 10)
     market.amend(2, price=299)
     assert market.amend(1, price=299, quantity=5) == ["amended 1 5@299 rests 5"]
@@ -60,7 +60,7 @@ def test_the_quantity_is_the_total_so_an_amend_in_flight_cannot_overfill() -> No
 
 
 @pytest.mark.parametrize("total", [1, 5, 6])
-def test_a_total_that_is_filled_already_is_refused(total: int) -> None:
+def test_a_total_that_is_already_filled_is_rejected(total: int) -> None:
     market = queue(10)
     market.sell(2, 6, at=300)
     assert market.amend(1, quantity=total) == ["rejected 1 quantity_below_filled"]
@@ -74,13 +74,13 @@ def test_an_amend_that_crosses_trades() -> None:
     assert (market.bids, market.asks) == ([(303, 6, 1)], [])
 
 
-def test_an_amend_that_crosses_can_be_filled_whole() -> None:
+def test_an_amend_that_crosses_can_be_filled_completely() -> None:
     market = queue(10)
     market.sell(2, 40, at=302)
     assert market.amend(1, price=302) == ["amended 1 10@302 rests 0", "fill 1x2 10@302"]
 
 
-def test_a_post_only_order_is_not_amended_across() -> None:
+def test_an_amend_of_a_post_only_order_must_not_cross() -> None:
     market = Market()
     market.buy(1, 10, at=300, post_only=True)
     market.sell(2, 5, at=302)
@@ -89,7 +89,7 @@ def test_a_post_only_order_is_not_amended_across() -> None:
     assert market.amend(1, price=301) == ["amended 1 10@301 rests 10"]
 
 
-def test_a_cancel_takes_all_or_a_part_and_a_part_keeps_the_place() -> None:
+def test_a_cancel_is_full_or_partial_and_a_partial_one_keeps_priority() -> None:
     market = queue(10, 10)
     assert market.cancel(1, 4) == ["cancelled 1 4 requested leaves 6"]
     assert next_fill(market) == "fill 1x99 1@300"
@@ -98,8 +98,8 @@ def test_a_cancel_takes_all_or_a_part_and_a_part_keeps_the_place() -> None:
 
 
 @pytest.mark.parametrize("gone", [1, 2, 3])
-def test_an_order_that_leaves_refers_to_no_other(gone: int) -> None:
-    """Garbage collection is off in a node: what is unlinked must be free at once."""
+def test_a_removed_order_refers_to_no_other_order(gone: int) -> None:
+    """A node runs without garbage collection, so reference counting must free a removed order."""
     market = queue(10, 10, 10)
     order = market.machine._book.orders.get(gone)
     market.cancel(gone)
@@ -116,7 +116,7 @@ def test_a_partial_cancel_reduces_the_total() -> None:
     market = queue(10)
     market.sell(2, 3, at=300)
     market.cancel(1, 4)
-    assert market.amend(1, quantity=7) == ["amended 1 7@300 rests 4"], "6 was the total: 7 is more"
+    assert market.amend(1, quantity=7) == ["amended 1 7@300 rests 4"], "the total was 6, so 7 is an increase"
 
 
 def test_cancel_all_takes_a_traders_orders_in_the_order_of_arrival() -> None:

@@ -1,4 +1,4 @@
-"""Which bodies of clients may enter the log: those that are a batch, and cost no more than a good one."""
+"""A client's body may enter the log only if it is a batch and is as cheap to decode as a valid one."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ def holds(body: bytes, count: int) -> bool:
 
 
 @pytest.mark.parametrize("count", [1, 15, 16, MAX_COMMANDS])
-def test_what_clients_encode_is_held(count: int) -> None:
+def test_encoded_commands_are_admitted(count: int) -> None:
     order = Order((1 << 52) - 1, "ETH/USDC", Side.BID, MAX_INTEGER, MAX_INTEGER, "日本" if count > 100 else LONGEST)
     for command in (PlaceOrder(order), CancelAll()):
         assert holds(OrderBook().encode([command] * count), count)
 
 
-def test_other_packers_may_choose_longer_forms() -> None:
+def test_longer_msgpack_encodings_are_admitted() -> None:
     commands = msgpack.packb([4])
     assert holds(b"\x91" + commands, 1)
     assert holds(b"\xdc\x00\x01" + commands, 1)
@@ -56,11 +56,11 @@ ARRAYS_IN_EACH = b"\xdc\x10\x00" + (b"\xdc\x00\xf0" + b"\x90" * 240) * MAX_COMMA
         (ARRAYS_IN_EACH, MAX_COMMANDS),
     ],
 )
-def test_what_is_no_batch_or_takes_much_longer_than_one_is_not(body: bytes, count: int) -> None:
+def test_malformed_and_expensive_bodies_are_not_admitted(body: bytes, count: int) -> None:
     assert not holds(body, count)
 
 
 @pytest.mark.parametrize("odd", [None, 7, "x", {}, [1, [2]], b"\xff"])
-def test_the_book_judges_each_command_of_a_batch(odd: Any) -> None:
-    """One that is wrong is rejected by itself, in the log, and the others run."""
+def test_the_book_validates_each_command_of_a_batch(odd: Any) -> None:
+    """An invalid command is rejected when it is applied. The other commands are executed."""
     assert holds(msgpack.packb([[4], odd]), 2)

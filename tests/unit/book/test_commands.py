@@ -1,4 +1,4 @@
-"""Commands leave trailing defaults out, and their bytes are few."""
+"""The encoding of commands is compact and omits trailing defaults."""
 
 import pytest
 

@@ -16,7 +16,7 @@ ASK = "import orderbook.book as book, orderbook.book.engine as e; print(book.FOR
 
 @pytest.fixture
 def copy(tmp_path: Path) -> Path:
-    """A copy of the package whose compiled modules are pretended: empty files of the right names."""
+    """Return a copy of the package without its compiled modules."""
     target = tmp_path / "orderbook" / "book"
     shutil.copytree(BOOK, target, ignore=shutil.ignore_patterns("*.so", "__pycache__"))
     shutil.copy(BOOK.parent / "packing.py", tmp_path / "orderbook")
@@ -40,7 +40,7 @@ def test_without_compiled_modules_the_sources_run(copy: Path) -> None:
     assert ask(copy).stdout.split() == ["interpreted", "True"]
 
 
-def test_modules_compiled_from_other_sources_are_not_used_and_that_is_said(copy: Path) -> None:
+def test_modules_compiled_from_other_sources_are_ignored_with_a_warning(copy: Path) -> None:
     build(copy, _compiled.library_name(copy))
     (copy / "matching.py").write_text((copy / "matching.py").read_text() + "\n")
     done = ask(copy)
@@ -50,10 +50,10 @@ def test_modules_compiled_from_other_sources_are_not_used_and_that_is_said(copy:
 
 def test_modules_compiled_from_these_sources_are_used(copy: Path) -> None:
     build(copy, _compiled.library_name(copy))
-    assert "file too short" in ask(copy).stderr, "the pretended module is tried, and is none"
+    assert "file too short" in ask(copy).stderr, "Python tries to load the empty library"
 
 
-def test_the_interpreted_form_can_be_asked_for(copy: Path) -> None:
+def test_an_option_selects_the_interpreted_form(copy: Path) -> None:
     build(copy, _compiled.library_name(copy))
     done = ask(copy, "-X", _compiled.OPTION)
     assert (done.stdout.split(), done.stderr) == (["interpreted", "True"], "")

@@ -1,4 +1,4 @@
-"""The forms of events: names for their places, JSON, what is private and what is public."""
+"""Events: their field names, their JSON form, and their private and public parts."""
 
 import pytest
 
@@ -18,7 +18,7 @@ from unit.book.market import PAIR, Market, order
 
 
 def some_events() -> list[Event]:
-    """An event of each kind that concerns orders."""
+    """Return one event of each kind that concerns orders."""
     market = Market()
     commands = [
         PlaceOrder(order(1, Side.ASK, 10, 300, "alice")),
@@ -36,7 +36,7 @@ def some_events() -> list[Event]:
     return market.entry(market.machine.encode(commands), len(commands))
 
 
-def test_events_are_tuples_whose_places_are_documented() -> None:
+def test_events_are_tuples_with_the_documented_fields() -> None:
     assert some_events() == [
         (1, 0, 1, PAIR, 2, 300, 10, 10, "alice", 1, 1),
         (1, 1, 2, PAIR, 1, 300, 4, 0, "bob", 1, 1),
@@ -57,17 +57,17 @@ def test_events_are_tuples_whose_places_are_documented() -> None:
     ]
 
 
-def test_events_hold_nothing_but_exact_integers_strings_and_truths() -> None:
+def test_events_contain_only_plain_integers_strings_and_booleans() -> None:
     assert {type(place) for event in some_events() for place in event} == {int, str, bool}
 
 
-def test_every_kind_has_names_for_its_places() -> None:
+def test_every_kind_has_field_names() -> None:
     assert set(VIEWS) == {int(kind) for kind in EventKind}
     for event in some_events():
         assert tuple(view(event)) == event  # type: ignore[arg-type]
 
 
-def test_json_names_codes() -> None:
+def test_json_has_names_instead_of_codes() -> None:
     documents = [to_json(event, line=17, sequence=(5, place)) for place, event in enumerate(some_events())]
     assert documents[2] == {
         "event": "fill", "line": 17, "sequence": [5, 2], "bid_order_id": 2, "ask_order_id": 1, "pair": PAIR,
@@ -88,7 +88,7 @@ def test_json_names_codes() -> None:
     ("place", "traders"),
     [(0, ("alice",)), (2, ("bob", "alice")), (3, ("alice",)), (4, ("alice",)), (11, ("bob",)), (15, ())],
 )
-def test_private_events_are_their_traders(place: int, traders: tuple[str, ...]) -> None:
+def test_private_events_belong_to_their_traders(place: int, traders: tuple[str, ...]) -> None:
     assert traders_of(some_events()[place]) == traders
 
 
@@ -104,7 +104,7 @@ def test_public_events_have_no_names() -> None:
     assert public((EventKind.HALTED, 0, PAIR)) == (EventKind.HALTED, 0, PAIR)
 
 
-def test_a_fill_of_one_trader_with_itself_is_told_once() -> None:
+def test_a_self_trade_lists_its_trader_once() -> None:
     event = (3, 1, 2, 1, PAIR, 300, 4, 1, 0, 6, 0, "bob", "bob")
     assert traders_of(event) == ("bob",)
     assert str(fill_of(event)) == "Fill(bid=2, ask=1, ETH/USDC@300, qty=4)"
@@ -114,7 +114,7 @@ def test_a_halt_is_an_event_too() -> None:
     assert Market().do(HaltPair(PAIR)) == [f"halted {PAIR}"]
 
 
-def test_orders_read_as_in_the_log_of_a_trading_desk() -> None:
+def test_orders_have_a_readable_string_form() -> None:
     assert str(order(1, Side.ASK, 10, 300_000, "alice")) == "alice ASK ETH/USDC@300000 qty=10"
     assert str(order(1, Side.BID, 10, None, "", kind="market")) == "BID ETH/USDC@market qty=10"
     assert order(1, Side.BID, 10, None, "", kind="market").type is OrderType.MARKET

@@ -1,4 +1,4 @@
-"""GTD orders expire by the time of the log: at the start of an entry by (expiry, arrival), or where they are met."""
+"""GTD orders expire by log time: at the start of an entry, or when a command reaches them."""
 
 from orderbook.book import PlaceOrder, SelfTrade, Side, to_json
 from orderbook.book.constants import EXPIRIES_PER_ENTRY
@@ -44,7 +44,7 @@ def test_an_order_whose_expiry_has_passed_is_rejected_with_the_time_of_the_log()
     assert good_till(market, 1, 10, 300, expires=101) == ["accepted 1 rests 10"]
 
 
-def test_orders_that_were_due_rest_on_when_log_time_is_set_back() -> None:
+def test_due_orders_keep_resting_when_log_time_is_set_back() -> None:
     market = overdue((1, 10, 300))
     assert len(market.tick(100)) == EXPIRIES_PER_ENTRY
     assert market.tick(50) == []
@@ -65,7 +65,7 @@ def test_the_next_deadline_is_that_of_the_first_live_order() -> None:
     assert market.machine.next_deadline() is None
 
 
-def test_deadlines_of_orders_that_are_gone_do_not_pile_up() -> None:
+def test_deadlines_of_removed_orders_do_not_accumulate() -> None:
     market = Market()
     good_till(market, 1, 10, 300, expires=1)
     for id in range(2, 402):
@@ -75,7 +75,7 @@ def test_deadlines_of_orders_that_are_gone_do_not_pile_up() -> None:
 
 
 def test_orders_expire_in_order_after_many_others_were_cancelled() -> None:
-    """Cancelled orders stay in the heap of deadlines until they are most of it."""
+    """Cancelled orders stay in the heap of deadlines until they are the majority."""
     market = Market()
     expiries = {id: 1 + id * 149 % 400 for id in range(1, 301)}
     for id, expires in expiries.items():
@@ -96,7 +96,7 @@ def test_an_amended_order_keeps_its_expiry() -> None:
 
 
 def overdue(*extra: tuple[int, int, int]) -> Market:
-    """As many orders are due at 100 as one entry may expire, and after them ``extra``: (id, quantity, price)."""
+    """Return a market with more orders due at 100 than an entry expires. ``extra`` are (id, quantity, price)."""
     market = Market()
     good = [
         PlaceOrder(order(id, Side.ASK, 1, 9_999, "carol", tif="gtd", expires=99))
@@ -116,19 +116,19 @@ def test_an_entry_expires_a_bounded_number_and_the_rest_is_due_at_once() -> None
     assert market.tick(100) == ["expired 1 10"]
 
 
-def told(market: Market, command: PlaceOrder) -> list[str]:
-    """What a command leads to, without what expired at the start of the entry."""
+def reported(market: Market, command: PlaceOrder) -> list[str]:
+    """Return the events of a command, without the expiries at the start of the entry."""
     lines = market.do(command)
     assert all(line.startswith("expired 1") and line.endswith(" 1") for line in lines[:EXPIRIES_PER_ENTRY])
     return lines[EXPIRIES_PER_ENTRY:]
 
 
-def test_a_match_expires_the_due_orders_that_it_meets() -> None:
+def test_a_taker_expires_the_due_orders_that_it_reaches() -> None:
     market = overdue((1, 10, 300), (2, 10, 303))
     market.context.now_ms = 50
     market.sell(3, 10, at=301)
     market.context.now_ms = 100
-    assert told(market, PlaceOrder(order(9, Side.BID, 5, 305, "bob"))) == [
+    assert reported(market, PlaceOrder(order(9, Side.BID, 5, 305, "bob"))) == [
         "accepted 9 rests 0",
         "expired 1 10",
         "fill 9x3 5@301",
@@ -139,22 +139,22 @@ def test_a_match_expires_the_due_orders_that_it_meets() -> None:
 def test_a_fok_does_not_count_due_orders() -> None:
     market = overdue((1, 10, 300))
     command = PlaceOrder(order(9, Side.BID, 5, 305, "bob", tif="fok"))
-    assert told(market, command) == ["rejected 9 would_not_fill"]
+    assert reported(market, command) == ["rejected 9 would_not_fill"]
 
 
 def test_post_only_does_not_cross_a_due_order() -> None:
     market = overdue((1, 10, 300))
     command = PlaceOrder(order(9, Side.BID, 5, 300, "bob", post_only=True))
-    assert told(market, command) == ["accepted 9 rests 5", "expired 1 10"]
+    assert reported(market, command) == ["accepted 9 rests 5", "expired 1 10"]
 
 
-def test_a_due_order_is_not_met_behind_an_order_that_ends_the_match() -> None:
+def test_a_due_order_behind_the_last_fill_is_not_reached() -> None:
     market = overdue((1, 10, 301))
     market.context.now_ms = 50
     market.sell(3, 10, at=300, trader="bob")
     market.context.now_ms = 100
     command = PlaceOrder(order(9, Side.BID, 5, 305, "bob", self_trade=SelfTrade.CANCEL_NEWEST))
-    assert told(market, command) == ["accepted 9 rests 0", "cancelled 9 5 self_trade_taker"]
+    assert reported(market, command) == ["accepted 9 rests 0", "cancelled 9 5 self_trade_taker"]
 
 
 def test_an_amend_of_a_due_order_finds_it_expired() -> None:
@@ -163,7 +163,7 @@ def test_an_amend_of_a_due_order_finds_it_expired() -> None:
     assert lines[EXPIRIES_PER_ENTRY:] == ["expired 1 10", "rejected 1 unknown_order"]
 
 
-def test_an_amend_that_crosses_expires_what_it_meets() -> None:
+def test_an_amend_that_crosses_expires_the_due_orders_that_it_reaches() -> None:
     market = overdue((1, 10, 300))
     market.context.now_ms = 50
     market.buy(2, 4, at=299)

@@ -1,11 +1,11 @@
-"""Limits by trader: open orders and rate. Replicated, checked when a command is applied, changed only by an admin."""
+"""The limits on a trader's open orders and command rate are replicated state that only an admin changes."""
 
 from orderbook.book import Configure, Limits, PlaceOrder, Side
 from orderbook.book.constants import EXPIRIES_PER_ENTRY
 from unit.book.market import Market, order, restored
 
 
-def test_a_trader_may_have_so_many_open_orders() -> None:
+def test_the_open_orders_of_a_trader_are_limited() -> None:
     market = Market()
     market.do(Configure(max_open_orders=2))
     market.buy(1, 10, at=300)
@@ -18,7 +18,7 @@ def test_a_trader_may_have_so_many_open_orders() -> None:
     assert market.buy(5, 10, at=300) == ["accepted 5 rests 10"]
 
 
-def test_a_limit_that_falls_cancels_nothing() -> None:
+def test_lowering_a_limit_cancels_nothing() -> None:
     market = Market()
     market.buy(1, 10, at=300)
     market.buy(2, 10, at=300)
@@ -27,7 +27,7 @@ def test_a_limit_that_falls_cancels_nothing() -> None:
     assert market.buy(3, 10, at=300) == ["rejected 3 too_many_open_orders"]
 
 
-def test_a_trader_may_do_so_much_in_a_window() -> None:
+def test_the_commands_of_a_trader_in_a_window_are_limited() -> None:
     market = Market()
     market.do(Configure(rate_commands=3, rate_window_ms=100))
     market.context.elapsed_ms = 1_000
@@ -44,7 +44,7 @@ def test_a_trader_may_do_so_much_in_a_window() -> None:
     assert market.buy(3, 10, at=300) == ["accepted 3 rests 10"]
 
 
-def test_cancels_are_never_limited_and_refusals_do_not_count() -> None:
+def test_cancels_are_never_limited_and_rejections_do_not_count() -> None:
     market = Market()
     market.do(Configure(rate_commands=2, rate_window_ms=100))
     market.buy(1, 10, at=300)
@@ -55,7 +55,7 @@ def test_cancels_are_never_limited_and_refusals_do_not_count() -> None:
     assert market.cancel(1) == ["cancelled 1 10 requested"]
 
 
-def test_a_trader_may_have_limits_of_its_own() -> None:
+def test_a_trader_may_have_individual_limits() -> None:
     market = Market()
     market.do(Configure(max_open_orders=1), Configure(max_open_orders=0, trader="bob"))
     market.buy(1, 10, at=300)
@@ -66,13 +66,13 @@ def test_a_trader_may_have_limits_of_its_own() -> None:
     assert market.machine.query(Limits("bob")).max_open_orders == 1
 
 
-def test_limits_that_are_left_out_stay() -> None:
+def test_omitted_limits_are_unchanged() -> None:
     market = Market()
     market.do(Configure(5, 10, 1_000))
     assert market.do(Configure(rate_commands=20)) == ["configured 5 20 1000"]
 
 
-def test_nothing_is_kept_of_a_trader_of_whom_there_is_nothing_to_know() -> None:
+def test_an_idle_trader_is_removed() -> None:
     market = Market()
     market.do(Configure(rate_commands=10, rate_window_ms=100))
     market.buy(1, 10, at=300)
@@ -83,8 +83,8 @@ def test_nothing_is_kept_of_a_trader_of_whom_there_is_nothing_to_know() -> None:
     assert market.machine._book.windows == []
 
 
-def test_many_traders_in_a_window_are_all_in_the_hash_and_forgotten_after_it() -> None:
-    """The hash takes in changed traders some thousands at a time, and an entry closes a bounded number of windows."""
+def test_many_traders_are_hashed_during_their_window_and_removed_after_it() -> None:
+    """Changed traders are hashed in groups, and an entry closes a limited number of windows."""
     market = Market()
     market.do(Configure(rate_commands=10, rate_window_ms=100))
     count = 4 * EXPIRIES_PER_ENTRY + 100

@@ -1,4 +1,4 @@
-"""Whatever stands in the log is answered, by every node alike, and changes nothing where it is wrong."""
+"""Every node rejects malformed commands in the same way, and they change nothing."""
 
 import msgpack
 import pytest
@@ -18,9 +18,9 @@ def with_place(position: int, value: object) -> list[object]:
 
 @pytest.mark.parametrize("value", [value for value in WRONG_INTEGERS if value != 0] + [0, 2**52])
 def test_ids(value: object) -> None:
-    told = Market().rows(with_place(1, value))
-    assert told[0].startswith("rejected")
-    assert told[0].endswith("invalid_id")
+    reported = Market().rows(with_place(1, value))
+    assert reported[0].startswith("rejected")
+    assert reported[0].endswith("invalid_id")
 
 
 @pytest.mark.parametrize(("position", "reason"), [(4, "invalid_price"), (5, "invalid_quantity"), (9, "invalid_expiry")])
@@ -42,12 +42,12 @@ def test_prices_quantities_and_times(position: int, reason: str, value: object) 
         (11, "invalid_self_trade", [0, 5, True, "allow", 1.0]),
     ],
 )
-def test_every_other_place(position: int, reason: str, values: list[object]) -> None:
+def test_all_other_fields(position: int, reason: str, values: list[object]) -> None:
     for value in values:
         assert Market().rows(with_place(position, value)) == [f"rejected 7 {reason}"], value
 
 
-def test_the_row_they_differ_from_is_right() -> None:
+def test_the_unmodified_command_is_valid() -> None:
     assert Market().rows(PLACE) == ["accepted 7 rests 10"]
 
 
@@ -64,11 +64,11 @@ def test_the_row_they_differ_from_is_right() -> None:
         [14], [14, None, 5, 5, 5, 5], [15, 1], [15, True, None], [16, None],
     ],
 )  # fmt: skip
-def test_what_is_no_command_is_malformed(row: object) -> None:
+def test_unknown_operations_and_wrong_lengths_are_malformed(row: object) -> None:
     market = Market()
     before = market.machine.state_hash
-    told = market.rows(row)
-    assert [line.split()[2] for line in told] == ["malformed"]
+    reported = market.rows(row)
+    assert [line.split()[2] for line in reported] == ["malformed"]
     assert market.machine.state_hash == before
 
 
@@ -89,7 +89,7 @@ def test_what_is_no_command_is_malformed(row: object) -> None:
         ([12, 5], "unknown_pair"), ([13, None], "unknown_pair"),
     ],
 )  # fmt: skip
-def test_other_commands_with_wrong_values(row: list[object], reason: str) -> None:
+def test_other_commands_with_invalid_values(row: list[object], reason: str) -> None:
     market = Market()
     market.buy(7, 10, at=300)
     before = market.machine.state_hash
@@ -119,7 +119,7 @@ def test_other_commands_with_wrong_values(row: list[object], reason: str) -> Non
         b"\xc7\x0d\xff" + b"\xff" * 13,
     ],
 )
-def test_a_body_that_is_not_so_many_commands_is_refused_command_by_command(body: bytes) -> None:
+def test_each_command_of_a_malformed_body_is_rejected(body: bytes) -> None:
     market = Market()
     before = market.machine.state_hash
     events = market.entry(body, 3)
@@ -127,7 +127,7 @@ def test_a_body_that_is_not_so_many_commands_is_refused_command_by_command(body:
     assert market.machine.state_hash == before
 
 
-def test_a_wrong_command_does_not_disturb_its_neighbours() -> None:
+def test_an_invalid_command_does_not_affect_the_others() -> None:
     market = Market()
     assert market.rows(PLACE, [99], [2, 7]) == [
         "accepted 7 rests 10",
@@ -140,7 +140,7 @@ def test_an_empty_batch_does_nothing() -> None:
     assert Market().rows() == []
 
 
-def test_a_refusal_names_what_the_command_named_in_the_right_form() -> None:
+def test_a_rejection_repeats_the_valid_fields_of_the_command() -> None:
     market = Market()
     [event] = market.entry(msgpack.packb([[1, MAX_INTEGER, "A/B", 1, 1, 1, "carol"]]), 1)
     assert event == (2, 0, MAX_INTEGER, 6, "carol", "A/B", 0)

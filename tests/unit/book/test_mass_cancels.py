@@ -1,4 +1,4 @@
-"""Cancels of many orders: each entry does a bounded part, and none of them trades from the command on."""
+"""A mass cancel takes effect at once, but each entry removes only a limited number of orders."""
 
 import pytest
 
@@ -10,7 +10,7 @@ OTHER = "BTC/USDC"
 
 
 def slow(*pairs: str, limit: int = 2) -> Market:
-    """Few orders are looked at in an entry."""
+    """Return a market in which mass cancels examine only a few orders in each entry."""
     market = Market(*(pairs or (PAIR,)))
     market.machine._book.pending.limit = limit
     return market
@@ -25,10 +25,10 @@ def under_way(market: Market) -> bool:
 
 
 def drain(market: Market) -> list[str]:
-    told = []
+    reported = []
     while under_way(market):
-        told += market.tick(market.context.now_ms)
-    return told
+        reported += market.tick(market.context.now_ms)
+    return reported
 
 
 def gone(*ids: int, reason: str = "requested") -> list[str]:
@@ -46,7 +46,7 @@ def test_an_entry_does_its_part_and_the_following_ones_the_rest() -> None:
     assert market.machine.next_deadline() is None
 
 
-def test_entries_with_commands_leave_the_cancels_of_others_to_the_leaders_ticks() -> None:
+def test_only_ticks_continue_earlier_mass_cancels() -> None:
     market = slow()
     bids(market, 1, 2, 3, 4, 5)
     bids(market, 6, trader="carol")
@@ -55,52 +55,54 @@ def test_entries_with_commands_leave_the_cancels_of_others_to_the_leaders_ticks(
     assert market.tick(0) == gone(3, 4)
 
 
-def test_all_commands_of_an_entry_share_one_part() -> None:
+def test_all_commands_of_an_entry_share_one_budget() -> None:
     market = slow(limit=3)
     bids(market, 1, 2)
     bids(market, 3, 4, trader="carol")
-    told = market.do(CancelAll("bob"), CancelAll("carol"), CancelAll("nobody"))
-    assert told[-3:] == [*gone(3), "cancelled_all carol 1 and more", "cancelled_all nobody 0"]
+    reported = market.do(CancelAll("bob"), CancelAll("carol"), CancelAll("nobody"))
+    assert reported[-3:] == [*gone(3), "cancelled_all carol 1 and more", "cancelled_all nobody 0"]
     assert drain(market) == gone(4)
 
 
-def test_an_entry_looks_at_so_many_and_no_more() -> None:
+def test_an_entry_examines_a_limited_number_of_orders() -> None:
     market = Market()
     for first in (1, 4001, 8001):
         bids(market, *range(first, first + 4000))
-    told = market.do(CancelAll("bob"))
-    assert len(told) == CANCELS_PER_ENTRY + 1
+    reported = market.do(CancelAll("bob"))
+    assert len(reported) == CANCELS_PER_ENTRY + 1
     assert len(market.tick(0)) == PART_OF_A_TICK
     assert len(drain(market)) == 12_000 - CANCELS_PER_ENTRY - PART_OF_A_TICK
     assert market.machine.query(OrderCount()) == 0
 
 
-def test_no_doomed_order_trades() -> None:
+def test_an_order_with_a_pending_cancel_does_not_trade() -> None:
     market = slow()
     bids(market, 1, 2, 3, 4, 5)
     bids(market, 6, trader="carol", at=299)
     market.do(CancelAll("bob"))
-    market.machine._book.pending.limit = 0  # nothing goes on by itself
+    market.machine._book.pending.limit = 0  # entries do not continue the mass cancel
     assert market.sell(7, 10, at=299) == ["accepted 7 rests 0", *gone(3, 4, 5), "fill 6x7 10@299"]
 
 
 @pytest.mark.parametrize(
-    ("terms", "told"),
+    ("terms", "reported"),
     [
         ({"tif": "fok"}, ["rejected 7 would_not_fill"]),
         ({"tif": "ioc"}, ["accepted 7 rests 0", "cancelled 3 10 requested", "cancelled 7 10 ioc_remainder"]),
         ({"post_only": True}, ["accepted 7 rests 10", "cancelled 3 10 requested"]),
     ],
 )
-def test_doomed_orders_count_for_no_kind_of_taker(terms: dict[str, object], told: list[str]) -> None:
+def test_every_kind_of_taker_ignores_orders_with_a_pending_cancel(
+    terms: dict[str, object], reported: list[str]
+) -> None:
     market = slow()
     bids(market, 1, 2, 3)
     market.do(CancelAll("bob"))
     market.machine._book.pending.limit = 0
-    assert market.sell(7, 10, at=300, **terms) == told
+    assert market.sell(7, 10, at=300, **terms) == reported
 
 
-def test_commands_find_a_doomed_order_gone() -> None:
+def test_commands_treat_an_order_with_a_pending_cancel_as_unknown() -> None:
     market = slow()
     bids(market, 1, 2, 3, 4, 5)
     market.do(CancelAll("bob"))
@@ -117,7 +119,7 @@ def drain_fast(market: Market) -> list[str]:
     return drain(market)
 
 
-def test_orders_that_come_later_stay() -> None:
+def test_later_orders_are_not_cancelled() -> None:
     market = slow(PAIR, OTHER)
     bids(market, 1, 2, 3, 4)
     market.do(CancelAll("bob", PAIR))
@@ -128,7 +130,7 @@ def test_orders_that_come_later_stay() -> None:
     assert market.bids == [(300, 20, 2)]
 
 
-def test_a_cancel_in_one_pair_passes_over_the_others_within_its_part() -> None:
+def test_skipped_orders_of_other_pairs_count_towards_the_budget() -> None:
     market = slow(PAIR, OTHER, limit=3)
     bids(market, 1, 2, 3, 4, pair=OTHER)
     bids(market, 5, 6)
@@ -138,7 +140,7 @@ def test_a_cancel_in_one_pair_passes_over_the_others_within_its_part() -> None:
     assert market.machine.query(OrderCount()) == 4
 
 
-def test_more_can_be_asked_for_on_the_way() -> None:
+def test_a_running_mass_cancel_can_be_extended() -> None:
     market = slow(PAIR, OTHER, limit=2)
     bids(market, 1, pair=OTHER)
     bids(market, 2, 3, 4, 5)
@@ -149,7 +151,7 @@ def test_more_can_be_asked_for_on_the_way() -> None:
     assert market.machine.query(OrderCount()) == 0
 
 
-def test_a_walk_goes_on_where_the_order_it_stands_at_leaves_or_moves() -> None:
+def test_a_mass_cancel_continues_if_its_next_order_is_removed_or_moved() -> None:
     market = slow(PAIR, OTHER, limit=1)
     bids(market, 1, 2, 3, pair=OTHER)
     bids(market, 4, 5)
@@ -160,7 +162,7 @@ def test_a_walk_goes_on_where_the_order_it_stands_at_leaves_or_moves() -> None:
     assert market.machine.query(OrderCount()) == 2
 
 
-def test_a_halt_holds_at_once_and_clears_the_book_entry_by_entry() -> None:
+def test_a_halt_takes_effect_at_once_and_clears_the_book_entry_by_entry() -> None:
     market = slow(PAIR, OTHER)
     bids(market, 1, 2, 3)
     bids(market, 4, pair=OTHER)
@@ -172,7 +174,7 @@ def test_a_halt_holds_at_once_and_clears_the_book_entry_by_entry() -> None:
     assert market.bids == []
 
 
-def test_a_pair_is_resumed_when_it_is_clear() -> None:
+def test_a_pair_can_be_resumed_when_it_is_empty() -> None:
     market = slow(PAIR, OTHER)
     bids(market, 1, 2, 3, 4, 5)
     market.do(HaltPair(PAIR, cancel=True))
@@ -184,7 +186,7 @@ def test_a_pair_is_resumed_when_it_is_clear() -> None:
     assert market.do(ResumePair(PAIR)) == [f"resumed {PAIR}"]
 
 
-def test_the_orders_of_a_closed_session_leave_in_parts_too() -> None:
+def test_the_orders_of_a_closed_session_are_cancelled_in_parts_too() -> None:
     market = slow()
     market.context.session = 7
     bids(market, 1, 2, 3, 4)
@@ -195,7 +197,7 @@ def test_the_orders_of_a_closed_session_leave_in_parts_too() -> None:
     assert drain_fast(market) == []
 
 
-def test_a_taker_that_meets_many_doomed_orders_goes_on_in_the_next_entries() -> None:
+def test_a_taker_that_reaches_many_pending_cancels_continues_in_the_next_entries() -> None:
     market = slow()
     bids(market, 1, 2, 3, 4, 5)
     bids(market, 6, trader="carol", at=299)
@@ -206,7 +208,7 @@ def test_a_taker_that_meets_many_doomed_orders_goes_on_in_the_next_entries() -> 
     assert market.tick(0) == [*gone(5), "fill 6x7 5@299"]
 
 
-def test_a_doomed_order_that_falls_due_first_expires() -> None:
+def test_an_order_with_a_pending_cancel_expires_if_it_is_due_first() -> None:
     market = slow()
     market.do(*(PlaceOrder(order(id, Side.BID, 10, 300, "bob", tif="gtd", expires=50)) for id in (1, 2, 3)))
     market.do(CancelAll("bob"))
@@ -214,7 +216,7 @@ def test_a_doomed_order_that_falls_due_first_expires() -> None:
     assert drain(market) == []
 
 
-def test_the_hash_and_a_snapshot_hold_what_is_under_way() -> None:
+def test_the_hash_and_a_snapshot_include_pending_cancels() -> None:
     def busy() -> Market:
         market = slow(PAIR, OTHER, limit=1)
         market.context.session = 7

@@ -1,11 +1,11 @@
-"""Price, then time; execution at the resting order's price."""
+"""Orders match by price, then by time, and trade at the price of the resting order."""
 
 from orderbook.book import Fill, Fills, PairSpec, PlaceOrder, Side
 from orderbook.book.constants import MAX_INTEGER
 from unit.book.market import PAIR, Market, fills, order
 
 
-def test_an_order_that_meets_nothing_rests() -> None:
+def test_an_order_without_a_match_rests() -> None:
     market = Market()
     assert market.buy(1, 10, at=300) == ["accepted 1 rests 10"]
     assert market.sell(2, 5, at=301) == ["accepted 2 rests 5"]
@@ -46,13 +46,13 @@ def test_an_order_takes_nothing_beyond_its_price_and_its_remainder_rests() -> No
     assert (market.bids, market.asks) == ([(301, 5, 1)], [(302, 10, 1)])
 
 
-def test_pairs_do_not_meet() -> None:
+def test_orders_of_different_pairs_do_not_match() -> None:
     market = Market("ETH/USDC", "BTC/USDC")
     market.sell(1, 10, at=300, pair="BTC/USDC")
     assert market.buy(2, 10, at=300) == ["accepted 2 rests 10"]
 
 
-def test_a_fill_tells_both_remainders_the_takers_side_and_the_time() -> None:
+def test_a_fill_contains_both_remainders_the_takers_side_and_the_time() -> None:
     market = Market()
     market.sell(1, 10, at=300)
     market.context.now_ms = 77
@@ -66,11 +66,11 @@ def test_a_fill_tells_both_remainders_the_takers_side_and_the_time() -> None:
 def test_the_largest_prices_and_quantities_match() -> None:
     market = Market()
     market.sell(1, MAX_INTEGER, at=MAX_INTEGER)
-    told = market.buy(2, MAX_INTEGER, at=MAX_INTEGER)
-    assert told == ["accepted 2 rests 0", f"fill 2x1 {MAX_INTEGER}@{MAX_INTEGER}"]
+    reported = market.buy(2, MAX_INTEGER, at=MAX_INTEGER)
+    assert reported == ["accepted 2 rests 0", f"fill 2x1 {MAX_INTEGER}@{MAX_INTEGER}"]
 
 
-def test_a_level_whose_total_would_leave_63_bits_takes_no_more() -> None:
+def test_the_total_of_a_level_cannot_exceed_63_bits() -> None:
     market = Market()
     market.do(*(PlaceOrder(order(id, Side.BID, MAX_INTEGER, 300, "bob")) for id in range(1, 1025)))
     assert market.bids == [(300, 1024 * MAX_INTEGER, 1024)]
@@ -85,7 +85,7 @@ def test_a_level_whose_total_would_leave_63_bits_takes_no_more() -> None:
     assert market.amend(2000, quantity=1024) == ["rejected 2000 level_full"]
 
 
-def test_fills_are_kept_up_to_the_number_of_the_pair() -> None:
+def test_a_pair_keeps_its_configured_number_of_fills() -> None:
     market = Market(PairSpec(PAIR, fills_kept=3))
     for id in range(1, 11, 2):
         market.sell(id, 1, at=300)

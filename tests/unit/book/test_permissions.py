@@ -1,4 +1,4 @@
-"""Who may do what: a trader for itself, an admin for any, an observer nothing."""
+"""A trader may act for itself, an admin for any trader, and an observer not at all."""
 
 import pytest
 
@@ -55,7 +55,7 @@ def test_administration_is_for_admins(command: Command) -> None:
 
 @pytest.mark.parametrize("command", TRADING)
 @pytest.mark.parametrize("role", [0, Role.OBSERVER, 4, 255])
-def test_nobody_else_trades(command: Command, role: int) -> None:
+def test_other_roles_cannot_trade(command: Command, role: int) -> None:
     market = Market()
     market.buy(1, 10, at=300)
     market.context.role = role
@@ -63,7 +63,7 @@ def test_nobody_else_trades(command: Command, role: int) -> None:
     assert line.endswith("not_permitted")
 
 
-def test_a_trader_that_names_nobody_acts_for_itself() -> None:
+def test_the_default_trader_is_the_principal() -> None:
     market = Market().as_trader("bob")
     market.buy(1, 10, at=300, trader="")
     assert market.amend(1, quantity=9) == ["amended 1 9@300 rests 9, keeps its place"]
@@ -71,7 +71,7 @@ def test_a_trader_that_names_nobody_acts_for_itself() -> None:
     assert market.do(CancelAll()) == ["cancelled 1 8 requested", "cancelled_all bob 1"]
 
 
-def test_a_trader_may_name_itself_and_nobody_else() -> None:
+def test_a_trader_may_name_only_itself() -> None:
     market = Market().as_trader("bob")
     assert market.buy(1, 10, at=300, trader="bob") == ["accepted 1 rests 10"]
     assert market.buy(2, 10, at=300, trader="alice") == ["rejected 2 not_owner"]
@@ -79,7 +79,7 @@ def test_a_trader_may_name_itself_and_nobody_else() -> None:
     assert market.do(CancelAll("alice")) == ["rejected 0 not_owner"]
 
 
-def test_a_trader_does_not_touch_anothers_order() -> None:
+def test_a_trader_cannot_change_the_order_of_another() -> None:
     market = Market()
     market.buy(1, 10, at=300, trader="alice")
     market.as_trader("bob")
@@ -88,7 +88,7 @@ def test_a_trader_does_not_touch_anothers_order() -> None:
     assert market.do(CancelAll()) == ["cancelled_all bob 0"]
 
 
-def test_an_admin_that_names_nobody_acts_for_the_owner() -> None:
+def test_an_admin_that_names_no_trader_acts_for_the_owner() -> None:
     market = Market()
     market.buy(1, 10, at=300, trader="alice")
     assert market.amend(1, quantity=9) == ["amended 1 9@300 rests 9, keeps its place"]
@@ -96,7 +96,7 @@ def test_an_admin_that_names_nobody_acts_for_the_owner() -> None:
     assert market.cancel(1, trader="alice") == ["cancelled 1 9 requested"]
 
 
-def test_an_admin_that_places_for_nobody_places_for_itself() -> None:
+def test_an_order_of_an_admin_without_a_trader_belongs_to_the_admin() -> None:
     market = Market()
     market.buy(1, 10, at=300, trader="")
     assert market.do(CancelAll()) == ["cancelled 1 10 requested", "cancelled_all root 1"]

@@ -1,4 +1,4 @@
-"""The levels of a side stay sorted while they come and go, in numbers that need many blocks."""
+"""The levels of a side stay sorted while they are added and removed, across many blocks."""
 
 from random import Random
 

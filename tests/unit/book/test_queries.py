@@ -1,4 +1,4 @@
-"""Questions and their answers."""
+"""Queries of the book and their results."""
 
 import json
 from typing import Any
@@ -73,15 +73,15 @@ def test_orders_come_in_pages(market: Market) -> None:
     assert ids(market, pair="BTC/USDC", limit=1) == [4]
 
 
-def test_a_page_begins_where_the_order_before_it_stood_whatever_became_of_that(market: Market) -> None:
+def test_a_page_continues_at_its_cursor_even_if_that_order_changed(market: Market) -> None:
     third, first = place_of(market, 3), place_of(market, 1)
     market.amend(1, price=297)
     assert ids(market) == [3, 4, 1]
-    assert ids(market, after=first) == [3, 4, 1], "it went to the back: it comes again"
+    assert ids(market, after=first) == [3, 4, 1], "the order lost its priority, so it is listed again"
     market.cancel(3)
     assert ids(market, after=third) == [4, 1]
     market.buy(3, 1, at=290)
-    assert ids(market, after=third) == [4, 1, 3], "another order of that id"
+    assert ids(market, after=third) == [4, 1, 3], "another order has the same id"
     assert ids(market, after=(2, 2)) == [4, 1, 3], "another trader's order"
     market.do(CancelAll("bob"))
     assert ids(market, after=first) == []
@@ -94,7 +94,7 @@ def test_a_limit_is_a_positive_integer(market: Market, limit: Any) -> None:
 
 
 @pytest.mark.parametrize("after", [(1,), (1, 0), (0, 1), (1, "2"), (1, True), (1, 2**53), (1, 2, 3)])
-def test_a_place_to_go_on_from_is_an_id_and_an_arrival(market: Market, after: Any) -> None:
+def test_a_cursor_is_an_id_and_an_arrival_number(market: Market, after: Any) -> None:
     with pytest.raises(ValueError, match="after"):
         ids(market, after=after)
 
@@ -114,7 +114,7 @@ def gap(market: Market, since: tuple[int, int] | None, pair: str | None = None) 
     return answer
 
 
-def test_fills_that_are_kept_no_longer_are_a_gap() -> None:
+def test_dropped_fills_are_reported_as_a_gap() -> None:
     market = Market(PairSpec(PAIR, fills_kept=2), "BTC/USDC")
     market.buy(1, 10, at=300)
     market.buy(2, 10, at=300, pair="BTC/USDC")
@@ -152,13 +152,13 @@ def test_pairs(market: Market) -> None:
     assert market.machine.query(Pairs())[1] == PairView("BTC/USDC", "1", "1", 1000, 2**53 - 1, 1, 2**53 - 1, False)
 
 
-def test_answers_turn_into_json_as_they_are(market: Market) -> None:
+def test_results_can_be_serialized_as_json(market: Market) -> None:
     for query in (TopOfBook(PAIR), Orders("bob"), Fills(), Pairs(), OrderById(1)):
         json.dumps(market.machine.query(query))
 
 
 @pytest.mark.parametrize("query", [None, "book", 5, (), object()])
-def test_what_is_no_query_is_refused(market: Market, query: object) -> None:
+def test_an_unknown_query_is_rejected(market: Market, query: object) -> None:
     with pytest.raises(ValueError, match="no query"):
         market.machine.query(query)
 

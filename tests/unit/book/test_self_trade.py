@@ -1,4 +1,4 @@
-"""What happens when an order meets one of its own trader. The taker's mode governs."""
+"""The taker's self-trade mode decides what happens when two orders of one trader match."""
 
 import pytest
 
@@ -46,7 +46,7 @@ def test_the_resting_orders_mode_does_not_matter() -> None:
     assert market.buy(2, 10, at=300, trader="bob") == ["accepted 2 rests 0", "fill 2x1 10@300"]
 
 
-def test_what_is_left_after_own_orders_were_cancelled_rests() -> None:
+def test_the_remainder_rests_after_own_orders_were_cancelled() -> None:
     market = Market()
     market.sell(1, 10, at=300, trader="bob")
     assert market.buy(2, 10, at=300, trader="bob", self_trade=SelfTrade.CANCEL_OLDEST) == [

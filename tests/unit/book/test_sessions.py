@@ -1,4 +1,4 @@
-"""Orders remember the session they were placed in; when it is closed, it may take them along."""
+"""An order belongs to the session that placed it, and can be cancelled when that session ends."""
 
 from orderbook.book import AmendOrder, Fills
 from unit.book.market import Market, restored
@@ -9,7 +9,7 @@ def in_session(market: Market, session: int) -> Market:
     return market
 
 
-def test_a_closed_session_takes_its_orders_along_if_it_asked_for_that() -> None:
+def test_a_closed_session_cancels_its_orders_if_it_requested_that() -> None:
     market = Market()
     in_session(market, 7).buy(1, 10, at=300)
     in_session(market, 8).buy(2, 10, at=300)
@@ -37,7 +37,7 @@ def test_sessions_survive_a_snapshot() -> None:
     assert market.close_session(7, cancel=True) == ["cancelled 1 10 session_closed", "cancelled 2 10 session_closed"]
 
 
-def test_events_of_one_entry_are_numbered_on_over_several_calls() -> None:
+def test_events_of_one_entry_are_numbered_across_calls() -> None:
     market = Market()
     in_session(market, 7).buy(1, 10, at=300)
     in_session(market, 0).buy(2, 10, at=300)

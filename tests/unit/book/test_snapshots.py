@@ -1,4 +1,4 @@
-"""A snapshot is the whole state: the same hash, the same answers and the same future."""
+"""A restored book has the same hash, query results and later events as the original."""
 
 from collections.abc import Callable
 from typing import Any
@@ -26,7 +26,7 @@ from unit.book.market import PAIR, Market, restored
 
 
 def busy_market() -> Market:
-    """Something of everything that a snapshot holds."""
+    """Return a market with every kind of state that a snapshot contains."""
     market = Market(PairSpec(PAIR, tick="0.01", lot="0.001", fills_kept=3), "BTC/USDC")
     market.do(Configure(50, 100, 1_000), Configure(10, trader="carol"), HaltPair("BTC/USDC"))
     market.context.now_ms = 500
@@ -59,7 +59,7 @@ FUTURES: list[Callable[[Market], list[str]]] = [
 
 
 @pytest.mark.parametrize("future", range(len(FUTURES)))
-def test_a_restored_book_goes_on_as_the_other(future: int) -> None:
+def test_a_restored_book_produces_the_same_events(future: int) -> None:
     one, other = busy_market(), busy_market()
     other.machine = restored(one.machine)
     assert other.machine.state_hash == one.machine.state_hash
@@ -68,7 +68,7 @@ def test_a_restored_book_goes_on_as_the_other(future: int) -> None:
     assert list(other.machine.snapshot()) == list(one.machine.snapshot())
 
 
-def test_a_restored_book_answers_as_the_other() -> None:
+def test_a_restored_book_returns_the_same_query_results() -> None:
     market = busy_market()
     other = restored(market.machine)
     queries = [
@@ -81,14 +81,14 @@ def test_a_restored_book_answers_as_the_other() -> None:
     assert len(other.query(Fills(PAIR))) == 3
 
 
-def test_the_ring_of_fills_goes_on_where_it_was() -> None:
+def test_the_ring_of_fills_continues_at_the_same_position() -> None:
     market = busy_market()
     market.machine = restored(market.machine)
     market.sell(40, 1, at=298)
     assert [fill.ask_order_id for fill in market.machine.query(Fills(PAIR))] == [24, 25, 40]
 
 
-def test_the_old_state_answers_until_the_new_one_is_whole() -> None:
+def test_queries_use_the_old_state_until_the_restore_is_complete() -> None:
     market = busy_market()
     chunks = list(market.machine.snapshot())
     market.do(CancelAll("bob"))
@@ -103,7 +103,7 @@ def test_the_old_state_answers_until_the_new_one_is_whole() -> None:
     assert market.machine.query(OrderCount()) == 7
 
 
-def test_chunks_are_bounded_however_much_there_is() -> None:
+def test_the_size_of_chunks_is_bounded() -> None:
     market = Market(PairSpec(PAIR, fills_kept=1_000))
     market.rows(*([1, 2**52 - id, PAIR, 1, 2**53 - 1, 2**53 - 1 - id, "x" * 256] for id in range(1, 1_500)))
     market.rows(*([1, None, PAIR, 2, 1, 10**15, f"{id:0256}", 1, 2] for id in range(2_000)))
@@ -124,7 +124,7 @@ def test_chunks_are_bounded_however_much_there_is() -> None:
         lambda chunks: [msgpack.packb(["z"])],
     ],
 )
-def test_chunks_that_are_no_whole_snapshot_are_refused(damage: Callable[[list[bytes]], list[bytes]]) -> None:
+def test_an_incomplete_snapshot_is_rejected(damage: Callable[[list[bytes]], list[bytes]]) -> None:
     market = busy_market()
     before = market.machine.state_hash
     with pytest.raises(ValueError, match="snapshot"):
@@ -134,7 +134,7 @@ def test_chunks_that_are_no_whole_snapshot_are_refused(damage: Callable[[list[by
 
 
 def changed(chunks: list[bytes], letter: str, change: Callable[[list[Any]], object]) -> list[bytes]:
-    """The chunks with the rows of one kind changed; ``e`` counts the orders anew."""
+    """Change the rows of one kind, and update the number of orders in the last chunk."""
     decoded = [msgpack.unpackb(chunk) for chunk in chunks]
     for rows in decoded:
         if rows[0] == letter:
@@ -159,7 +159,7 @@ def changed(chunks: list[bytes], letter: str, change: Callable[[list[Any]], obje
         ("c", lambda rows: rows.pop(1), "no mass cancel of kind 'm' here"),
     ],
 )
-def test_a_snapshot_that_contradicts_itself_is_refused_by_name(
+def test_an_inconsistent_snapshot_is_rejected_with_the_reason(
     letter: str, change: Callable[[list[Any]], object], problem: str
 ) -> None:
     market = busy_market()
@@ -173,7 +173,7 @@ def test_a_snapshot_that_contradicts_itself_is_refused_by_name(
             pass
 
 
-def test_a_restored_book_leaves_no_orders_of_the_old_one_behind() -> None:
+def test_a_restore_frees_the_orders_of_the_old_book() -> None:
     market = Market()
     for id in range(1, 10):
         market.buy(id, 1, at=300)
@@ -185,7 +185,7 @@ def test_a_restored_book_leaves_no_orders_of_the_old_one_behind() -> None:
     assert not old.orders
 
 
-def test_a_restore_that_is_given_up_changes_nothing_and_leaves_nothing() -> None:
+def test_an_abandoned_restore_changes_nothing_and_frees_its_orders() -> None:
     market = busy_market()
     before = market.machine.state_hash
     steps = market.machine.restore(list(market.machine.snapshot()))

@@ -1,4 +1,4 @@
-"""Books that differ in anything that can make a difference to what comes have different hashes."""
+"""Books have different hashes if they differ in anything that can affect later events."""
 
 from collections.abc import Callable
 
@@ -20,7 +20,7 @@ def two_bids(prices: tuple[int, int] = (300, 301), quantities: tuple[int, int] =
 
 
 def two_asks() -> Market:
-    """As ``two_bids``, on the other side."""
+    """Return a market like ``two_bids``, but with asks."""
     market = Market()
     market.sell(1, 10, at=300, trader="bob")
     market.sell(2, 20, at=301, trader="bob")
@@ -62,7 +62,7 @@ def test_equal_books_have_equal_hashes() -> None:
     assert two_bids().machine.state_hash == two_bids().machine.state_hash
 
 
-def test_each_of_these_books_has_a_hash_of_its_own() -> None:
+def test_different_books_have_different_hashes() -> None:
     hashes = {build().machine.state_hash: name for name, build in BOOKS.items()}
     assert sorted(hashes.values()) == sorted(BOOKS)
 
@@ -100,7 +100,7 @@ def test_a_rate_window_is_in_the_hash_while_it_counts() -> None:
     assert one.machine.state_hash == two.machine.state_hash
 
 
-def test_what_is_undone_leaves_no_trace_but_the_arrival_number() -> None:
+def test_an_undone_change_affects_only_the_arrival_number() -> None:
     one, other = Market(), Market()
     one.buy(1, 10, at=300)
     one.cancel(1)
@@ -113,8 +113,8 @@ def test_the_hash_is_a_number_of_62_bits_and_never_0() -> None:
     assert 0 < Market().machine.state_hash <= HASH_MASK
 
 
-def test_the_mix_is_the_same_in_every_form_and_version() -> None:
-    """Written down once: a change of these numbers is a new version of the machine."""
+def test_the_hash_functions_are_the_same_in_every_form_and_version() -> None:
+    """A change of these numbers needs a new version of the state machine."""
     assert mix_text("ETH/USDC", 1) == 4515226650212563738
     assert mix_order(1, 300, 10, 10, 1, 2**62 - 1, 0, mix_text("bob", 2)) == 4200548948568448938
     most = 2**53 - 1

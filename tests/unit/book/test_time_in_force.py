@@ -7,14 +7,14 @@ from unit.book.market import Market
 
 
 def asks(*levels: tuple[int, int]) -> Market:
-    """A market with an order of alice at each (quantity, price), ids from 1."""
+    """Return a market with an order of alice for each (quantity, price), with ids from 1."""
     market = Market()
     for id, (quantity, price) in enumerate(levels, start=1):
         market.sell(id, quantity, at=price)
     return market
 
 
-def test_ioc_takes_what_there_is_and_cancels_the_rest() -> None:
+def test_ioc_fills_the_available_quantity_and_cancels_the_rest() -> None:
     market = asks((10, 300), (10, 302))
     assert market.buy(9, 15, at=301, tif="ioc") == [
         "accepted 9 rests 0",
@@ -24,7 +24,7 @@ def test_ioc_takes_what_there_is_and_cancels_the_rest() -> None:
     assert market.bids == []
 
 
-def test_ioc_that_meets_nothing_is_accepted_and_cancelled() -> None:
+def test_ioc_without_a_match_is_accepted_and_cancelled() -> None:
     assert Market().buy(1, 5, at=300, tif="ioc") == ["accepted 1 rests 0", "cancelled 1 5 ioc_remainder"]
 
 
@@ -40,7 +40,7 @@ def test_a_market_order_takes_every_price_and_cancels_the_rest() -> None:
     assert market.sell(11, 5, at=None, kind="market") == ["accepted 11 rests 0", "fill 10x11 5@1"]
 
 
-def test_fok_fills_whole_or_is_rejected() -> None:
+def test_fok_fills_completely_or_is_rejected() -> None:
     market = asks((10, 300), (10, 301))
     assert market.buy(9, 20, at=300, tif="fok") == ["rejected 9 would_not_fill"]
     assert market.buy(9, 21, at=301, tif="fok") == ["rejected 9 would_not_fill"]

@@ -1,4 +1,4 @@
-"""An entry matches a bounded number of orders; what is left of a taker goes on in the next entries."""
+"""An entry matches a limited number of orders. The remainder of a taker continues in the next entries."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ OTHER = "BTC/USDC"
 
 
 def asks(count: int, limit: int = 2) -> Market:
-    """Asks 1, 2, ... of one lot at 300, in a market whose entries match few orders."""
+    """Return a market with asks of one lot at 300, in which each entry matches only a few orders."""
     market = Market(PAIR, OTHER)
     for id in range(1, count + 1):
         market.sell(id, 1, at=300)
@@ -28,7 +28,7 @@ def continued(open: int, resting: int = 0, price: int = 300, quantity: int = 5) 
     return f"continued 9 {PAIR} 1 {price} {quantity} {open} {resting} bob"
 
 
-def test_what_is_left_of_a_large_order_matches_in_the_next_entries_and_then_rests() -> None:
+def test_the_remainder_of_a_large_order_matches_in_the_next_entries_and_then_rests() -> None:
     market = asks(4)
     assert market.buy(9, 5, at=300) == ["accepted 9 rests 0", fill(1), fill(2), continued(3)]
     assert market.bids == []
@@ -42,29 +42,29 @@ def test_what_is_left_of_a_large_order_matches_in_the_next_entries_and_then_rest
     ("terms", "reason"),
     [({"tif": "ioc", "at": 300}, "ioc_remainder"), ({"kind": "market", "at": None}, "market_remainder")],
 )
-def test_what_can_not_rest_is_cancelled_when_the_last_fill_was_made(terms: dict[str, object], reason: str) -> None:
+def test_a_remainder_that_cannot_rest_is_cancelled_after_the_last_fill(terms: dict[str, object], reason: str) -> None:
     market = asks(3)
     market.buy(9, 5, **terms)  # type: ignore[arg-type]
     market.machine = restored(market.machine)
     assert market.tick(0) == [fill(3), f"cancelled 9 2 {reason}"]
 
 
-def test_an_amend_that_crosses_goes_on_too() -> None:
+def test_an_amend_that_crosses_continues_too() -> None:
     market = asks(3)
     market.buy(9, 5, at=200)
     assert market.amend(9, price=300) == ["amended 9 5@300 rests 0", fill(1), fill(2), continued(3)]
     assert market.tick(0) == [fill(3), continued(2, resting=2)]
 
 
-def test_until_then_its_pair_takes_no_new_orders_and_no_amends() -> None:
+def test_a_busy_pair_rejects_new_orders_and_amends() -> None:
     market = asks(4)
     market.buy(7, 1, at=200)
-    told = market.do(
+    reported = market.do(
         PlaceOrder(order(9, Side.BID, 4, 300, "bob")),
         PlaceOrder(order(10, Side.BID, 1, 100, "carol")),
         PlaceOrder(order(11, Side.BID, 1, 100, "carol", pair=OTHER)),
     )
-    assert told[-2:] == ["rejected 10 pair_busy", "accepted 11 rests 1"]
+    assert reported[-2:] == ["rejected 10 pair_busy", "accepted 11 rests 1"]
     assert market.amend(7, quantity=2) == ["rejected 7 pair_busy"]
     assert market.cancel(7) == ["cancelled 7 1 requested"]
     assert market.tick(0) == [fill(3), fill(4)]
@@ -72,7 +72,7 @@ def test_until_then_its_pair_takes_no_new_orders_and_no_amends() -> None:
 
 
 def unfinished() -> Market:
-    """Order 9 has 3 of 5 left to match."""
+    """Return a market in which order 9 has 3 of 5 lots left to match."""
     market = asks(4)
     market.buy(9, 5, at=300, tif="gtd", expires=50)
     return market
@@ -86,7 +86,7 @@ def test_an_unfinished_order_can_be_cancelled() -> None:
     assert market.buy(10, 1, at=200) == ["accepted 10 rests 1"]
 
 
-def test_an_unfinished_order_leaves_with_all_of_its_trader() -> None:
+def test_cancel_all_includes_an_unfinished_order() -> None:
     assert unfinished().do(CancelAll("bob")) == ["cancelled 9 3 while_matching", "cancelled_all bob 1"]
 
 
@@ -94,7 +94,7 @@ def test_an_unfinished_order_expires() -> None:
     assert unfinished().tick(50) == ["cancelled 9 3 while_matching"]
 
 
-def test_an_unfinished_order_leaves_with_its_session() -> None:
+def test_an_unfinished_order_is_cancelled_with_its_session() -> None:
     market = asks(4)
     market.context.session = 7
     market.buy(9, 5, at=300)
@@ -117,7 +117,7 @@ def test_an_unfinished_order_is_cancelled_by_a_halt_that_cancels() -> None:
     assert market.asks == []
 
 
-def test_a_doomed_order_does_not_go_on_matching() -> None:
+def test_an_order_with_a_pending_cancel_stops_matching() -> None:
     market = unfinished()
     market.buy(8, 1, at=200, pair=OTHER)
     market.amend(8, price=201)
@@ -135,7 +135,7 @@ def test_pairs_take_turns() -> None:
     assert fills == [fill(2), fill(12, 19), fill(3), fill(4)]
 
 
-def test_an_entry_matches_so_many_orders_and_no_more() -> None:
+def test_an_entry_matches_a_limited_number_of_orders() -> None:
     market = Market()
     count = MATCHES_PER_ENTRY + PART_OF_A_TICK + 2
     for start in range(0, count, 4000):

@@ -1,4 +1,4 @@
-"""What a command may look at before it is done or refused, and what it finds there that should have left by now."""
+"""The search for matches is bounded, skips expired orders, and respects the price band."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ MANY = 4096  # commands in a batch
 
 
 def sell_each(market: Market, count: int, prices: range, **terms: object) -> None:
-    """So many orders of one lot, spread over the prices."""
+    """Place ``count`` asks of one lot, distributed over the prices."""
     placed = [PlaceOrder(order(None, Side.ASK, 1, prices[i % len(prices)], "alice", **terms)) for i in range(count)]
     for at in range(0, count, MANY):
         market.do(*placed[at : at + MANY])
@@ -24,23 +24,21 @@ def sell_each(market: Market, count: int, prices: range, **terms: object) -> Non
     ("orders", "levels", "terms", "looks"),
     [
         pytest.param(25, 25, {}, 25 * LOOKS_OF_A_LEVEL, id="level by level"),
-        pytest.param(
-            500, 1, {"self_trade": 3}, 500 + LOOKS_OF_A_LEVEL, id="order by order, for its own could be there"
-        ),
+        pytest.param(500, 1, {"self_trade": 3}, 500 + LOOKS_OF_A_LEVEL, id="order by order, because of self-trades"),
     ],
 )
-def test_orders_that_are_refused_can_not_look_at_the_whole_book_again_and_again(
+def test_rejected_orders_cannot_search_the_whole_book_repeatedly(
     orders: int, levels: int, terms: dict[str, int], looks: int
 ) -> None:
     market = Market()
     sell_each(market, orders, range(100, 100 + levels))
     market.buy(None, 1, at=1, trader="bob")
     unfillable = PlaceOrder(order(None, Side.BID, orders + 1, 1_000, "bob", tif="fok", **terms))
-    told = Counter(market.do(*[unfillable] * MANY))
-    done = told["rejected 0 would_not_fill"]
+    reported = Counter(market.do(*[unfillable] * MANY))
+    done = reported["rejected 0 would_not_fill"]
     assert LOOKS_PER_ENTRY // looks <= done <= LOOKS_PER_ENTRY // looks + 1
-    assert told["rejected 0 too_far_ahead"] == MANY - done > 0
-    assert market.do(unfillable) == ["rejected 0 would_not_fill"], "the next entry begins anew"
+    assert reported["rejected 0 too_far_ahead"] == MANY - done > 0
+    assert market.do(unfillable) == ["rejected 0 would_not_fill"], "the next entry has a new budget"
 
 
 def test_a_fill_or_kill_order_that_needs_more_than_an_entry_matches_is_rejected() -> None:
@@ -67,11 +65,11 @@ def test_an_order_that_is_due_can_not_be_changed(command: str) -> None:
     sell_each(market, EXPIRIES_PER_ENTRY, range(300, 301), tif="gtd", expires=1_000)
     market.sell(7, 5, at=300, tif="gtd", expires=1_000)
     market.context.now_ms = 1_000
-    told = market.cancel(7) if command == "cancel" else market.amend(7, quantity=4)
-    assert told[EXPIRIES_PER_ENTRY:] == ["expired 7 5", "rejected 7 unknown_order"]
+    reported = market.cancel(7) if command == "cancel" else market.amend(7, quantity=4)
+    assert reported[EXPIRIES_PER_ENTRY:] == ["expired 7 5", "rejected 7 unknown_order"]
 
 
-def test_nothing_new_trades_outside_of_a_pair_s_band() -> None:
+def test_new_orders_do_not_trade_outside_of_the_price_band() -> None:
     market = Market()
     market.sell(1, 1, at=500)
     market.sell(2, 1, at=100)
@@ -88,8 +86,8 @@ def test_nothing_new_trades_outside_of_a_pair_s_band() -> None:
     assert market.cancel(1) == ["cancelled 1 1 requested"]
 
 
-def test_nobody_else_is_told_of_a_refusal() -> None:
-    """The event is of whoever gave the command, not of whom it names: a stranger's refusals are not bob's."""
+def test_a_rejection_belongs_to_the_sender() -> None:
+    """Otherwise any trader could insert events into the private feed of another."""
     market = Market()
     market.buy(77, 5, at=300, trader="bob")
     market.as_trader("mallory")
