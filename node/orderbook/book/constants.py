@@ -25,11 +25,11 @@ TRADER_BYTES: Final = 230  # and a trader
 EXPIRIES_PER_ENTRY: Final = 1000
 CANCELS_PER_ENTRY: Final = 4096  # orders that mass cancels look at
 MATCHES_PER_ENTRY: Final = 8192  # resting orders that takers meet
-PART_OF_A_TICK: Final = (
+ORDERS_PER_TICK: Final = (
     2048  # of each of the two, where a TICK goes on with what is left: other clients' orders wait for it
 )
-LOOKS_PER_ENTRY: Final = 100000  # resting orders that an entry's commands may look at before they trade
-LOOKS_OF_A_LEVEL: Final = 16  # going on to the next level costs as much as so many orders
+SEARCH_STEPS_PER_ENTRY: Final = 100000  # resting orders that an entry's commands may look at before they trade
+SEARCH_STEPS_PER_LEVEL: Final = 16  # going on to the next level costs as much as so many orders
 
 # Operations, the first place of an encoded command
 PLACE: Final = 1
@@ -130,7 +130,7 @@ RATE_LIMITED: Final = 30
 PAIR_EXISTS: Final = 31
 TOO_MANY_PAIRS: Final = 32
 CANCELS_PENDING: Final = 33
-TOO_FAR_AHEAD: Final = 34
+SEARCH_LIMIT_EXCEEDED: Final = 34
 PAIR_BUSY: Final = 35
 BOOK_FULL: Final = 36
 SHARE_OF_BOOK_FULL: Final = 37

@@ -8,20 +8,20 @@ from mypy_extensions import i64
 
 from orderbook.book import constants as c
 from orderbook.book.administration import administer, is_pair_name
-from orderbook.book.mass_cancel import go_on_cancelling
+from orderbook.book.mass_cancel import continue_cancelling
 from orderbook.book.state import Book
-from orderbook.book.trading import Command, amend, cancel, cancel_all, go_on_matching, integer, is_name, place
+from orderbook.book.trading import Command, amend, cancel, cancel_all, continue_matching, integer, is_name, place
 
 _MANY: Final = 4096  # as many commands as an entry may have
 _OFFSETS: Final = list(range(_MANY))  # one object for each place, instead of a new one for each command
 
 
-def go_on(book: Book, events: list[Any]) -> None:
+def continue_pending(book: Book, events: list[Any]) -> None:
     """Go on with what earlier entries left: mass cancels, then unfinished orders, a small part of each."""
-    book.pending.left = min(book.pending.left, c.PART_OF_A_TICK)
-    book.matches_left = min(book.matches_left, c.PART_OF_A_TICK)
-    go_on_cancelling(book, events)
-    go_on_matching(book, events)
+    book.pending.left = min(book.pending.left, c.ORDERS_PER_TICK)
+    book.matches_left = min(book.matches_left, c.ORDERS_PER_TICK)
+    continue_cancelling(book, events)
+    continue_matching(book, events)
 
 
 def run(book: Book, commands: tuple[Any, ...], events: list[Any]) -> None:
@@ -61,7 +61,7 @@ _PAIR_PLACES = {c.PLACE: 2, c.CANCEL_ALL: 2, c.DEFINE_PAIR: 1, c.CHANGE_PAIR: 1,
 def _reject(book: Book, command: Command, offset: Any, reason: i64, events: list[Any]) -> None:
     """The event of a refusal names order and pair as far as the command names them in the right form, and whoever gave
     the command: only an admin acts for others, and nobody else's refusals are theirs."""
-    book.refused[reason] += 1
+    book.rejected[reason] += 1
     operation = integer(command[0]) if command else -1
     key: Any = 0
     if c.PLACE <= operation <= c.AMEND and len(command) > 1 and integer(command[1]) > 0:

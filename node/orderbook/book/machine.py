@@ -16,7 +16,7 @@ from typing import Any, Protocol
 
 from orderbook.book.codec import decode_commands, encode_commands, holds_commands
 from orderbook.book.commands import Command, DefinePair, PairSpec
-from orderbook.book.engine import go_on, reject_all, run
+from orderbook.book.engine import continue_pending, reject_all, run
 from orderbook.book.events import Event
 from orderbook.book.mass_cancel import clear_session
 from orderbook.book.matching import expire_due
@@ -26,7 +26,7 @@ from orderbook.book.snapshots import dump, load
 from orderbook.book.state import Book
 from orderbook.book.visibility import visible
 
-_RELEASED_A_SLICE = 2_000
+_RELEASED_PER_SLICE = 2_000
 
 
 class ApplyContext(Protocol):
@@ -97,7 +97,7 @@ class OrderBook:
         book = self._begin(context)
         events: list[Event] = []
         expire_due(book, events)
-        go_on(book, events)
+        continue_pending(book, events)
         book.end(len(events))
         return events
 
@@ -154,6 +154,6 @@ class OrderBook:
 def _release(book: Book) -> Iterator[None]:
     """Take a book apart that is no longer used: without garbage collection its orders would keep each other."""
     while book.orders or book.expiries:
-        release(book.orders.take(_RELEASED_A_SLICE))
-        del book.expiries[-_RELEASED_A_SLICE:]
+        release(book.orders.take(_RELEASED_PER_SLICE))
+        del book.expiries[-_RELEASED_PER_SLICE:]
         yield

@@ -82,7 +82,7 @@ def clear_session(book: Book, id: i64, events: list[Any]) -> None:
         del pending.sessions[id]
 
 
-def go_on_cancelling(book: Book, events: list[Any]) -> None:
+def continue_cancelling(book: Book, events: list[Any]) -> None:
     """Go on with what earlier entries left, oldest first of each kind."""
     pending = book.pending
     for pair in list(islice(pending.pairs.values(), pending.left)):

@@ -6,8 +6,8 @@ nothing is left at its price, or its self-trade mode stops it. Orders that it me
 
 The takers of an entry meet ``MATCHES_PER_ENTRY`` orders. What is left of a taker then goes on matching in the next TICK
 entries; until it has ended its pair takes no new orders and no amends (PAIR_BUSY). A fill-or-kill order can't go on: it
-is rejected where it needs more. Orders that look ahead (fill-or-kill, post-only) look at ``LOOKS_PER_ENTRY`` orders an
-entry, for a rejected one could look again and again.
+is rejected where it needs more. Orders that look ahead (fill-or-kill, post-only) look at ``SEARCH_STEPS_PER_ENTRY``
+orders an entry, for a rejected one could look again and again.
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ from orderbook.book.constants import (
     EXPIRED,
     EXPIRIES_PER_ENTRY,
     FILL,
-    LOOKS_OF_A_LEVEL,
     OK,
     PAIR_BUSY,
+    SEARCH_LIMIT_EXCEEDED,
+    SEARCH_STEPS_PER_LEVEL,
     SELF_TRADE,
-    TOO_FAR_AHEAD,
     WHILE_MATCHING,
 )
 from orderbook.book.orders import Level, LiveOrder, Trader
@@ -104,7 +104,7 @@ def cancelled(order: LiveOrder, offset: Any, quantity: i64, open: i64, reason: i
 def fillable(book: Book, side: BookSide, price: i64, wanted: i64, trader: Trader, mode: i64) -> i64:
     """How much of ``wanted`` a taker at ``price`` could trade with ``side`` in this entry.
 
-    Minus the reason TOO_FAR_AHEAD where it would meet more orders than the entry may match, or look at.
+    Minus the reason SEARCH_LIMIT_EXCEEDED where it would meet more orders than the entry may match, or look at.
     """
     if not book.overdue and (mode == ALLOW or trader.open_orders == 0):
         return _in_reach(book, side, price, wanted)
@@ -113,12 +113,12 @@ def fillable(book: Book, side: BookSide, price: i64, wanted: i64, trader: Trader
     for level in side.levels.best_first():
         if side.sign * level.price < side.sign * price:
             break
-        book.looks_left -= LOOKS_OF_A_LEVEL
+        book.search_steps_left -= SEARCH_STEPS_PER_LEVEL
         order = level.first
         while order is not None:
-            if book.looks_left <= 0 or meets >= book.matches_left:
-                return -TOO_FAR_AHEAD
-            book.looks_left -= 1
+            if book.search_steps_left <= 0 or meets >= book.matches_left:
+                return -SEARCH_LIMIT_EXCEEDED
+            book.search_steps_left -= 1
             meets += 1
             if book.overdue and must_leave(book, order):
                 pass
@@ -139,9 +139,9 @@ def _in_reach(book: Book, side: BookSide, price: i64, wanted: i64) -> i64:
     for level in side.levels.best_first():
         if side.sign * level.price < side.sign * price:
             break
-        if book.looks_left <= 0:
-            return -TOO_FAR_AHEAD
-        book.looks_left -= LOOKS_OF_A_LEVEL
+        if book.search_steps_left <= 0:
+            return -SEARCH_LIMIT_EXCEEDED
+        book.search_steps_left -= SEARCH_STEPS_PER_LEVEL
         if level.total < left:
             left -= level.total
             meets += level.count
@@ -149,8 +149,8 @@ def _in_reach(book: Book, side: BookSide, price: i64, wanted: i64) -> i64:
         order = level.first
         while order is not None and left > 0:
             if meets >= book.matches_left:
-                return -TOO_FAR_AHEAD
-            book.looks_left -= 1
+                return -SEARCH_LIMIT_EXCEEDED
+            book.search_steps_left -= 1
             meets += 1
             left -= order.open
             order = order.next

@@ -196,7 +196,7 @@ def answer(book: Book, query: Any) -> Any:
     if isinstance(query, Orders):
         return _orders(book, query)
     if isinstance(query, OrderById):
-        order = book.orders.get(query.id) if _is_place(query.id) else None
+        order = book.orders.get(query.id) if _is_positive(query.id) else None
         return None if order is None else _order_view(order)
     if isinstance(query, Pairs):
         return [_pair_view(pair) for pair in book.pairs.values()]
@@ -216,7 +216,7 @@ def statistics(book: Book) -> Statistics:
         )
         for pair in book.pairs.values()
     ]
-    return Statistics(pairs, list(book.refused), len(book.orders), len(book.traders), book.size, book.room)
+    return Statistics(pairs, list(book.rejected), len(book.orders), len(book.traders), book.size, book.room)
 
 
 def _top_of_book(book: Book, query: TopOfBook) -> BookView | None:
@@ -250,10 +250,10 @@ def _fills(book: Book, query: Fills | KeptFills) -> FillsView:
         found = [fill for ring in rings for fill in ring.oldest_first() if (fill[0], fill[1]) > after]
     if len(rings) > 1:
         found.sort(key=itemgetter(0, 1))
-    return FillsView(found, query.since is not None and any(_lacks(ring, query.since) for ring in rings))
+    return FillsView(found, query.since is not None and any(_has_gap(ring, query.since) for ring in rings))
 
 
-def _lacks(ring: FillRing, since: tuple[int, int]) -> bool:
+def _has_gap(ring: FillRing, since: tuple[int, int]) -> bool:
     """Whether fills after ``since`` may have been dropped: there is room for one before the oldest that is kept."""
     if ring.count <= ring.capacity:
         return False
@@ -267,13 +267,13 @@ def _orders(book: Book, query: Orders) -> list[OrderView]:
     limit, after = query.limit, query.after
     if limit is not None and (type(limit) is not int or limit < 1):
         raise ValueError(f"limit is an integer from 1, not {limit!r}")
-    if after is not None and [*map(_is_place, after)] != [True, True]:
+    if after is not None and [*map(_is_positive, after)] != [True, True]:
         raise ValueError(f"after is (id, arrival), integers from 1 to {c.MAX_INTEGER}, not {after!r}")
     most = c.MAX_INTEGER if limit is None else min(limit, c.MAX_INTEGER)
     return [_order_view(order) for order in book.orders_of(query.trader, query.pair, after, most)]
 
 
-def _is_place(value: object) -> bool:
+def _is_positive(value: object) -> bool:
     return type(value) is int and 1 <= value <= c.MAX_INTEGER
 
 

@@ -34,11 +34,11 @@ from orderbook.book.state import Book
 from orderbook.packing import unpack
 
 FORMAT = 1
-_PAIRS_A_CHUNK = 128
-_FILLS_A_CHUNK = 80
-_TRADERS_A_CHUNK = 160
-_ORDERS_A_CHUNK = 600
-_CANCELS_A_CHUNK = 50
+_PAIRS_PER_CHUNK = 128
+_FILLS_PER_CHUNK = 80
+_TRADERS_PER_CHUNK = 160
+_ORDERS_PER_CHUNK = 600
+_CANCELS_PER_CHUNK = 50
 
 
 def dump(book: Book) -> Iterator[bytes]:
@@ -46,16 +46,16 @@ def dump(book: Book) -> Iterator[bytes]:
     settings = (book.max_open_orders, book.rate_commands, book.rate_window_ms)
     yield _packed("b", [FORMAT, book.arrivals, book.next_id, book.is_halted, *settings])
     pairs = list(book.pairs.values())
-    yield from _chunks("p", [], map(_pair_row, pairs), _PAIRS_A_CHUNK)
+    yield from _chunks("p", [], map(_pair_row, pairs), _PAIRS_PER_CHUNK)
     for pair in pairs:
-        yield from _chunks("f", [pair.place], pair.fills.oldest_first(), _FILLS_A_CHUNK)
+        yield from _chunks("f", [pair.place], pair.fills.oldest_first(), _FILLS_PER_CHUNK)
     traders = list(book.traders.values())
-    yield from _chunks("t", [], map(_trader_row, traders), _TRADERS_A_CHUNK)
+    yield from _chunks("t", [], map(_trader_row, traders), _TRADERS_PER_CHUNK)
     places = {trader.name: place for place, trader in enumerate(traders)}
     orders = book.orders.by_arrival()
     owners = map(places.__getitem__, map(_owner, orders))
-    yield from _chunks("o", [], map(_order_row, orders, owners, map(book.is_unfinished, orders)), _ORDERS_A_CHUNK)
-    yield from _chunks("c", [], _cancel_rows(book.pending), _CANCELS_A_CHUNK)
+    yield from _chunks("o", [], map(_order_row, orders, owners, map(book.is_unfinished, orders)), _ORDERS_PER_CHUNK)
+    yield from _chunks("c", [], _cancel_rows(book.pending), _CANCELS_PER_CHUNK)
     yield _packed("e", [len(book.orders)])
 
 
@@ -89,7 +89,7 @@ def load(book: Book, chunks: Iterable[bytes]) -> Iterator[None]:
         raise _contradiction(f"an order has arrival number {arrival}, of {book.arrivals} that were given")
     for pair in pairs:
         _check_pair(pair)
-        _turn(pair)
+        _rotate_fills(pair)
 
 
 def _contradiction(what: str) -> ValueError:
@@ -218,7 +218,7 @@ def _check_pair(pair: Pair) -> None:
         raise _contradiction(f"{pair.name} keeps {fills.capacity} of {fills.count} fills, but has {len(fills.items)}")
 
 
-def _turn(pair: Pair) -> None:
+def _rotate_fills(pair: Pair) -> None:
     """Kept fills came oldest first; in a full ring fill n stands at n % capacity."""
     ring = pair.fills
     if ring.capacity and ring.count > ring.capacity:

@@ -21,11 +21,11 @@ from orderbook.book.constants import (
     FIRST_ASSIGNED_ID,
     LAST_REASON,
     LEVEL_BYTES,
-    LOOKS_PER_ENTRY,
     MATCHES_PER_ENTRY,
     NEVER,
     OK,
     ORDER_BYTES,
+    SEARCH_STEPS_PER_ENTRY,
     SHARE_OF_BOOK_FULL,
     TOO_MANY_OPEN_ORDERS,
     TRADER_BYTES,
@@ -45,10 +45,40 @@ class Book:
     """State that is replicated (in snapshot and hash), then the frame of the entry that is being applied."""
 
     __slots__ = (
-        "arrivals", "base", "dirty", "elapsed", "expiries", "index_key", "is_halted", "last_index", "looks_left",
-        "matches_left", "matches_limit", "max_open_orders", "next_id", "now", "now_key", "orders", "orders_hash",
-        "overdue", "pairs", "pending", "principal", "rate_commands", "rate_window_ms", "refused", "role", "room",
-        "session", "sessions", "size", "stale", "traders", "traders_hash", "unfinished", "windows",
+        "arrivals",
+        "base",
+        "dirty",
+        "elapsed",
+        "expiries",
+        "index_key",
+        "is_halted",
+        "last_index",
+        "matches_left",
+        "matches_limit",
+        "max_open_orders",
+        "next_id",
+        "now",
+        "now_key",
+        "orders",
+        "orders_hash",
+        "overdue",
+        "pairs",
+        "pending",
+        "principal",
+        "rate_commands",
+        "rate_window_ms",
+        "rejected",
+        "role",
+        "room",
+        "search_steps_left",
+        "session",
+        "sessions",
+        "size",
+        "stale",
+        "traders",
+        "traders_hash",
+        "unfinished",
+        "windows",
     )  # fmt: skip
 
     def __init__(self) -> None:
@@ -71,7 +101,7 @@ class Book:
         self.orders_hash: i64 = 0
         self.traders_hash: i64 = 0
         self.dirty: list[Trader] = []  # whose part of traders_hash is old
-        self.refused = [0] * (LAST_REASON + 1)  # commands rejected, by reason; for metrics
+        self.rejected = [0] * (LAST_REASON + 1)  # commands rejected, by reason; for metrics
         # The entry that is being applied
         self.now: i64 = 0  # log time
         self.now_key: Any = 0
@@ -84,7 +114,7 @@ class Book:
         self.session: i64 = 0
         self.room: i64 = 0  # bytes that ``size`` may reach by new orders
         self.overdue = False  # orders rest that are due or doomed
-        self.looks_left: i64 = LOOKS_PER_ENTRY
+        self.search_steps_left: i64 = SEARCH_STEPS_PER_ENTRY
         self.matches_limit: i64 = MATCHES_PER_ENTRY
         self.matches_left: i64 = MATCHES_PER_ENTRY
 
@@ -95,7 +125,7 @@ class Book:
         if index != self.last_index:
             self.last_index = index
             self.base = 0
-            self.looks_left = LOOKS_PER_ENTRY
+            self.search_steps_left = SEARCH_STEPS_PER_ENTRY
             self.matches_left = self.matches_limit
             self.pending.begin_entry()
         self.index_key = index
@@ -251,11 +281,11 @@ class Book:
     # Expiries
 
     def next_deadline(self) -> int | None:
-        if self.pending.is_under_way() or self._goes_on_matching():
+        if self.pending.is_under_way() or self._can_continue_matching():
             return self.now
         return self.expiries[0][0] if self.expiries else None
 
-    def _goes_on_matching(self) -> bool:
+    def _can_continue_matching(self) -> bool:
         if self.is_halted:
             return False
         return any(not order.side.pair.is_halted for order in self.unfinished.values())
@@ -322,7 +352,7 @@ class Book:
         limit = trader.rate_commands if trader.rate_commands >= 0 else self.rate_commands
         return limit > 0 and trader.window_end > self.elapsed and trader.window_count >= limit
 
-    def why_no_more(self, trader: Trader) -> i64:
+    def check_capacity(self, trader: Trader) -> i64:
         """Which bound keeps a trader from having another open order: a reason, or OK.
 
         A quarter of the room is for one trader, unless limits of its own or of all say how many orders it may have.

@@ -68,7 +68,7 @@ def place(book: Book, command: Command, offset: Any, events: list[Any]) -> i64:
     if reason == c.OK:
         reason = _check_place(book, order, offset, events)
     if reason == c.OK:
-        reason = _check_way(book, order, order.price, order.open)
+        reason = _check_liquidity(book, order, order.price, order.open)
     if reason == c.OK:
         _accept(book, order, command[5], offset, events)
     else:
@@ -176,7 +176,7 @@ def _check_place(book: Book, order: LiveOrder, offset: Any, events: list[Any]) -
     if book.is_over_rate(order.trader):
         return c.RATE_LIMITED
     if order.kind == c.LIMIT and order.time_in_force != c.IOC and order.time_in_force != c.FOK:
-        reason = book.why_no_more(order.trader)
+        reason = book.check_capacity(order.trader)
         if reason != c.OK:
             return reason
         if not order.side.has_room(order.price, order.open, 0):
@@ -193,7 +193,7 @@ def _resting(book: Book, key: Any, offset: Any, events: list[Any]) -> LiveOrder 
     return None
 
 
-def _check_way(book: Book, order: LiveOrder, price: i64, wanted: i64) -> i64:
+def _check_liquidity(book: Book, order: LiveOrder, price: i64, wanted: i64) -> i64:
     """What speaks against an order at ``price`` in what it would trade with."""
     side = order.side.opposite()
     if not side.is_reached(price):
@@ -221,7 +221,7 @@ def _accept(book: Book, order: LiveOrder, quantity: Any, offset: Any, events: li
     book.count_command(order.trader)
     position = len(events)
     events.append(None)  # its event comes before its fills, and says how much will rest
-    rests = _work(book, order, offset, events)
+    rests = _execute(book, order, offset, events)
     resting: Any = quantity if rests == order.quantity else rests
     events[position] = (
         c.ACCEPTED,
@@ -238,7 +238,7 @@ def _accept(book: Book, order: LiveOrder, quantity: Any, offset: Any, events: li
     )
 
 
-def _work(book: Book, order: LiveOrder, offset: Any, events: list[Any]) -> i64:
+def _execute(book: Book, order: LiveOrder, offset: Any, events: list[Any]) -> i64:
     """Trade an order; what is left of it rests, is cancelled, or goes on matching in the next entries.
 
     Gives the quantity that rests.
@@ -269,7 +269,7 @@ def _work(book: Book, order: LiveOrder, offset: Any, events: list[Any]) -> i64:
     return 0
 
 
-def go_on_matching(book: Book, events: list[Any]) -> None:
+def continue_matching(book: Book, events: list[Any]) -> None:
     """Go on with unfinished orders, by turns."""
     if not book.unfinished or book.is_halted:
         return
@@ -282,7 +282,7 @@ def go_on_matching(book: Book, events: list[Any]) -> None:
             leave(book, order, -1, events)
             continue
         book.remove(order)
-        rests = _work(book, order, -1, events)
+        rests = _execute(book, order, -1, events)
         if rests > 0:
             events.append(_continued(order, -1, rests))
 
@@ -357,7 +357,7 @@ def amend(book: Book, command: Command, offset: Any, events: list[Any]) -> i64:
     if price == order.price and quantity <= order.quantity:
         _amend_in_place(book, order, quantity, offset, events)
         return c.OK
-    reason = _check_way(book, order, price, quantity - order.quantity + order.open)
+    reason = _check_liquidity(book, order, price, quantity - order.quantity + order.open)
     if reason == c.OK:
         _amend_and_move(book, order, price, price_key, quantity, offset, events)
     return reason
@@ -416,7 +416,7 @@ def _amend_and_move(
     open: i64 = order.open
     position = len(events)
     events.append(None)
-    resting = _work(book, order, offset, events)
+    resting = _execute(book, order, offset, events)
     events[position] = _amended(order, offset, open, resting, old)
 
 

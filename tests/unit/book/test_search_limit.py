@@ -7,7 +7,12 @@ from collections import Counter
 import pytest
 
 from orderbook.book import ChangePair, PlaceOrder, Side
-from orderbook.book.constants import EXPIRIES_PER_ENTRY, LOOKS_OF_A_LEVEL, LOOKS_PER_ENTRY, MATCHES_PER_ENTRY
+from orderbook.book.constants import (
+    EXPIRIES_PER_ENTRY,
+    MATCHES_PER_ENTRY,
+    SEARCH_STEPS_PER_ENTRY,
+    SEARCH_STEPS_PER_LEVEL,
+)
 from unit.book.market import PAIR, Market, order
 
 MANY = 4096  # commands in a batch
@@ -21,14 +26,16 @@ def sell_each(market: Market, count: int, prices: range, **terms: object) -> Non
 
 
 @pytest.mark.parametrize(
-    ("orders", "levels", "terms", "looks"),
+    ("orders", "levels", "terms", "steps"),
     [
-        pytest.param(25, 25, {}, 25 * LOOKS_OF_A_LEVEL, id="level by level"),
-        pytest.param(500, 1, {"self_trade": 3}, 500 + LOOKS_OF_A_LEVEL, id="order by order, because of self-trades"),
+        pytest.param(25, 25, {}, 25 * SEARCH_STEPS_PER_LEVEL, id="level by level"),
+        pytest.param(
+            500, 1, {"self_trade": 3}, 500 + SEARCH_STEPS_PER_LEVEL, id="order by order, because of self-trades"
+        ),
     ],
 )
 def test_rejected_orders_cannot_search_the_whole_book_repeatedly(
-    orders: int, levels: int, terms: dict[str, int], looks: int
+    orders: int, levels: int, terms: dict[str, int], steps: int
 ) -> None:
     market = Market()
     sell_each(market, orders, range(100, 100 + levels))
@@ -36,16 +43,16 @@ def test_rejected_orders_cannot_search_the_whole_book_repeatedly(
     unfillable = PlaceOrder(order(None, Side.BID, orders + 1, 1_000, "bob", tif="fok", **terms))
     reported = Counter(market.do(*[unfillable] * MANY))
     done = reported["rejected 0 would_not_fill"]
-    assert LOOKS_PER_ENTRY // looks <= done <= LOOKS_PER_ENTRY // looks + 1
-    assert reported["rejected 0 too_far_ahead"] == MANY - done > 0
+    assert SEARCH_STEPS_PER_ENTRY // steps <= done <= SEARCH_STEPS_PER_ENTRY // steps + 1
+    assert reported["rejected 0 search_limit_exceeded"] == MANY - done > 0
     assert market.do(unfillable) == ["rejected 0 would_not_fill"], "the next entry has a new budget"
 
 
 def test_a_fill_or_kill_order_that_needs_more_than_an_entry_matches_is_rejected() -> None:
     market = Market()
     sell_each(market, MATCHES_PER_ENTRY + 1, range(100, 103))
-    assert market.buy(8, MATCHES_PER_ENTRY + 1, at=102, tif="fok") == ["rejected 8 too_far_ahead"]
-    assert market.buy(8, MATCHES_PER_ENTRY + 1, at=102, tif="fok", self_trade=3) == ["rejected 8 too_far_ahead"]
+    assert market.buy(8, MATCHES_PER_ENTRY + 1, at=102, tif="fok") == ["rejected 8 search_limit_exceeded"]
+    assert market.buy(8, MATCHES_PER_ENTRY + 1, at=102, tif="fok", self_trade=3) == ["rejected 8 search_limit_exceeded"]
     assert market.buy(8, MATCHES_PER_ENTRY + 2, at=102, tif="fok") == ["rejected 8 would_not_fill"]
     assert len(market.buy(8, MATCHES_PER_ENTRY, at=102, tif="fok")) == MATCHES_PER_ENTRY + 1
 
