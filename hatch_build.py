@@ -1,10 +1,9 @@
-"""Compile the hot modules of ``orderbook.book`` with mypyc, in place: a build hook of hatchling, and a script.
+"""Compile the hot modules of ``orderbook.book`` with mypyc. This file is a build hook of hatchling and a script.
 
     python hatch_build.py [--require]
 
-The compiled modules lie next to their sources, in a library named by the digest of these (``_compiled``): so
-nobody imports what was compiled from others. Without a C compiler nothing is compiled: the same sources run
-interpreted, several times slower. ``--require`` makes that an error.
+The library is placed next to the sources. Its name contains their digest, so an outdated library is never imported.
+Without a C compiler the sources are interpreted, which is several times slower. ``--require`` makes that an error.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ from typing import Any
 
 try:
     from hatchling.builders.hooks.plugin.interface import BuildHookInterface
-except ModuleNotFoundError:  # run as a script, where the build backend need not be
+except ModuleNotFoundError:  # the script also runs without hatchling
     BuildHookInterface = object  # type: ignore[assignment, misc]
 
 ROOT = Path(__file__).resolve().parent
@@ -32,11 +31,11 @@ SUFFIX = EXTENSION_SUFFIXES[0]
 
 
 class NotCompiled(Exception):
-    """There is nothing to compile with, or it can't."""
+    """The compiler is missing or has failed."""
 
 
 class CompileHook(BuildHookInterface):  # type: ignore[misc, type-arg, unused-ignore]
-    """Compile before a wheel is made, an editable one too, and take the compiled modules into it."""
+    """Compiles the modules and adds them to a regular or editable wheel."""
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         if self.target_name != "wheel":
@@ -56,7 +55,7 @@ def notify(problem: NotCompiled) -> None:
 
 
 def compile_in_place() -> bool:
-    """Compile what is not compiled yet; True where there was something to do. Raises NotCompiled."""
+    """Compile the modules if they are outdated, and return whether they were. Raises NotCompiled."""
     form = _form()
     wanted = [form.library_name(SOURCES), *(f"{name}{SUFFIX}" for name in form.COMPILED)]
     if all((SOURCES / name).exists() for name in wanted):
@@ -73,7 +72,7 @@ def compile_in_place() -> bool:
         for name in wanted:  # the library before those that load it
             staged = SOURCES / f".{name}.new"
             shutil.copyfile(built / name, staged)
-            staged.replace(SOURCES / name)  # who has the old file open keeps it
+            staged.replace(SOURCES / name)  # running processes keep the old file
     for old in SOURCES.glob(f"{form.LIBRARY}*__mypyc{SUFFIX}"):
         if old.name != wanted[0]:
             old.unlink()
@@ -81,7 +80,7 @@ def compile_in_place() -> bool:
 
 
 def _form() -> ModuleType:
-    """The module that says what is compiled; importing its package would import that."""
+    """Load ``_compiled`` without its package, which would import the compiled modules."""
     spec = spec_from_file_location("orderbook_book_form", SOURCES / "_compiled.py")
     if spec is None or spec.loader is None:
         raise NotCompiled(f"{SOURCES} has no _compiled.py")
@@ -91,7 +90,7 @@ def _form() -> ModuleType:
 
 
 def _compile(scratch: str, library: str) -> None:
-    """Run mypyc and the C compiler (in a process of its own: both may end it)."""
+    """Run mypyc and the C compiler. Both may exit, so this needs a separate process."""
     from mypyc.build import mypycify
     from setuptools import Distribution  # type: ignore[import-untyped, unused-ignore]
     from setuptools.command.build_ext import build_ext  # type: ignore[import-untyped, unused-ignore]

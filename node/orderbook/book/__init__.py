@@ -21,7 +21,7 @@ _compiled          compiled or interpreted
 
 from __future__ import annotations
 
-from orderbook.book._compiled import FORM  # first: it decides what the next lines import
+from orderbook.book._compiled import FORM  # must be first: it selects the form of the other modules
 from orderbook.book.codec import encode_commands
 from orderbook.book.commands import (
     AmendOrder,

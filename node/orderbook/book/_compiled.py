@@ -1,8 +1,8 @@
-"""Which form of the engine is imported: the modules compiled by mypyc, or the same sources interpreted.
+"""Select the form of the engine: compiled by mypyc, or interpreted.
 
-``hatch_build.py`` compiles them next to their sources, into a shared library that has the digest of these sources in
-its name. A library of other sources is never used: then the sources are imported, and the log says so. Both forms give
-the same events and hashes; ``python -X orderbook_interpreted`` asks for the slower one.
+``hatch_build.py`` compiles the modules into a shared library next to their sources. The name of the library contains a
+digest of the sources. If the sources have changed since, they are interpreted, and a warning is logged. Both forms
+produce the same events and hashes. ``python -X orderbook_interpreted`` selects the interpreted one.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ OPTION = "orderbook_interpreted"
 
 
 def digest(directory: Path) -> str:
-    """Of the sources of the compiled modules."""
+    """Return a digest of the sources of the compiled modules."""
     sources = sha256()
     for name in COMPILED:
         sources.update((directory / f"{name}.py").read_bytes())
@@ -46,12 +46,12 @@ def digest(directory: Path) -> str:
 
 
 def library_name(directory: Path) -> str:
-    """The file that holds the present sources, compiled for this interpreter."""
+    """Return the file name of the library for the present sources and this interpreter."""
     return f"{LIBRARY}{digest(directory)}__mypyc{EXTENSION_SUFFIXES[0]}"
 
 
 def choose(directory: Path) -> str:
-    """Make imports find one form, and say which: ``compiled`` or ``interpreted``."""
+    """Select the form for later imports. Return ``compiled`` or ``interpreted``."""
     built = any(directory.glob(f"{LIBRARY}*__mypyc{EXTENSION_SUFFIXES[0]}"))
     if built and OPTION not in sys._xoptions:
         if (directory / library_name(directory)).exists():
@@ -63,7 +63,7 @@ def choose(directory: Path) -> str:
 
 
 class _SourceFinder(MetaPathFinder):
-    """Python prefers a compiled module to its source; this finder does not."""
+    """Finds the source of a module even if a compiled module exists."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
@@ -77,4 +77,4 @@ class _SourceFinder(MetaPathFinder):
         return spec_from_file_location(fullname, self._directory / f"{name}.py")
 
 
-FORM = choose(Path(__file__).parent) if __package__ else "not imported"  # a build only asks for names and digest
+FORM = choose(Path(__file__).parent) if __package__ else "not imported"  # the build loads this file alone

@@ -1,21 +1,21 @@
-"""What an admin asks for: pairs, limits, halts. A principal of another role is refused.
+"""Commands that need the admin role: pairs, limits and halts.
 
-Pairs and limits are replicated state: nothing outside the log may change what the engine does. The forms::
+Pairs and limits are replicated state, because nothing outside the log may affect the engine. The commands are::
 
     [DEFINE_PAIR, pair, tick, lot, fills kept, max quantity, min price, max price]
-    [CHANGE_PAIR, pair, max quantity, min price, max price]      nil: stays
+    [CHANGE_PAIR, pair, max quantity, min price, max price]      nil: unchanged
     [HALT_PAIR, pair, cancel]   [RESUME_PAIR, pair]
     [CONFIGURE, trader, max open orders, rate commands, rate window ms]
     [HALT, cancel]   [RESUME]
 
-Defining a pair again with the same tick and lot changes nothing, not even limits that were changed since: a leader and
-an operator may both propose the pairs they were told. Another tick or lot is ``pair_exists``: they never change.
+Both the leader and the operator may propose the configured pairs. Therefore a repeated definition with the same tick
+and lot changes nothing, not even the limits. A different tick or lot is rejected with ``pair_exists``.
 
-CONFIGURE without a trader sets the limits of all that have none of their own, nil staying as it is; with one, that
-trader's own, where all nil gives them up. 0 is no limit. Orders that rest when a limit falls stay.
+CONFIGURE sets the limits of one trader, or without a trader the defaults. Nil leaves a limit unchanged, and 0 means
+unlimited. If all three are nil, the trader returns to the defaults. Lowering a limit does not cancel orders.
 
-A halt that cancels holds at once; orders beyond an entry's share leave with the entries that follow (``mass_cancel``).
-Until the last has left, nothing is resumed: CANCELS_PENDING.
+A halt with ``cancel`` may need several entries (see ``mass_cancel``). Until it has finished, resuming is rejected with
+``cancels_pending``.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ def administer(book: Book, operation: i64, command: Command, offset: Any, events
 
 
 def is_pair_name(value: Any) -> bool:
-    """Two assets and a slash: ``ETH/USDC``."""
+    """Return whether a value consists of two assets and a slash, such as ``ETH/USDC``."""
     if type(value) is not str:
         return False
     parts = value.split("/")
@@ -75,7 +75,7 @@ def is_pair_name(value: Any) -> bool:
 
 
 def increment(value: Any) -> str | None:
-    """The one spelling of a positive decimal (``0.010`` is ``0.01``), None for everything else."""
+    """Normalize a positive decimal, for example ``0.010`` to ``0.01``. Return None for other values."""
     if type(value) is not str:
         return None
     text = value
@@ -190,7 +190,7 @@ def _resume_pair(book: Book, command: Command, offset: Any, events: list[Any]) -
 
 
 def _halt(book: Book, command: Command, offset: Any, events: list[Any]) -> i64:
-    """The kill switch: no order or amend is taken until RESUME; cancels are. Optionally every order is cancelled."""
+    """Reject all orders and amends until RESUME, and optionally cancel all orders."""
     cancels = _value(command, 1)
     if len(command) > 2 or (cancels is not None and type(cancels) is not bool):
         return c.MALFORMED

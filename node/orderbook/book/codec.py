@@ -1,7 +1,7 @@
 """The body of a log entry: a msgpack array of commands, each a positional array.
 
-It is encoded once, by the client, and carried as bytes; only ``OrderBook.apply`` decodes it. Trailing defaults are left
-out. The forms of the commands are in ``trading`` and ``administration``.
+The client encodes the body, and it stays encoded until ``OrderBook.apply`` reads it. Trailing defaults are omitted.
+``trading`` and ``administration`` list the fields of the commands.
 """
 
 from __future__ import annotations
@@ -14,27 +14,27 @@ import msgpack
 from orderbook.book.commands import Command
 from orderbook.packing import unpack
 
-MAX_COMMAND_BYTES = 2048  # more than the longest names make of any
-_CONTAINERS = bytes([*range(0x80, 0xA0), 0xDC, 0xDD, 0xDE, 0xDF])  # how arrays and maps begin
-_FEW_CONTAINERS = 16  # bytes of this kind a command: most often they are a part of its numbers and names
+MAX_COMMAND_BYTES = 2048  # enough for any command with the longest names
+_CONTAINERS = bytes([*range(0x80, 0xA0), 0xDC, 0xDD, 0xDE, 0xDF])  # first bytes of arrays and maps
+_FEW_CONTAINERS = 16  # per command; such bytes also occur inside numbers and names
 
 
 def encode_commands(commands: Iterable[Command]) -> bytes:
-    """The body of a batch of commands. Raises OverflowError for integers beyond 64 bits; apply checks the rest."""
+    """Encode a batch. Raises OverflowError for integers beyond 64 bits; ``apply`` validates the rest."""
     return pack([command.encoded() for command in commands])
 
 
 def pack(rows: Iterable[tuple[Any, ...]]) -> bytes:
-    """The body of commands that are in their positional form already."""
+    """Encode a batch of commands that are in their positional form."""
     packed: bytes = msgpack.packb(list(rows))
     return packed
 
 
 def holds_commands(body: bytes, count: int) -> bool:
-    """Whether a body that a client sent may enter the log as a batch of ``count`` commands.
+    """Return whether a client's body may enter the log as a batch of ``count`` commands.
 
-    It is an array of so many values, and whole. What else is wrong with them ``apply`` finds out, which then takes no
-    longer than for good ones: a million empty maps in one command would take as long as 20,000 orders.
+    It must be a complete array of that length, and cheap to decode: a million empty maps in one command would delay
+    every member. ``apply`` validates the commands themselves.
     """
     prefixes = (bytes((0x90 | count,)) if count < 16 else b"", b"\xdc" + count.to_bytes(2, "big"))
     begins = body.startswith((*filter(None, prefixes), b"\xdd" + count.to_bytes(4, "big")))
@@ -44,7 +44,7 @@ def holds_commands(body: bytes, count: int) -> bool:
     unpacker.feed(body)
     try:
         unpacker.skip()
-    except Exception:  # noqa: BLE001 - whichever error: it is refused
+    except Exception:  # noqa: BLE001 - every decoding error rejects the body
         return False
     if unpacker.tell() != len(body):
         return False
@@ -53,7 +53,7 @@ def holds_commands(body: bytes, count: int) -> bool:
 
 
 def _is_flat(body: bytes, count: int) -> bool:
-    """Whether there is no map, and no array but the commands and the one that they are in."""
+    """Return whether the commands are free of maps and nested arrays."""
     arrays = 0
 
     def count_array(values: Any) -> Any:
@@ -68,17 +68,17 @@ def _is_flat(body: bytes, count: int) -> bool:
 
     try:
         msgpack.unpackb(body, object_hook=refuse_map, list_hook=count_array)
-    except Exception:  # noqa: BLE001 - whichever error: it is refused
+    except Exception:  # noqa: BLE001 - every decoding error rejects the body
         return False
     return True
 
 
 def decode_commands(body: bytes) -> tuple[Any, ...] | None:
-    """The commands of a body, arrays as tuples; None where the bytes are no msgpack array. Never raises."""
+    """Decode a body, with arrays as tuples. Return None unless it is a valid msgpack array."""
     try:
         commands = unpack(body, arrays=tuple)
     except MemoryError:
         raise
-    except Exception:  # noqa: BLE001 - any bytes may stand in the log, and every node must answer them alike
+    except Exception:  # noqa: BLE001 - all members must treat malformed bytes in the same way
         return None
     return commands if type(commands) is tuple else None

@@ -1,7 +1,7 @@
-"""Orders and commands as users write them, with the enums of their fields.
+"""Orders, commands, and the enums of their fields.
 
-A command knows its positional form (``encoded``); ``codec`` makes the body of a log entry of many. Nothing is checked
-here: ``OrderBook.apply`` checks every command on every node, and refuses with a ``RejectReason``.
+``encoded`` returns the positional form of a command, and ``codec`` encodes a batch of them. These classes validate
+nothing. ``OrderBook.apply`` validates each command on every node, and rejects it with a ``RejectReason``.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ Row = tuple[Any, ...]
 
 
 class Role(IntEnum):
-    """What a principal may do. Observers may do nothing here: they ask and listen."""
+    """The permissions of a principal. Observers cannot send commands."""
 
     OBSERVER = c.OBSERVER
     TRADER = c.TRADER
@@ -34,8 +34,7 @@ class OrderType(IntEnum):
 
 
 class TimeInForce(IntEnum):
-    """How long an order may rest: until cancelled, not at all (what is left is cancelled, or all or nothing), until a
-    time of the log."""
+    """Good till cancelled, immediate or cancel, fill or kill, or good till a date in log time."""
 
     GTC = c.GTC
     IOC = c.IOC
@@ -44,7 +43,7 @@ class TimeInForce(IntEnum):
 
 
 class SelfTrade(IntEnum):
-    """What happens when an incoming order meets one of its own trader. The incoming order's mode governs."""
+    """The action when two orders of one trader would match. The mode of the incoming order applies."""
 
     ALLOW = c.ALLOW
     CANCEL_NEWEST = c.CANCEL_NEWEST
@@ -54,17 +53,18 @@ class SelfTrade(IntEnum):
 
 class Command(Protocol):
     def encoded(self) -> Row:
-        """The positional form, trailing defaults left out."""
+        """Return the positional form, without trailing defaults."""
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class Order:
-    """What a trader wants: ``quantity`` lots of ``pair`` at ``price`` ticks or better.
+    """An order for ``quantity`` lots of ``pair`` at ``price`` ticks or better.
 
-    ``id`` is 1 .. 2^52 - 1, unique among the live orders of all traders; None: the book assigns one from 2^52 on.
-    ``price`` and ``quantity`` are 1 .. 2^53 - 1; a market order has no price. ``trader`` left empty is the principal
-    who sends it. ``expires`` (milliseconds of log time, up to the year 9999) goes with GTD and only with it.
+    ``id`` is 1 .. 2^52 - 1 and unique among the open orders of all traders. If it is None, the book assigns one from
+    2^52 on. ``price`` and ``quantity`` are 1 .. 2^53 - 1; a market order has no price. ``trader`` defaults to the
+    principal. ``expires`` is log time in milliseconds, up to the year 9999. GTD orders need it, and others must omit
+    it.
     """
 
     id: int | None
@@ -105,7 +105,7 @@ class PlaceOrder:
 
 @dataclass(frozen=True, slots=True)
 class CancelOrder:
-    """All that is open of an order, or ``quantity`` of it. An admin that names no trader acts for the owner."""
+    """Cancel an order, or ``quantity`` lots of it. An admin that names no trader acts for the owner."""
 
     id: int
     quantity: int | None = None
@@ -117,7 +117,7 @@ class CancelOrder:
 
 @dataclass(frozen=True, slots=True)
 class AmendOrder:
-    """A new price, a new total quantity (filled and open together), or both; None stays as it is."""
+    """Change the price or the total quantity (filled plus open) of an order. None leaves a value unchanged."""
 
     id: int
     price: int | None = None
@@ -130,7 +130,7 @@ class AmendOrder:
 
 @dataclass(frozen=True, slots=True)
 class CancelAll:
-    """All orders of a trader (left out: the principal), or those in one pair."""
+    """Cancel all orders of a trader, or those in one pair. ``trader`` defaults to the principal."""
 
     trader: str = ""
     pair: str | None = None
@@ -141,7 +141,7 @@ class CancelAll:
 
 @dataclass(frozen=True, slots=True)
 class PairSpec:
-    """A pair to be traded. ``tick`` and ``lot`` (decimals) and ``fills_kept`` never change, the limits may."""
+    """The definition of a pair. ``tick`` and ``lot`` are decimals. Only the last three fields can change later."""
 
     pair: str
     tick: str = "1"
@@ -154,7 +154,7 @@ class PairSpec:
 
 @dataclass(frozen=True, slots=True)
 class DefinePair:
-    """Make a pair tradable. Defined again with the same tick and lot, nothing changes."""
+    """Make a pair tradable. Repeating it with the same tick and lot changes nothing."""
 
     spec: PairSpec
 
@@ -173,7 +173,7 @@ class DefinePair:
 
 @dataclass(frozen=True, slots=True)
 class ChangePair:
-    """Other limits for a pair; None stays as it is."""
+    """Change the limits of a pair. None leaves a limit unchanged."""
 
     pair: str
     max_quantity: int | None = None
@@ -186,7 +186,7 @@ class ChangePair:
 
 @dataclass(frozen=True, slots=True)
 class HaltPair:
-    """No new orders and amends in a pair until it is resumed. Cancels go on; ``cancel`` clears the book at once."""
+    """Reject new orders and amends in a pair until it is resumed. ``cancel`` also cancels its orders."""
 
     pair: str
     cancel: bool = False
@@ -205,10 +205,11 @@ class ResumePair:
 
 @dataclass(frozen=True, slots=True)
 class Configure:
-    """Limits of every trader without its own, or of one ``trader``. 0 is no limit, None stays as it is.
+    """Set the default limits, or those of one ``trader``. 0 means unlimited, and None leaves a limit unchanged.
 
-    At most ``max_open_orders`` resting orders and ``rate_commands`` accepted orders and amends in each window of
-    ``rate_window_ms``, which begins with the first of them. For one trader, all None gives its own limits up.
+    A trader may have ``max_open_orders`` resting orders, and ``rate_commands`` accepted orders and amends in each
+    window of ``rate_window_ms``. A window begins with its first command. If all three are None, the trader returns to
+    the defaults.
     """
 
     max_open_orders: int | None = None
@@ -223,7 +224,7 @@ class Configure:
 
 @dataclass(frozen=True, slots=True)
 class Halt:
-    """The kill switch: no new orders and amends in any pair until Resume. ``cancel`` cancels every order."""
+    """Reject new orders and amends in all pairs until Resume (the kill switch). ``cancel`` cancels all orders."""
 
     cancel: bool = False
 
@@ -233,7 +234,7 @@ class Halt:
 
 @dataclass(frozen=True, slots=True)
 class Resume:
-    """Undo Halt. Pairs that were halted by themselves stay halted."""
+    """Undo Halt. Pairs that were halted by HaltPair stay halted."""
 
     def encoded(self) -> Row:
         return (c.RESUME,)
@@ -244,7 +245,7 @@ def _unless(value: int, default: int) -> int | None:
 
 
 def _trimmed(places: tuple[Any, ...]) -> tuple[Any, ...]:
-    """Without what is left out at the end."""
+    """Remove trailing None values."""
     end = len(places)
     while end and places[end - 1] is None:
         end -= 1

@@ -1,7 +1,7 @@
-"""Numbers of the book's formats and rules, each written once.
+"""The limits and codes of the book.
 
-Codes are part of the log, of events and of snapshots: they are never reused and never renumbered. The enums of
-``commands`` and ``events`` are made of them. They stand here as plain constants because compiled modules inline those.
+Codes are stored in the log, in events and in snapshots, so they are never reused or renumbered. They are plain
+constants because mypyc inlines those. ``commands`` and ``events`` define enums for them.
 """
 
 from __future__ import annotations
@@ -9,29 +9,27 @@ from __future__ import annotations
 from typing import Final
 
 # Ranges
-MAX_INTEGER: Final = 9007199254740991  # 2^53 - 1: ids, prices, quantities, times; JSON's integers
-MAX_EXPIRY: Final = 253402300799999  # the end of the year 9999, in ms: microseconds since 1970 are beyond it
-FIRST_ASSIGNED_ID: Final = 4503599627370496  # 2^52: clients' order ids lie below, assigned ones from here on
+MAX_INTEGER: Final = 9007199254740991  # 2^53 - 1, which is exact in JSON; for ids, prices, quantities and times
+MAX_EXPIRY: Final = 253402300799999  # the end of the year 9999 in ms; rejects times in microseconds
+FIRST_ASSIGNED_ID: Final = 4503599627370496  # 2^52; ids that clients choose are lower
 MAX_LEVEL_TOTAL: Final = 9223372036854775807  # 2^63 - 1
-NEVER: Final = 4611686018427387903  # the expiry of an order that has none
+NEVER: Final = 4611686018427387903  # the expiry of an order that does not expire
 MAX_TRADER: Final = 256  # characters of a trader's name
 MAX_PAIRS: Final = 1024
 MAX_FILLS_KEPT: Final = 100000
 MAX_WINDOW_MS: Final = 86400000
-ORDER_BYTES: Final = 300  # what an order that rests takes in memory, as measured,
-EXPIRY_BYTES: Final = 140  # what one that expires takes beside that,
-LEVEL_BYTES: Final = 180  # a price level,
-TRADER_BYTES: Final = 230  # and a trader
+ORDER_BYTES: Final = 300  # memory that is counted for a resting order,
+EXPIRY_BYTES: Final = 140  # in addition for its expiry,
+LEVEL_BYTES: Final = 180  # for a price level,
+TRADER_BYTES: Final = 230  # and for a trader
 EXPIRIES_PER_ENTRY: Final = 1000
-CANCELS_PER_ENTRY: Final = 4096  # orders that mass cancels look at
-MATCHES_PER_ENTRY: Final = 8192  # resting orders that takers meet
-ORDERS_PER_TICK: Final = (
-    2048  # of each of the two, where a TICK goes on with what is left: other clients' orders wait for it
-)
-SEARCH_STEPS_PER_ENTRY: Final = 100000  # resting orders that an entry's commands may look at before they trade
-SEARCH_STEPS_PER_LEVEL: Final = 16  # going on to the next level costs as much as so many orders
+CANCELS_PER_ENTRY: Final = 4096  # orders that mass cancels examine
+MATCHES_PER_ENTRY: Final = 8192  # resting orders that takers match
+ORDERS_PER_TICK: Final = 2048  # replaces both limits in a TICK entry, because new orders wait behind it
+SEARCH_STEPS_PER_ENTRY: Final = 100000  # resting orders that fill-or-kill and post-only orders examine
+SEARCH_STEPS_PER_LEVEL: Final = 16  # the cost of examining a price level, in orders
 
-# Operations, the first place of an encoded command
+# Operations: the first field of a command
 PLACE: Final = 1
 CANCEL: Final = 2
 AMEND: Final = 3
@@ -63,7 +61,7 @@ IOC: Final = 2
 FOK: Final = 3
 GTD: Final = 4
 
-# What a taker does that meets an order of its own trader
+# Self-trade modes
 ALLOW: Final = 1
 CANCEL_NEWEST: Final = 2
 CANCEL_OLDEST: Final = 3
@@ -85,7 +83,7 @@ CONFIGURED: Final = 12
 CANCELLED_ALL: Final = 13
 CONTINUED: Final = 14
 
-# Why an order was cancelled. The first group left the book; the second never rested in it.
+# Reasons for a cancellation. From IOC_REMAINDER on, the order was not resting.
 REQUESTED: Final = 1
 SELF_TRADE: Final = 2
 SESSION_CLOSED: Final = 3
@@ -95,7 +93,7 @@ MARKET_REMAINDER: Final = 12
 SELF_TRADE_TAKER: Final = 13
 WHILE_MATCHING: Final = 14
 
-# Why a command was rejected; 0 is no reason
+# Reasons for a rejection
 OK: Final = 0
 MALFORMED: Final = 1
 NOT_PERMITTED: Final = 2

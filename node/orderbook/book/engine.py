@@ -1,4 +1,4 @@
-"""One batch of decoded commands through the book: each is done or refused, in order, and leaves at least one event."""
+"""Execute the commands of a batch in order. Each command produces at least one event."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _OFFSETS: Final = list(range(_MANY))  # one object for each place, instead of a 
 
 
 def continue_pending(book: Book, events: list[Any]) -> None:
-    """Go on with what earlier entries left: mass cancels, then unfinished orders, a small part of each."""
+    """Continue the mass cancels and then the unfinished orders of earlier entries."""
     book.pending.left = min(book.pending.left, c.ORDERS_PER_TICK)
     book.matches_left = min(book.matches_left, c.ORDERS_PER_TICK)
     continue_cancelling(book, events)
@@ -49,7 +49,7 @@ def run(book: Book, commands: tuple[Any, ...], events: list[Any]) -> None:
 
 
 def reject_all(book: Book, count: int, events: list[Any]) -> None:
-    """A body that is no batch of ``count`` commands: each of them is refused."""
+    """Reject each command of a malformed body."""
     for offset in range(count):
         _reject(book, (), offset, c.MALFORMED, events)
 
@@ -59,8 +59,10 @@ _PAIR_PLACES = {c.PLACE: 2, c.CANCEL_ALL: 2, c.DEFINE_PAIR: 1, c.CHANGE_PAIR: 1,
 
 
 def _reject(book: Book, command: Command, offset: Any, reason: i64, events: list[Any]) -> None:
-    """The event of a refusal names order and pair as far as the command names them in the right form, and whoever gave
-    the command: only an admin acts for others, and nobody else's refusals are theirs."""
+    """Report a rejection, with the order id and the pair if they are valid.
+
+    The event belongs to the principal, unless an admin acts for a trader.
+    """
     book.rejected[reason] += 1
     operation = integer(command[0]) if command else -1
     key: Any = 0

@@ -1,7 +1,7 @@
-"""What a command leads to. An event is a positional tuple; its kind says what stands where.
+"""The results of commands. An event is a tuple, and its kind determines its fields.
 
 ========== ==== ================================================================================================
-kind       code the places after (kind, offset, ...)
+kind       code fields after (kind, offset, ...)
 ========== ==== ================================================================================================
 accepted   1    order_id, pair, side, price, quantity, resting, trader, type, time_in_force
 rejected   2    order_id, reason, trader, pair, time_ms
@@ -18,26 +18,26 @@ changed
 halted     9    pair
 resumed    10   pair (empty: the whole group)
 killed     11
-configured 12   trader (empty: all without limits of their own), max_open_orders, rate_commands, rate_window_ms
+configured 12   trader (empty: the defaults), max_open_orders, rate_commands, rate_window_ms
 cancelled_ 13   trader, pair (empty: every pair), orders, more
 all
 continued  14   order_id, pair, side, price, quantity, open, resting, trader
 ========== ==== ================================================================================================
 
-``offset`` is the place in its batch of the command that caused it, or that met the order before its turn to leave; -1
-where none did: orders that expired, orders of a session that was closed, orders that an earlier entry had yet to
-cancel. An event's sequence is (log index, its place among the events of the entry); it is implied.
+``offset`` is the position in the batch of the command that caused the event. It is -1 for events without a command:
+expiries at the start of an entry, cancellations for a closed session, and the events of a tick. The sequence of an
+event is (log index, position among the events of the entry); it is not stored in the event.
 
-An order's own event comes before its fills. ``resting`` is what will be left of it in the book after them, so that the
-level book is a plain sum over events (see ``levels``). ``quantity`` of an amended order is its new total, ``open`` what
-of it is not filled when it starts to trade. ``quantity`` of a cancel is what was taken away, ``open`` what is left.
-``more`` of a cancel of all: others of them trade no more either, and are cancelled by the entries that follow.
+- ``accepted`` and ``amended`` precede the fills of their order. ``resting`` is the quantity that rests after these
+  fills, so that price levels are a plain sum over events (see ``levels``).
+- In ``amended``, ``quantity`` is the new total, and ``open`` is the unfilled part before matching.
+- In ``cancelled``, ``quantity`` is the cancelled part, and ``open`` is the remainder.
+- In ``cancelled_all``, ``more`` means that later entries cancel further orders. These orders no longer trade.
+- ``continued`` reports an order that needs several entries to match. ``open`` is its remainder. ``resting`` is 0 while
+  it is matching, and equals ``open`` when it rests.
+- In ``rejected``, an invalid id is 0, and an invalid pair is empty.
 
-An order that meets more than an entry may match is ``continued`` at the end of its part, and goes on in the next
-entries. ``open`` is what is left of it; ``resting`` is 0 while it goes on matching, and ``open`` when it came to rest.
-
-``time_ms`` is log time. Prices of market orders are 0. Ids and names that a refused command did not give in the right
-form are 0 and empty.
+``time_ms`` is log time. The price of a market order is 0.
 """
 
 from __future__ import annotations
@@ -69,9 +69,9 @@ class EventKind(IntEnum):
 
 
 class CancelReason(IntEnum):
-    """Up to TRADING_HALTED the order rested; what comes after never did.
+    """The reason for a cancellation. From IOC_REMAINDER on, the order was not resting.
 
-    WHILE_MATCHING: it was cancelled, or expired, between two entries in which it matched.
+    WHILE_MATCHING means that an unfinished order was cancelled or expired between two entries.
     """
 
     REQUESTED = c.REQUESTED
@@ -85,7 +85,7 @@ class CancelReason(IntEnum):
 
 
 class RejectReason(IntEnum):
-    """Why a command was refused: the whole list. In JSON a reason is its name in small letters."""
+    """The reason for a rejection. JSON uses the name in lower case."""
 
     MALFORMED = c.MALFORMED
     NOT_PERMITTED = c.NOT_PERMITTED
@@ -313,9 +313,9 @@ VIEWS: dict[int, type[Any]] = {
 
 
 class Fill(NamedTuple):
-    """A trade at the resting order's price. ``sequence`` is (log index, ordinal); None where it is not known.
+    """A trade at the resting order's price. ``sequence`` is (log index, ordinal), or None if it is unknown.
 
-    ``bid_open`` and ``ask_open`` are what is left of both orders, ``time_ms`` the log's time.
+    ``bid_open`` and ``ask_open`` are the remaining quantities of both orders. ``time_ms`` is log time.
     """
 
     bid_order_id: int
@@ -334,44 +334,44 @@ class Fill(NamedTuple):
 
 
 def view(event: Event) -> View:
-    """The event with names to its places."""
+    """Return the event as a named tuple."""
     named: View = VIEWS[event[0]](*event)
     return named
 
 
 def fill_of(event: Event, sequence: tuple[int, int] | None = None) -> Fill:
-    """The public part of a fill event."""
+    """Return the public part of a fill event."""
     bid, ask, pair, price, quantity, taker_side, bid_open, ask_open, time_ms = event[2:11]
     return Fill(bid, ask, pair, price, quantity, Side(taker_side), bid_open, ask_open, time_ms, sequence)
 
 
 def traders_of(event: Event) -> tuple[str, ...]:
-    """Whose private event this is: both sides of a fill, the trader of an order; nobody for what concerns all."""
+    """Return the traders that own an event. The result is empty for events that concern all traders."""
     kind = event[0]
     if kind == c.FILL:
         return (event[11],) if event[11] == event[12] else (event[11], event[12])
-    position = _TRADER_PLACES.get(kind)
+    position = _TRADER_FIELDS.get(kind)
     return () if position is None or not event[position] else (event[position],)
 
 
 def public(event: Event) -> Event | None:
-    """What everybody may see of an event: no names; None where it is nobody else's business."""
+    """Return the event without the names of traders, or None if the whole event is private."""
     kind = event[0]
     if kind == c.FILL:
         return (*event[:11], "", "")
     if kind == c.REJECTED or kind == c.CANCELLED_ALL or (kind == c.CONFIGURED and event[2]):
         return None
     if kind == c.ACCEPTED and event[7] == 0:
-        return None  # it never rested: its fills tell
+        return None  # only the fills of an order that never rests are public
     if kind == c.CONTINUED and event[8] == 0:
         return None
     if kind == c.CANCELLED and event[9] >= c.IOC_REMAINDER:
         return None
-    position = _TRADER_PLACES.get(kind)
+    position = _TRADER_FIELDS.get(kind)
     return event if position is None else (*event[:position], "", *event[position + 1 :])
 
 
-_TRADER_PLACES = {kind: named._fields.index("trader") for kind, named in VIEWS.items() if "trader" in named._fields}
+_TRADER_FIELDS = {kind: named._fields.index("trader") for kind, named in VIEWS.items() if "trader" in named._fields}
 _LABELS: dict[str, type[IntEnum]] = {
     "side": Side,
     "taker_side": Side,
@@ -383,7 +383,7 @@ _HIDDEN = ("kind", "offset")
 
 
 def to_json(event: Event, *, line: int | None = None, sequence: tuple[int, int] | None = None) -> dict[str, Any]:
-    """The event as a JSON object: names for codes, and ``line`` and ``sequence`` where they are given."""
+    """Convert an event to a JSON object, with names instead of codes."""
     kind = event[0]
     document: dict[str, Any] = {"event": EventKind(kind).name.lower()}
     if line is not None:

@@ -1,4 +1,4 @@
-"""The level-2 book as a sum over events: nothing but events is needed to follow it."""
+"""Compute the price levels of a book (level 2 market data) from its events."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from orderbook.book.events import Event
 
 
 class LevelChange(NamedTuple):
-    """What to add to one level. A level whose quantity becomes 0 is gone."""
+    """The amounts to add to a level. A level is removed when its quantity becomes 0."""
 
     pair: str
     side: int
@@ -19,7 +19,7 @@ class LevelChange(NamedTuple):
 
 
 def level_changes(event: Event) -> tuple[LevelChange, ...]:
-    """What an event does to the levels of its pair."""
+    """Return the changes that an event makes to the levels of its pair."""
     kind = event[0]
     if kind == c.ACCEPTED:
         _, _, _, pair, side, price, _, resting, *_ = event
@@ -46,7 +46,7 @@ def level_changes(event: Event) -> tuple[LevelChange, ...]:
 
 
 class LevelBook:
-    """Levels of any number of pairs, followed from events."""
+    """The levels of any number of pairs, computed from events."""
 
     def __init__(self) -> None:
         self.levels: dict[tuple[str, int, int], tuple[int, int]] = {}  # (pair, side, price) -> (quantity, orders)
@@ -61,6 +61,6 @@ class LevelBook:
                 self.levels.pop(key, None)
 
     def side(self, pair: str, side: int) -> list[tuple[int, int, int]]:
-        """(price, quantity, orders) of each level, best first."""
+        """Return (price, quantity, orders) for each level, best first."""
         rows = [(key[2], *row) for key, row in self.levels.items() if key[:2] == (pair, side)]
         return sorted(rows, reverse=side == c.BID)

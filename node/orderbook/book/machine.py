@@ -1,12 +1,13 @@
 """``OrderBook``: the matching engine as a replicated state machine.
 
-It promises what groups ask of a machine: equal entries give equal events and an equal state hash on every node, in the
-compiled and in the interpreted form. It has no clock and does no I/O; time is the log's.
+Equal entries produce equal events and state hashes on every node, both compiled and interpreted. The engine has no
+clock and does no I/O.
 
-At the start of each entry orders that are due expire, by expiry and arrival. Then its commands run one after the other.
-A TICK entry has none: it cancels what earlier mass cancels left, and goes on matching orders that earlier entries left
-unfinished. Each of these parts is bounded. Every command leaves at least one event. A refusal changes nothing. Bytes
-that are no batch of as many commands as the envelope says are refused as a whole, command by command.
+Each entry first expires the orders that are due, by expiry and arrival, and then executes its commands in order. A TICK
+entry has no commands; it continues mass cancels and unfinished orders. The work of each step is bounded.
+
+Every command produces at least one event. A rejected command changes nothing. If a body is not an array with the
+expected number of commands, all of them are rejected.
 """
 
 from __future__ import annotations
@@ -30,10 +31,10 @@ _RELEASED_PER_SLICE = 2_000
 
 
 class ApplyContext(Protocol):
-    """Where in the log, when and for whom a batch is applied. ``session`` 0: in none.
+    """The log position, time and principal of a batch. ``session`` is 0 outside of a session.
 
-    Orders expire by log time (``now_ms``); rates are limited by the time for which the group has run (``elapsed_ms``).
-    New orders are accepted until the book takes ``machine_bytes`` of memory.
+    Expiry uses log time (``now_ms``), and rate limits use elapsed time (``elapsed_ms``). New orders are accepted until
+    the book uses ``machine_bytes`` of memory.
     """
 
     index: int
@@ -47,7 +48,7 @@ class ApplyContext(Protocol):
 
 
 class OrderBook:
-    """The machine. ``pairs`` are no state: a leader proposes them (``initial_commands``), and they are defined once."""
+    """The state machine. ``pairs`` become state only when a leader proposes the ``initial_commands``."""
 
     signature = "orderbook"
     version = 1
@@ -58,29 +59,29 @@ class OrderBook:
 
     @property
     def state_hash(self) -> int:
-        """1 .. 2^62 - 1, of everything that can make a difference to what comes."""
+        """A hash of all state that can affect later events, 1 .. 2^62 - 1."""
         return self._book.state_hash()
 
     def fresh(self) -> OrderBook:
-        """Another one with nothing in it."""
+        """Return an empty book with the same configuration."""
         return OrderBook(self.pairs)
 
     def visible(self, events: Sequence[Event], start: int, principal: str, role: int) -> list[Event | None]:
-        """``events[start:]`` as ``principal`` may see them; see ``visibility``."""
+        """Return ``events[start:]`` as ``principal`` may see them; see ``visibility``."""
         return visible(events, start, principal, role)
 
     def encode(self, commands: Sequence[Command]) -> bytes:
         return encode_commands(commands)
 
     def holds(self, body: bytes, count: int) -> bool:
-        """Whether a client's body may enter the log as ``count`` commands."""
+        """Return whether a client's body may enter the log as ``count`` commands."""
         return holds_commands(body, count)
 
     def initial_commands(self) -> list[bytes]:
         return [encode_commands([DefinePair(pair)]) for pair in self.pairs]
 
     def apply(self, context: ApplyContext, body: bytes, count: int) -> list[Event]:
-        """Run a batch. Total for any bytes; an exception from here is a bug, and the node must stop."""
+        """Execute a batch. Any bytes are allowed; an exception is a bug, and the node must stop."""
         book = self._begin(context)
         events: list[Event] = []
         expire_due(book, events)
@@ -93,7 +94,7 @@ class OrderBook:
         return events
 
     def tick(self, context: ApplyContext) -> list[Event]:
-        """Time passed: expire what is due, go on with mass cancels and with unfinished orders."""
+        """Expire due orders, and continue mass cancels and unfinished orders."""
         book = self._begin(context)
         events: list[Event] = []
         expire_due(book, events)
@@ -102,11 +103,11 @@ class OrderBook:
         return events
 
     def next_deadline(self) -> int | None:
-        """When the next order expires, in ms of log time. After an entry that left work it has passed."""
+        """Return the log time in ms at which ``tick`` has work, or None."""
         return self._book.next_deadline()
 
     def session_closed(self, context: ApplyContext, cancel: bool) -> list[Event]:
-        """The session of the context ended; with ``cancel`` the orders that were placed in it leave the book."""
+        """Handle the end of the context's session. With ``cancel``, cancel its orders."""
         book = self._begin(context)
         events: list[Event] = []
         if cancel:
@@ -119,24 +120,24 @@ class OrderBook:
         return answer(self._book, query)
 
     def statistics(self) -> Statistics:
-        """Plain integers for a metrics collector."""
+        """Return the counters for metrics."""
         return statistics(self._book)
 
     def snapshot(self) -> Iterator[bytes]:
-        """The whole state in chunks of at most 64 KiB; the book must not change meanwhile."""
+        """Yield the state in chunks of at most 64 KiB. The book must not change meanwhile."""
         return dump(self._book)
 
     def restore(self, chunks: Iterable[bytes]) -> Iterator[None]:
-        """Replace the state by a snapshot's, a slice of a few milliseconds at a time; done when it is exhausted.
+        """Replace the state by a snapshot. Yields every few milliseconds.
 
-        Until then the old state answers. Raises ValueError for chunks that are no whole snapshot.
+        Queries use the old state until the new one is complete. Raises ValueError if the snapshot is invalid.
         """
         book = Book()
         try:
             yield from load(book, chunks)
             book, self._book = self._book, book
             yield from _release(book)
-        finally:  # given up half way: what was loaded, or what is left of the old state
+        finally:  # after an interruption, free the partial new state or the rest of the old one
             for _ in _release(book):
                 pass
 
@@ -152,7 +153,7 @@ class OrderBook:
 
 
 def _release(book: Book) -> Iterator[None]:
-    """Take a book apart that is no longer used: without garbage collection its orders would keep each other."""
+    """Free an unused book in slices. Its orders form reference cycles that garbage collection does not find."""
     while book.orders or book.expiries:
         release(book.orders.take(_RELEASED_PER_SLICE))
         del book.expiries[-_RELEASED_PER_SLICE:]

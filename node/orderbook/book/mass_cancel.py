@@ -1,9 +1,9 @@
-"""Cancels of many orders at once: of a trader, of a pair that is halted, of a session that ended.
+"""Cancel all orders of a trader, a halted pair or a closed session.
 
-Each looks at orders until the entry's share is used up, and leaves the rest to ``PendingCancels``. The leader proposes
-TICK entries, which go on with those, one after the other while there are any. Commands behave as if all had been
-cancelled at once, with two exceptions: until they have left, doomed orders count towards a trader's limits and a
-level's; and a pair or group is not resumed before it is clear.
+A mass cancel examines orders until the budget of the entry is used, and records the rest in ``PendingCancels``. The
+leader then proposes TICK entries until it is finished. Commands behave as if all orders had been cancelled at once,
+with two exceptions: the remaining orders count towards the limits of their trader and level, and a halted pair or group
+cannot be resumed yet.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from orderbook.book.state import Book
 
 
 def cancel_of_trader(book: Book, trader: Trader, pair: str, offset: Any, events: list[Any]) -> tuple[i64, bool]:
-    """Orders of a trader, of one pair or EVERY_PAIR: how many were cancelled, and whether others follow."""
+    """Cancel a trader's orders in one pair or EVERY_PAIR. Return their number, and whether more will follow."""
     pending = book.pending
     number: i64 = 0
     order = trader.first
@@ -41,7 +41,7 @@ def cancel_of_trader(book: Book, trader: Trader, pair: str, offset: Any, events:
 
 
 def clear_pair(book: Book, pair: Pair, offset: Any, events: list[Any]) -> None:
-    """Every order of a pair that is halted: an unfinished one, bids, then asks, each in the order of trading."""
+    """Cancel the orders of a halted pair: the unfinished one, then bids and asks by priority."""
     pending = book.pending
     order = _first_of(book, pair)
     while order is not None:
@@ -65,7 +65,7 @@ def _first_of(book: Book, pair: Pair) -> LiveOrder | None:
 
 
 def clear_session(book: Book, id: i64, events: list[Any]) -> None:
-    """The orders of a session that ended; nobody asked for it by a command."""
+    """Cancel the orders of a closed session."""
     pending = book.pending
     session = book.sessions.get(id)
     order = None if session is None else session.first
@@ -83,7 +83,7 @@ def clear_session(book: Book, id: i64, events: list[Any]) -> None:
 
 
 def continue_cancelling(book: Book, events: list[Any]) -> None:
-    """Go on with what earlier entries left, oldest first of each kind."""
+    """Continue the mass cancels of earlier entries, the oldest of each kind first."""
     pending = book.pending
     for pair in list(islice(pending.pairs.values(), pending.left)):
         clear_pair(book, pair, -1, events)
@@ -115,6 +115,6 @@ def _walk(book: Book, cancel: TraderCancel, events: list[Any]) -> None:
         if cancel.covers(order):
             cancel_resting(book, order, REQUESTED, -1, events)
         elif order.arrival > cancel.last:
-            cancel.next = None  # what comes behind it is younger still
+            cancel.next = None  # all following orders are newer too
         else:
             cancel.next = order.trader_next

@@ -1,13 +1,15 @@
-"""Matching: price first, then time, at the resting order's price.
+"""Match orders by price, then by time, at the price of the resting order.
 
-An incoming order (the taker) trades with the other side's best level, there with the first order, until it is filled,
-nothing is left at its price, or its self-trade mode stops it. Orders that it meets and that are due or doomed
-(``Book.overdue``) expire or are cancelled instead.
+An incoming order (the taker) trades with the first order of the best opposite level. This repeats until the taker is
+filled, reaches its limit price, or is stopped by its self-trade mode. A resting order that is due or has a pending
+cancel is removed instead of traded.
 
-The takers of an entry meet ``MATCHES_PER_ENTRY`` orders. What is left of a taker then goes on matching in the next TICK
-entries; until it has ended its pair takes no new orders and no amends (PAIR_BUSY). A fill-or-kill order can't go on: it
-is rejected where it needs more. Orders that look ahead (fill-or-kill, post-only) look at ``SEARCH_STEPS_PER_ENTRY``
-orders an entry, for a rejected one could look again and again.
+The takers of one entry match at most ``MATCHES_PER_ENTRY`` orders. An unfinished taker continues in the next TICK
+entries. Meanwhile its pair rejects new orders and amends (PAIR_BUSY). A fill-or-kill order that would exceed the limit
+is rejected.
+
+Fill-or-kill and post-only orders search the book before they trade. A rejected order can be repeated at no cost, so the
+searches of an entry are limited to ``SEARCH_STEPS_PER_ENTRY``.
 """
 
 from __future__ import annotations
@@ -50,7 +52,7 @@ def expire(book: Book, order: LiveOrder, offset: Any, events: list[Any]) -> None
 
 
 def expire_due(book: Book, events: list[Any]) -> None:
-    """The start of an entry: expire what is due by (expiry, arrival), a bounded number, and note whether more is."""
+    """Expire a limited number of due orders at the start of an entry, and record whether more remain."""
     left: i64 = EXPIRIES_PER_ENTRY
     order = book.due()
     while order is not None and left > 0:
@@ -62,7 +64,7 @@ def expire_due(book: Book, events: list[Any]) -> None:
 
 
 def cancel_resting(book: Book, order: LiveOrder, reason: i64, offset: Any, events: list[Any]) -> None:
-    """All that is open of an order leaves the book."""
+    """Cancel the whole open quantity of an order."""
     if book.is_unfinished(order):
         reason = WHILE_MATCHING
     book.remove(order)
@@ -72,12 +74,12 @@ def cancel_resting(book: Book, order: LiveOrder, reason: i64, offset: Any, event
 
 
 def must_leave(book: Book, order: LiveOrder) -> bool:
-    """Whether a resting order is due, or doomed by a mass cancel that has yet to come to it."""
+    """Return whether a resting order is due or has a pending cancel."""
     return order.expiry <= book.now or (book.pending.is_under_way() and book.pending.reason_for(order) != OK)
 
 
 def leave(book: Book, order: LiveOrder, offset: Any, events: list[Any]) -> None:
-    """An order that must leave does, as if its time in the log had come."""
+    """Expire or cancel an order for which ``must_leave`` is true."""
     if order.expiry <= book.now:
         expire(book, order, offset, events)
     else:
@@ -102,9 +104,9 @@ def cancelled(order: LiveOrder, offset: Any, quantity: i64, open: i64, reason: i
 
 
 def fillable(book: Book, side: BookSide, price: i64, wanted: i64, trader: Trader, mode: i64) -> i64:
-    """How much of ``wanted`` a taker at ``price`` could trade with ``side`` in this entry.
+    """Return how much of ``wanted`` a taker at ``price`` could trade with ``side`` in this entry.
 
-    Minus the reason SEARCH_LIMIT_EXCEEDED where it would meet more orders than the entry may match, or look at.
+    Return ``-SEARCH_LIMIT_EXCEEDED`` if this needs more matches or search steps than the entry has left.
     """
     if not book.overdue and (mode == ALLOW or trader.open_orders == 0):
         return _in_reach(book, side, price, wanted)
@@ -133,7 +135,7 @@ def fillable(book: Book, side: BookSide, price: i64, wanted: i64, trader: Trader
 
 
 def _in_reach(book: Book, side: BookSide, price: i64, wanted: i64) -> i64:
-    """``fillable`` where all that rests may be traded with: level by level, and order by order in the last one."""
+    """Compute ``fillable`` from the totals of levels. All resting orders must be able to trade."""
     left: i64 = wanted
     meets: i64 = 0
     for level in side.levels.best_first():
@@ -159,10 +161,10 @@ def _in_reach(book: Book, side: BookSide, price: i64, wanted: i64) -> i64:
 
 
 def match(book: Book, taker: LiveOrder, offset: Any, events: list[Any]) -> i64:
-    """Trade ``taker``, reducing its ``open``.
+    """Trade ``taker`` and reduce its open quantity.
 
-    Gives OK where it is filled or meets no more, SELF_TRADE where its self-trade mode cancels what is left of it, and
-    PAIR_BUSY where the entry may match no more.
+    Return SELF_TRADE if its self-trade mode cancels the remainder, PAIR_BUSY if the entry has no matches left, and OK
+    otherwise.
     """
     side = taker.side.opposite()
     sign = side.sign
@@ -192,7 +194,7 @@ def match(book: Book, taker: LiveOrder, offset: Any, events: list[Any]) -> i64:
 
 
 def _trade(book: Book, taker: LiveOrder, maker: LiveOrder, level: Level, offset: Any, events: list[Any]) -> None:
-    """One fill."""
+    """Execute one fill."""
     quantity: i64 = maker.open if maker.open < taker.open else taker.open
     taker.open -= quantity
     maker.open -= quantity

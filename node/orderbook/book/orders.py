@@ -1,12 +1,11 @@
-"""Orders and the doubly linked lists that run through them.
+"""Orders and the doubly linked lists that contain them.
 
-A live order is in three lists at once, each linked through the order itself, so that it leaves all of them in constant
-time wherever it stands: the queue of its price level, the orders of its trader, the orders of its session. All three
-are in the order of arrival: an order that loses its place (an amend) goes to the back of each.
+An open order is in up to three lists: those of its price level, its trader and its session. The links are fields of the
+order, so removing it takes constant time. All lists are sorted by arrival. An order that loses its priority through an
+amend moves to the end of each.
 
-Who leaves a list breaks its links. The order then refers to no other and is freed at once, without garbage collection:
-compiled, these classes do not even take part in it (``acyclic``), so a book that is given up must be taken apart
-(``release``).
+Removing an order clears its links, so reference counting frees it at once. The compiled classes are invisible to
+garbage collection (``acyclic``). Therefore the orders of a discarded book must be passed to ``release``.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ _TRADER_SEED = 2
 @final
 @mypyc_attr(acyclic=True)
 class Trader:
-    """What the book knows of a trader. It is kept only while there is something to know (``is_idle``)."""
+    """The orders, limits and rate window of a trader. The book removes idle traders."""
 
     __slots__ = (
         "contribution", "first", "is_dirty", "is_registered", "last", "max_open_orders", "name", "open_orders",
@@ -40,7 +39,7 @@ class Trader:
         self.open_orders: i64 = 0
         self.first: LiveOrder | None = None
         self.last: LiveOrder | None = None
-        self.max_open_orders: i64 = -1  # limits of its own; -1: the group's
+        self.max_open_orders: i64 = -1  # individual limits; -1 selects the default
         self.rate_commands: i64 = -1
         self.rate_window_ms: i64 = -1
         self.window_end: i64 = 0  # 0: no window is open
@@ -56,7 +55,7 @@ class Trader:
         return self.open_orders == 0 and self.window_end == 0 and not self.has_limits()
 
     def mixed(self) -> i64:
-        """Its part of the state hash. Its orders have their own."""
+        """Return the trader's part of the state hash, without its orders."""
         if self.window_end == 0 and not self.has_limits():
             return 0
         limits: list[int] = [self.max_open_orders + 1, self.rate_commands + 1, self.rate_window_ms + 1]
@@ -171,11 +170,7 @@ class Level:
 @final
 @mypyc_attr(acyclic=True)
 class LiveOrder:
-    """An order that is being matched or rests. ``quantity`` is its total, ``quantity - open`` what was filled.
-
-    ``key`` and ``price_key`` are ``number`` and ``price`` as objects: what came decoded from the log goes into events
-    and dictionaries as it is.
-    """
+    """An order that is matching or resting. ``quantity`` is its total, and ``quantity - open`` is filled."""
 
     __slots__ = (
         "arrival", "contribution", "expiry", "key", "kind", "level", "next", "number", "open", "post_only", "previous",
@@ -184,12 +179,12 @@ class LiveOrder:
     )  # fmt: skip
 
     def __init__(self, side: BookSide, trader: Trader) -> None:
-        # In the order of use: what a neighbour in a list touches stays together in memory.
+        # Fields that are used together are adjacent, to reduce cache misses.
         self.side = side
         self.trader = trader
         self.key: Any = 0
         self.price_key: Any = 0
-        self.level: Level | None = None  # None: it does not rest
+        self.level: Level | None = None  # None unless it is in the book
         self.previous: LiveOrder | None = None
         self.next: LiveOrder | None = None
         self.trader_previous: LiveOrder | None = None
@@ -210,7 +205,7 @@ class LiveOrder:
         self.session_next: LiveOrder | None = None
 
     def mixed(self) -> i64:
-        """Its part of the state hash: everything that may decide what becomes of it."""
+        """Return the order's part of the state hash."""
         session = self.session
         number: i64 = 0 if session is None else session.id
         terms: i64 = self.self_trade + (8 if self.post_only else 0) + (16 if self.side.code == BID else 32)
@@ -219,7 +214,7 @@ class LiveOrder:
 
 
 def release(orders: list[LiveOrder]) -> None:
-    """Break all links of orders whose book is given up, so that they can be freed."""
+    """Clear all links of the orders of a discarded book, so that they are freed."""
     for order in orders:
         level = order.level
         if level is not None:

@@ -1,13 +1,11 @@
-"""What mass cancels have yet to cancel.
+"""The remaining work of mass cancels.
 
-A mass cancel (CANCEL_ALL, HALT and HALT_PAIR with cancel, the end of a session) holds from its own place in the log on:
-an order that rested then never trades again. But one entry looks at a bounded number of orders for it. Those that are
-left are *doomed*: they rest, queries show them and limits count them, until a later entry cancels them: at its start,
-or where a command meets one (see ``mass_cancel``).
+A mass cancel takes effect at its position in the log: the orders that it covers never trade again. But each entry
+removes only a limited number of them. The others have a *pending cancel*. They appear in queries and count towards
+limits until a TICK entry or a command reaches them (see ``mass_cancel``).
 
-No order is marked. Which are doomed follows from three dictionaries, each in the order in which its cancels began:
-pairs that are halted and being cleared, sessions that were closed, and traders with the arrival numbers up to which
-their orders go. The orders of a trader are walked in the order of arrival, from ``TraderCancel.next`` on.
+Orders are not marked. Instead, three dictionaries list the running mass cancels, oldest first: halted pairs, closed
+sessions, and traders with the last arrival number to cancel.
 """
 
 from __future__ import annotations
@@ -31,23 +29,23 @@ _MARK_SEED: Final = 14
 @final
 @mypyc_attr(acyclic=True)
 class TraderCancel:
-    """A walk over the orders of a trader. ``through`` says by pair, or for EVERY_PAIR, the last arrival that goes."""
+    """A scan of a trader's orders. ``through`` maps a pair, or EVERY_PAIR, to the last arrival number to cancel."""
 
     __slots__ = ("again", "last", "next", "through", "trader")
 
     def __init__(self, trader: str, next: LiveOrder | None) -> None:
         self.trader = trader
         self.through: dict[str, int] = {}
-        self.last: i64 = 0  # the greatest of these
-        self.next: LiveOrder | None = next  # all before it were looked at
-        self.again = False  # more was asked for on the way: walk once more from the first order on
+        self.last: i64 = 0  # the highest value in ``through``
+        self.next: LiveOrder | None = next  # the next order to examine
+        self.again = False  # the cancel was extended, so a second scan must follow
 
     def mark(self, pair: str, arrival: i64) -> None:
         self.through[pair] = arrival
         self.last = arrival
 
     def covers(self, order: LiveOrder) -> bool:
-        """Whether the order is doomed by this."""
+        """Return whether this mass cancel includes the order."""
         through = self.through
         arrival: int = order.arrival
         return arrival <= through.get(EVERY_PAIR, 0) or arrival <= through.get(order.side.pair.name, 0)
@@ -55,7 +53,7 @@ class TraderCancel:
 
 @final
 class PendingCancels:
-    """``limit`` orders are looked at at the start of an entry, and ``left`` more by the commands of this entry."""
+    """The running mass cancels. Each entry may examine ``limit`` orders; the current one has ``left`` remaining."""
 
     __slots__ = ("left", "limit", "pairs", "sessions", "traders")
 
@@ -73,7 +71,7 @@ class PendingCancels:
         self.left = self.limit
 
     def add_trader(self, trader: str, pair: str, arrivals: i64, next: LiveOrder) -> None:
-        """Orders of a trader are left, ``next`` the first of them; all that have come so far go."""
+        """Record that a trader's orders from ``next`` up to arrival number ``arrivals`` must be cancelled."""
         cancel = self.traders.get(trader)
         if cancel is None:
             cancel = TraderCancel(trader, next)
@@ -83,7 +81,7 @@ class PendingCancels:
         cancel.mark(pair, arrivals)
 
     def reason_for(self, order: LiveOrder) -> i64:
-        """Why an order is doomed; OK if it is not."""
+        """Return the reason of the order's pending cancel, or OK if it has none."""
         if order.side.pair.name in self.pairs:
             return TRADING_HALTED
         session = order.session
@@ -93,13 +91,13 @@ class PendingCancels:
         return REQUESTED if cancel is not None and cancel.covers(order) else OK
 
     def leaving(self, order: LiveOrder) -> None:
-        """An order is about to leave its place: a walk that stands there goes on to the next."""
+        """Advance a scan that points to this order. Must be called before the order is removed."""
         cancel = self.traders.get(order.trader.name)
         if cancel is not None and cancel.next is order:
             cancel.next = order.trader_next
 
     def mixed(self) -> i64:
-        """Its part of the state hash; 0 where nothing is under way."""
+        """Return this part of the state hash, which is 0 without running mass cancels."""
         total: i64 = 0
         for place, pair in enumerate(self.pairs.values()):
             total = (total + mix_integers([_PAIR_SEED, place, pair.text])) & HASH_MASK

@@ -76,7 +76,7 @@ class PriceLevels:
             del self.blocks[number]
 
     def _block_of(self, price: i64) -> i64:
-        """Return the position of the block for a price: the last one whose first price is not better."""
+        """Return the position of the block for a price: the last one that does not begin with a better price."""
         blocks = self.blocks
         rank = self.sign * price
         low: i64 = 0

@@ -1,4 +1,4 @@
-"""Questions to the book, and their answers: rows that turn into JSON as they are."""
+"""Queries of the book and their results. All results can be serialized as JSON."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from orderbook.book.state import Book
 
 
 class TopOfBook(NamedTuple):
-    """The best ``depth`` levels of both sides of a pair: a BookView, None for a pair that is not defined.
+    """Get the best ``depth`` levels of both sides as a BookView, or None for an unknown pair.
 
-    Whoever answers strangers bounds the depth.
+    The caller must limit ``depth`` for untrusted clients.
     """
 
     pair: str
@@ -24,28 +24,28 @@ class TopOfBook(NamedTuple):
 
 
 class Fills(NamedTuple):
-    """The fills that are kept, oldest first: of one pair or all, after the sequence ``since``: a list of Fill."""
+    """Get the kept fills of one or all pairs after the sequence ``since``, as a list of Fill, oldest first."""
 
     pair: str | None = None
     since: tuple[int, int] | None = None
 
 
 class KeptFills(NamedTuple):
-    """As ``Fills``, with the names of the traders, and whether any are missing: a FillsView."""
+    """Get the same fills as ``Fills`` as a FillsView, which includes the traders and reports gaps."""
 
     pair: str | None = None
     since: tuple[int, int] | None = None
 
 
 class OrderCount(NamedTuple):
-    """How many orders rest: an int."""
+    """Get the number of resting orders."""
 
 
 class Orders(NamedTuple):
-    """The resting orders of a trader in the order of arrival, in one pair or all: a list of OrderView.
+    """Get a trader's resting orders in one or all pairs, as a list of OrderView sorted by arrival.
 
-    ``limit``: at most so many, from 1; None: all. ``after`` is (id, arrival) of an OrderView: those behind it. If that
-    order has left its place meanwhile, those that arrived after it.
+    ``limit`` is the maximum number, from 1. ``after`` is (id, arrival) of the last order of the previous page. It stays
+    valid if that order is moved or removed.
     """
 
     trader: str
@@ -55,27 +55,27 @@ class Orders(NamedTuple):
 
 
 class OrderById(NamedTuple):
-    """One resting order: an OrderView, None where there is none."""
+    """Get a resting order as an OrderView, or None."""
 
     id: int
 
 
 class Pairs(NamedTuple):
-    """All pairs in the order of definition: a list of PairView."""
+    """Get all pairs as a list of PairView, in the order of their definition."""
 
 
 class Limits(NamedTuple):
-    """The limits of a trader, or those of every trader that has none of its own: a LimitsView."""
+    """Get the limits of a trader, or the default limits, as a LimitsView."""
 
     trader: str = ""
 
 
 class Expiries(NamedTuple):
-    """The resting orders that expire: an ExpiriesView."""
+    """Get an ExpiriesView of the resting orders that have an expiry."""
 
 
 class Filled(NamedTuple):
-    """Which share of the memory for open orders they use: a float, 1 or more while new orders are rejected."""
+    """Get the used fraction of the book's memory. At 1 or more, new resting orders are rejected."""
 
 
 Query = TopOfBook | Fills | KeptFills | OrderCount | Orders | OrderById | Pairs | Limits | Expiries | Filled
@@ -92,8 +92,8 @@ class BookView(NamedTuple):
 class FillsView(NamedTuple):
     """``fills`` are (log index, ordinal, event), oldest first.
 
-    ``gap``: some that came after ``since`` may be kept no longer. It is never False when one is missing. It may be True
-    when none is, if all that a pair keeps came after ``since``: nothing says when the one before them was.
+    ``gap`` is True if fills after ``since`` may have been dropped. It can be a false alarm if all kept fills of a pair
+    are newer than ``since``, because the sequence of the last dropped fill is unknown.
     """
 
     fills: list[tuple[int, int, Event]]
@@ -101,7 +101,7 @@ class FillsView(NamedTuple):
 
 
 class OrderView(NamedTuple):
-    """``arrival`` counts the orders that came to rest in the group; one that goes to the back gets a new number."""
+    """``arrival`` numbers the orders as they enter the book. An order that loses its priority gets a new number."""
 
     id: int
     pair: str
@@ -128,7 +128,7 @@ class PairView(NamedTuple):
 
 
 class LimitsView(NamedTuple):
-    """0 is no limit. ``halted`` is the kill switch."""
+    """0 means unlimited. ``halted`` is the kill switch."""
 
     max_open_orders: int
     rate_commands: int
@@ -137,16 +137,16 @@ class LimitsView(NamedTuple):
 
 
 class ExpiriesView(NamedTuple):
-    """How many orders rest that have an expiry, and the first of these; None where there are none."""
+    """The number of resting orders with an expiry, and the earliest expiry or None."""
 
     orders: int
     first_ms: int | None
 
 
 class SideStatistics(NamedTuple):
-    """Counts of orders by what became of them, since this process started, then what the side holds now.
+    """Orders by outcome since this process started, followed by the present contents of the side.
 
-    ``best`` is 0 where there is no order.
+    ``best`` is 0 if the side is empty.
     """
 
     accepted: int
@@ -170,9 +170,9 @@ class PairStatistics(NamedTuple):
 
 
 class Statistics(NamedTuple):
-    """For a metrics collector. ``rejected`` is by RejectReason code, also counting what named no known pair.
+    """Counters for metrics. ``rejected`` is indexed by RejectReason, and includes commands without a known pair.
 
-    ``size`` is about how many bytes of memory the book takes, ``room`` how many it may take.
+    ``size`` is the approximate memory of the book in bytes, and ``room`` is its limit.
     """
 
     pairs: list[PairStatistics]
@@ -184,7 +184,7 @@ class Statistics(NamedTuple):
 
 
 def answer(book: Book, query: Any) -> Any:
-    """Raises ValueError for what is no query, or has a value that is not allowed."""
+    """Answer a query. Raises ValueError if it is unknown or has an invalid value."""
     if isinstance(query, TopOfBook):
         return _top_of_book(book, query)
     if isinstance(query, Fills):
@@ -206,7 +206,7 @@ def answer(book: Book, query: Any) -> Any:
         return ExpiriesView(len(book.expiries) - book.stale, book.expiries[0][0] if book.expiries else None)
     if isinstance(query, Filled):
         return int(book.size) / int(book.room) if book.room else 0.0  # unknown before the first entry
-    raise ValueError(f"{query!r} is no query of the order book")
+    raise ValueError(f"unknown query of the order book: {query!r}")
 
 
 def statistics(book: Book) -> Statistics:
@@ -221,7 +221,7 @@ def statistics(book: Book) -> Statistics:
 
 def _top_of_book(book: Book, query: TopOfBook) -> BookView | None:
     if type(query.depth) is not int or query.depth < 1:
-        raise ValueError(f"depth is an integer from 1, not {query.depth!r}")
+        raise ValueError(f"depth must be an integer from 1, not {query.depth!r}")
     pair = book.pairs.get(query.pair)
     if pair is None:
         return None
@@ -254,7 +254,7 @@ def _fills(book: Book, query: Fills | KeptFills) -> FillsView:
 
 
 def _has_gap(ring: FillRing, since: tuple[int, int]) -> bool:
-    """Whether fills after ``since`` may have been dropped: there is room for one before the oldest that is kept."""
+    """Return whether fills after ``since`` may have been dropped."""
     if ring.count <= ring.capacity:
         return False
     if ring.capacity == 0:
@@ -266,9 +266,9 @@ def _has_gap(ring: FillRing, since: tuple[int, int]) -> bool:
 def _orders(book: Book, query: Orders) -> list[OrderView]:
     limit, after = query.limit, query.after
     if limit is not None and (type(limit) is not int or limit < 1):
-        raise ValueError(f"limit is an integer from 1, not {limit!r}")
+        raise ValueError(f"limit must be an integer from 1, not {limit!r}")
     if after is not None and [*map(_is_positive, after)] != [True, True]:
-        raise ValueError(f"after is (id, arrival), integers from 1 to {c.MAX_INTEGER}, not {after!r}")
+        raise ValueError(f"after must be (id, arrival), integers from 1 to {c.MAX_INTEGER}, not {after!r}")
     most = c.MAX_INTEGER if limit is None else min(limit, c.MAX_INTEGER)
     return [_order_view(order) for order in book.orders_of(query.trader, query.pair, after, most)]
 

@@ -1,7 +1,6 @@
-"""Traded pairs, the two sides of their books and their newest fills.
+"""Pairs, the two sides of their books, and their newest fills.
 
-The sign of a side turns the rules of both sides into one: a price is better the greater ``sign * price`` is, with +1
-for bids and -1 for asks.
+Both sides use the same code: a greater ``sign * price`` is a better price. The sign is +1 for bids and -1 for asks.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ _INCREMENT_SEED = 3
 
 @final
 class BookSide:
-    """One side of one pair. The counters at the end are for metrics: no part of the state, not in snapshots."""
+    """One side of a pair. The counters from ``accepted`` on are for metrics, and are not replicated."""
 
     __slots__ = (
         "accepted", "amended", "best", "cancelled", "code", "code_key", "expired", "filled", "is_bid", "levels",
@@ -38,7 +37,7 @@ class BookSide:
         self.levels = PriceLevels(self.sign)
         self.best: Level | None = None  # of ``levels``
         self.open_orders: i64 = 0
-        self.volume = 0  # open quantity of all levels; unbounded, unlike a level's
+        self.volume = 0  # open quantity of all levels; may exceed 64 bits
         self.accepted: i64 = 0
         self.filled: i64 = 0
         self.cancelled: i64 = 0
@@ -50,12 +49,12 @@ class BookSide:
         return self.pair.asks if self.is_bid else self.pair.bids
 
     def is_reached(self, price: i64) -> bool:
-        """Whether an order of the other side at ``price`` would trade with this side's best."""
+        """Return whether an opposite order at ``price`` would trade with the best level."""
         best = self.best
         return best is not None and self.sign * best.price >= self.sign * price
 
     def grow(self, change: int) -> None:
-        """Open quantity came or went. The argument is a Python integer: the sum of machine ones might not fit."""
+        """Add to the volume. The argument is a Python integer, because a sum of ``i64`` could overflow."""
         self.volume += change
 
     def has_room(self, price: i64, quantity: i64, standing: i64) -> bool:
@@ -85,14 +84,14 @@ class BookSide:
 
 @final
 class FillRing:
-    """The newest fills of a pair, a fixed number of them. ``chain`` is a hash over all fills there ever were."""
+    """The newest ``capacity`` fills of a pair. ``chain`` is a hash of all fills, including dropped ones."""
 
     __slots__ = ("capacity", "chain", "count", "items")
 
     def __init__(self, capacity: i64) -> None:
         self.capacity = capacity
         self.items: list[tuple[Any, Any, Any]] = []  # (log index, ordinal, event); fill n stands at n % capacity
-        self.count: i64 = 0  # fills ever
+        self.count: i64 = 0  # including dropped fills
         self.chain: i64 = 0
 
     def push(self, item: tuple[Any, Any, Any], bid: i64, ask: i64, price: i64, quantity: i64) -> None:
@@ -113,9 +112,9 @@ class FillRing:
 
 @final
 class Pair:
-    """A pair of assets: what it is traded in, its limits, both sides of its book and its newest fills.
+    """A pair of assets with its limits, both sides of its book, and its newest fills.
 
-    ``tick`` and ``lot`` say what one unit of price and quantity is worth, as decimals; they never change.
+    ``tick`` and ``lot`` are the units of price and quantity, as decimals. They never change.
     """
 
     __slots__ = (
@@ -136,14 +135,14 @@ class Pair:
         self.bids = BookSide(self, BID)
         self.asks = BookSide(self, ASK)
         self.fills = FillRing(fills_kept)
-        self.traded = 0  # quantity ever; for metrics
+        self.traded = 0  # total quantity of all fills; for metrics
         self.rejections = [0] * (LAST_REASON + 1)  # by reason; for metrics
 
     def count_trade(self, quantity: int) -> None:
         self.traded += quantity
 
     def mixed(self) -> i64:
-        """Its part of the state hash. Its orders have their own."""
+        """Return the pair's part of the state hash, without its orders."""
         increments: list[int] = [mix_text(self.tick, _INCREMENT_SEED), mix_text(self.lot, _INCREMENT_SEED)]
         limits: list[int] = [self.max_quantity, self.min_price, self.max_price, 1 if self.is_halted else 0]
         fills: list[int] = [self.fills.capacity, self.fills.count, self.fills.chain]

@@ -1,4 +1,4 @@
-"""The book as msgpack rows in chunks of bounded size, and back.
+"""Write and restore snapshots of the book, as msgpack rows in chunks of bounded size.
 
 Chunks, each a msgpack array that starts with a letter::
 
@@ -7,14 +7,13 @@ Chunks, each a msgpack array that starts with a letter::
     ["f", place of the pair, row...]   fills, oldest first: [log index, ordinal, event]
     ["t", row...]   traders: [name, max open orders, rate commands, rate window, window end, window count]
     ["o", row...]   orders: [id, pair, side, price, total, open, trader, session, arrival, expiry, terms],
-                    followed by type and time in force where the order is unfinished
+                    followed by type and time in force if the order is unfinished
     ["c", row...]   mass cancels under way: ["p", pair], ["s", session], ["t", trader, again, id of the next order, last
-                    arrival that goes], each followed by its ["m", pair, last arrival that goes]; only if there are any
-    ["e", orders]   last, once: how many there were
+                    arrival to cancel], each followed by its ["m", pair, last arrival to cancel]; only if there are any
+    ["e", orders]   last, once: the number of orders
 
-Orders come in the order of arrival, which is that of every queue they stand in, and name pairs and traders by place.
-Restoring is a generator: it stops between chunks, each of them a millisecond or two of work. It rejects orders, pairs
-and fills that contradict each other: a list or an index that was built from them would be wrong from then on.
+Orders are sorted by arrival, like all queues, and refer to pairs and traders by position. ``load`` yields after each
+chunk. It rejects inconsistent orders, pairs and fills, because they would corrupt the lists and indexes.
 """
 
 from __future__ import annotations
@@ -42,7 +41,7 @@ _CANCELS_PER_CHUNK = 50
 
 
 def dump(book: Book) -> Iterator[bytes]:
-    """The state in chunks of at most 64 KiB. The book must not change until the last was taken."""
+    """Yield the state in chunks of at most 64 KiB. The book must not change meanwhile."""
     settings = (book.max_open_orders, book.rate_commands, book.rate_window_ms)
     yield _packed("b", [FORMAT, book.arrivals, book.next_id, book.is_halted, *settings])
     pairs = list(book.pairs.values())
@@ -60,7 +59,7 @@ def dump(book: Book) -> Iterator[bytes]:
 
 
 def load(book: Book, chunks: Iterable[bytes]) -> Iterator[None]:
-    """Fill an empty book. Raises ValueError for chunks that are not a whole snapshot, or that contradict each other."""
+    """Fill an empty book. Raises ValueError if the snapshot is incomplete or inconsistent."""
     pairs: list[Pair] = []
     traders: list[Trader] = []
     sessions: dict[int, Session] = {}
@@ -81,10 +80,10 @@ def load(book: Book, chunks: Iterable[bytes]) -> Iterator[None]:
         elif letter == "b":
             _load_settings(book, rows)
         elif letter != "e" or rows[0] != len(book.orders):
-            raise ValueError(f"a snapshot of the book has no chunk {letter!r} with {rows[:1]!r} here")
+            raise ValueError(f"unexpected chunk {letter!r} with {rows[:1]!r} in the snapshot of the book")
         yield
     if letter != "e":
-        raise ValueError("a snapshot of the book that ends early")
+        raise ValueError("the snapshot of the book is incomplete")
     if arrival > book.arrivals:
         raise _contradiction(f"an order has arrival number {arrival}, of {book.arrivals} that were given")
     for pair in pairs:
@@ -150,7 +149,7 @@ def _order_row(order: LiveOrder, trader: int, is_unfinished: bool) -> tuple[Any,
 
 def _load_settings(book: Book, rows: list[Any]) -> None:
     if rows[0] != FORMAT:
-        raise ValueError(f"a snapshot of the book of format {rows[0]!r}; this version knows {FORMAT}")
+        raise ValueError(f"the snapshot of the book has format {rows[0]!r}; this version supports {FORMAT}")
     book.arrivals, book.next_id, book.is_halted = rows[1], rows[2], rows[3]
     book.max_open_orders, book.rate_commands, book.rate_window_ms = rows[4], rows[5], rows[6]
 
@@ -207,7 +206,7 @@ def _load_cancels(book: Book, rows: list[Any]) -> None:
         elif kind == "m" and pending.traders:
             next(reversed(pending.traders.values())).through[fields[0]] = fields[1]
         else:
-            raise ValueError(f"a snapshot of the book has no mass cancel of kind {kind!r} here")
+            raise ValueError(f"unexpected mass cancel of kind {kind!r} in the snapshot of the book")
 
 
 def _check_pair(pair: Pair) -> None:
@@ -219,7 +218,7 @@ def _check_pair(pair: Pair) -> None:
 
 
 def _rotate_fills(pair: Pair) -> None:
-    """Kept fills came oldest first; in a full ring fill n stands at n % capacity."""
+    """Move each restored fill to its position in the ring: fill n is at n % capacity."""
     ring = pair.fills
     if ring.capacity and ring.count > ring.capacity:
         start = ring.capacity - ring.count % ring.capacity

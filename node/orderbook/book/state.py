@@ -1,10 +1,10 @@
-"""The whole state of the engine, and the few operations through which it changes.
+"""The state of the engine, and the operations that change it.
 
-Every order enters by ``add`` and leaves by ``remove``, every change of its open quantity is followed by ``rehash``:
-so index, levels, traders, sessions, expiries and the state hash can't disagree.
+Every order enters through ``add`` and leaves through ``remove``, and ``rehash`` follows each change of its quantity.
+This keeps the index, levels, traders, sessions, expiries and the state hash consistent.
 
-Every order has an arrival number; one that goes to the back of its queue is removed and added anew, with a new one. A
-snapshot holds the orders by that number, and a restore is adding them again one after the other.
+Every order has an arrival number. An order that loses its priority is removed and added with a new number. A snapshot
+lists the orders by arrival, so a restore rebuilds all queues by adding them in that order.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ _MANY_DIRTY: Final = 4096
 
 @final
 class Book:
-    """State that is replicated (in snapshot and hash), then the frame of the entry that is being applied."""
+    """The replicated state, followed by the context of the entry that is being applied."""
 
     __slots__ = (
         "arrivals",
@@ -87,33 +87,33 @@ class Book:
         self.traders: dict[str, Trader] = {}
         self.sessions: dict[i64, Session] = {}
         self.expiries: list[tuple[int, int, LiveOrder]] = []  # heap of (expiry, arrival, order)
-        self.stale: i64 = 0  # how many of these have left the book or moved; the first never has
+        self.stale: i64 = 0  # items of ``expiries`` for removed or moved orders; never the first item
         self.pending = PendingCancels()
-        self.unfinished: dict[str, LiveOrder] = {}  # by pair: the order that goes on matching in the next entries
+        self.unfinished: dict[str, LiveOrder] = {}  # by pair: the order that continues in the next entries
         self.windows: list[tuple[int, str]] = []  # heap of (end of a rate window, trader)
-        self.size: i64 = 0  # bytes of memory that orders, price levels and traders take, about
+        self.size: i64 = 0  # approximate memory of orders, price levels and traders, in bytes
         self.arrivals: i64 = 0
         self.next_id: i64 = FIRST_ASSIGNED_ID
         self.is_halted = False
-        self.max_open_orders: i64 = 0  # a trader's limits where it has none of its own; 0: none
+        self.max_open_orders: i64 = 0  # default limits of a trader; 0 means unlimited
         self.rate_commands: i64 = 0
         self.rate_window_ms: i64 = 1000
         self.orders_hash: i64 = 0
         self.traders_hash: i64 = 0
-        self.dirty: list[Trader] = []  # whose part of traders_hash is old
+        self.dirty: list[Trader] = []  # changed since ``traders_hash`` was updated
         self.rejected = [0] * (LAST_REASON + 1)  # commands rejected, by reason; for metrics
         # The entry that is being applied
         self.now: i64 = 0  # log time
         self.now_key: Any = 0
-        self.elapsed: i64 = 0  # how long the group has run
+        self.elapsed: i64 = 0  # elapsed time
         self.index_key: Any = 0
         self.last_index = -1
         self.base: i64 = 0  # ordinal of the first event of this call within its entry
         self.principal = ""
         self.role: i64 = 0
         self.session: i64 = 0
-        self.room: i64 = 0  # bytes that ``size`` may reach by new orders
-        self.overdue = False  # orders rest that are due or doomed
+        self.room: i64 = 0  # new resting orders are rejected when ``size`` reaches this
+        self.overdue = False  # some resting orders are due or have a pending cancel
         self.search_steps_left: i64 = SEARCH_STEPS_PER_ENTRY
         self.matches_limit: i64 = MATCHES_PER_ENTRY
         self.matches_left: i64 = MATCHES_PER_ENTRY
@@ -121,7 +121,7 @@ class Book:
     def begin(
         self, index: int, now_ms: int, elapsed_ms: int, principal: str, role: int, session: int, room: int
     ) -> None:
-        """Start a call of the machine. Several may belong to one entry: their events are numbered on."""
+        """Start a call of the state machine. Calls for the same entry share its budgets and event numbers."""
         if index != self.last_index:
             self.last_index = index
             self.base = 0
@@ -141,7 +141,7 @@ class Book:
         self.base += events
 
     def state_hash(self) -> int:
-        """0 .. 2^62 - 1, never 0."""
+        """Return the hash of the replicated state, 1 .. 2^62 - 1."""
         self._settle_all()
         settings: list[int] = [self.max_open_orders, self.rate_commands, self.rate_window_ms]
         counters: list[int] = [self.arrivals, self.next_id, 1 if self.is_halted else 0]
@@ -157,13 +157,13 @@ class Book:
     # Orders
 
     def add(self, order: LiveOrder) -> None:
-        """An order comes to rest at the back of its level."""
+        """Add an order to the end of its price level."""
         self.arrivals += 1
         order.arrival = self.arrivals
         self.link(order, order.side.level_at(order.price))
 
     def add_unfinished(self, order: LiveOrder) -> None:
-        """Keep an order that goes on matching in the next entries, in a level of its own outside the book."""
+        """Store an order that continues in the next entries. It gets a separate level outside of the book."""
         self.arrivals += 1
         order.arrival = self.arrivals
         self.link_unfinished(order)
@@ -202,7 +202,7 @@ class Book:
         self.orders_hash = (self.orders_hash + contribution) & HASH_MASK
 
     def remove(self, order: LiveOrder) -> None:
-        """A resting order leaves the book, or its place in it. ``open`` keeps what was left of it."""
+        """Remove an order from all lists and indexes. Its ``open`` stays unchanged."""
         level = order.level
         assert level is not None
         level.unlink(order)
@@ -235,7 +235,7 @@ class Book:
             self._drop_stale()
 
     def resize(self, order: LiveOrder, quantity: i64) -> None:
-        """A resting order gets another total quantity where it stands."""
+        """Change the total quantity of a resting order without changing its priority."""
         change: i64 = quantity - order.quantity
         order.quantity = quantity
         order.open += change
@@ -246,7 +246,7 @@ class Book:
         self.rehash(order)
 
     def rehash(self, order: LiveOrder) -> None:
-        """The open or total quantity of a resting order changed."""
+        """Update the state hash after the quantity of a resting order has changed."""
         contribution = order.mixed()
         self.orders_hash = (self.orders_hash - order.contribution + contribution) & HASH_MASK
         order.contribution = contribution
@@ -258,9 +258,9 @@ class Book:
         return Session(id) if session is None else session
 
     def orders_of(self, name: str, pair: str | None, after: tuple[int, int] | None, limit: i64) -> list[LiveOrder]:
-        """The first ``limit`` orders of a trader, in the order of arrival, in one pair or all.
+        """Return the first ``limit`` orders of a trader in one or all pairs, sorted by arrival.
 
-        ``after`` is (id, arrival number) of an order: begin behind it, or where it stood if it left that place.
+        ``after`` is (id, arrival number) of an order. If it is given, only later orders are returned.
         """
         trader = self.traders.get(name)
         order = None if trader is None else trader.first
@@ -291,7 +291,7 @@ class Book:
         return any(not order.side.pair.is_halted for order in self.unfinished.values())
 
     def due(self) -> LiveOrder | None:
-        """The order to expire next, if one is due."""
+        """Return the next order to expire, if one is due."""
         if not self.expiries:
             return None
         expiry, _, order = self.expiries[0]
@@ -310,7 +310,7 @@ class Book:
     # Traders
 
     def trader_named(self, name: str) -> Trader:
-        """What is known of a trader; a blank record, not yet kept, where nothing is."""
+        """Return the trader with this name. If it is unknown, return a new one without registering it."""
         trader = self.traders.get(name)
         return Trader(name) if trader is None else trader
 
@@ -320,7 +320,7 @@ class Book:
         self.traders[trader.name] = trader
 
     def touch(self, trader: Trader) -> None:
-        """Limits or rate window of a trader changed: its part of the hash is computed when somebody asks."""
+        """Record that a trader's limits or rate window changed. The hash is updated later."""
         if not trader.is_registered:
             self.register(trader)
         if not trader.is_dirty:
@@ -336,7 +336,7 @@ class Book:
             del self.traders[trader.name]
 
     def count_command(self, trader: Trader) -> None:
-        """An accepted order or amend counts towards the trader's rate."""
+        """Count an accepted order or amend towards the trader's rate limit."""
         limit = trader.rate_commands if trader.rate_commands >= 0 else self.rate_commands
         if limit == 0:
             return
@@ -353,9 +353,9 @@ class Book:
         return limit > 0 and trader.window_end > self.elapsed and trader.window_count >= limit
 
     def check_capacity(self, trader: Trader) -> i64:
-        """Which bound keeps a trader from having another open order: a reason, or OK.
+        """Return OK if the trader may have another open order, and otherwise the reason.
 
-        A quarter of the room is for one trader, unless limits of its own or of all say how many orders it may have.
+        Without a limit on its open orders, a trader may use a quarter of the book's memory.
         """
         if self.size >= self.room:
             return BOOK_FULL
@@ -365,13 +365,13 @@ class Book:
         return SHARE_OF_BOOK_FULL if trader.open_orders * (4 * ORDER_BYTES) >= self.room else OK
 
     def close_windows(self) -> None:
-        """Forget rate windows that are over, a bounded number of them an entry."""
+        """Close a limited number of rate windows that have ended."""
         windows = self.windows
         left: i64 = EXPIRIES_PER_ENTRY
         while left > 0 and windows and windows[0][0] <= self.elapsed:
             end, name = heappop(windows)
             trader = self.traders.get(name)
-            if trader is not None and trader.window_end == end:  # else another window was opened since: not counted
+            if trader is not None and trader.window_end == end:  # otherwise a newer window has replaced it
                 left -= 1
                 trader.window_end = 0
                 trader.window_count = 0
@@ -391,6 +391,6 @@ class Book:
 
 
 def _is_current(entry: tuple[int, int, LiveOrder]) -> bool:
-    """Whether the order still rests where this deadline was noted."""
+    """Return whether the order of an expiry still rests with the same arrival number."""
     _, arrival, order = entry
     return order.level is not None and order.arrival == arrival

@@ -1,11 +1,10 @@
-"""The state hash: a sum of one number for each thing in the book, so that a change costs what changed.
+"""The state hash: a sum of one number for each object in the book, so that it can be updated incrementally.
 
-Each thing's fields are taken into two prime fields of 31 bits (together they tell any two integers below 2^61 apart),
-combined linearly there and then squared twice with a constant between. Without the squares a sum could not tell
-two orders from the same two with their prices swapped. All intermediate values fit 63 bits: the compiled form computes
-with machine integers, the interpreted one with Python's, and both give the same number under any PYTHONHASHSEED.
+The values of an object are reduced modulo two 31-bit primes, which together distinguish all integers below 2^61. They
+are combined linearly and then squared twice. Without the squares, swapping the prices of two orders would not change
+the sum. All intermediate values fit into 63 bits, so the compiled and the interpreted form compute the same result.
 
-It finds divergence by bugs and bad memory. It is no defence against somebody who constructs a collision.
+The hash detects divergence caused by bugs or faulty memory. It does not resist deliberate collisions.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ _Q: Final = 2147483629  # 2^31 - 19
 
 
 def finish(p: i64, q: i64) -> i64:
-    """One number, 0 .. 2^62 - 1, from the two fields."""
+    """Combine both residues into one number, 0 .. 2^62 - 1."""
     p = (p * p + 1181783497) % _P
     p = (p * p + 922337203) % _P
     q = (q * q + 2012345689) % _Q
@@ -31,9 +30,9 @@ def finish(p: i64, q: i64) -> i64:
 def mix_order(
     number: i64, price: i64, open: i64, total: i64, arrival: i64, expiry: i64, session: i64, rest: i64
 ) -> i64:
-    """The hash of a resting order. ``rest`` is what never changes (pair, trader, side, terms), hashed before.
+    """Hash a resting order. ``rest`` is the hash of its pair, trader, side and terms.
 
-    Factors are below 2^28 and residues below 2^31, so that the sum of seven products is below 2^62.
+    Factors are below 2^28 and residues below 2^31, so the sum of seven products is below 2^62.
     """
     p = (
         number % _P * 268435399
@@ -59,7 +58,7 @@ def mix_order(
 
 
 def mix_fill(chain: i64, bid: i64, ask: i64, price: i64, quantity: i64) -> i64:
-    """The hash of a run of fills with one more at its end."""
+    """Extend the hash of a sequence of fills by one fill."""
     p = (
         (chain >> 31) * 268435399
         + bid % _P * 179424673
@@ -80,7 +79,7 @@ def mix_fill(chain: i64, bid: i64, ask: i64, price: i64, quantity: i64) -> i64:
 
 
 def mix_integers(values: list[int]) -> i64:
-    """The hash of a short row of integers, each 0 .. 2^62 - 1."""
+    """Hash a short list of integers, each 0 .. 2^62 - 1."""
     p: i64 = 1
     q: i64 = 1
     for value in values:
@@ -91,5 +90,5 @@ def mix_integers(values: list[int]) -> i64:
 
 
 def mix_text(text: str, seed: int) -> i64:
-    """The hash of a name; ``seed`` keeps a pair and a trader of the same name apart."""
+    """Hash a name. ``seed`` distinguishes a pair from a trader with the same name."""
     return mix_integers([seed, *text.encode("utf-8", "surrogatepass")])

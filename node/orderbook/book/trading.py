@@ -1,11 +1,9 @@
-"""What traders ask for: place, cancel, amend, cancel all.
+"""The commands of traders: place, cancel, amend and cancel all.
 
-Each function reads and checks its command whole and gives the reason of a refusal, or OK when it was done. Until it
-knows that it will be done it changes nothing, but for orders found due or doomed on the way, which expire or are
-cancelled. An order's own event comes before its fills.
+Each function validates its command, and returns OK or the reason for a rejection. A rejected command changes nothing,
+except that it may remove an order that is due or has a pending cancel.
 
-Decoded values are objects of any type; ``integer`` and the checks of exact types let nothing else in. The forms, with
-trailing defaults left out and nil for what is left out before::
+Trailing defaults are omitted, and other defaults are nil::
 
     [PLACE, id, pair, side, price, quantity, trader, type, time in force, expires, post only, self trade]
     [CANCEL, id, quantity, trader]
@@ -77,7 +75,7 @@ def place(book: Book, command: Command, offset: Any, events: list[Any]) -> i64:
 
 
 def _may_trade(book: Book, trader: Any) -> i64:
-    """Whether the principal may act for the trader that its command names (None: names none)."""
+    """Check that the principal may act for the trader that the command names, if any."""
     if book.role == c.ADMIN:
         return c.OK if trader is None or is_name(trader) else c.INVALID_TRADER
     if book.role != c.TRADER:
@@ -105,13 +103,13 @@ def _read_numbers(order: LiveOrder, command: Command) -> i64:
         return c.INVALID_QUANTITY
     order.quantity = quantity
     order.open = quantity
-    if not is_name(order.trader.name):  # a principal without a name, who named no trader
+    if not is_name(order.trader.name):  # the principal's name can be invalid too
         return c.INVALID_TRADER
     return c.OK
 
 
 def _read_terms(order: LiveOrder, command: Command, count: int) -> i64:
-    """Type, time in force, expiry, post only and self-trade mode, and whether they go together."""
+    """Read type, time in force, expiry, post only and self-trade mode, and check their combination."""
     kind = command[7]
     if kind is not None:
         order.kind = integer(kind)
@@ -146,7 +144,7 @@ def _read_terms(order: LiveOrder, command: Command, count: int) -> i64:
 
 
 def _read_price(order: LiveOrder, price: Any) -> i64:
-    """A limit order has a price. A market order has none: it reaches as far as the pair's band."""
+    """Read the price of a limit order. A market order is limited by the price band instead."""
     if order.kind == c.MARKET:
         pair = order.side.pair
         order.price = pair.max_price if order.side.is_bid else pair.min_price
@@ -157,7 +155,7 @@ def _read_price(order: LiveOrder, price: Any) -> i64:
 
 
 def _check_place(book: Book, order: LiveOrder, offset: Any, events: list[Any]) -> i64:
-    """Everything that speaks against a well-formed order but for what it would trade with."""
+    """Check a well-formed order against halts, open orders and limits."""
     pair = order.side.pair
     if book.is_halted:
         return c.IS_HALTED
@@ -185,7 +183,7 @@ def _check_place(book: Book, order: LiveOrder, offset: Any, events: list[Any]) -
 
 
 def _resting(book: Book, key: Any, offset: Any, events: list[Any]) -> LiveOrder | None:
-    """The order with this id. One that should have left by now does, and is none."""
+    """Return the order with this id. If it is due or has a pending cancel, remove it and return None."""
     order = book.orders.get(key)
     if order is None or not book.overdue or not must_leave(book, order):
         return order
@@ -194,7 +192,7 @@ def _resting(book: Book, key: Any, offset: Any, events: list[Any]) -> LiveOrder 
 
 
 def _check_liquidity(book: Book, order: LiveOrder, price: i64, wanted: i64) -> i64:
-    """What speaks against an order at ``price`` in what it would trade with."""
+    """Check that a post-only order would not trade at ``price``, and that a fill-or-kill order would be filled."""
     side = order.side.opposite()
     if not side.is_reached(price):
         return c.WOULD_NOT_FILL if order.time_in_force == c.FOK else c.OK
@@ -239,9 +237,9 @@ def _accept(book: Book, order: LiveOrder, quantity: Any, offset: Any, events: li
 
 
 def _execute(book: Book, order: LiveOrder, offset: Any, events: list[Any]) -> i64:
-    """Trade an order; what is left of it rests, is cancelled, or goes on matching in the next entries.
+    """Match an order, and return the quantity that rests.
 
-    Gives the quantity that rests.
+    The remainder rests, is cancelled, or continues in the next entries.
     """
     side = order.side
     end: i64 = c.OK
@@ -270,7 +268,7 @@ def _execute(book: Book, order: LiveOrder, offset: Any, events: list[Any]) -> i6
 
 
 def continue_matching(book: Book, events: list[Any]) -> None:
-    """Go on with unfinished orders, by turns."""
+    """Continue the unfinished orders in turn."""
     if not book.unfinished or book.is_halted:
         return
     for order in list(book.unfinished.values()):
@@ -294,7 +292,7 @@ def _continued(order: LiveOrder, offset: Any, resting: i64) -> tuple[Any, ...]:
 
 
 def cancel(book: Book, command: Command, offset: Any, events: list[Any]) -> i64:
-    """All of an order, or a part: its total goes down, its place stays. More than is open is all of it."""
+    """Cancel an order or a part of it. A partial cancel reduces the total and keeps the priority."""
     count = len(command)
     if count < 2 or count > 4:
         return c.MALFORMED
@@ -324,14 +322,14 @@ def cancel(book: Book, command: Command, offset: Any, events: list[Any]) -> i64:
 
 
 def _owns(book: Book, order: LiveOrder, trader: Any) -> bool:
-    """Whether the order is of whom the command acts for: an admin that names nobody acts for its owner."""
+    """Return whether the command acts for the order's owner. An admin that names no trader always does."""
     if trader is None and book.role == c.ADMIN:
         return True
     return _trader_of(book, trader) == order.trader.name
 
 
 def amend(book: Book, command: Command, offset: Any, events: list[Any]) -> i64:
-    """A new price, a new total quantity or both. Less or as much at the same price keeps the place."""
+    """Change the price or the total quantity. A new price or a larger quantity loses the priority."""
     count = len(command)
     if count < 2 or count > 5:
         return c.MALFORMED
@@ -404,7 +402,7 @@ def _amend_in_place(book: Book, order: LiveOrder, quantity: i64, offset: Any, ev
 def _amend_and_move(
     book: Book, order: LiveOrder, price: i64, price_key: Any, quantity: i64, offset: Any, events: list[Any]
 ) -> None:
-    """To the back of the queue at its new price, trading first with what it crosses now."""
+    """Match the order at its new price, and add the remainder to the end of that level."""
     old: tuple[Any, ...] = (order.price_key, order.quantity, order.open, False)
     book.count_command(order.trader)
     book.remove(order)
@@ -427,7 +425,7 @@ def _amended(order: LiveOrder, offset: Any, open: i64, resting: i64, old: tuple[
 
 
 def cancel_all(book: Book, command: Command, offset: Any, events: list[Any]) -> i64:
-    """All orders of a trader, or those in one pair, in the order in which they came. See ``mass_cancel``."""
+    """Cancel a trader's orders in one or all pairs, oldest first. See ``mass_cancel``."""
     count = len(command)
     if count > 3:
         return c.MALFORMED

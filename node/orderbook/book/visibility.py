@@ -1,6 +1,6 @@
-"""What the one who gave a command may see of its events: an admin all, a trader its own. (``events.public``: the rest.)
+"""Filter the events of a command for its sender. An admin sees all events, and a trader only its own.
 
-The name of the other side of a trade is private: it is empty in what a trader sees.
+A trader does not see the name of its counterparty. ``events.public`` filters events for observers.
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ _BID_TRADER_AT = Filled._fields.index("bid_trader")
 
 
 def visible(events: Sequence[Event], start: int, principal: str, role: int) -> list[Event | None]:
-    """``events[start:]`` as ``principal`` may see them; None in the place of another's, so that places still count.
+    """Return ``events[start:]`` as ``principal`` may see them. Hidden events become None, which keeps the ordinals.
 
-    A command may lead to any number of fills, cancels and expiries. Behind the first ``MOST_NAMED`` events these are
-    None, too, but for the last event of a command: an answer has to be small enough to be sent; feeds have them all.
+    To limit the size of an answer, fills, cancels and expiries after the first ``MOST_NAMED`` events become None too,
+    except for the last event of each command. Feeds contain all events.
     """
     named = events[start : start + MOST_NAMED]
     seen: list[Event | None] = list(named) if role == c.ADMIN else [private(event, principal) for event in named]
@@ -32,7 +32,7 @@ def visible(events: Sequence[Event], start: int, principal: str, role: int) -> l
 
 
 def private(event: Event, principal: str) -> Event | None:
-    """The event if it is this trader's own or concerns all, without the other side's name; None otherwise."""
+    """Return the event without the counterparty's name, or None if it belongs to other traders."""
     owners = traders_of(event)
     if not owners:
         return event

@@ -159,7 +159,7 @@ def test_results_can_be_serialized_as_json(market: Market) -> None:
 
 @pytest.mark.parametrize("query", [None, "book", 5, (), object()])
 def test_an_unknown_query_is_rejected(market: Market, query: object) -> None:
-    with pytest.raises(ValueError, match="no query"):
+    with pytest.raises(ValueError, match="unknown query"):
         market.machine.query(query)
 
 

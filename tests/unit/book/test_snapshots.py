@@ -156,7 +156,7 @@ def changed(chunks: list[bytes], letter: str, change: Callable[[list[Any]], obje
         ("t", lambda rows: rows.append(rows[1]), "contains trader carol twice"),
         ("f", lambda rows: rows.pop(), "ETH/USDC keeps 3 of 7 fills, but has 2"),
         ("c", lambda rows: rows[1].__setitem__(1, "carol"), "a mass cancel of carol continues at order 3"),
-        ("c", lambda rows: rows.pop(1), "no mass cancel of kind 'm' here"),
+        ("c", lambda rows: rows.pop(1), "unexpected mass cancel of kind 'm'"),
     ],
 )
 def test_an_inconsistent_snapshot_is_rejected_with_the_reason(
