@@ -104,6 +104,8 @@ def _compile(scratch: str, library: str) -> None:
         group_name=f"orderbook.book.{library}",
         target_dir=f"{scratch}/c",
     )
+    for extension in extensions:  # the C compiler does not inline functions that a library exports
+        extension.extra_compile_args = [*extension.extra_compile_args, "-fvisibility=hidden"]
     command = build_ext(Distribution({"name": "orderbook-book", "ext_modules": extensions}))
     command.build_lib = f"{scratch}/lib"
     command.build_temp = f"{scratch}/objects"

@@ -12,8 +12,9 @@ levels deep, and maps with strings or byte strings as keys (the last of equal ke
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
 from reprlib import Repr
-from typing import Any, Final, NoReturn
+from typing import Any, Final, NoReturn, overload
 
 import msgpack
 
@@ -48,6 +49,44 @@ def unpack(data: bytes, *, arrays: type[list[Any]] | type[tuple[Any, ...]] = lis
         list_hook=None,
         ext_hook=_no_extension,
     )
+
+
+class PackedEvents(Sequence[tuple[Any, ...]]):  # noqa: PLW1641 - unhashable, like a list
+    """Events that stay encoded until they are read. A state machine may return them instead of a list.
+
+    ``data`` contains ``length`` msgpack arrays. The first ``unrequested`` of them have the offset -1. Each access
+    except ``len`` decodes all events, so make a list of them to read them more than once.
+    """
+
+    __slots__ = ("data", "length", "unrequested")
+
+    def __init__(self, data: bytes, length: int, unrequested: int) -> None:
+        self.data = data
+        self.length = length
+        self.unrequested = unrequested
+
+    def packed(self) -> bytes:
+        """Return the events as one msgpack array."""
+        return b"\xdd" + self.length.to_bytes(4) + self.data
+
+    def __len__(self) -> int:
+        return self.length
+
+    def __iter__(self) -> Iterator[tuple[Any, ...]]:
+        return iter(msgpack.unpackb(self.packed(), use_list=False))
+
+    @overload
+    def __getitem__(self, index: int) -> tuple[Any, ...]: ...
+    @overload
+    def __getitem__(self, index: slice) -> list[tuple[Any, ...]]: ...
+    def __getitem__(self, index: int | slice) -> Any:
+        return list(self)[index]
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, list | PackedEvents) and list(self) == list(other)
+
+    def __repr__(self) -> str:
+        return f"PackedEvents({list(self)})"
 
 
 def shown(value: Any) -> str:

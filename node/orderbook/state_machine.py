@@ -8,6 +8,7 @@ before the entry counts as applied.
 
 A result is an event, a tuple. Its second element is the offset of its command in the batch, from 0. The offset is -1
 for events that no command in the batch requested, such as the expiry of an order. The events of a batch are in order.
+Return them as a list. (The order book returns ``packing.PackedEvents`` instead, which saves creating the tuples.)
 """
 
 from __future__ import annotations
@@ -75,11 +76,11 @@ class StateMachine(Protocol):
         """Return commands, one per body, that each new leader proposes. Applying them again must change nothing."""
         return ()
 
-    def apply(self, context: ApplyContext, body: bytes, count: int) -> list[Event]:
+    def apply(self, context: ApplyContext, body: bytes, count: int) -> Sequence[Event]:
         """Apply a batch of ``count`` commands. Return at least one event for each of them."""
         ...
 
-    def tick(self, context: ApplyContext) -> list[Event]:
+    def tick(self, context: ApplyContext) -> Sequence[Event]:
         """Do a bounded amount of due work, such as expiring orders. The leader proposes further ticks for the rest."""
         return []
 
@@ -87,14 +88,14 @@ class StateMachine(Protocol):
         """Return the log time in ms at which ``tick`` has something to do, or None."""
         return None
 
-    def session_closed(self, context: ApplyContext, cancel: bool) -> list[Event]:
+    def session_closed(self, context: ApplyContext, cancel: bool) -> Sequence[Event]:
         """Handle the end of the session ``context.session``.
 
         ``cancel`` is the option with which the session was opened.
         """
         return []
 
-    def visible(self, events: Sequence[Event], start: int, principal: str, role: int) -> list[Event | None]:
+    def visible(self, events: Sequence[Event], start: int, principal: str, role: int) -> Sequence[Event | None]:
         """Return ``events[start:]`` as the requesting principal may see them, with None for hidden ones."""
         return [event if event[1] >= 0 else None for event in events[start:]]
 

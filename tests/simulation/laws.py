@@ -380,7 +380,7 @@ class Laws:
 def _answer_of(applied: Applied) -> bytes:
     """Return the answer in a comparable form. It is packed because a snapshot turns tuples into lists."""
     fields = [getattr(applied, field) for field in Applied.__slots__]
-    packed: bytes = msgpack.packb([int(applied.outcome), *fields[1:4], *fields[5:]])
+    packed: bytes = msgpack.packb([int(applied.outcome), *fields[1:4], *fields[5:]], default=list)  # PackedEvents
     return packed
 
 

@@ -1,22 +1,26 @@
-"""The order book: price-time priority matching as a deterministic state machine. Pure; imports nothing else of ours.
+"""The order book: price-time priority matching as a deterministic state machine, without I/O.
 
-=================  ==================================================================================
-commands           orders and commands as users write them
-codec              their bytes in the log
-machine            OrderBook: apply, tick, query, snapshot, restore, state hash
-events, levels     what a command leads to; the level book as a sum over it
-queries            questions and answers
-visibility         who may see what of an event
-constants          every number of the formats
-engine, trading,   a batch; place, cancel, amend; pairs, limits, halts; trades and expiries
-administration,
-matching
-state, sides,      all state; sides and pairs; their levels, sorted by price; orders and the lists that run through
-price_levels,      them; the state hash
-orders, state_hash
-snapshots          state as bytes
-_compiled          compiled or interpreted
-=================  ==================================================================================
+A batch enters at ``machine``, and passes through the modules of the second group from top to bottom.
+
+============================  =================================================================
+commands, codec               orders and commands as users write them, and their encoding
+machine                       ``OrderBook``: apply, tick, query, snapshot, restore, state hash
+events, levels, visibility    the results of commands, their sum by price, and their filters
+queries                       queries and their results
+
+command_reader                reads the bytes of a batch into integers
+engine                        executes one command after the other
+trading, administration       validate the commands of traders and of admins
+matching, mass_cancel         trade, expire and cancel resting orders
+event_writer                  writes the events as bytes
+
+state                         ``Book``: the whole state, and the operations that change it
+sides, price_levels, trades   pairs, their levels sorted by price, and their newest fills
+orders, order_index           orders, the lists that contain them, and their index by id
+pending_cancels               the remaining work of mass cancels
+state_hash, snapshots         the state as a number and as bytes
+constants, _compiled          limits and codes; the choice of the compiled or interpreted form
+============================  =================================================================
 """
 
 from __future__ import annotations

@@ -19,8 +19,10 @@ from types import ModuleType
 
 COMPILED = (
     "administration",
+    "command_reader",
     "constants",
     "engine",
+    "event_writer",
     "mass_cancel",
     "matching",
     "order_index",
@@ -31,6 +33,7 @@ COMPILED = (
     "snapshots",
     "state",
     "state_hash",
+    "trades",
     "trading",
 )
 LIBRARY = "compiled_"

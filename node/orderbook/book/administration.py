@@ -25,10 +25,11 @@ from typing import Any
 from mypy_extensions import i64
 
 from orderbook.book import constants as c
+from orderbook.book.command_reader import ABSENT, NO, YES, CommandReader
 from orderbook.book.mass_cancel import clear_pair
 from orderbook.book.sides import Pair
 from orderbook.book.state import Book
-from orderbook.book.trading import Command, integer, is_name
+from orderbook.book.trading import is_name
 
 _ASSET_CHARACTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-_"
 _DIGITS = "0123456789"
@@ -38,23 +39,23 @@ _DEFAULT_FILLS_KEPT = 1000
 _MAX_LIMIT = 1000000000
 
 
-def administer(book: Book, operation: i64, command: Command, offset: Any, events: list[Any]) -> i64:
+def administer(book: Book, operation: i64, command: CommandReader) -> i64:
     if book.role != c.ADMIN:
         return c.NOT_PERMITTED if c.DEFINE_PAIR <= operation <= c.RESUME else c.MALFORMED
     if operation == c.DEFINE_PAIR:
-        return _define_pair(book, command, offset, events)
+        return _define_pair(book, command)
     if operation == c.CHANGE_PAIR:
-        return _change_pair(book, command, offset, events)
+        return _change_pair(book, command)
     if operation == c.HALT_PAIR:
-        return _halt_pair(book, command, offset, events)
+        return _halt_pair(book, command)
     if operation == c.RESUME_PAIR:
-        return _resume_pair(book, command, offset, events)
+        return _resume_pair(book, command)
     if operation == c.CONFIGURE:
-        return _configure(book, command, offset, events)
+        return _configure(book, command)
     if operation == c.HALT:
-        return _halt(book, command, offset, events)
-    if operation == c.RESUME and len(command) == 1:
-        return _resume(book, offset, events)
+        return _halt(book, command)
+    if operation == c.RESUME and command.length == 1:
+        return _resume(book)
     return c.MALFORMED
 
 
@@ -92,29 +93,20 @@ def increment(value: Any) -> str | None:
     return (whole or "0") + ("." + fraction if fraction else "")
 
 
-def _optional(value: Any, default: i64) -> i64:
-    return default if value is None else integer(value)
-
-
-def _value(command: Command, position: int) -> Any:
-    return command[position] if position < len(command) else None
-
-
-def _define_pair(book: Book, command: Command, offset: Any, events: list[Any]) -> i64:
-    count = len(command)
-    if count < 2 or count > 8:
+def _define_pair(book: Book, command: CommandReader) -> i64:
+    if not 2 <= command.length <= 8:
         return c.MALFORMED
-    if not is_pair_name(command[1]):
+    name = command.text(1)
+    if name is None or not is_pair_name(name):
         return c.INVALID_PAIR
-    name = command[1]
-    tick = increment("1" if _value(command, 2) is None else command[2])
-    lot = increment("1" if _value(command, 3) is None else command[3])
+    tick = "1" if command.field(2) == ABSENT else increment(command.text(2))
+    lot = "1" if command.field(3) == ABSENT else increment(command.text(3))
     if tick is None or lot is None:
         return c.INVALID_INCREMENT
-    fills_kept = _optional(_value(command, 4), _DEFAULT_FILLS_KEPT)
-    max_quantity = _optional(_value(command, 5), c.MAX_INTEGER)
-    min_price = _optional(_value(command, 6), 1)
-    max_price = _optional(_value(command, 7), c.MAX_INTEGER)
+    fills_kept = command.field_or(4, _DEFAULT_FILLS_KEPT)
+    max_quantity = command.field_or(5, c.MAX_INTEGER)
+    min_price = command.field_or(6, 1)
+    max_price = command.field_or(7, c.MAX_INTEGER)
     if fills_kept < 0 or fills_kept > c.MAX_FILLS_KEPT or not _are_limits(max_quantity, min_price, max_price):
         return c.INVALID_LIMIT
     known = book.pairs.get(name)
@@ -130,7 +122,7 @@ def _define_pair(book: Book, command: Command, offset: Any, events: list[Any]) -
         pair.max_price = max_price
         book.pairs[name] = pair
     limits = (pair.fills.capacity, pair.max_quantity, pair.min_price, pair.max_price)
-    events.append((c.PAIR_DEFINED, offset, name, tick, lot, *limits, known is None))
+    book.events.write(c.PAIR_DEFINED, name, tick, lot, *limits, known is None)
     return c.OK
 
 
@@ -138,88 +130,85 @@ def _are_limits(max_quantity: i64, min_price: i64, max_price: i64) -> bool:
     return max_quantity >= 1 and 1 <= min_price <= max_price
 
 
-def _known_pair(book: Book, value: Any) -> Pair | None:
-    return book.pairs.get(value) if type(value) is str else None
+def _known_pair(book: Book, name: str | None) -> Pair | None:
+    return None if name is None else book.pairs.get(name)
 
 
-def _change_pair(book: Book, command: Command, offset: Any, events: list[Any]) -> i64:
-    count = len(command)
-    if count < 2 or count > 5:
+def _change_pair(book: Book, command: CommandReader) -> i64:
+    if not 2 <= command.length <= 5:
         return c.MALFORMED
-    pair = _known_pair(book, command[1])
+    pair = _known_pair(book, command.text(1))
     if pair is None:
         return c.UNKNOWN_PAIR
-    max_quantity = _optional(_value(command, 2), pair.max_quantity)
-    min_price = _optional(_value(command, 3), pair.min_price)
-    max_price = _optional(_value(command, 4), pair.max_price)
+    max_quantity = command.field_or(2, pair.max_quantity)
+    min_price = command.field_or(3, pair.min_price)
+    max_price = command.field_or(4, pair.max_price)
     if not _are_limits(max_quantity, min_price, max_price):
         return c.INVALID_LIMIT
     pair.max_quantity = max_quantity
     pair.min_price = min_price
     pair.max_price = max_price
-    events.append((c.PAIR_CHANGED, offset, pair.name, max_quantity, min_price, max_price))
+    book.events.write(c.PAIR_CHANGED, pair.name, max_quantity, min_price, max_price)
     return c.OK
 
 
-def _halt_pair(book: Book, command: Command, offset: Any, events: list[Any]) -> i64:
-    count = len(command)
-    cancels = _value(command, 2)
-    if count < 2 or count > 3 or (cancels is not None and type(cancels) is not bool):
+def _halt_pair(book: Book, command: CommandReader) -> i64:
+    cancels = command.field_or(2, NO)
+    if not 2 <= command.length <= 3 or cancels not in (NO, YES):
         return c.MALFORMED
-    pair = _known_pair(book, command[1])
+    pair = _known_pair(book, command.text(1))
     if pair is None:
         return c.UNKNOWN_PAIR
     pair.is_halted = True
-    events.append((c.HALTED, offset, pair.name))
-    if cancels:
-        clear_pair(book, pair, offset, events)
+    book.events.write(c.HALTED, pair.name)
+    if cancels == YES:
+        clear_pair(book, pair)
     return c.OK
 
 
-def _resume_pair(book: Book, command: Command, offset: Any, events: list[Any]) -> i64:
-    if len(command) != 2:
+def _resume_pair(book: Book, command: CommandReader) -> i64:
+    if command.length != 2:
         return c.MALFORMED
-    pair = _known_pair(book, command[1])
+    pair = _known_pair(book, command.text(1))
     if pair is None:
         return c.UNKNOWN_PAIR
     if pair.name in book.pending.pairs:
         return c.CANCELS_PENDING
     pair.is_halted = False
-    events.append((c.RESUMED, offset, pair.name))
+    book.events.write(c.RESUMED, pair.name)
     return c.OK
 
 
-def _halt(book: Book, command: Command, offset: Any, events: list[Any]) -> i64:
+def _halt(book: Book, command: CommandReader) -> i64:
     """Reject all orders and amends until RESUME, and optionally cancel all orders."""
-    cancels = _value(command, 1)
-    if len(command) > 2 or (cancels is not None and type(cancels) is not bool):
+    cancels = command.field_or(1, NO)
+    if command.length > 2 or cancels not in (NO, YES):
         return c.MALFORMED
     book.is_halted = True
-    events.append((c.KILLED, offset))
-    if cancels:
+    book.events.write(c.KILLED)
+    if cancels == YES:
         for pair in book.pairs.values():
-            clear_pair(book, pair, offset, events)
+            clear_pair(book, pair)
     return c.OK
 
 
-def _resume(book: Book, offset: Any, events: list[Any]) -> i64:
+def _resume(book: Book) -> i64:
     if book.pending.pairs:
         return c.CANCELS_PENDING
     book.is_halted = False
-    events.append((c.RESUMED, offset, ""))
+    book.events.write(c.RESUMED, "")
     return c.OK
 
 
-def _configure(book: Book, command: Command, offset: Any, events: list[Any]) -> i64:
-    count = len(command)
-    if count < 2 or count > 5:
+def _configure(book: Book, command: CommandReader) -> i64:
+    if not 2 <= command.length <= 5:
         return c.MALFORMED
-    name = command[1]
-    if name is not None and not is_name(name):
+    name = command.text(1)
+    if command.field(1) != ABSENT and not is_name(name):
         return c.INVALID_TRADER
-    max_open_orders = _optional(_value(command, 2), c.NEVER)
-    rate_commands = _optional(_value(command, 3), c.NEVER)
-    rate_window_ms = _optional(_value(command, 4), c.NEVER)
+    max_open_orders = command.field_or(2, c.NEVER)
+    rate_commands = command.field_or(3, c.NEVER)
+    rate_window_ms = command.field_or(4, c.NEVER)
     if not (_is_limit(max_open_orders, 0) and _is_limit(rate_commands, 0) and _is_limit(rate_window_ms, 1)):
         return c.INVALID_LIMIT
     if rate_window_ms != c.NEVER and rate_window_ms > c.MAX_WINDOW_MS:
@@ -228,16 +217,16 @@ def _configure(book: Book, command: Command, offset: Any, events: list[Any]) -> 
         book.max_open_orders = _chosen(max_open_orders, book.max_open_orders)
         book.rate_commands = _chosen(rate_commands, book.rate_commands)
         book.rate_window_ms = _chosen(rate_window_ms, book.rate_window_ms)
-        events.append((c.CONFIGURED, offset, "", book.max_open_orders, book.rate_commands, book.rate_window_ms))
+        book.events.write(c.CONFIGURED, "", book.max_open_orders, book.rate_commands, book.rate_window_ms)
         return c.OK
     trader = book.trader_named(name)
-    gives_up = max_open_orders == c.NEVER and rate_commands == c.NEVER and rate_window_ms == c.NEVER
-    trader.max_open_orders = _chosen(max_open_orders, -1 if gives_up else trader.max_open_orders)
-    trader.rate_commands = _chosen(rate_commands, -1 if gives_up else trader.rate_commands)
-    trader.rate_window_ms = _chosen(rate_window_ms, -1 if gives_up else trader.rate_window_ms)
+    resets = max_open_orders == c.NEVER and rate_commands == c.NEVER and rate_window_ms == c.NEVER
+    trader.max_open_orders = _chosen(max_open_orders, -1 if resets else trader.max_open_orders)
+    trader.rate_commands = _chosen(rate_commands, -1 if resets else trader.rate_commands)
+    trader.rate_window_ms = _chosen(rate_window_ms, -1 if resets else trader.rate_window_ms)
     book.touch(trader)
     own = (trader.max_open_orders, trader.rate_commands, trader.rate_window_ms)
-    events.append((c.CONFIGURED, offset, trader.name, *own))
+    book.events.write(c.CONFIGURED, trader.name, *own)
     book.forget_idle(trader)
     return c.OK
 

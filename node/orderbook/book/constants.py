@@ -133,3 +133,18 @@ PAIR_BUSY: Final = 35
 BOOK_FULL: Final = 36
 SHARE_OF_BOOK_FULL: Final = 37
 LAST_REASON: Final = 37
+
+# The first byte of a msgpack value, with the names of its specification
+MAX_FIXINT: Final = 0x7F  # up to here, the byte is the integer
+FIXARRAY: Final = 0x90  # plus a length below 16
+FIXSTR: Final = 0xA0  # plus a length below 32
+NIL: Final = 0xC0
+FALSE: Final = 0xC2
+TRUE: Final = 0xC3
+UINT_8: Final = 0xCC
+UINT_16: Final = 0xCD
+UINT_32: Final = 0xCE
+UINT_64: Final = 0xCF
+STR_8: Final = 0xD9
+STR_32: Final = 0xDB
+ARRAY_16: Final = 0xDC

@@ -2,86 +2,72 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import Final
 
 from mypy_extensions import i64
 
 from orderbook.book import constants as c
 from orderbook.book.administration import administer, is_pair_name
+from orderbook.book.command_reader import CommandReader
 from orderbook.book.mass_cancel import continue_cancelling
 from orderbook.book.state import Book
-from orderbook.book.trading import Command, amend, cancel, cancel_all, continue_matching, integer, is_name, place
+from orderbook.book.trading import amend, cancel, cancel_all, continue_matching, is_name, place
 
-_MANY: Final = 4096  # as many commands as an entry may have
-_OFFSETS: Final = list(range(_MANY))  # one object for each place, instead of a new one for each command
+# By operation, the position of the field that a rejection repeats
+_TRADER_FIELDS: Final = {c.PLACE: 6, c.CANCEL: 3, c.AMEND: 4, c.CANCEL_ALL: 1}
+_PAIR_FIELDS: Final = {
+    c.PLACE: 2,
+    c.CANCEL_ALL: 2,
+    c.DEFINE_PAIR: 1,
+    c.CHANGE_PAIR: 1,
+    c.HALT_PAIR: 1,
+    c.RESUME_PAIR: 1,
+}
 
 
-def continue_pending(book: Book, events: list[Any]) -> None:
+def continue_pending(book: Book) -> None:
     """Continue the mass cancels and then the unfinished orders of earlier entries."""
     book.pending.left = min(book.pending.left, c.ORDERS_PER_TICK)
     book.matches_left = min(book.matches_left, c.ORDERS_PER_TICK)
-    continue_cancelling(book, events)
-    continue_matching(book, events)
+    continue_cancelling(book)
+    continue_matching(book)
 
 
-def run(book: Book, commands: tuple[Any, ...], events: list[Any]) -> None:
-    """Apply a batch. ``commands`` is as decoded from the log: its places may be anything."""
-    number: i64 = 0
-    for value in commands:
-        offset: Any = _OFFSETS[number] if number < _MANY else number
-        number += 1
-        if type(value) is not tuple or not value:
-            _reject(book, (), offset, c.MALFORMED, events)
-            continue
-        operation = integer(value[0])
-        if operation == c.PLACE:
-            reason = place(book, value, offset, events)
-        elif operation == c.CANCEL:
-            reason = cancel(book, value, offset, events)
-        elif operation == c.AMEND:
-            reason = amend(book, value, offset, events)
-        elif operation == c.CANCEL_ALL:
-            reason = cancel_all(book, value, offset, events)
-        else:
-            reason = administer(book, operation, value, offset, events)
-        if reason != c.OK:
-            _reject(book, value, offset, reason, events)
-
-
-def reject_all(book: Book, count: int, events: list[Any]) -> None:
-    """Reject each command of a malformed body."""
+def run(book: Book, body: bytes, count: i64) -> None:
+    """Execute a batch of ``count`` commands. ``body`` may contain any bytes."""
+    command = book.commands
+    command.load(body, count)
     for offset in range(count):
-        _reject(book, (), offset, c.MALFORMED, events)
+        command.advance()
+        book.events.offset = offset
+        operation = command.field(0)
+        if operation == c.PLACE:
+            reason = place(book, command)
+        elif operation == c.CANCEL:
+            reason = cancel(book, command)
+        elif operation == c.AMEND:
+            reason = amend(book, command)
+        elif operation == c.CANCEL_ALL:
+            reason = cancel_all(book, command)
+        else:
+            reason = administer(book, operation, command)
+        if reason != c.OK:
+            _reject(book, operation, command, reason)
 
 
-_TRADER_PLACES = {c.PLACE: 6, c.CANCEL: 3, c.AMEND: 4, c.CANCEL_ALL: 1}
-_PAIR_PLACES = {c.PLACE: 2, c.CANCEL_ALL: 2, c.DEFINE_PAIR: 1, c.CHANGE_PAIR: 1, c.HALT_PAIR: 1, c.RESUME_PAIR: 1}
-
-
-def _reject(book: Book, command: Command, offset: Any, reason: i64, events: list[Any]) -> None:
+def _reject(book: Book, operation: i64, command: CommandReader, reason: i64) -> None:
     """Report a rejection, with the order id and the pair if they are valid.
 
     The event belongs to the principal, unless an admin acts for a trader.
     """
     book.rejected[reason] += 1
-    operation = integer(command[0]) if command else -1
-    key: Any = 0
-    if c.PLACE <= operation <= c.AMEND and len(command) > 1 and integer(command[1]) > 0:
-        key = command[1]
-    trader: Any = _named(command, _TRADER_PLACES.get(operation, 0))
-    pair: Any = _named(command, _PAIR_PLACES.get(operation, 0))
-    events.append(
-        (
-            c.REJECTED,
-            offset,
-            key,
-            reason,
-            trader if book.role == c.ADMIN and is_name(trader) else book.principal,
-            pair if is_pair_name(pair) else "",
-            book.now_key,
-        )
-    )
-
-
-def _named(command: Command, position: int) -> Any:
-    return command[position] if 0 < position < len(command) else None
+    number: i64 = 0
+    if c.PLACE <= operation <= c.AMEND and command.field(1) > 0:
+        number = command.field(1)
+    trader = command.text(_TRADER_FIELDS[operation]) if operation in _TRADER_FIELDS else None
+    if trader is None or book.role != c.ADMIN or not is_name(trader):
+        trader = book.principal
+    pair = command.text(_PAIR_FIELDS[operation]) if operation in _PAIR_FIELDS else None
+    if pair is None or not is_pair_name(pair):
+        pair = ""
+    book.events.write(c.REJECTED, number, reason, trader, pair, book.now)

@@ -15,9 +15,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Protocol
 
-from orderbook.book.codec import decode_commands, encode_commands, holds_commands
+from orderbook.book.codec import encode_commands, holds_commands
 from orderbook.book.commands import Command, DefinePair, PairSpec
-from orderbook.book.engine import continue_pending, reject_all, run
+from orderbook.book.engine import continue_pending, run
 from orderbook.book.events import Event
 from orderbook.book.mass_cancel import clear_session
 from orderbook.book.matching import expire_due
@@ -66,7 +66,7 @@ class OrderBook:
         """Return an empty book with the same configuration."""
         return OrderBook(self.pairs)
 
-    def visible(self, events: Sequence[Event], start: int, principal: str, role: int) -> list[Event | None]:
+    def visible(self, events: Sequence[Event], start: int, principal: str, role: int) -> Sequence[Event | None]:
         """Return ``events[start:]`` as ``principal`` may see them; see ``visibility``."""
         return visible(events, start, principal, role)
 
@@ -80,40 +80,30 @@ class OrderBook:
     def initial_commands(self) -> list[bytes]:
         return [encode_commands([DefinePair(pair)]) for pair in self.pairs]
 
-    def apply(self, context: ApplyContext, body: bytes, count: int) -> list[Event]:
+    def apply(self, context: ApplyContext, body: bytes, count: int) -> Sequence[Event]:
         """Execute a batch. Any bytes are allowed; an exception is a bug, and the node must stop."""
         book = self._begin(context)
-        events: list[Event] = []
-        expire_due(book, events)
-        commands = decode_commands(body)
-        if commands is None or len(commands) != count:
-            reject_all(book, count, events)
-        else:
-            run(book, commands, events)
-        book.end(len(events))
-        return events
+        expire_due(book)
+        run(book, body, count)
+        return book.end()
 
-    def tick(self, context: ApplyContext) -> list[Event]:
+    def tick(self, context: ApplyContext) -> Sequence[Event]:
         """Expire due orders, and continue mass cancels and unfinished orders."""
         book = self._begin(context)
-        events: list[Event] = []
-        expire_due(book, events)
-        continue_pending(book, events)
-        book.end(len(events))
-        return events
+        expire_due(book)
+        continue_pending(book)
+        return book.end()
 
     def next_deadline(self) -> int | None:
         """Return the log time in ms at which ``tick`` has work, or None."""
         return self._book.next_deadline()
 
-    def session_closed(self, context: ApplyContext, cancel: bool) -> list[Event]:
+    def session_closed(self, context: ApplyContext, cancel: bool) -> Sequence[Event]:
         """Handle the end of the context's session. With ``cancel``, cancel its orders."""
         book = self._begin(context)
-        events: list[Event] = []
         if cancel:
-            clear_session(book, book.session, events)
-        book.end(len(events))
-        return events
+            clear_session(book, context.session)
+        return book.end()
 
     def query(self, query: Any) -> Any:
         """Answer one of ``queries``. Raises ValueError for anything else."""

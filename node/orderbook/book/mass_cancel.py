@@ -9,7 +9,6 @@ cannot be resumed yet.
 from __future__ import annotations
 
 from itertools import islice
-from typing import Any
 
 from mypy_extensions import i64
 
@@ -21,7 +20,7 @@ from orderbook.book.sides import Pair
 from orderbook.book.state import Book
 
 
-def cancel_of_trader(book: Book, trader: Trader, pair: str, offset: Any, events: list[Any]) -> tuple[i64, bool]:
+def cancel_of_trader(book: Book, trader: Trader, pair: str) -> tuple[i64, bool]:
     """Cancel a trader's orders in one pair or EVERY_PAIR. Return their number, and whether more will follow."""
     pending = book.pending
     number: i64 = 0
@@ -30,7 +29,7 @@ def cancel_of_trader(book: Book, trader: Trader, pair: str, offset: Any, events:
         after = order.trader_next
         pending.left -= 1
         if not pair or pair == order.side.pair.name:
-            cancel_resting(book, order, REQUESTED, offset, events)
+            cancel_resting(book, order, REQUESTED)
             number += 1
         order = after
     if order is None:
@@ -40,7 +39,7 @@ def cancel_of_trader(book: Book, trader: Trader, pair: str, offset: Any, events:
     return number, True
 
 
-def clear_pair(book: Book, pair: Pair, offset: Any, events: list[Any]) -> None:
+def clear_pair(book: Book, pair: Pair) -> None:
     """Cancel the orders of a halted pair: the unfinished one, then bids and asks by priority."""
     pending = book.pending
     order = _first_of(book, pair)
@@ -50,7 +49,7 @@ def clear_pair(book: Book, pair: Pair, offset: Any, events: list[Any]) -> None:
             book.overdue = True
             return
         pending.left -= 1
-        cancel_resting(book, order, TRADING_HALTED, offset, events)
+        cancel_resting(book, order, TRADING_HALTED)
         order = _first_of(book, pair)
     if pair.name in pending.pairs:
         del pending.pairs[pair.name]
@@ -64,7 +63,7 @@ def _first_of(book: Book, pair: Pair) -> LiveOrder | None:
     return None if level is None else level.first
 
 
-def clear_session(book: Book, id: i64, events: list[Any]) -> None:
+def clear_session(book: Book, id: i64) -> None:
     """Cancel the orders of a closed session."""
     pending = book.pending
     session = book.sessions.get(id)
@@ -76,30 +75,30 @@ def clear_session(book: Book, id: i64, events: list[Any]) -> None:
             return
         pending.left -= 1
         after = order.session_next
-        cancel_resting(book, order, SESSION_CLOSED, -1, events)
+        cancel_resting(book, order, SESSION_CLOSED)
         order = after
     if id in pending.sessions:
         del pending.sessions[id]
 
 
-def continue_cancelling(book: Book, events: list[Any]) -> None:
+def continue_cancelling(book: Book) -> None:
     """Continue the mass cancels of earlier entries, the oldest of each kind first."""
     pending = book.pending
     for pair in list(islice(pending.pairs.values(), pending.left)):
-        clear_pair(book, pair, -1, events)
+        clear_pair(book, pair)
         if pending.left == 0:
             break
     for id in list(islice(pending.sessions, pending.left)):
-        clear_session(book, id, events)
+        clear_session(book, id)
         if pending.left == 0:
             break
     for cancel in list(islice(pending.traders.values(), pending.left)):
-        _walk(book, cancel, events)
+        _walk(book, cancel)
         if pending.left == 0:
             break
 
 
-def _walk(book: Book, cancel: TraderCancel, events: list[Any]) -> None:
+def _walk(book: Book, cancel: TraderCancel) -> None:
     pending = book.pending
     while pending.left > 0:
         order = cancel.next
@@ -113,7 +112,7 @@ def _walk(book: Book, cancel: TraderCancel, events: list[Any]) -> None:
             return
         pending.left -= 1
         if cancel.covers(order):
-            cancel_resting(book, order, REQUESTED, -1, events)
+            cancel_resting(book, order, REQUESTED)
         elif order.arrival > cancel.last:
             cancel.next = None  # all following orders are newer too
         else:

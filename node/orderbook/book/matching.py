@@ -14,19 +14,13 @@ searches of an entry are limited to ``SEARCH_STEPS_PER_ENTRY``.
 
 from __future__ import annotations
 
-from typing import Any
-
 from mypy_extensions import i64
 
 from orderbook.book.constants import (
     ALLOW,
-    BID,
     CANCEL_BOTH,
     CANCEL_NEWEST,
-    CANCELLED,
-    EXPIRED,
     EXPIRIES_PER_ENTRY,
-    FILL,
     OK,
     PAIR_BUSY,
     SEARCH_LIMIT_EXCEEDED,
@@ -37,40 +31,37 @@ from orderbook.book.constants import (
 from orderbook.book.orders import Level, LiveOrder, Trader
 from orderbook.book.sides import BookSide
 from orderbook.book.state import Book
+from orderbook.book.trades import Trade
 
 
-def expire(book: Book, order: LiveOrder, offset: Any, events: list[Any]) -> None:
+def expire(book: Book, order: LiveOrder) -> None:
     if book.is_unfinished(order):
-        cancel_resting(book, order, WHILE_MATCHING, offset, events)
+        cancel_resting(book, order, WHILE_MATCHING)
         return
     book.remove(order)
-    side = order.side
-    side.expired += 1
-    events.append(
-        (EXPIRED, offset, order.key, side.pair.name, side.code_key, order.price_key, order.open, order.trader.name)
-    )
+    order.side.expired += 1
+    book.events.expired(order)
 
 
-def expire_due(book: Book, events: list[Any]) -> None:
+def expire_due(book: Book) -> None:
     """Expire a limited number of due orders at the start of an entry, and record whether more remain."""
     left: i64 = EXPIRIES_PER_ENTRY
     order = book.due()
     while order is not None and left > 0:
-        expire(book, order, -1, events)
+        expire(book, order)
         left -= 1
         order = book.due()
     book.overdue = order is not None or book.pending.is_under_way()
     book.close_windows()
 
 
-def cancel_resting(book: Book, order: LiveOrder, reason: i64, offset: Any, events: list[Any]) -> None:
+def cancel_resting(book: Book, order: LiveOrder, reason: i64) -> None:
     """Cancel the whole open quantity of an order."""
     if book.is_unfinished(order):
         reason = WHILE_MATCHING
     book.remove(order)
-    side = order.side
-    side.cancelled += 1
-    events.append(cancelled(order, offset, order.open, 0, reason))
+    order.side.cancelled += 1
+    book.events.cancelled(order, order.open, 0, reason)
 
 
 def must_leave(book: Book, order: LiveOrder) -> bool:
@@ -78,29 +69,12 @@ def must_leave(book: Book, order: LiveOrder) -> bool:
     return order.expiry <= book.now or (book.pending.is_under_way() and book.pending.reason_for(order) != OK)
 
 
-def leave(book: Book, order: LiveOrder, offset: Any, events: list[Any]) -> None:
+def leave(book: Book, order: LiveOrder) -> None:
     """Expire or cancel an order for which ``must_leave`` is true."""
     if order.expiry <= book.now:
-        expire(book, order, offset, events)
+        expire(book, order)
     else:
-        cancel_resting(book, order, book.pending.reason_for(order), offset, events)
-
-
-def cancelled(order: LiveOrder, offset: Any, quantity: i64, open: i64, reason: i64) -> tuple[Any, ...]:
-    """The event of ``quantity`` taken away by a cancel, with ``open`` left."""
-    side = order.side
-    return (
-        CANCELLED,
-        offset,
-        order.key,
-        side.pair.name,
-        side.code_key,
-        order.price_key,
-        quantity,
-        open,
-        order.trader.name,
-        reason,
-    )
+        cancel_resting(book, order, book.pending.reason_for(order))
 
 
 def fillable(book: Book, side: BookSide, price: i64, wanted: i64, trader: Trader, mode: i64) -> i64:
@@ -160,7 +134,7 @@ def _in_reach(book: Book, side: BookSide, price: i64, wanted: i64) -> i64:
     return wanted - left
 
 
-def match(book: Book, taker: LiveOrder, offset: Any, events: list[Any]) -> i64:
+def match(book: Book, taker: LiveOrder) -> i64:
     """Trade ``taker`` and reduce its open quantity.
 
     Return SELF_TRADE if its self-trade mode cancels the remainder, PAIR_BUSY if the entry has no matches left, and OK
@@ -180,50 +154,44 @@ def match(book: Book, taker: LiveOrder, offset: Any, events: list[Any]) -> i64:
             book.matches_left -= 1
             after = maker.next
             if overdue and must_leave(book, maker):
-                leave(book, maker, offset, events)
+                leave(book, maker)
             elif mode != ALLOW and maker.trader is taker.trader:
                 if mode != CANCEL_NEWEST:
-                    cancel_resting(book, maker, SELF_TRADE, offset, events)
+                    cancel_resting(book, maker, SELF_TRADE)
                 if mode in (CANCEL_NEWEST, CANCEL_BOTH):
                     return SELF_TRADE
             else:
-                _trade(book, taker, maker, level, offset, events)
+                _trade(book, taker, maker, level)
             maker = after
         level = side.best
     return OK
 
 
-def _trade(book: Book, taker: LiveOrder, maker: LiveOrder, level: Level, offset: Any, events: list[Any]) -> None:
+def _trade(book: Book, taker: LiveOrder, maker: LiveOrder, level: Level) -> None:
     """Execute one fill."""
     quantity: i64 = maker.open if maker.open < taker.open else taker.open
     taker.open -= quantity
     maker.open -= quantity
     level.total -= quantity
     maker.side.grow(-quantity)
-    bid = taker if taker.side.code == BID else maker
-    ask = maker if taker.side.code == BID else taker
-    pair = taker.side.pair
-    event = (
-        FILL,
-        offset,
-        bid.key,
-        ask.key,
-        pair.name,
-        maker.price_key,
-        quantity,
-        taker.side.code_key,
-        bid.open,
-        ask.open,
-        book.now_key,
-        bid.trader.name,
-        ask.trader.name,
-    )
-    ordinal: i64 = book.base + len(events)
-    pair.fills.push((book.index_key, ordinal, event), bid.number, ask.number, maker.price, quantity)
-    events.append(event)
-    pair.count_trade(quantity)
+    _record_fill(book, taker, maker, quantity)
     if maker.open == 0:
         maker.side.filled += 1
         book.remove(maker)
     else:
         book.rehash(maker)
+
+
+def _record_fill(book: Book, taker: LiveOrder, maker: LiveOrder, quantity: i64) -> None:
+    bid = taker if taker.side.is_bid else maker
+    ask = maker if taker.side.is_bid else taker
+    pair = taker.side.pair
+    trade = Trade()
+    trade.index, trade.ordinal, trade.offset = book.index, book.base + book.events.count, book.events.offset
+    trade.pair, trade.price, trade.quantity = pair.name, maker.price, quantity
+    trade.taker_side, trade.time_ms = taker.side.code, book.now
+    trade.bid, trade.bid_open, trade.bid_trader = bid.number, bid.open, bid.trader.name
+    trade.ask, trade.ask_open, trade.ask_trader = ask.number, ask.open, ask.trader.name
+    pair.fills.push(trade)
+    pair.count_trade(quantity)
+    book.events.fill(trade, bid, ask)

@@ -1,62 +1,115 @@
-"""The live orders of a book by id.
+"""The open orders of a book by id.
 
-They lie in many small dictionaries. A single one is rebuilt in one piece whenever it has taken as many new ids as it
-holds orders: of a million orders that held a member up for 100 ms and more, and all members at the same entry.
+This is a hash table in which the orders of a bucket are linked through ``LiveOrder.index_next``. A dictionary would
+need an object for each id, and would stall all members at the same entry when it is resized. This table grows by one
+bucket at a time (Litwin, "Linear Hashing", 1980).
+
+Clients choose the ids, so they must not be able to predict collisions. The hash function therefore depends on the hash
+seed of the process, like that of strings. The order of the buckets never affects events, snapshots or the state hash.
 """
 
 from __future__ import annotations
 
-from typing import Any, Final, final
+from typing import Final, final
 
 from mypy_extensions import i64
 
 from orderbook.book.orders import LiveOrder
 
-_PARTS: Final = 64
+_PRIME: Final = 2147483647  # 2^31 - 1
+_MIN_BUCKETS: Final = 256
+_BUCKETS_PER_ORDER: Final = 2
 
 
 @final
 class OrderIndex:
-    __slots__ = ("count", "parts")
+    __slots__ = ("_buckets", "_high_factor", "_low_factor", "_mask", "count")
 
     def __init__(self) -> None:
         self.count: i64 = 0
-        self.parts: list[dict[Any, LiveOrder]] = [{} for _ in range(_PARTS)]
+        self._buckets: Final[list[LiveOrder | None]] = [None] * _MIN_BUCKETS
+        self._mask: i64 = _MIN_BUCKETS - 1  # the smallest 2^n - 1 that covers all buckets
+        self._low_factor: i64 = hash("low bits") % _PRIME
+        self._high_factor: i64 = hash("high bits") % _PRIME
 
     def __len__(self) -> int:
         return self.count
 
-    def get(self, key: Any) -> LiveOrder | None:
-        """The order with the id ``key``, an integer from 1 on."""
-        number: i64 = key
-        return self.parts[number & (_PARTS - 1)].get(key)
+    def get(self, number: i64) -> LiveOrder | None:
+        """Return the order with an id from 1 to MAX_INTEGER, or None."""
+        order = self._buckets[self._bucket_of(number)]
+        while order is not None and order.number != number:
+            order = order.index_next
+        return order
 
     def add(self, order: LiveOrder) -> None:
-        self.parts[order.number & (_PARTS - 1)][order.key] = order
+        self._insert(order)
         self.count += 1
+        while len(self._buckets) < self.count * _BUCKETS_PER_ORDER:
+            self._split()
 
     def drop(self, order: LiveOrder) -> None:
-        """``KeyError`` if it isn't there."""
-        del self.parts[order.number & (_PARTS - 1)][order.key]
+        """Remove an order. Raises KeyError if it is not in the index."""
+        bucket = self._bucket_of(order.number)
+        before = self._buckets[bucket]
+        if before is order:
+            self._buckets[bucket] = order.index_next
+        else:
+            while before is not None and before.index_next is not order:
+                before = before.index_next
+            if before is None:
+                raise KeyError(order.number)
+            before.index_next = order.index_next
+        order.index_next = None
         self.count -= 1
 
     def by_arrival(self) -> list[LiveOrder]:
-        """All of them, first come first. It takes a second for a million: for snapshots, which have a process of their
-        own."""
+        """Return all orders, oldest first. This is too slow for the event loop; snapshots run in a child process."""
         orders: list[LiveOrder] = []
-        for part in self.parts:
-            orders.extend(part.values())
+        for order in self._buckets:
+            while order is not None:
+                orders.append(order)
+                order = order.index_next
         orders.sort(key=_arrival)
         return orders
 
     def take(self, most: int) -> list[LiveOrder]:
-        """Remove up to ``most`` orders, any ones."""
+        """Remove and return about ``most`` orders of a discarded book. Afterwards the index cannot be searched."""
         taken: list[LiveOrder] = []
-        for part in self.parts:
-            while part and len(taken) < most:
-                taken.append(part.popitem()[1])
+        while self._buckets and len(taken) < most:
+            order = self._buckets.pop()
+            while order is not None:
+                taken.append(order)
+                order = order.index_next
         self.count -= len(taken)
         return taken
+
+    def _bucket_of(self, number: i64) -> i64:
+        """Hash an id. Runs of 256 consecutive ids get adjacent buckets, which saves cache misses."""
+        run = (((number >> 8) & 0xFFFFFF) * self._low_factor + ((number >> 32) & 0xFFFFFF) * self._high_factor) % _PRIME
+        bucket = ((run * run >> 16) + (number & 0xFF)) & self._mask
+        if bucket >= len(self._buckets):  # not split off yet
+            bucket &= self._mask >> 1
+        return bucket
+
+    def _insert(self, order: LiveOrder) -> None:
+        bucket = self._bucket_of(order.number)
+        order.index_next = self._buckets[bucket]
+        self._buckets[bucket] = order
+
+    def _split(self) -> None:
+        """Add a bucket, and redistribute the orders of the bucket that stood in for it."""
+        new: i64 = len(self._buckets)
+        if new > self._mask:
+            self._mask = 2 * self._mask + 1
+        old = new & (self._mask >> 1)
+        order = self._buckets[old]
+        self._buckets[old] = None
+        self._buckets.append(None)
+        while order is not None:
+            after = order.index_next
+            self._insert(order)
+            order = after
 
 
 def _arrival(order: LiveOrder) -> int:

@@ -10,11 +10,11 @@ garbage collection (``acyclic``). Therefore the orders of a discarded book must 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, final
+from typing import TYPE_CHECKING, Final, final
 
 from mypy_extensions import i64, mypyc_attr
 
-from orderbook.book.constants import ALLOW, BID, GTC, LIMIT, NEVER
+from orderbook.book.constants import ALLOW, BID, GTC, LIMIT, MARKET, NEVER
 from orderbook.book.state_hash import HASH_MASK, mix_integers, mix_order, mix_text
 
 if TYPE_CHECKING:
@@ -29,12 +29,13 @@ class Trader:
     """The orders, limits and rate window of a trader. The book removes idle traders."""
 
     __slots__ = (
-        "contribution", "first", "is_dirty", "is_registered", "last", "max_open_orders", "name", "open_orders",
-        "rate_commands", "rate_window_ms", "text", "window_count", "window_end",
+        "contribution", "encoded_name", "first", "is_dirty", "is_registered", "last", "max_open_orders", "name",
+        "open_orders", "rate_commands", "rate_window_ms", "text", "window_count", "window_end",
     )  # fmt: skip
 
     def __init__(self, name: str) -> None:
         self.name = name
+        self.encoded_name = name.encode("utf-8", "surrogatepass")
         self.text: i64 = mix_text(name, _TRADER_SEED)
         self.open_orders: i64 = 0
         self.first: LiveOrder | None = None
@@ -173,28 +174,27 @@ class LiveOrder:
     """An order that is matching or resting. ``quantity`` is its total, and ``quantity - open`` is filled."""
 
     __slots__ = (
-        "arrival", "contribution", "expiry", "key", "kind", "level", "next", "number", "open", "post_only", "previous",
-        "price", "price_key", "quantity", "self_trade", "session", "session_next", "session_previous", "side",
+        "arrival", "contribution", "expiry", "index_next", "kind", "level", "next", "number", "open", "post_only",
+        "previous", "price", "quantity", "self_trade", "session", "session_next", "session_previous", "side",
         "time_in_force", "trader", "trader_next", "trader_previous",
     )  # fmt: skip
 
     def __init__(self, side: BookSide, trader: Trader) -> None:
         # Fields that are used together are adjacent, to reduce cache misses.
-        self.side = side
-        self.trader = trader
-        self.key: Any = 0
-        self.price_key: Any = 0
-        self.level: Level | None = None  # None unless it is in the book
+        self.number: i64 = 0  # the id
+        self.index_next: LiveOrder | None = None  # see ``order_index``
         self.previous: LiveOrder | None = None
         self.next: LiveOrder | None = None
         self.trader_previous: LiveOrder | None = None
         self.trader_next: LiveOrder | None = None
+        self.side: Final = side
+        self.trader: Final = trader
+        self.level: Level | None = None  # None unless it is in the book
         self.session: Session | None = None
         self.open: i64 = 0
         self.expiry: i64 = NEVER
         self.contribution: i64 = 0  # to the state hash
         self.quantity: i64 = 0
-        self.number: i64 = 0
         self.price: i64 = 0
         self.arrival: i64 = 0
         self.kind: i64 = LIMIT
@@ -203,6 +203,12 @@ class LiveOrder:
         self.post_only = False
         self.session_previous: LiveOrder | None = None
         self.session_next: LiveOrder | None = None
+
+    def limit_price(self) -> i64:
+        """Return the price that the trader gave, or 0 for a market order."""
+        if self.kind == MARKET:
+            return 0
+        return self.price
 
     def mixed(self) -> i64:
         """Return the order's part of the state hash."""
@@ -226,6 +232,6 @@ def release(orders: list[LiveOrder]) -> None:
         trader.first = trader.last = None
         order.level = None
         order.session = None
-        order.previous = order.next = None
+        order.previous = order.next = order.index_next = None
         order.trader_previous = order.trader_next = None
         order.session_previous = order.session_next = None

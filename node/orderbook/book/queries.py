@@ -9,8 +9,9 @@ from orderbook.book import constants as c
 from orderbook.book.commands import Side, TimeInForce
 from orderbook.book.events import Event, fill_of
 from orderbook.book.orders import LiveOrder
-from orderbook.book.sides import BookSide, FillRing, Pair
+from orderbook.book.sides import BookSide, Pair
 from orderbook.book.state import Book
+from orderbook.book.trades import FillRing
 
 
 class TopOfBook(NamedTuple):
@@ -259,7 +260,7 @@ def _has_gap(ring: FillRing, since: tuple[int, int]) -> bool:
         return False
     if ring.capacity == 0:
         return True
-    index, ordinal, _ = ring.items[ring.count % ring.capacity]
+    index, ordinal, _ = ring.items[ring.oldest].to_row()
     return (since[0], since[1] + 1) < (index, ordinal)
 
 
@@ -279,7 +280,7 @@ def _is_positive(value: object) -> bool:
 
 def _order_view(order: LiveOrder) -> OrderView:
     return OrderView(
-        id=order.key,
+        id=order.number,
         pair=order.side.pair.name,
         side=Side(order.side.code),
         price=order.price,

@@ -1,18 +1,19 @@
-"""Pairs, the two sides of their books, and their newest fills.
+"""Pairs and the two sides of their books.
 
 Both sides use the same code: a greater ``sign * price`` is a better price. The sign is +1 for bids and -1 for asks.
 """
 
 from __future__ import annotations
 
-from typing import Any, final
+from typing import final
 
 from mypy_extensions import i64
 
-from orderbook.book.constants import ASK, BID, LAST_REASON, MAX_INTEGER, MAX_LEVEL_TOTAL
+from orderbook.book.constants import ASK, BID, MAX_INTEGER, MAX_LEVEL_TOTAL
 from orderbook.book.orders import Level
 from orderbook.book.price_levels import PriceLevels
-from orderbook.book.state_hash import mix_fill, mix_integers, mix_text
+from orderbook.book.state_hash import mix_integers, mix_text
+from orderbook.book.trades import FillRing
 
 _PAIR_SEED = 1
 _INCREMENT_SEED = 3
@@ -23,14 +24,13 @@ class BookSide:
     """One side of a pair. The counters from ``accepted`` on are for metrics, and are not replicated."""
 
     __slots__ = (
-        "accepted", "amended", "best", "cancelled", "code", "code_key", "expired", "filled", "is_bid", "levels",
+        "accepted", "amended", "best", "cancelled", "code", "expired", "filled", "is_bid", "levels",
         "open_orders", "pair", "rejected", "sign", "text", "volume",
     )  # fmt: skip
 
     def __init__(self, pair: Pair, code: i64) -> None:
         self.pair = pair
         self.code = code
-        self.code_key: Any = code
         self.is_bid = code == BID
         self.sign: i64 = 1 if code == BID else -1
         self.text: i64 = pair.text
@@ -83,34 +83,6 @@ class BookSide:
 
 
 @final
-class FillRing:
-    """The newest ``capacity`` fills of a pair. ``chain`` is a hash of all fills, including dropped ones."""
-
-    __slots__ = ("capacity", "chain", "count", "items")
-
-    def __init__(self, capacity: i64) -> None:
-        self.capacity = capacity
-        self.items: list[tuple[Any, Any, Any]] = []  # (log index, ordinal, event); fill n stands at n % capacity
-        self.count: i64 = 0  # including dropped fills
-        self.chain: i64 = 0
-
-    def push(self, item: tuple[Any, Any, Any], bid: i64, ask: i64, price: i64, quantity: i64) -> None:
-        if self.capacity > 0:
-            if self.count < self.capacity:
-                self.items.append(item)
-            else:
-                self.items[self.count % self.capacity] = item
-        self.count += 1
-        self.chain = mix_fill(self.chain, bid, ask, price, quantity)
-
-    def oldest_first(self) -> list[tuple[Any, Any, Any]]:
-        if self.count <= self.capacity or self.capacity == 0:
-            return self.items
-        start = self.count % self.capacity
-        return self.items[start:] + self.items[:start]
-
-
-@final
 class Pair:
     """A pair of assets with its limits, both sides of its book, and its newest fills.
 
@@ -118,12 +90,13 @@ class Pair:
     """
 
     __slots__ = (
-        "asks", "bids", "fills", "is_halted", "lot", "max_price", "max_quantity", "min_price", "name", "place",
-        "rejections", "text", "tick", "traded",
+        "asks", "bids", "encoded_name", "fills", "is_halted", "lot", "max_price", "max_quantity", "min_price", "name",
+        "place", "text", "tick", "traded",
     )  # fmt: skip
 
     def __init__(self, name: str, place: i64, tick: str, lot: str, fills_kept: i64) -> None:
         self.name = name
+        self.encoded_name = name.encode()
         self.place = place  # in the order of definition, from 0
         self.tick = tick
         self.lot = lot
@@ -136,7 +109,6 @@ class Pair:
         self.asks = BookSide(self, ASK)
         self.fills = FillRing(fills_kept)
         self.traded = 0  # total quantity of all fills; for metrics
-        self.rejections = [0] * (LAST_REASON + 1)  # by reason; for metrics
 
     def count_trade(self, quantity: int) -> None:
         self.traded += quantity

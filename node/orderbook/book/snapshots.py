@@ -25,7 +25,7 @@ from typing import Any
 import msgpack
 from mypy_extensions import i64
 
-from orderbook.book.constants import BID, GTC, GTD, MARKET, NEVER
+from orderbook.book.constants import BID, GTC, GTD, NEVER
 from orderbook.book.orders import LiveOrder, Session, Trader
 from orderbook.book.pending_cancels import PendingCancels, TraderCancel
 from orderbook.book.sides import Pair
@@ -72,7 +72,7 @@ def load(book: Book, chunks: Iterable[bytes]) -> Iterator[None]:
         elif letter == "t":
             traders += [_load_trader(book, row) for row in rows]
         elif letter == "f":
-            pairs[rows[0]].fills.items += rows[1:]
+            pairs[rows[0]].fills.restore(rows[1:])
         elif letter == "p":
             pairs += [_load_pair(book, row) for row in rows]
         elif letter == "c":
@@ -88,7 +88,6 @@ def load(book: Book, chunks: Iterable[bytes]) -> Iterator[None]:
         raise _contradiction(f"an order has arrival number {arrival}, of {book.arrivals} that were given")
     for pair in pairs:
         _check_pair(pair)
-        _rotate_fills(pair)
 
 
 def _contradiction(what: str) -> ValueError:
@@ -99,12 +98,10 @@ def load_orders(
     book: Book, rows: list[Any], pairs: list[Pair], traders: list[Trader], sessions: dict[int, Session], last: i64
 ) -> i64:
     """Add orders that arrived after number ``last``. Returns the arrival number of the newest."""
-    for key, pair, side, price, total, open_, trader, session, arrival, expiry, terms, *unfinished in rows:
+    for number, pair, side, price, total, open_, trader, session, arrival, expiry, terms, *unfinished in rows:
         order = LiveOrder(pairs[pair].bids if side == BID else pairs[pair].asks, traders[trader])
-        order.key = key
-        order.number = key
+        order.number = number
         order.price = price
-        order.price_key = price
         order.quantity = total
         order.open = open_
         order.arrival = arrival
@@ -116,16 +113,14 @@ def load_orders(
             if session not in sessions:
                 sessions[session] = Session(session)
             order.session = sessions[session]
-        if book.orders.get(key) is not None:
-            raise _contradiction(f"it contains order {key} twice")
+        if book.orders.get(number) is not None:
+            raise _contradiction(f"it contains order {number} twice")
         if order.arrival <= last:
-            raise _contradiction(f"order {key} has arrival number {arrival}, but follows number {last}")
+            raise _contradiction(f"order {number} has arrival number {arrival}, but follows number {last}")
         if order.open < 1 or order.open > order.quantity:
-            raise _contradiction(f"order {key} has {open_} open of {total}")
+            raise _contradiction(f"order {number} has {open_} open of {total}")
         if unfinished:
             order.kind, order.time_in_force = unfinished
-            if order.kind == MARKET:
-                order.price_key = 0
             book.link_unfinished(order)
         else:
             book.link(order, order.side.level_at(order.price))
@@ -142,7 +137,7 @@ def _order_row(order: LiveOrder, trader: int, is_unfinished: bool) -> tuple[Any,
     session = 0 if order.session is None else order.session.id
     expiry = None if order.expiry == NEVER else order.expiry
     terms = order.self_trade + (8 if order.post_only else 0)
-    where = (order.key, side.pair.place, side.code, order.price, order.quantity, order.open)
+    where = (order.number, side.pair.place, side.code, order.price, order.quantity, order.open)
     row = (*where, trader, session, order.arrival, expiry, terms)
     return (*row, order.kind, order.time_in_force) if is_unfinished else row
 
@@ -180,7 +175,7 @@ def _cancel_rows(pending: PendingCancels) -> Iterator[tuple[Any, ...]]:
     for session in pending.sessions:
         yield ("s", session)
     for cancel in pending.traders.values():
-        yield ("t", cancel.trader, cancel.again, 0 if cancel.next is None else cancel.next.key, cancel.last)
+        yield ("t", cancel.trader, cancel.again, 0 if cancel.next is None else cancel.next.number, cancel.last)
         for pair, through in cancel.through.items():
             yield ("m", pair, through)
 
@@ -215,14 +210,6 @@ def _check_pair(pair: Pair) -> None:
         raise _contradiction(f"{pair.name} has a bid at {bid.price} and an ask at {ask.price}")
     if len(fills.items) != min(fills.count, fills.capacity):
         raise _contradiction(f"{pair.name} keeps {fills.capacity} of {fills.count} fills, but has {len(fills.items)}")
-
-
-def _rotate_fills(pair: Pair) -> None:
-    """Move each restored fill to its position in the ring: fill n is at n % capacity."""
-    ring = pair.fills
-    if ring.capacity and ring.count > ring.capacity:
-        start = ring.capacity - ring.count % ring.capacity
-        ring.items = ring.items[start:] + ring.items[:start]
 
 
 def _trader_row(trader: Trader) -> tuple[Any, ...]:

@@ -9,11 +9,13 @@ lists the orders by arrival, so a restore rebuilds all queues by adding them in 
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from heapq import heapify, heappop, heappush
 from typing import Any, Final, final
 
 from mypy_extensions import i64
 
+from orderbook.book.command_reader import CommandReader
 from orderbook.book.constants import (
     BOOK_FULL,
     EXPIRIES_PER_ENTRY,
@@ -30,6 +32,7 @@ from orderbook.book.constants import (
     TOO_MANY_OPEN_ORDERS,
     TRADER_BYTES,
 )
+from orderbook.book.event_writer import EventWriter
 from orderbook.book.order_index import OrderIndex
 from orderbook.book.orders import Level, LiveOrder, Session, Trader
 from orderbook.book.pending_cancels import PendingCancels
@@ -45,40 +48,10 @@ class Book:
     """The replicated state, followed by the context of the entry that is being applied."""
 
     __slots__ = (
-        "arrivals",
-        "base",
-        "dirty",
-        "elapsed",
-        "expiries",
-        "index_key",
-        "is_halted",
-        "last_index",
-        "matches_left",
-        "matches_limit",
-        "max_open_orders",
-        "next_id",
-        "now",
-        "now_key",
-        "orders",
-        "orders_hash",
-        "overdue",
-        "pairs",
-        "pending",
-        "principal",
-        "rate_commands",
-        "rate_window_ms",
-        "rejected",
-        "role",
-        "room",
-        "search_steps_left",
-        "session",
-        "sessions",
-        "size",
-        "stale",
-        "traders",
-        "traders_hash",
-        "unfinished",
-        "windows",
+        "arrivals", "base", "commands", "dirty", "elapsed", "events", "expiries", "index", "is_halted", "matches_left",
+        "matches_limit", "max_open_orders", "next_id", "now", "orders", "orders_hash", "overdue", "pairs", "pending",
+        "principal", "rate_commands", "rate_window_ms", "rejected", "role", "room", "search_steps_left", "session",
+        "sessions", "size", "stale", "traders", "traders_hash", "unfinished", "windows",
     )  # fmt: skip
 
     def __init__(self) -> None:
@@ -103,15 +76,15 @@ class Book:
         self.dirty: list[Trader] = []  # changed since ``traders_hash`` was updated
         self.rejected = [0] * (LAST_REASON + 1)  # commands rejected, by reason; for metrics
         # The entry that is being applied
+        self.commands: Final = CommandReader()
+        self.events: Final = EventWriter()
         self.now: i64 = 0  # log time
-        self.now_key: Any = 0
         self.elapsed: i64 = 0  # elapsed time
-        self.index_key: Any = 0
-        self.last_index = -1
+        self.index: i64 = -1
         self.base: i64 = 0  # ordinal of the first event of this call within its entry
         self.principal = ""
         self.role: i64 = 0
-        self.session: i64 = 0
+        self.session: Session | None = None
         self.room: i64 = 0  # new resting orders are rejected when ``size`` reaches this
         self.overdue = False  # some resting orders are due or have a pending cancel
         self.search_steps_left: i64 = SEARCH_STEPS_PER_ENTRY
@@ -122,23 +95,23 @@ class Book:
         self, index: int, now_ms: int, elapsed_ms: int, principal: str, role: int, session: int, room: int
     ) -> None:
         """Start a call of the state machine. Calls for the same entry share its budgets and event numbers."""
-        if index != self.last_index:
-            self.last_index = index
+        if index != self.index:
+            self.index = index
             self.base = 0
             self.search_steps_left = SEARCH_STEPS_PER_ENTRY
             self.matches_left = self.matches_limit
             self.pending.begin_entry()
-        self.index_key = index
         self.now = now_ms
-        self.now_key = now_ms
         self.elapsed = elapsed_ms
         self.principal = principal
         self.role = role
-        self.session = session
+        self.session = self._session_for(session)
         self.room = room
 
-    def end(self, events: int) -> None:
-        self.base += events
+    def end(self) -> Sequence[tuple[Any, ...]]:
+        """Finish a call of the state machine, and return its events."""
+        self.base += self.events.count
+        return self.events.take()
 
     def state_hash(self) -> int:
         """Return the hash of the replicated state, 1 .. 2^62 - 1."""
@@ -251,7 +224,7 @@ class Book:
         self.orders_hash = (self.orders_hash - order.contribution + contribution) & HASH_MASK
         order.contribution = contribution
 
-    def session_for(self, id: i64) -> Session | None:
+    def _session_for(self, id: i64) -> Session | None:
         if id == 0:
             return None
         session = self.sessions.get(id)

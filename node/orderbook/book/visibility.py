@@ -16,12 +16,15 @@ _MANY = (c.FILL, c.CANCELLED, c.EXPIRED)
 _BID_TRADER_AT = Filled._fields.index("bid_trader")
 
 
-def visible(events: Sequence[Event], start: int, principal: str, role: int) -> list[Event | None]:
+def visible(events: Sequence[Event], start: int, principal: str, role: int) -> Sequence[Event | None]:
     """Return ``events[start:]`` as ``principal`` may see them. Hidden events become None, which keeps the ordinals.
 
     To limit the size of an answer, fills, cancels and expiries after the first ``MOST_NAMED`` events become None too,
     except for the last event of each command. Feeds contain all events.
     """
+    if role == c.ADMIN and start == 0 and len(events) <= MOST_NAMED:
+        return events  # packed events stay packed
+    events = list(events)
     named = events[start : start + MOST_NAMED]
     seen: list[Event | None] = list(named) if role == c.ADMIN else [private(event, principal) for event in named]
     others = events[start + MOST_NAMED :]

@@ -15,14 +15,14 @@ decreases. If they were ahead, it stands still until they reach it, or until an 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 import msgpack
 
 from orderbook.groups.settings import Settings, changed, restored, shares
-from orderbook.packing import shown, unpack
+from orderbook.packing import PackedEvents, shown, unpack
 from orderbook.roles import Role
 from orderbook.sessions.envelope import EntryType, Envelope, UnknownFormat, decode_entry
 from orderbook.sessions.idempotency_keys import MAX_DIGEST_BYTES, MAX_KEY_BYTES, IdempotencyKeys
@@ -56,8 +56,8 @@ class Applied:
     detail: int
     answer_index: int
     answer_start: int
-    answer: list[Event]
-    events: list[Event]
+    answer: Sequence[Event]
+    events: Sequence[Event]
     now_ms: int
     closed: tuple[int, ...] = ()
     opened: int = 0
@@ -175,19 +175,17 @@ class ReplicatedState:
             events += self._closed(context, session)
         return tuple(session.id for session in due), events
 
-    def _closed(self, context: ApplyContext, session: Session) -> list[Event]:
+    def _closed(self, context: ApplyContext, session: Session) -> Sequence[Event]:
         """Tell the state machine about a removed session."""
         context.principal = session.principal
         context.role = session.role
         context.session = session.id
         return self.machine.session_closed(context, session.cancel_on_close)
 
-    def _run(self, context: ApplyContext, body: bytes, count: int, before: list[Event]) -> tuple[list[Event], int]:
+    def _run(self, context: ApplyContext, body: bytes, count: int, before: list[Event]) -> tuple[Sequence[Event], int]:
         events = self.machine.apply(context, body, count)
-        start = 0
-        while start < len(events) and events[start][1] < 0:
-            start += 1
-        return (before + events, start + len(before)) if before else (events, start)
+        start = _count_unrequested(events)
+        return ([*before, *events], start + len(before)) if before else (events, start)
 
     def _commands(self, envelope: Envelope, context: ApplyContext, before: list[Event]) -> Applied:
         _, _, _, header, body = envelope
@@ -257,7 +255,7 @@ class ReplicatedState:
         if isinstance(session, Outcome):
             return self._rejected(envelope, session, envelope.header.session, before)
         self.sessions.remove(session)
-        events = before + self._closed(context, session)
+        events = [*before, *self._closed(context, session)]
         applied = self._answer(envelope, self.index, len(events), events, events)
         applied.closed = (session.id,)
         return applied
@@ -271,7 +269,8 @@ class ReplicatedState:
         return self._answer(envelope, self.index, 0, _NO_EVENTS, before)
 
     def _tick(self, envelope: Envelope, context: ApplyContext, before: list[Event]) -> Applied:
-        return self._answer(envelope, self.index, 0, _NO_EVENTS, before + self.machine.tick(context))
+        events = self.machine.tick(context)
+        return self._answer(envelope, self.index, 0, _NO_EVENTS, [*before, *events] if before else events)
 
     def _consistency_check(self, envelope: Envelope, context: ApplyContext, before: list[Event]) -> Applied:
         self._skip_as_change()
@@ -349,7 +348,13 @@ class ReplicatedState:
         return self._answer(envelope, self.index, 0, _NO_EVENTS, before, ahead_ms)
 
     def _answer(
-        self, envelope: Envelope, index: int, start: int, answer: list[Event], events: list[Event], detail: int = 0
+        self,
+        envelope: Envelope,
+        index: int,
+        start: int,
+        answer: Sequence[Event],
+        events: Sequence[Event],
+        detail: int = 0,
     ) -> Applied:
         _, _, entry_type, header, _ = envelope
         origin, request = header[:2]
@@ -440,6 +445,16 @@ class ReplicatedState:
         if {type(value) for value in numbers} != {int}:
             raise ValueError(f"the first chunk of the snapshot has values that are not integers: {shown(fields)}")
         return int(contents_hash)
+
+
+def _count_unrequested(events: Sequence[Event]) -> int:
+    """Return the number of events before those of the first command."""
+    if type(events) is PackedEvents:
+        return events.unrequested
+    count = 0
+    while count < len(events) and events[count][1] < 0:
+        count += 1
+    return count
 
 
 def _in_chunks(kind: bytes, rows: Iterable[tuple[list[Any], int]]) -> Iterator[bytes]:

@@ -106,7 +106,8 @@ class IdempotencyKeys:
     def dump(self) -> Iterator[tuple[list[Any], int]]:
         """Yield the keys for a snapshot, oldest first, with their approximate sizes."""
         for (principal, key), (at_ms, k) in self._kept.items():
-            yield [principal, key, at_ms, k.commands, k.body, k.log_index, k.start, k.events, k.body_bytes], k.size()
+            row = [principal, key, at_ms, k.commands, k.body, k.log_index, k.start, list(k.events), k.body_bytes]
+            yield row, k.size()
 
     def load(self, rows: list[list[Any]]) -> None:
         """Add keys of a snapshot. Raises ValueError if a key is repeated."""

@@ -20,7 +20,7 @@ newest results. So no principal can displace the results of others.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from enum import IntEnum
 from hashlib import blake2b
@@ -74,7 +74,7 @@ class KeptResult:
     is_digest: bool
     log_index: int
     start: int
-    events: list[Event]
+    events: Sequence[Event]
     body_bytes: int  # size of the batch
 
     def size(self) -> int:
@@ -339,7 +339,7 @@ class Sessions:
         """Yield the results for a snapshot, with their approximate sizes."""
         for session in self.by_id.values():
             for k in session.kept:
-                row = [session.id, k.first, k.commands, k.digest(), k.log_index, k.start, k.events, k.body_bytes]
+                row = [session.id, k.first, k.commands, k.digest(), k.log_index, k.start, list(k.events), k.body_bytes]
                 yield row, k.size()
 
     def load_kept(self, rows: list[list[Any]]) -> None:

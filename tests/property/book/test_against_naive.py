@@ -60,7 +60,7 @@ def test_orders_that_take_many_entries_trade_as_in_one(limit: int, flow: list[tu
             reported += market.tick(market.context.now_ms)
         expected = naive.run(row, market.context.now_ms)
         assert _without_rest(reported) == _without_rest(expected)
-    assert sorted(order.key for order in market.machine._book.orders.by_arrival()) == sorted(
+    assert sorted(order.number for order in market.machine._book.orders.by_arrival()) == sorted(
         order.id for order in naive.resting
     )
 

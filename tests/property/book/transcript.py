@@ -33,7 +33,7 @@ def random_run(seed: int, note: Callable[[bytes], None]) -> int:
         context.principal = random.choice(["root", "bob"])
         rows = [random_row(random) for _ in range(random.randint(1, 40))]
         body = pack(rows) if random.random() < 0.98 else pack(rows)[:-1]
-        events = machine.apply(context, body, len(rows))
+        events = list(machine.apply(context, body, len(rows)))
         if random.random() < 0.02:
             events += machine.session_closed(context, True)
         if random.random() < 0.05:

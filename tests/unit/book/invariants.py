@@ -21,7 +21,7 @@ def check_structure(machine: OrderBook) -> None:
         if pair.bids.best is not None and pair.asks.best is not None:
             assert pair.bids.best.price < pair.asks.best.price, "the book is crossed"
     index = book.orders.by_arrival()
-    assert {order.key: order.arrival for order in found} == {order.key: order.arrival for order in index}
+    assert {order.number: order.arrival for order in found} == {order.number: order.arrival for order in index}
     assert len(book.orders) == len(index) == len({order.arrival for order in index})
     assert book.orders_hash == sum(order.mixed() for order in found) & HASH_MASK, "the hash matches the orders"
     _check_traders(book)

@@ -125,7 +125,8 @@ class Market:
     def _levels(self) -> Any:
         return self.machine.query(TopOfBook(PAIR, 1_000))
 
-    def _checked(self, events: list[Event]) -> list[Event]:
+    def _checked(self, events: Sequence[Event]) -> list[Event]:
+        events = list(events)
         self.ledger.follow(events)
         check_structure(self.machine)
         self.ledger.check(self.machine)

@@ -9,7 +9,7 @@ a node fills them from its log, and after it has installed a snapshot, they begi
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from operator import itemgetter
 from typing import Any, NamedTuple
 
@@ -24,7 +24,7 @@ class AppliedEvents(NamedTuple):
 
     log_index: int
     time_ms: int
-    events: list[Event]
+    events: Sequence[Event]
 
 
 class RecentEvents:
@@ -50,7 +50,7 @@ class RecentEvents:
         self._entries = []
         self._start = 0
 
-    def record(self, index: int, time_ms: int, events: list[Event]) -> None:
+    def record(self, index: int, time_ms: int, events: Sequence[Event]) -> None:
         """Add an applied entry. The caller must not change ``events`` afterwards."""
         self.last = index
         if events:

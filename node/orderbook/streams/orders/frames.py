@@ -38,7 +38,7 @@ from typing import Any
 
 import msgpack
 
-from orderbook.packing import shown
+from orderbook.packing import PackedEvents, shown
 from orderbook.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
 
 SUBPROTOCOL = "orderbook.v1.msgpack"
@@ -101,6 +101,10 @@ _REPLY_FIELDS: dict[int, tuple[type, ...]] = {
 
 
 def pack(kind: RequestKind | ReplyKind, request: int, *fields: Any) -> bytes:
+    """Encode a frame. If the last field is PackedEvents, its bytes are copied."""
+    if fields and type(fields[-1]) is PackedEvents:
+        with_nil: bytes = msgpack.packb((int(kind), request, *fields[:-1], None))
+        return with_nil[:-1] + fields[-1].packed()
     packed: bytes = msgpack.packb((int(kind), request, *fields))
     return packed
 

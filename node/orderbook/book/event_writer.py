@@ -1,0 +1,176 @@
+"""Write events as msgpack, without creating Python objects for them. ``events`` lists their fields.
+
+Most members never read the events of an entry, and the accepting node can often send them as they are.
+``packing.PackedEvents`` decodes them to tuples on demand.
+
+Events about orders have a method each. The others are rare, and go through ``write``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import lru_cache
+from typing import Any, Final, final
+
+from librt.strings import BytesWriter, write_i32_be, write_i64_be
+from mypy_extensions import i32, i64, u8
+
+from orderbook.book import constants as c
+from orderbook.book.orders import LiveOrder
+from orderbook.book.trades import Trade
+from orderbook.packing import PackedEvents
+
+NO_COMMAND: Final = -1
+_MAX_EVENT_BYTES: Final = 200  # on average; the limits for stored events count a fixed size for each
+_shared: Final = lru_cache(maxsize=4096)(str)
+
+
+@final
+class EventWriter:
+    """Collects the events of one call of the state machine. ``offset`` is that of the current command."""
+
+    __slots__ = ("_out", "_resting_end", "_resting_start", "count", "offset", "unrequested")
+
+    def __init__(self) -> None:
+        self.offset: i64 = NO_COMMAND
+        self.count: i64 = 0
+        self.unrequested: i64 = 0  # events without a command
+        self._out: Final = BytesWriter()
+        self._resting_start: i64 = 0
+        self._resting_end: i64 = 0
+
+    def take(self) -> Sequence[tuple[Any, ...]]:
+        """Return the events, and reset the writer."""
+        data = self._out.getvalue()
+        events = PackedEvents(data, self.count, self.unrequested)
+        has_long_names = len(data) > self.count * _MAX_EVENT_BYTES
+        self._out.truncate(0)
+        self.offset = NO_COMMAND
+        self.count = self.unrequested = 0
+        if has_long_names:  # bytes repeat a name in each event, but tuples can share it
+            return [tuple([_shared(field) if isinstance(field, str) else field for field in event]) for event in events]
+        return events
+
+    def write(self, kind: i64, *fields: int | str) -> None:
+        """Write any event. ``fields`` are those after the offset."""
+        self._begin(kind, 2 + len(fields))
+        for field in fields:
+            if isinstance(field, str):
+                self._text(field.encode())
+            elif isinstance(field, bool):
+                self._boolean(field)
+            else:
+                self._integer(field)
+
+    def accepted(self, order: LiveOrder) -> None:
+        self._begin(c.ACCEPTED, 11)
+        self._order(order)
+        self._integer(order.quantity)
+        self._resting(order.open)
+        self._text(order.trader.encoded_name)
+        self._integer(order.kind)
+        self._integer(order.time_in_force)
+
+    def amended(self, order: LiveOrder, old_price: i64, old_quantity: i64, old_open: i64, kept_place: bool) -> None:
+        self._begin(c.AMENDED, 14)
+        self._order(order)
+        self._integer(order.quantity)
+        self._integer(order.open)
+        self._resting(order.open)
+        self._text(order.trader.encoded_name)
+        self._integer(old_price)
+        self._integer(old_quantity)
+        self._integer(old_open)
+        self._boolean(kept_place)
+
+    def reduce_resting(self, resting: i64) -> None:
+        """Correct ``resting`` in the last ``accepted`` or ``amended`` event, after its order was matched.
+
+        The event was written with the whole open quantity, so the new value fits into the same bytes.
+        """
+        at = self._resting_end
+        while at > self._resting_start:
+            at -= 1
+            self._out[at] = u8(resting & 0xFF)
+            resting >>= 8
+
+    def fill(self, trade: Trade, bid: LiveOrder, ask: LiveOrder) -> None:
+        self._begin(c.FILL, 13)
+        self._integer(bid.number)
+        self._integer(ask.number)
+        self._text(bid.side.pair.encoded_name)
+        self._integer(trade.price)
+        self._integer(trade.quantity)
+        self._integer(trade.taker_side)
+        self._integer(bid.open)
+        self._integer(ask.open)
+        self._integer(trade.time_ms)
+        self._text(bid.trader.encoded_name)
+        self._text(ask.trader.encoded_name)
+
+    def cancelled(self, order: LiveOrder, quantity: i64, open: i64, reason: i64) -> None:
+        self._begin(c.CANCELLED, 10)
+        self._order(order)
+        self._integer(quantity)
+        self._integer(open)
+        self._text(order.trader.encoded_name)
+        self._integer(reason)
+
+    def expired(self, order: LiveOrder) -> None:
+        self._begin(c.EXPIRED, 8)
+        self._order(order)
+        self._integer(order.open)
+        self._text(order.trader.encoded_name)
+
+    def continued(self, order: LiveOrder, resting: i64) -> None:
+        self._begin(c.CONTINUED, 10)
+        self._order(order)
+        self._integer(order.quantity)
+        self._integer(order.open)
+        self._integer(resting)
+        self._text(order.trader.encoded_name)
+
+    def _begin(self, kind: i64, length: i64) -> None:
+        self.count += 1
+        if self.offset == NO_COMMAND:
+            self.unrequested += 1
+        assert length < 16, "longer events need the format ARRAY_16"
+        self._out.append(u8(c.FIXARRAY + length))
+        self._integer(kind)
+        self._integer(self.offset)
+
+    def _order(self, order: LiveOrder) -> None:
+        self._integer(order.number)
+        self._text(order.side.pair.encoded_name)
+        self._integer(order.side.code)
+        self._integer(order.limit_price())
+
+    def _resting(self, quantity: i64) -> None:
+        self._resting_start = len(self._out)
+        if quantity > c.MAX_FIXINT:
+            self._resting_start += 1  # behind the format byte
+        self._integer(quantity)
+        self._resting_end = len(self._out)
+
+    def _integer(self, value: i64) -> None:
+        """Write an integer from -32 on."""
+        if value <= c.MAX_FIXINT:
+            self._out.append(u8(value & 0xFF))
+        elif value <= 0x7FFFFFFF:
+            self._out.append(c.UINT_32)
+            write_i32_be(self._out, i32(value))
+        else:
+            self._out.append(c.UINT_64)
+            write_i64_be(self._out, value)
+
+    def _boolean(self, value: bool) -> None:
+        self._out.append(c.TRUE if value else c.FALSE)
+
+    def _text(self, encoded: bytes) -> None:
+        length: i64 = len(encoded)
+        if length < 32:
+            self._out.append(u8(c.FIXSTR + length))
+        else:
+            self._out.append(c.STR_32)
+            write_i32_be(self._out, i32(length))
+        self._out.write(encoded)
