@@ -54,8 +54,9 @@ def unpack(data: bytes, *, arrays: type[list[Any]] | type[tuple[Any, ...]] = lis
 class PackedEvents(Sequence[tuple[Any, ...]]):  # noqa: PLW1641 - unhashable, like a list
     """Events that stay encoded until they are read. A state machine may return them instead of a list.
 
-    ``data`` contains ``length`` msgpack arrays. The first ``unrequested`` of them have the offset -1. Each access
-    except ``len`` decodes all events, so make a list of them to read them more than once.
+    ``data`` contains ``length`` msgpack arrays; in a filtered answer, nil replaces the hidden ones. The first
+    ``unrequested`` events have the offset -1. Each access except ``len`` decodes all events, so make a list of them to
+    read them more than once.
     """
 
     __slots__ = ("data", "length", "unrequested")

@@ -22,6 +22,7 @@ COMPILED = (
     "command_reader",
     "constants",
     "engine",
+    "event_filter",
     "event_writer",
     "mass_cancel",
     "matching",

@@ -1,9 +1,10 @@
 """Write events as msgpack, without creating Python objects for them. ``events`` lists their fields.
 
-Most members never read the events of an entry, and the accepting node can often send them as they are.
+Most members never read the events of an entry, and the accepting node sends them without decoding them.
 ``packing.PackedEvents`` decodes them to tuples on demand.
 
-Events about orders have a method each. The others are rare, and go through ``write``.
+Events about orders have a method each. The others are rare, and go through ``write``. ``event_filter``
+reads these bytes, and must support every format that is used here.
 """
 
 from __future__ import annotations
@@ -68,8 +69,8 @@ class EventWriter:
         self._integer(order.quantity)
         self._resting(order.open)
         self._text(order.trader.encoded_name)
-        self._integer(order.kind)
-        self._integer(order.time_in_force)
+        self._code(order.kind)
+        self._code(order.time_in_force)
 
     def amended(self, order: LiveOrder, old_price: i64, old_quantity: i64, old_open: i64, kept_place: bool) -> None:
         self._begin(c.AMENDED, 14)
@@ -101,7 +102,7 @@ class EventWriter:
         self._text(bid.side.pair.encoded_name)
         self._integer(trade.price)
         self._integer(trade.quantity)
-        self._integer(trade.taker_side)
+        self._code(trade.taker_side)
         self._integer(bid.open)
         self._integer(ask.open)
         self._integer(trade.time_ms)
@@ -114,7 +115,7 @@ class EventWriter:
         self._integer(quantity)
         self._integer(open)
         self._text(order.trader.encoded_name)
-        self._integer(reason)
+        self._code(reason)
 
     def expired(self, order: LiveOrder) -> None:
         self._begin(c.EXPIRED, 8)
@@ -136,13 +137,13 @@ class EventWriter:
             self.unrequested += 1
         assert length < 16, "longer events need the format ARRAY_16"
         self._out.append(u8(c.FIXARRAY + length))
-        self._integer(kind)
+        self._code(kind)
         self._integer(self.offset)
 
     def _order(self, order: LiveOrder) -> None:
         self._integer(order.number)
         self._text(order.side.pair.encoded_name)
-        self._integer(order.side.code)
+        self._code(order.side.code)
         self._integer(order.limit_price())
 
     def _resting(self, quantity: i64) -> None:
@@ -151,6 +152,10 @@ class EventWriter:
             self._resting_start += 1  # behind the format byte
         self._integer(quantity)
         self._resting_end = len(self._out)
+
+    def _code(self, code: i64) -> None:
+        assert code <= c.MAX_FIXINT
+        self._out.append(u8(code))
 
     def _integer(self, value: i64) -> None:
         """Write an integer from -32 on."""

@@ -31,7 +31,6 @@ from orderbook.book.constants import (
 from orderbook.book.orders import Level, LiveOrder, Trader
 from orderbook.book.sides import BookSide
 from orderbook.book.state import Book
-from orderbook.book.trades import Trade
 
 
 def expire(book: Book, order: LiveOrder) -> None:
@@ -186,12 +185,12 @@ def _record_fill(book: Book, taker: LiveOrder, maker: LiveOrder, quantity: i64) 
     bid = taker if taker.side.is_bid else maker
     ask = maker if taker.side.is_bid else taker
     pair = taker.side.pair
-    trade = Trade()
+    trade = pair.fills.next_slot()
     trade.index, trade.ordinal, trade.offset = book.index, book.base + book.events.count, book.events.offset
     trade.pair, trade.price, trade.quantity = pair.name, maker.price, quantity
     trade.taker_side, trade.time_ms = taker.side.code, book.now
     trade.bid, trade.bid_open, trade.bid_trader = bid.number, bid.open, bid.trader.name
     trade.ask, trade.ask_open, trade.ask_trader = ask.number, ask.open, ask.trader.name
-    pair.fills.push(trade)
+    pair.fills.commit(trade)
     pair.count_trade(quantity)
     book.events.fill(trade, bid, ask)

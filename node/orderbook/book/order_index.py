@@ -23,12 +23,13 @@ _BUCKETS_PER_ORDER: Final = 2
 
 @final
 class OrderIndex:
-    __slots__ = ("_buckets", "_high_factor", "_low_factor", "_mask", "count")
+    __slots__ = ("_buckets", "_high_factor", "_highest", "_low_factor", "_mask", "count")
 
     def __init__(self) -> None:
         self.count: i64 = 0
         self._buckets: Final[list[LiveOrder | None]] = [None] * _MIN_BUCKETS
         self._mask: i64 = _MIN_BUCKETS - 1  # the smallest 2^n - 1 that covers all buckets
+        self._highest: i64 = 0  # of all ids so far
         self._low_factor: i64 = hash("low bits") % _PRIME
         self._high_factor: i64 = hash("high bits") % _PRIME
 
@@ -37,6 +38,8 @@ class OrderIndex:
 
     def get(self, number: i64) -> LiveOrder | None:
         """Return the order with an id from 1 to MAX_INTEGER, or None."""
+        if number > self._highest:  # common for new orders
+            return None
         order = self._buckets[self._bucket_of(number)]
         while order is not None and order.number != number:
             order = order.index_next
@@ -45,6 +48,7 @@ class OrderIndex:
     def add(self, order: LiveOrder) -> None:
         self._insert(order)
         self.count += 1
+        self._highest = max(self._highest, order.number)
         while len(self._buckets) < self.count * _BUCKETS_PER_ORDER:
             self._split()
 

@@ -34,8 +34,8 @@ class Trader:
     )  # fmt: skip
 
     def __init__(self, name: str) -> None:
-        self.name = name
-        self.encoded_name = name.encode("utf-8", "surrogatepass")
+        self.name: Final = name
+        self.encoded_name: Final = name.encode("utf-8", "surrogatepass")
         self.text: i64 = mix_text(name, _TRADER_SEED)
         self.open_orders: i64 = 0
         self.first: LiveOrder | None = None

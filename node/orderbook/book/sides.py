@@ -5,7 +5,7 @@ Both sides use the same code: a greater ``sign * price`` is a better price. The 
 
 from __future__ import annotations
 
-from typing import final
+from typing import Final, final
 
 from mypy_extensions import i64
 
@@ -29,12 +29,12 @@ class BookSide:
     )  # fmt: skip
 
     def __init__(self, pair: Pair, code: i64) -> None:
-        self.pair = pair
+        self.pair: Final = pair
         self.code = code
         self.is_bid = code == BID
         self.sign: i64 = 1 if code == BID else -1
         self.text: i64 = pair.text
-        self.levels = PriceLevels(self.sign)
+        self.levels: Final = PriceLevels(self.sign)
         self.best: Level | None = None  # of ``levels``
         self.open_orders: i64 = 0
         self.volume = 0  # open quantity of all levels; may exceed 64 bits
@@ -96,7 +96,7 @@ class Pair:
 
     def __init__(self, name: str, place: i64, tick: str, lot: str, fills_kept: i64) -> None:
         self.name = name
-        self.encoded_name = name.encode()
+        self.encoded_name: Final = name.encode()
         self.place = place  # in the order of definition, from 0
         self.tick = tick
         self.lot = lot

@@ -55,14 +55,14 @@ class Book:
     )  # fmt: skip
 
     def __init__(self) -> None:
-        self.pairs: dict[str, Pair] = {}
-        self.orders = OrderIndex()
-        self.traders: dict[str, Trader] = {}
+        self.pairs: Final[dict[str, Pair]] = {}
+        self.orders: Final = OrderIndex()
+        self.traders: Final[dict[str, Trader]] = {}
         self.sessions: dict[i64, Session] = {}
         self.expiries: list[tuple[int, int, LiveOrder]] = []  # heap of (expiry, arrival, order)
         self.stale: i64 = 0  # items of ``expiries`` for removed or moved orders; never the first item
-        self.pending = PendingCancels()
-        self.unfinished: dict[str, LiveOrder] = {}  # by pair: the order that continues in the next entries
+        self.pending: Final = PendingCancels()
+        self.unfinished: Final[dict[str, LiveOrder]] = {}  # by pair: the order that continues in the next entries
         self.windows: list[tuple[int, str]] = []  # heap of (end of a rate window, trader)
         self.size: i64 = 0  # approximate memory of orders, price levels and traders, in bytes
         self.arrivals: i64 = 0

@@ -62,14 +62,19 @@ class FillRing:
         self.count: i64 = 0  # including dropped fills
         self.chain: i64 = 0
 
-    def push(self, trade: Trade) -> None:
+    def next_slot(self) -> Trade:
+        """Return the object for a new fill, which is reused in a full ring. Set its fields, then call ``commit``."""
+        if self.capacity == 0:
+            return Trade()
         if self.count < self.capacity:
-            self.items.append(trade)
-        elif self.capacity > 0:
-            self.items[self.oldest] = trade
-            self.oldest += 1
-            if self.oldest == self.capacity:
-                self.oldest = 0
+            self.items.append(Trade())
+            return self.items[-1]
+        trade = self.items[self.oldest]
+        trade.row = None
+        self.oldest = (self.oldest + 1) % self.capacity
+        return trade
+
+    def commit(self, trade: Trade) -> None:
         self.count += 1
         self.chain = mix_fill(self.chain, trade.bid, trade.ask, trade.price, trade.quantity)
 

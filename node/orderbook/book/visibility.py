@@ -9,7 +9,9 @@ from collections.abc import Sequence
 from itertools import zip_longest
 
 from orderbook.book import constants as c
+from orderbook.book.event_filter import hide_others, skip_events
 from orderbook.book.events import Event, Filled, traders_of
+from orderbook.packing import PackedEvents
 
 MOST_NAMED = 65_536
 _MANY = (c.FILL, c.CANCELLED, c.EXPIRED)
@@ -22,8 +24,11 @@ def visible(events: Sequence[Event], start: int, principal: str, role: int) -> S
     To limit the size of an answer, fills, cancels and expiries after the first ``MOST_NAMED`` events become None too,
     except for the last event of each command. Feeds contain all events.
     """
-    if role == c.ADMIN and start == 0 and len(events) <= MOST_NAMED:
-        return events  # packed events stay packed
+    if type(events) is PackedEvents and events.length - start <= MOST_NAMED:
+        data = skip_events(events.data, start) if start else events.data
+        if role != c.ADMIN:
+            data = hide_others(data, principal.encode())
+        return PackedEvents(data, events.length - start, max(events.unrequested - start, 0))
     events = list(events)
     named = events[start : start + MOST_NAMED]
     seen: list[Event | None] = list(named) if role == c.ADMIN else [private(event, principal) for event in named]

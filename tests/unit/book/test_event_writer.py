@@ -34,7 +34,7 @@ def test_events_stay_packed_and_count_those_without_a_command() -> None:
     events = market.machine.apply(market.context, body, 1)
     assert isinstance(events, PackedEvents)
     assert (len(events), events.unrequested, [event[1] for event in events]) == (2, 1, [-1, 0])
-    assert market.machine.visible(events, 0, "root", Role.ADMIN) is events
+    assert market.machine.visible(events, 0, "root", Role.ADMIN).data is events.data
     assert list(market.machine.visible(events, 1, "root", Role.ADMIN)) == [events[1]]
 
 
