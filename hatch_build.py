@@ -3,7 +3,7 @@
     python hatch_build.py [--require]
 
 The library is placed next to the sources. Its name contains their digest, so an outdated library is never imported.
-Without a C compiler the sources are interpreted, which is several times slower. ``--require`` makes that an error.
+Without a C compiler the sources are interpreted, which is many times slower. ``--require`` makes that an error.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ class CompileHook(BuildHookInterface):  # type: ignore[misc, type-arg, unused-ig
 
 
 def notify(problem: NotCompiled) -> None:
-    print(f"orderbook.book is not compiled and will run interpreted, several times slower: {problem}", file=sys.stderr)
+    print(f"orderbook.book is not compiled and will run interpreted, many times slower: {problem}", file=sys.stderr)
 
 
 def compile_in_place() -> bool:

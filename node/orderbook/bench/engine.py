@@ -1,7 +1,7 @@
 """``orderbook bench --engine``: measure the matching engine alone.
 
-``OrderBook.apply`` processes encoded batches. The time includes decoding, validation, the state hash and the creation
-of events, which are then dropped.
+``OrderBook.apply`` processes encoded batches. The time includes reading and validating the commands, the state hash,
+and writing the events as bytes. As on a follower without subscribers, the events are not decoded.
 """
 
 from __future__ import annotations
