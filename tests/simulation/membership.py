@@ -32,6 +32,7 @@ class Membership:
         self._wanted = names
         self._sizes = sizes
         self._lost: Node | None = None  # the voter that is being replaced
+        self._outdated: set[int] = set()  # member ids on old disks that were restored
         world.later(POLL_EVERY, self._poll)
 
     def want(self, random: Random) -> None:
@@ -60,6 +61,7 @@ class Membership:
         others = [self._world.nodes[name] for name in voters - {node.name}]
         if node.name in voters and others and all(_recognizes_as_old(other, node.copy) for other in others):
             self._lost = node
+            self._outdated.add(node.copy.member.id)
             node.put_copy_back()
             node.restart_at = self._world.scheduler.now + self._world.random.random() * 2
             self._world.happened["an old disk is back"] += 1
@@ -133,7 +135,7 @@ class Membership:
 
     def _was_replaced(self, configuration: Configuration) -> bool:
         assert self._lost is not None
-        if self._lost.damaged is not None:
+        if self._lost.damaged is not None or self._lost.member_id in self._outdated:
             return False
         return any(member.id == self._lost.member_id for member in configuration.voters)
 

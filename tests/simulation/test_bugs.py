@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from simulation.bugs import BUGS, row_of
+from simulation.world import World
 
 
 @pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.__name__)
@@ -15,6 +16,8 @@ def test_the_simulator_finds(bug, monkeypatch):
             world.run()
         except Exception as error:  # noqa: BLE001 - any failure counts
             print(f"found after {tried} seeds: {error!r:.200}")
+            monkeypatch.undo()
+            World(world.seed, world.schedule, world.shape).run()  # the failure must be caused by the bug
             return
     pytest.fail(f"not found within {BUGS[bug].seeds} seeds")
 
