@@ -1,7 +1,7 @@
 """The laws of the two clocks that the leader writes into each entry.
 
 - Log time is at most 500 ms ahead of the median of the voters' clocks. Each clock counts with its greatest lead so far.
-- Elapsed time advances while the leader runs. Wall clocks and suspensions don't affect it.
+- Elapsed time advances while the leader runs. Wall clocks don't affect it, and a pause adds at most 500 ms.
 - A session ends exactly when its timeout has passed in elapsed time.
 """
 
@@ -32,7 +32,7 @@ class ClockLaws:
     def __init__(self, now: Callable[[], float], clock_of: Callable[[str], Clock]) -> None:
         self._now = now
         self._clock_of = clock_of
-        self._leadership: dict[int, tuple[float, float]] = {}  # by term: how long the leader had run, and elapsed time
+        self._leadership: dict[int, tuple[float, float, int]] = {}  # by term: leader's run time, elapsed time, pauses
         self._configurations: dict[str, tuple[Configuration, Configuration, float]] = {}
         """By leader: the active configuration, the previous one, and the time of the change."""
         self._elapsed_ms = 0  # according to the applied entries
@@ -76,16 +76,16 @@ class ClockLaws:
 
     def _check_elapsed_time(self, name: str, replica: Replica, elapsed_ms: int) -> None:
         term, state_ms = replica.node.term, replica.state.elapsed_ms
-        ran_ms = replica.runtime.ran() * 1000  # type: ignore[attr-defined]  # a simulated one
+        ran_ms, pauses = replica.runtime.ran() * 1000, replica.runtime.pauses  # type: ignore[attr-defined]
         before = self._leadership.get(term)
         if before is not None:
             passed = ran_ms - before[0]
-            latest = max(before[1], state_ms) + passed + LONGEST_TICK_MS + LATE_MS
+            latest = max(before[1], state_ms) + passed + max(1, pauses - before[2]) * LONGEST_TICK_MS + LATE_MS
             if not before[1] + passed - LATE_MS <= max(elapsed_ms, state_ms) <= latest:
                 raise LawBroken(
                     f"{name} ran for {passed:.0f} ms, and elapsed time went from {before[1]} to {elapsed_ms}"
                 )
-        self._leadership[term] = ran_ms, max(elapsed_ms, state_ms)
+        self._leadership[term] = ran_ms, max(elapsed_ms, state_ms), pauses
 
     def applied(self, applied: Applied, payload: bytes, state: ReplicatedState) -> None:
         """Check elapsed time and sessions when an entry is applied for the first time."""

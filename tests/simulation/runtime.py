@@ -94,6 +94,7 @@ class SimulatedRuntime:
         self.random = random
         self.name = name
         self.alive = True
+        self.pauses = 0  # that have ended
         self._paused_at: float | None = None  # on the clock of this machine
         self._paused_seconds = 0.0  # sum of all earlier pauses
         self.stalled_until = 0.0  # jobs that touch the disk wait until then
@@ -121,6 +122,7 @@ class SimulatedRuntime:
     @paused.setter
     def paused(self, paused: bool) -> None:
         if self._paused_at is not None:
+            self.pauses += 1
             self._paused_seconds += self.monotonic() - self._paused_at
         self._paused_at = self.monotonic() if paused else None
 
