@@ -13,7 +13,7 @@ from orderbook.book._compiled import OPTION
 
 TESTS = Path(__file__).parents[2]
 ROOT = TESTS.parent
-RECORDED = (ROOT / os.environ.get("RECORDED_FLOW", "../shared/data") / "coinbase.jsonl").resolve()
+RECORDED = (ROOT / os.environ.get("RECORDED_FLOW", "recorded-flow") / "coinbase.jsonl").resolve()
 
 compiled_here = pytest.mark.skipif(
     FORM != "compiled", reason="the engine is not compiled here: no C compiler, or no make build"
