@@ -379,26 +379,32 @@ _LABELS: dict[str, type[IntEnum]] = {
     "time_in_force": TimeInForce,
 }
 _NO_PRICE = {c.ACCEPTED, c.CANCELLED, c.CONTINUED}
-_HIDDEN = ("kind", "offset")
+
+
+def _labels(kind: int, field: str) -> dict[int, str] | None:
+    """Return the names for the codes of a field, or None if it holds no code."""
+    codes = {**_LABELS, "reason": CancelReason if kind == c.CANCELLED else RejectReason}.get(field)
+    return None if codes is None else {code.value: code.name.lower() for code in codes}
+
+
+# For each kind: its name, and its fields after kind and offset. Looking up enums for each event would be slow.
+_JSON_FORMS = {
+    kind: (EventKind(kind).name.lower(), [(field, _labels(kind, field)) for field in named._fields[2:]])
+    for kind, named in VIEWS.items()
+}
 
 
 def to_json(event: Event, *, line: int | None = None, sequence: tuple[int, int] | None = None) -> dict[str, Any]:
     """Convert an event to a JSON object, with names instead of codes."""
     kind = event[0]
-    document: dict[str, Any] = {"event": EventKind(kind).name.lower()}
+    name, fields = _JSON_FORMS[kind]
+    document: dict[str, Any] = {"event": name}
     if line is not None:
         document["line"] = line
     if sequence is not None:
         document["sequence"] = list(sequence)
-    reasons = CancelReason if kind == c.CANCELLED else RejectReason
-    for name, value in zip(VIEWS[kind]._fields, event, strict=True):
-        if name in _HIDDEN:
-            continue
-        if name in _LABELS:
-            value = _LABELS[name](value).name.lower()
-        elif name == "reason":
-            value = reasons(value).name.lower()
-        elif name == "price" and value == 0 and kind in _NO_PRICE:
-            value = None
-        document[name] = value
+    for (field, labels), value in zip(fields, event[2:], strict=True):
+        document[field] = value if labels is None else labels[value]
+    if kind in _NO_PRICE and document["price"] == 0:
+        document["price"] = None
     return document
