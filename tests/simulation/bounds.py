@@ -18,7 +18,8 @@ SMALL = {
     "orderbook.sessions.state.CLOSED_PER_ENTRY": 1,
     "orderbook.sessions.state.MOST_CHANGED": 2,
     "orderbook.streams.feeds.packets.EXCERPT_EVENTS": 5,
-    "orderbook.streams.feeds.packets.MAX_CACHED_BYTES": 5_000,
+    "orderbook.streams.feeds.packets.MAX_CACHED_BYTES": 15_000,
+    "orderbook.streams.feeds.packets.PART_EVENTS": 3,
     "orderbook.streams.feeds.view.MAX_ROWS": 2,
     "orderbook.streams.feeds.recent_events._MIN_FREE_SLOTS": 3,
 }

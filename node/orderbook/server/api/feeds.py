@@ -146,6 +146,8 @@ def feed_request(kind: FeedKind, request: web.Request) -> FeedRequest:
         if match is None:
             raise ValueError(f"from must be index,ordinal (integers from 0 to 10^18-1) or oldest, not {text!r:.80}")
         start = (int(match[1]), int(match[2]))
+        if kind is FeedKind.BOOK and start[1]:
+            raise ValueError(f"the book changes with whole entries, so from must be index,0, not {text!r}")
     incarnation = None
     if (text := query.get("incarnation")) is not None:
         if re.fullmatch(rf"[0-9a-f]{{{2 * INCARNATION_BYTES}}}", text) is None:

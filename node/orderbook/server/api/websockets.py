@@ -74,6 +74,7 @@ class WebSocketConnection:
         self._queue: deque[bytes] = deque()
         self._wake = asyncio.Event()
         self._idle = False  # ``write`` waits for messages
+        self._has_packets = False
         self._reason: str | None = None
         self._abort_timer: asyncio.TimerHandle | None = None
 
@@ -93,6 +94,7 @@ class WebSocketConnection:
         if transport.get_write_buffer_size() + packet.size > self._max_queued:
             self.close("slow_consumer")
             return False
+        self._has_packets = True
         transport.write(packet.websocket_bytes)
         return True
 
@@ -126,11 +128,9 @@ class WebSocketConnection:
 
         Returns early if the connection breaks.
         """
-        try:
-            await self._write()
-        finally:
-            if self._abort_timer is not None:
-                self._abort_timer.cancel()
+        await self._write()
+        if self._abort_timer is not None and not self._has_packets:  # packets may still be in the transport's buffer
+            self._abort_timer.cancel()
 
     async def _write(self) -> None:
         with suppress(ConnectionError):

@@ -12,8 +12,8 @@ It raises an error only if events may be missing:
 
 A feed of the book raises neither ``Gap`` nor ``Reset``. It continues with new snapshots.
 
-If the application reads slowly, at most ``ahead`` items are buffered. Then the feed stops reading, and the node waits
-for as long as it keeps the events.
+If the application reads slowly, at most ``ahead`` items are buffered. Then the feed stops reading, and resumes later,
+with a new connection if necessary.
 """
 
 from __future__ import annotations

@@ -6,7 +6,7 @@ A frame is a msgpack array ``[kind, ...]``:
 kind        fields
 ==========  ======================================================================================================
 SUBSCRIBED  incarnation, index, ordinal: the feed starts at this sequence
-EVENTS      log index, log time in ms, [[ordinal, event], ...], whether more events of this entry follow
+EVENTS      log index, log time in ms, [[ordinal, event], ...], whether more events of this entry may follow
 BOOK        pair, bids, asks: all price levels at the start, as [[price, quantity, orders], ...], best first
 LEVELS      log index, log time in ms, [[pair, side, price, quantity, orders], ...]: the sum of the changes to
             each price level, from the end of the previous frame through this index

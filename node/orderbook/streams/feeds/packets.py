@@ -15,10 +15,12 @@ from sortedcontainers import SortedList
 from orderbook.network.sockets import websocket_frame
 from orderbook.roles import Role
 from orderbook.streams.feeds.market_data import EventSequence
-from orderbook.streams.feeds.recent_events import EVENT_BYTES, RecentEvents
+from orderbook.streams.feeds.recent_events import EVENT_BYTES, AppliedEvents, RecentEvents
 from orderbook.streams.feeds.view import Excerpt, Frame, ViewKey
 
 EXCERPT_EVENTS = 1000  # an excerpt ends with the entry that reaches this number
+PART_EVENTS = 2000  # an entry with more events is divided into several excerpts, to encode it in small steps
+_OVERHEAD_BYTES = 1000  # memory of an empty excerpt, and of each view's packets
 MAX_CACHED_BYTES = 16 << 20
 
 
@@ -63,7 +65,10 @@ class _Cached:
 
 
 class PacketCache:
-    """Encodes the events of ``recent`` as packets of about ``packet_bytes`` at most, and keeps the latest results."""
+    """Encodes the events of ``recent`` as packets, and keeps the latest ones.
+
+    A packet has at most ``packet_bytes``, unless a single frame is larger.
+    """
 
     def __init__(self, recent: RecentEvents, packet_bytes: int, is_book: bool) -> None:
         self._recent = recent
@@ -79,11 +84,12 @@ class PacketCache:
         There is at least one packet, which may have no frames. ``last`` must not decrease until ``clear`` is called.
         """
         cached = self._cached.get(start) or self._add(start, last)
+        excerpt = cached.excerpt
+        view = excerpt.shared(view)
         packets = cached.packets.get(view)
         if packets is None:
-            excerpt = cached.excerpt
-            packets = cached.packets[view] = list(self._pack(excerpt.frames(view), excerpt.next, view.text))
-            self._grow(cached, EVENT_BYTES + 2 * sum(packet.size for packet in packets))  # also as WebSocket messages
+            packets = cached.packets[view] = list(self._pack(excerpt.frames(view), excerpt.next(view), view.text))
+            self._grow(cached, _OVERHEAD_BYTES + 2 * sum(packet.size for packet in packets))  # frames and messages
             while self._size > MAX_CACHED_BYTES:
                 oldest = next(iter(self._cached))
                 self._starts.remove(oldest)
@@ -96,6 +102,14 @@ class PacketCache:
         self._size = 0
 
     def _add(self, start: EventSequence, last: int) -> _Cached:
+        entries, end = self._select(start, last)
+        cached = self._cached[start] = _Cached(Excerpt(entries, start, end, self._is_book))
+        self._starts.add(start)
+        self._grow(cached, _OVERHEAD_BYTES + EVENT_BYTES * sum(len(entry.events) + 1 for entry in entries))
+        return cached
+
+    def _select(self, start: EventSequence, last: int) -> tuple[list[AppliedEvents], EventSequence]:
+        """Return the entries of a new excerpt, and the sequence after it."""
         following = next(self._starts.irange((start[0] + 1, 0)), None)
         if following is not None:
             last = min(last, following[0] - 1)
@@ -104,13 +118,13 @@ class PacketCache:
             if entry.log_index > last:
                 break
             entries.append(entry)
+            part = start[1] // PART_EVENTS if entry.log_index == start[0] else 0
+            if len(entry.events) > (part + 1) * PART_EVENTS:
+                return entries, (entry.log_index, (part + 1) * PART_EVENTS)
             events += len(entry.events)
             if events >= EXCERPT_EVENTS:
                 last = entry.log_index
-        cached = self._cached[start] = _Cached(Excerpt(entries, start, (last + 1, 0), self._is_book))
-        self._starts.add(start)
-        self._grow(cached, (events + 1) * EVENT_BYTES)
-        return cached
+        return entries, (last + 1, 0)
 
     def _grow(self, cached: _Cached, size: int) -> None:
         cached.size += size

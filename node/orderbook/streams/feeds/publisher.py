@@ -16,7 +16,7 @@ Rules:
 5. A subscription without a sequence starts with the next event of the group. A node that is still catching up does not
    know this position, and rejects the subscription as unavailable.
 6. A subscriber that does not read falls behind. When the events that it needs are dropped, it is disconnected with the
-   reason ``slow_consumer``.
+   reason ``slow_consumer``. A WebSocket ends earlier if the subscriber does not answer its pings.
 7. Without subscribers, an applied entry costs one append to ``RecentEvents``.
 """
 
@@ -42,7 +42,7 @@ from orderbook.tracing import MalformedContext, Span, Tracer, context_of
 ALL_LEVELS = 1 << 31
 PAUSE_FACTOR = 6  # the pause after a round, as a multiple of its duration
 MAX_PAUSE_SECONDS = 0.08
-MANY_EVENTS = 2000  # no pause after a round with so many, because larger rounds would save nothing
+MANY_EVENTS = 2000  # a round with this many events is efficient already, so no pause follows it
 _SERVING = (Phase.MEMBER, Phase.RESTORING)
 
 
@@ -53,10 +53,10 @@ class FeedOptions(NamedTuple):
     retained_bytes: int = 256 << 20
     mark_every: float = 0.5  # between two MARK frames
     leaderless: float = 5.0  # disconnect subscribers when there was no leader for this time
-    slice: float = 0.005  # for subscribers that are behind, before other callbacks of the loop run
+    slice: float = 0.005  # time per loop iteration for serving subscribers that are behind
     live_slice: float = 0.05  # for a round; live subscribers that are not served in this time are behind
     ahead_bytes: int = 1 << 20  # a subscriber gets nothing more while so much is queued for it
-    paced: float = 0.02  # how often to check whether such a subscriber has read
+    room_check_every: float = 0.02  # how often to check whether such a subscriber has read
 
 
 class FeedNotFound(ValueError):
@@ -121,7 +121,7 @@ class Feeds:
         self._behind: dict[Subscription, None] = {}  # in the order in which they are served
         self._is_scheduled = False
         self._pause: Timer | None = None  # until the next round
-        self._paced: Timer | None = None
+        self._room_check: Timer | None = None
         self._marking: Timer | None = None
         self._led_at = runtime.monotonic()
         self._on_change()
@@ -175,7 +175,7 @@ class Feeds:
             self._add(subscription)
             self._send_frame(subscription, FeedFrameKind.SUBSCRIBED, incarnation, *position)
             if request.kind is FeedKind.BOOK and request.start is None:
-                self._send_levels(subscription)
+                self._send_snapshots(subscription)
         return subscription
 
     def unsubscribe(self, subscription: Subscription) -> None:
@@ -186,6 +186,10 @@ class Feeds:
             self._marking.cancel()
             self._marking = None
             self._packets.clear()
+            for timer in (self._room_check, self._pause):
+                if timer is not None:
+                    timer.cancel()
+            self._room_check = self._pause = None
 
     def subscribers(self) -> list[SubscriberStatistics]:
         last = self.recent.last
@@ -212,10 +216,6 @@ class Feeds:
         for subscription in self._subscriptions():
             self.unsubscribe(subscription)
             subscription.connection.close(reason)
-        for timer in (self._paced, self._pause):
-            if timer is not None:
-                timer.cancel()
-        self._paced = self._pause = None
 
     # --- changes of the group -----------------------------------------------------------------------------------------
 
@@ -278,7 +278,7 @@ class Feeds:
             began, events = self._runtime.monotonic(), self._unsent
             self._serve_live()
             pause = min((self._runtime.monotonic() - began) * PAUSE_FACTOR, MAX_PAUSE_SECONDS)
-            if pause and events < MANY_EVENTS:
+            if pause and self._marking is not None and events < MANY_EVENTS:
                 self._pause = self._runtime.call_later(pause, self._end_pause)
         if self._behind:
             self._serve_behind()
@@ -300,11 +300,6 @@ class Feeds:
         """Serve the subscribers that are behind in turn, until the time slice is over."""
         until = self._runtime.monotonic() + self.options.slice
         for subscription in list(self._behind):
-            if subscription.position < (self.recent.first, 0):
-                self.statistics.slow_consumers += 1
-                self.unsubscribe(subscription)
-                subscription.connection.close("slow_consumer")
-                continue
             self._send_missing(subscription, until)
             if subscription in self._behind:
                 del self._behind[subscription]
@@ -316,6 +311,11 @@ class Feeds:
 
     def _send_missing(self, subscription: Subscription, until: float) -> None:
         """Send a subscriber the events up to the last round. Stop at the time ``until``, or when it must read first."""
+        if subscription.position < (self.recent.first, 0):
+            self.statistics.slow_consumers += 1
+            self.unsubscribe(subscription)
+            subscription.connection.close("slow_consumer")
+            return
         while subscription.position[0] <= self._live_at and self._has_room(subscription):
             packets = self._packets.packets(subscription.view, subscription.position, self._live_at)
             for number, packet in enumerate(packets):
@@ -328,16 +328,16 @@ class Feeds:
         """Return whether a subscriber has read enough to get more. If not, check again later."""
         if subscription.connection.queued_bytes <= self.options.ahead_bytes:
             return True
-        if self._paced is None:
-            self._paced = self._runtime.call_later(self.options.paced, self._end_pace)
+        if self._room_check is None:
+            self._room_check = self._runtime.call_later(self.options.room_check_every, self._check_room)
         return False
 
     def _end_pause(self) -> None:
         self._pause = None
         self._schedule()
 
-    def _end_pace(self) -> None:
-        self._paced = None
+    def _check_room(self) -> None:
+        self._room_check = None
         self._schedule()
 
     def _send(self, subscription: Subscription, packet: Packet) -> bool:
@@ -355,7 +355,7 @@ class Feeds:
         frame = encode_feed_frame(kind, *fields, text=text)
         return self._send(subscription, Packet([frame], subscription.position, text))
 
-    def _send_levels(self, subscription: Subscription) -> None:
+    def _send_snapshots(self, subscription: Subscription) -> None:
         """Send all price levels. This node has applied exactly the entries before the subscriber's position."""
         machine = self._group.machine
         for pair in [subscription.key.pair] if subscription.key.pair is not None else self._pairs():

@@ -59,17 +59,33 @@ class Frame(NamedTuple):
 
 
 class Excerpt:
-    """The events from the sequence ``start`` until before ``next``. Work that several views need is done once."""
+    """The events from the sequence ``start`` until before ``end``. Work that several views need is done once.
 
-    def __init__(self, entries: list[AppliedEvents], start: EventSequence, next: EventSequence, is_book: bool) -> None:
-        self.next = next
+    Changes of the book always cover whole entries, also if ``end`` is within the last one.
+    """
+
+    def __init__(self, entries: list[AppliedEvents], start: EventSequence, end: EventSequence, is_book: bool) -> None:
+        self._entries = entries
+        self._end = end
         self._is_book = is_book
         self._times = {entry.log_index: entry.time_ms for entry in entries}
         self._rows: RowsByIndex = {entry.log_index: list(enumerate(entry.events)) for entry in entries}
-        index, ordinal = start
-        if index in self._rows:
-            del self._rows[index][:ordinal]
+        if end[0] in self._rows:
+            del self._rows[end[0]][end[1] :]
+        if start[0] in self._rows:
+            del self._rows[start[0]][: start[1]]
         self._anonymous_fills: dict[ViewKey, dict[int, list[Frame]]] = {}
+
+    def next(self, view: ViewKey) -> EventSequence:
+        """Return the sequence to resume from after the frames of a view."""
+        index, ordinal = self._end
+        return (index + 1, 0) if ordinal and view.kind is FeedKind.BOOK else self._end
+
+    def shared(self, view: ViewKey) -> ViewKey:
+        """Return the view of an observer if it has the same frames here, and otherwise ``view``."""
+        if view.kind is FeedKind.FILLS and view.role == Role.TRADER and view.principal not in self._by_trader:
+            return view._replace(principal="", role=Role.OBSERVER)
+        return view
 
     def frames(self, view: ViewKey) -> Iterable[Frame]:
         """Return the frames for a view. There are none if its subscribers may see nothing."""
@@ -84,7 +100,7 @@ class Excerpt:
         return [frame for frames in by_index.values() for frame in frames]
 
     def _level_frames(self, view: ViewKey) -> list[Frame]:
-        changes = net_changes((event for rows in self._rows.values() for _, event in rows), view.pair)
+        changes = net_changes((event for entry in self._entries for event in entry.events), view.pair)
         if not changes:
             return []
         index = max(self._rows)
@@ -124,7 +140,7 @@ class Excerpt:
 
     def _event_frames(self, index: int, rows: Rows, text: bool) -> Iterator[Frame]:
         for start in range(0, len(rows), MAX_ROWS):
-            part, more = rows[start : start + MAX_ROWS], start + MAX_ROWS < len(rows)
+            part, more = rows[start : start + MAX_ROWS], start + MAX_ROWS < len(rows) or index == self._end[0]
             fields = (index, self._times[index], part, more)
             data = encode_feed_frame(FeedFrameKind.EVENTS, *fields, text=text, is_book=self._is_book)
             yield Frame(data, (index, part[-1][0] + 1) if more else (index + 1, 0))

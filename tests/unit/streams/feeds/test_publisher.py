@@ -64,7 +64,7 @@ def test_subscribers_that_resume_at_different_sequences_share_packets(node):
 
 
 def test_only_the_newest_packets_are_cached(node, monkeypatch):
-    monkeypatch.setattr("orderbook.streams.feeds.packets.MAX_CACHED_BYTES", 5_000)
+    monkeypatch.setattr("orderbook.streams.feeds.packets.MAX_CACHED_BYTES", 10_000)
     live = node.listen()
     for number in range(1, 31):
         node.do(ask(number, 300))
@@ -101,10 +101,36 @@ def test_a_subscriber_of_the_book_that_is_behind_gets_the_sum_of_the_changes(nod
     assert (frame[1], frame[3]) == (node.index, [[PAIR, 2, 300, 100, 10]])
 
 
+def test_a_subscriber_that_resumes_after_the_last_one_left_during_a_pause_misses_nothing(node, monkeypatch):
+    node = LogNode(node.log, FeedOptions(retained_bytes=100 * 256))
+    node.follow()
+    first = node.listen()
+
+    def send_slowly(packet) -> bool:
+        node.runtime.now += 0.005
+        return True
+
+    monkeypatch.setattr(first, "send_packet", send_slowly)
+    node.do(ask(1, 300))
+    first.leave()
+    node.do(*(ask(number, 300) for number in range(100, 170)))
+    reader = node.listen(start=(3, 0))
+    node.do(*(ask(number, 300) for number in range(200, 240)))
+    node.runtime.advance(0.1)
+    assert reader.rows() == logged(node, (3, 0))
+
+
+def test_a_large_entry_is_encoded_in_shared_parts_but_changes_the_book_at_once(node):
+    events, book = node.listen(), node.listen(FeedKind.BOOK)
+    node.do(*(ask(number, 300) for number in range(1, 2501)))
+    assert node.listen(start=(2, 7)).packets[-1] is events.packets[-1]
+    assert [frame[3] for frame in book.frames(FeedFrameKind.LEVELS)] == [[[PAIR, 2, 300, 25_000, 2500]]]
+
+
 def test_traders_share_the_frames_of_fills_that_are_not_theirs(node):
     carol, dave, bob = (node.listen(FeedKind.FILLS, principal=n, role=Role.TRADER) for n in ("carol", "dave", "bob"))
     node.do(ask(1, 300), bid(2, 300))
-    assert carol.data[-1] is dave.data[-1]
+    assert carol.packets[-1] is dave.packets[-1]
     assert [reader.rows()[0][1][11:] for reader in (carol, bob)] == [("", ""), ("bob", "")]
 
 
