@@ -60,9 +60,22 @@ async def shown(browser: Browser, url: str, **options: Any) -> AsyncIterator[Pag
     async with context_of(browser, **options) as context:
         page = await context.new_page()
         errors = PageErrors(page)
-        await page.goto(url)
+        await _load(page, url)
         yield page
         assert errors.found == []
+
+
+async def _load(page: Page, url: str) -> None:
+    """Load the page, and again if Chromium has dropped requests because the machine's addresses changed.
+
+    This happens whenever a container starts on the same machine.
+    """
+    failures: list[str | None] = []
+    page.on("requestfailed", lambda request: failures.append(request.failure))
+    await page.goto(url)
+    while "net::ERR_NETWORK_CHANGED" in failures:
+        failures.clear()
+        await page.reload()
 
 
 async def picture(page: Page, name: str, folder: Path) -> Path:

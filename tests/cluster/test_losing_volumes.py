@@ -79,7 +79,7 @@ async def test_the_only_copy_of_the_data_is_kept_and_the_status_explains_how_to_
     lone = ids(await group.status())
     await group.kubectl("delete", "pvc", names.claim(group.name, 0), "--wait=false")
     at_risk = await group.until("is at risk", lambda found: reason(found, "Degraded") == "VolumeAtRisk")
-    step, after = message(at_risk, "Degraded").partition(": kubectl ")[2].split(", and ", 1)
+    step, after = message(at_risk, "Degraded").partition(": run kubectl ")[2].split(", and ", 1)
     assert after == "delete the pod when all members are up"
     await run("kubectl", *shlex.split(step))
     await group.until("has grown", lambda found: len(found["status"].get("members", ())) == 3)
