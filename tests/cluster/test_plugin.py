@@ -75,7 +75,7 @@ async def test_orders_are_placed_listed_matched_and_cancelled(group: GroupUnderT
     amended = await answer(group, "amend", str(id), "--price", "3100")
     assert amended["events"][0]["event"] == "amended"
     cancelled = await plugin(group, "cancel", str(id))
-    assert cancelled.code == 0 and f"cancelled {id} ask" in cancelled.out
+    assert cancelled.code == 0 and f"cancelled order {id}: ask" in cancelled.out
 
 
 async def test_rejections_have_the_same_exit_codes_as_in_orderbook(group: GroupUnderTest) -> None:
