@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
@@ -34,6 +35,7 @@ class Prometheus:
         self._url = url
         self._targets = targets
         self._http = http
+        self._at: dict[str, str] = {}  # the time of queries, if it is fixed
 
     def scrape(self, targets: list[Target]) -> None:
         """Replace the scrape targets."""
@@ -44,15 +46,26 @@ class Prometheus:
 
     async def query(self, expr: str) -> list[dict[str, Any]]:
         """Return the samples of an instant query. Each has ``metric`` (the labels) and ``value`` ([time, text])."""
-        found = await self._ask("query", {"query": expr})
+        found = await self._ask("query", {"query": expr, **self._at})
         return list(found["result"])
+
+    async def fix_time_when(self, expr: str) -> None:
+        """Wait for a moment at which ``expr`` has samples, and evaluate all further queries at that moment.
+
+        On a busy machine a scrape can time out, which hides the series of its target until the next one.
+        """
+        while True:
+            self._at = {"time": f"{time.time():.3f}"}
+            await asyncio.sleep(1)  # the scrapes that began before have ended then
+            if await self.query(expr):
+                return
 
     async def label_values(self, label: str, series: str) -> list[str]:
         return list(await self._ask(f"label/{label}/values", {"match[]": series}))
 
     async def firing(self) -> set[str]:
         """Return the names of firing and pending alerts."""
-        return {alert["labels"]["alertname"] for alert in (await self._ask("alerts", {}))["alerts"]}
+        return {alert["metric"]["alertname"] for alert in await self.query("ALERTS")}
 
     async def _ask(self, path: str, query: dict[str, str]) -> Any:
         async with self._http.get(f"{self._url}/api/v1/{path}", params=query) as answer:

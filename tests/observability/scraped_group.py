@@ -54,6 +54,8 @@ async def scraped_group(directory: Path) -> AsyncIterator[Prometheus]:
             await _run_scenario(prometheus, group, http, runtime, at_operator)
             metrics.acted(EvictPod("btc-1", "uid", "rolling update"), Outcome.DONE)
             await _until(prometheus, "increase(orderbook_operator_actions_total[10s]) > 0")
+            async with asyncio.timeout(SECONDS):
+                await prometheus.fix_time_when("count(min_over_time(up[2s]) == 1) == 4")
             yield prometheus
     finally:
         await end_group(group)

@@ -45,7 +45,9 @@ class Running(NamedTuple):
         return ",".join(self.group.addresses())
 
     async def leader(self) -> NodeProcess:
-        name = (await self.api.group(consistency="strong"))["leader"]
+        name = None
+        while name is None:  # a node can lose its leader between the strong read and its answer
+            name = (await self.api.group(consistency="strong"))["leader"]
         return next(node for node in self.group.nodes if node.name == name)
 
     async def settled(self) -> list[dict[str, Any]]:

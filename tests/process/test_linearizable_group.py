@@ -15,7 +15,7 @@ import pytest
 from linearizability.checker import NotLinearizable, linearize
 from linearizability.models import Observed
 from process.histories import DEPTH, PAIR, HttpBookModel, Recording
-from process.processes import SECONDS, Running, running_group, until
+from process.processes import SECONDS, Running, running_group
 from process.relays import relayed_group
 from process.small_disks import fill, small_file_system
 
@@ -128,15 +128,5 @@ async def until_it_leads(running: Running, name: str) -> None:
 
 
 async def until_another_leads(running: Running, name: str) -> None:
-    found: list[str] = []
-
-    async def look() -> None:
-        while True:
-            found.append((await running.leader()).name)
-            await asyncio.sleep(0.05)
-
-    looking = asyncio.create_task(look())
-    try:
-        await until(lambda: found and found[-1] != name, f"{name} is no longer the leader")
-    finally:
-        looking.cancel()
+    while (await running.leader()).name == name:  # noqa: ASYNC110 - the group must be polled
+        await asyncio.sleep(0.05)

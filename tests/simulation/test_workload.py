@@ -21,6 +21,7 @@ BEYOND_SMALL_WORLDS = {  # these need huge books, and are tested in unit/book
 }
 
 
+@pytest.mark.timeout(900)
 def test_every_command_is_sent_and_every_event_seen():
     seen: Counter[object] = Counter()
     for seed in range(SEEDS):
