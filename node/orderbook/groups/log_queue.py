@@ -5,6 +5,9 @@ are let through only while those in progress take less than ``most_ahead`` secon
 these, and not for everything that others have sent. The time of a commit is added to this limit; otherwise the leader
 would have nothing to apply while it waits for disks and networks.
 
+While several principals send requests, each gets only a part of ``most_ahead``, and nothing for the time of a commit.
+This lowers the rate of a principal with large batches, but the others wait for less of its work.
+
 The duration of a request is estimated from its size and from earlier requests of the same principal. When it was
 applied, the principal is charged for the real duration.
 """
@@ -20,6 +23,8 @@ from orderbook.sessions.errors import GroupError
 
 REQUEST_BYTES = 1000  # the overhead of a request costs as much as this many bytes of orders
 FIRST_PACE = 1e-7  # seconds per byte, for a principal without applied entries
+SHARE = 0.2  # of ``most_ahead``, for one of several principals
+SHARED_SECONDS = 1.0  # how long the share applies after a request of another principal
 LEAST_PACE = 1e-9
 _WEIGHT = 0.25  # of the newest entry in the pace and the latency
 _WEIGHT_OF_MORE = 0.02  # of a latency above the average, which is usually an outlier
@@ -91,16 +96,26 @@ class LogQueue:
         self._waiting: FairQueue[Pending] = FairQueue(FIRST_PACE)
         self._in_progress: dict[tuple[int, int], Pending] = {}  # by sender and request number
         self._ahead = 0.0  # expected seconds to apply the requests in progress
+        self._last_principal = ""
+        self._shared_until = 0.0
+        self._is_shared = False
 
     def add(self, pending: Pending) -> None:
+        if pending.principal and pending.principal != self._last_principal:  # the group's own requests have none
+            if self._last_principal:
+                self._shared_until = pending.began + SHARED_SECONDS
+            self._last_principal = pending.principal
+        self._is_shared = pending.began < self._shared_until
         self._waiting.put(pending.principal, pending)
 
     def has_turn(self) -> bool:
         """Return whether the next request can be let through."""
         if not self._waiting:
             return False
-        ahead = self._ahead if self.leads else self._waiting.next().ahead
-        return ahead < self._most_ahead + self._latency
+        own = self._waiting.next().ahead
+        if self._is_shared and own >= self._most_ahead * SHARE:
+            return False
+        return (self._ahead if self.leads else own) < self._most_ahead + self._latency
 
     def take(self) -> list[Pending]:
         """Remove the requests that can be let through. They are in progress until ``over`` is called."""

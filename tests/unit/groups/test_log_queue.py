@@ -59,6 +59,17 @@ def test_a_new_request_overtakes_the_queue_of_another_principal(scene: Scene) ->
     assert scene.taken() == ["alice"]
 
 
+def test_a_principal_gets_only_a_share_while_others_send_requests(scene: Scene) -> None:
+    (small,) = scene.add("alice")
+    large = scene.add("mallory", 10)[0]
+    assert scene.taken() == ["alice", "mallory"]
+    scene.apply(small)
+    assert not scene.queue.has_turn()
+    scene.apply(large)
+    scene.add("mallory", began=2.0)
+    assert scene.taken() == ["mallory"] * 3
+
+
 def test_a_follower_limits_each_principal_separately(scene: Scene) -> None:
     """The leader's queue is fair between the principals."""
     scene.queue.follow(leads=False)
