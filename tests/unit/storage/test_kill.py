@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -74,10 +75,13 @@ def test_a_power_failure_loses_nothing_acknowledged(tmp_path: Path) -> None:
     data = str(directory / "data")
     random = Random(20)
     last = 0
-    for _ in range(ROUNDS):
+    for number in range(ROUNDS):
         with mounted("ext4", str(image), directory, "loop"):
             if last:
                 last = found_after(data, last)
             last = max(last, acknowledged_before_it_died(data, random.randrange(1, 700), lambda: cut_power(directory)))
+        # Another mount namespace may still hold the stopped file system. Mounting the same file would reuse it.
+        stopped, image = image, shutil.copyfile(image, tmp_path / f"image-{number}")
+        stopped.unlink()
     with mounted("ext4", str(image), directory, "loop"):
         found_after(data, last)
