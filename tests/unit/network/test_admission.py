@@ -1,9 +1,10 @@
-"""The table of ``admission``, row by row."""
+"""The table of ``admission``, row by row, and the list of name conflicts."""
 
 import itertools
 
-from orderbook.network.admission import Claim, own_dial_wins, why_refused
+from orderbook.network.admission import Claim, NameConflict, NameOwnership, Place, own_dial_wins, why_refused
 from orderbook.network.messages import Reason
+from unit.groups.virtual_runtime import VirtualRuntime
 
 PROCESS, RESTARTED = b"process", b"restarted"
 LIVE_BY_PEER = Claim(b"live", PROCESS, dialled=False, dial=5, proven=())
@@ -55,3 +56,11 @@ def test_a_second_dial_to_the_same_process_is_refused():
 def test_both_peers_keep_the_same_one_of_two_simultaneous_dials():
     for one, other in itertools.permutations(["a", "b", "node-10", "node-2"], 2):
         assert own_dial_wins(one, other) != own_dial_wins(other, one)
+
+
+def test_too_many_conflicts_displace_the_one_reported_least_recently(monkeypatch):
+    monkeypatch.setattr("orderbook.network.admission._MAX_CONFLICTS", 2)
+    names = NameOwnership(VirtualRuntime(), 1.0, lambda why: None, lambda: None)
+    for name in ("a", "b", "a", "c"):
+        names.report(NameConflict(name, Place("first:1", ""), Place("second:1", "")))
+    assert [conflict.name for conflict in names.conflicts()] == ["a", "c"]

@@ -163,3 +163,14 @@ async def test_a_proven_peer_replaces_an_unproven_one_with_its_name(members):
         other = await members.start("other")
         await members.connect(one, other)
         assert await stranger.refusal() == "replaced"
+
+
+async def test_a_known_peer_that_connects_again_displaces_no_statistics(members, monkeypatch):
+    monkeypatch.setattr("orderbook.network.peers._MAX_REMEMBERED", 2)
+    one = await members.start("one")
+    for name in ("a", "b", "b"):
+        async with RawPeer(one.address, name) as peer:
+            await peer.join()
+            await until(one.peers.connected)
+        await until(lambda: one.peers.connected() == ())
+    assert {name: counts.connections for name, counts in one.peers.statistics().items()} == {"a": 1, "b": 2}

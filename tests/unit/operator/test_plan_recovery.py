@@ -11,7 +11,7 @@ from orderbook_operator import names
 from orderbook_operator.actions import ApplyObject, Recover, ReplaceSecret
 from orderbook_operator.observation import Member, Observation, ObservedNode
 from orderbook_operator.plan import Plan, plan
-from orderbook_operator.policy import recovery
+from orderbook_operator.policy import recovery, rolling_update
 from orderbook_operator.policy.decision import Reason
 from orderbook_operator.resource import Status
 from simulation_operator import scenarios
@@ -218,3 +218,18 @@ def test_without_known_voters_the_consent_is_sufficient():
     unknown = replace(observed, resource=observed.resource.model_copy(update={"status": Status()}))
     assert [type(action) for action in planned(unknown).actions] == [ApplyObject] * len(planned(unknown).actions)
     assert planned(unknown).actions
+
+
+def test_the_outdated_pod_of_the_survivor_is_not_deleted_during_a_recovery():
+    world, _, _ = narrowed()
+
+    def deletions() -> int:
+        observed = observe(world)
+        created = observed.now - observed.resource.spec.progress_deadline.seconds - 1
+        pod = replace(observed.pods[-1], revision="old", ready=False, created=created)
+        alone = replace(observed, pods=(pod,), claims=observed.claims[2:])
+        return len(rolling_update.delete_broken_pods(alone).actions)
+
+    assert deletions() == 0
+    with_consent(world, "")
+    assert deletions() == 1

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from orderbook_operator import actions as a
 from orderbook_operator import names
 from orderbook_operator.policy.decision import Reason
-from unit.operator.observed_groups import changed, converged, leader_is, observation, pod, stateful_set
+from unit.operator.observed_groups import changed, converged, leader_is, member, observation, pod, stateful_set
 from unit.operator.test_plan import NEW_IMAGE, NOT_NOW, UPGRADE, described, planned
 
 
@@ -67,3 +69,10 @@ def test_a_failed_template_is_rolled_back_and_recorded_in_one_change():
     assert back.manifest["spec"]["template"]["metadata"]["annotations"][names.TEMPLATE] == before
     early = changed(rolling, pod(2, created=rolled.now - 59))
     assert not planned(early).actions
+
+
+@pytest.mark.parametrize("condition", ["active", "caught_up"])
+def test_no_pod_is_replaced_while_another_member_is_inactive_or_lags(condition):
+    seen = changed(converged(), pod(0, revision="old"), leader_is(1))
+    assert [described(action) for action in planned(seen).actions] == ["EvictPod eth-0"]
+    assert planned(changed(seen, member(2, **{condition: False}))).actions == ()

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pytest
 import pytest_asyncio
+from aiohttp import ClientSession
 from hypothesis import assume, given
 from hypothesis import strategies as st
 from pydantic import ValidationError
@@ -17,13 +19,19 @@ from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.book import PairSpec
 from orderbook.groups.options import ReplicaOptions
 from orderbook.raft import RaftConfig
+from orderbook.server.api.access import KEY_DROPPED
 from orderbook.server.configuration import RaftSection, load
-from orderbook.server.credentials import CredentialFiles
+from orderbook.server.credentials import CredentialFiles, CredentialWatcher
 from orderbook.server.credentials import load as load_credentials
+from orderbook.server.endpoints import read_endpoints
 from orderbook.server.memory import memory_limit
 from orderbook.server.node import Node
+from orderbook.server.probes import why_not_ready
 from orderbook.storage import StoreOptions
 from orderbook.streams.feeds.publisher import FeedOptions
+from unit.server.members import until
+from unit.server.test_access import closed
+from unit.server.tokens import Minter
 
 SETTINGS: dict[str, Any] = {
     "name": "a",
@@ -56,8 +64,10 @@ async def running(settings: dict[str, Any]) -> AsyncIterator[Node]:
     configuration = load(None, {}, settings)
     node = Node(configuration, load_credentials(CredentialFiles.of(configuration)), AsyncioRuntime(failures.append))
     await node.start(failures.append)
-    yield node
-    await node.stop()
+    try:
+        yield node
+    finally:
+        await node.stop()
     assert failures == []
 
 
@@ -105,3 +115,18 @@ def test_raft_accepts_all_timings_that_the_configuration_allows(tick: float, hea
     except ValidationError:
         assume(False)
     RaftConfig(1, lambda low, high: low, election_ticks=raft.election_ticks, heartbeat_ticks=raft.heartbeat_ticks)
+
+
+async def test_removing_a_key_from_the_file_closes_its_sockets(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("orderbook.server.node.CredentialWatcher", partial(CredentialWatcher, every=0.01))
+    minter, keys = Minter(), tmp_path / "tokens.json"
+    keys.write_text(minter.jwks)
+    auth = {"auth.mode": "tokens", "auth.keys": keys, "auth.audience": minter.audience}
+    async with running({**SETTINGS, **auth, "data": tmp_path}) as node, ClientSession() as http:
+        await until(lambda: not why_not_ready(node._health), "the node to be ready")
+        endpoints = read_endpoints(tmp_path)
+        assert endpoints is not None
+        header = minter.header("observer", "eve")
+        async with http.ws_connect(f"{endpoints.clients}/v1/streams/fills", headers=header) as socket:
+            keys.write_text(Minter().jwks)
+            assert await closed(socket) == (1008, KEY_DROPPED)

@@ -6,6 +6,7 @@ import errno
 import os
 from collections.abc import Callable
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -97,3 +98,9 @@ def test_each_new_directory_is_durable_in_its_parent(calls: Calls, tmp_path: Pat
     assert calls.made == [("makedirs", "a"), ("fsync", tmp_path.name), ("makedirs", "b"), ("fsync", "a")]
     Disk().make_directory(f"{tmp_path}/a/b")
     assert len(calls.made) == 4
+
+
+def test_blocks_reserved_for_root_are_not_free(monkeypatch: pytest.MonkeyPatch) -> None:
+    state = SimpleNamespace(f_bsize=4096, f_frsize=512, f_bfree=30, f_bavail=10)
+    monkeypatch.setattr(os, "statvfs", lambda path: state)
+    assert Disk().free_bytes("data") == 10 * 512
