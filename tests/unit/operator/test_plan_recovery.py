@@ -18,6 +18,7 @@ from simulation_operator import scenarios
 from simulation_operator.observe import observe
 from simulation_operator.operator_model import Operator
 from simulation_operator.world import World
+from unit.operator.observed_groups import changed, new_pod, stateful_set
 
 OTHER_INCARNATION = "f" * 32
 
@@ -233,3 +234,35 @@ def test_the_outdated_pod_of_the_survivor_is_not_deleted_during_a_recovery():
     assert deletions() == 0
     with_consent(world, "")
     assert deletions() == 1
+
+
+@pytest.mark.parametrize("fields", [{"current": False}, {"replicas": 2}, {"first": 1}], ids=str)
+def test_a_recovery_waits_while_the_stateful_set_could_create_another_pod(fields):
+    observed = observe(narrowed()[0])
+    assert [type(action) for action in recovery.plan(observed).actions] == [Recover]
+    assert not recovery.plan(changed(observed, stateful_set(**fields))).actions
+
+
+def test_a_recovery_waits_until_the_stateful_set_stores_the_consent():
+    observed = observe(narrowed()[0])
+    live = {**observed.objects[observed.stateful_set_key], "metadata": {}}
+    result = recovery.plan(replace(observed, objects={**observed.objects, observed.stateful_set_key: live}))
+    assert not result.actions
+    assert reasons(result) == [Reason.RECOVERING]
+
+
+@pytest.mark.parametrize("change", [new_pod(0), stateful_set(replicas=2)], ids=["another pod", "not reduced"])
+def test_a_new_incarnation_is_accepted_only_while_the_survivor_is_alone(change):
+    observed = observe(narrowed()[0])
+    observed = replace(observed, nodes={"eth-2": replace(observed.nodes["eth-2"], incarnation=OTHER_INCARNATION)})
+    assert recovery.new_incarnation(observed) == OTHER_INCARNATION
+    assert recovery.new_incarnation(change(observed)) == ""
+
+
+@pytest.mark.parametrize("fields", [{"member": Member("eth-2", 12345)}, {"incarnation": OTHER_INCARNATION}], ids=str)
+def test_no_pod_is_stopped_if_another_member_answers_for_the_survivor(fields):
+    world, incarnation, survivor = lost()
+    observed = observe(with_consent(world, f"{survivor}@{incarnation}"))
+    assert recovery.sole_survivor(observed) is not None
+    other = replace(observed.nodes[survivor.name], **fields)
+    assert recovery.sole_survivor(replace(observed, nodes={survivor.name: other})) is None
