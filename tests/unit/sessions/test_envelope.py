@@ -104,3 +104,17 @@ def test_any_bytes_are_an_entry_or_a_documented_error(data, place, byte):
 def test_times_are_limited_to_json_integers(clock_ms):
     with pytest.raises(MalformedEnvelope, match="a time must be"):
         decode_entry(stamp(encode_request(EntryType.TICK, HEADER), clock_ms))
+
+
+def test_elapsed_time_is_limited_to_json_integers():
+    with pytest.raises(MalformedEnvelope, match="a time must be"):
+        decode_entry(stamp(encode_request(EntryType.TICK, HEADER), 1, 1 << 53))
+
+
+@pytest.mark.parametrize(
+    ("field", "value"), [("session", 1 << 63), ("principal", "\u00e9" * 128 + "x")], ids=["id", "principal"]
+)
+def test_a_received_field_just_above_its_limit_is_rejected(field, value):
+    packed = msgpack.packb(HEADER._replace(**{field: value}))
+    with pytest.raises(MalformedEnvelope, match=f"{field} must be"):
+        decode_request(bytes([EntryType.COMMANDS]) + len(packed).to_bytes(2, "big") + packed)
