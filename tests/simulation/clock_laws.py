@@ -8,6 +8,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from math import inf
 
 from orderbook.groups.options import ReplicaOptions
 from orderbook.groups.replica import Replica
@@ -33,7 +34,7 @@ class ClockLaws:
         self._now = now
         self._clock_of = clock_of
         self._leadership: dict[int, tuple[float, float, int]] = {}  # by term: leader's run time, elapsed time, pauses
-        self._configurations: dict[str, tuple[Configuration, Configuration, float]] = {}
+        self._configurations: dict[str, dict[Configuration, float]] = {}  # by leader: until when each was in force
         """By leader: the active configuration, the previous one, and the time of the change."""
         self._elapsed_ms = 0  # according to the applied entries
         self._sessions: dict[int, tuple[int, int]] | None = {}  # by id: last active, timeout; None: not known
@@ -53,11 +54,9 @@ class ClockLaws:
 
     def _check_log_time(self, name: str, replica: Replica, stamp_ms: int) -> None:
         now, current = self._now(), replica.node.configuration
-        known, before, since = self._configurations.get(name, (current, current, now))
-        if known != current:
-            known, before, since = current, known, now
-        self._configurations[name] = known, before, since
-        asked = (current, before) if now - since < LONGEST_TICK_MS / 1000 else (current,)  # updated each tick
+        ends = {known: min(end, now) for known, end in self._configurations.get(name, {}).items()} | {current: inf}
+        asked = {known: end for known, end in ends.items() if now - end < LONGEST_TICK_MS / 1000}  # updated each tick
+        self._configurations[name] = asked
         latest_ms = max(self._latest(name, configuration) for configuration in asked)
         if stamp_ms > latest_ms:
             raise LawBroken(f"{name} writes log time {stamp_ms}; by the voters' clocks it is {latest_ms} at most")

@@ -342,7 +342,7 @@ class World:
     def _heal(self) -> None:
         self.scheduler.note("world", "healed")
         self._healing = True
-        self._healthy = False
+        self._healthy, self._index_to_reach = False, 0
         if self.copies is not None:
             self.copies.stop()
         for network in (self.peers, self.client_network):
@@ -375,8 +375,10 @@ class World:
             return False
         if any(node.up and node not in members and not node.waits_to_be_added for node in self.nodes.values()):
             return False
-        states = {(node.replica.state.index, node.replica.state.state_hash) for node in members if node.replica}
-        return len(states) == 1
+        # Keep-alives and marks go on, so slow members may never be at the same index. The laws compare their hashes.
+        applied = [node.replica.state.index for node in members if node.replica]
+        self._index_to_reach = self._index_to_reach or max(applied)
+        return min(applied) >= self._index_to_reach
 
     def _members(self) -> list[Node] | None:
         """Return the nodes of the active configuration, or None if one of them is missing."""
@@ -399,7 +401,7 @@ class World:
 
         if not self._advance(answered, self.scheduler.now + 15):
             raise NotHealed(f"the last requests have no answer: {self._describe()}")
-        self._healthy = False
+        self._healthy, self._index_to_reach = False, 0
         if not self._advance(self._is_healthy, self.scheduler.now + 15):
             raise NotHealed(f"not healthy after the last requests: {self._describe()}")
 
