@@ -6,6 +6,7 @@ from collections import deque
 from collections.abc import Callable
 from heapq import heapify, heappop, heappush
 from itertools import count
+from math import inf
 from typing import Generic, TypeVar
 
 T = TypeVar("T")
@@ -60,9 +61,21 @@ class FairQueue(Generic[T]):
         """Return the account that is served next. Raises IndexError if the queue is empty."""
         return self._order[0][2]
 
-    def take(self) -> tuple[Account[T], T]:
-        """Remove the next item and return it with its account. Raises IndexError if the queue is empty."""
+    def has_account_below(self, ahead: float) -> bool:
+        """Return whether an account with waiting work has less than ``ahead`` in progress."""
+        return any(account.ahead < ahead for _, _, account in self._order)
+
+    def take(self, ahead: float = inf) -> tuple[Account[T], T]:
+        """Remove the next item and return it with its account. Skip accounts with ``ahead`` or more in progress.
+
+        There must be such an item.
+        """
+        skipped = []
+        while self._order[0][2].ahead >= ahead:
+            skipped.append(heappop(self._order))
         used, _, account = heappop(self._order)
+        for place in skipped:
+            heappush(self._order, place)
         self._reached = max(self._reached, used)
         return account, account.items.popleft()
 

@@ -5,8 +5,8 @@ are let through only while those in progress take less than ``most_ahead`` secon
 these, and not for everything that others have sent. The time of a commit is added to this limit; otherwise the leader
 would have nothing to apply while it waits for disks and networks.
 
-While several principals send requests, each gets only a part of ``most_ahead``, and nothing for the time of a commit.
-This lowers the rate of a principal with large batches, but the others wait for less of its work.
+While several principals send requests, each gets only a part of this limit. That can lower the rate of a principal with
+large batches, but the others wait for less of its work.
 
 The duration of a request is estimated from its size and from earlier requests of the same principal. When it was
 applied, the principal is charged for the real duration.
@@ -23,7 +23,7 @@ from orderbook.sessions.errors import GroupError
 
 REQUEST_BYTES = 1000  # the overhead of a request costs as much as this many bytes of orders
 FIRST_PACE = 1e-7  # seconds per byte, for a principal without applied entries
-SHARE = 0.2  # of ``most_ahead``, for one of several principals
+SHARE = 0.2  # of the limit, for one of several principals
 SHARED_SECONDS = 1.0  # how long the share applies after a request of another principal
 LEAST_PACE = 1e-9
 _WEIGHT = 0.25  # of the newest entry in the pace and the latency
@@ -112,17 +112,19 @@ class LogQueue:
         """Return whether the next request can be let through."""
         if not self._waiting:
             return False
-        own = self._waiting.next().ahead
-        if self._is_shared and own >= self._most_ahead * SHARE:
+        if self.leads and self._ahead >= self._most_ahead + self._latency:
             return False
-        return (self._ahead if self.leads else own) < self._most_ahead + self._latency
+        return self._waiting.has_account_below(self._limit_of_one())
+
+    def _limit_of_one(self) -> float:
+        return (self._most_ahead + self._latency) * (SHARE if self._is_shared else 1)
 
     def take(self) -> list[Pending]:
         """Remove the requests that can be let through. They are in progress until ``over`` is called."""
         taken = []
         now = self._monotonic()
         while self.has_turn():
-            account, pending = self._waiting.take()
+            account, pending = self._waiting.take(self._limit_of_one())
             if pending.ended:
                 self._waiting.charge(account, 0.0)
                 continue

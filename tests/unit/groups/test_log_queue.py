@@ -70,6 +70,14 @@ def test_a_principal_gets_only_a_share_while_others_send_requests(scene: Scene) 
     assert scene.taken() == ["mallory"] * 3
 
 
+def test_a_principal_that_has_used_its_share_does_not_hold_up_others(scene: Scene) -> None:
+    scene.add("mallory", 10)
+    first = scene.add("alice", 2)[0]
+    assert scene.taken() == ["mallory", "alice"]
+    scene.apply(first)
+    assert scene.taken() == ["alice"]
+
+
 def test_a_follower_limits_each_principal_separately(scene: Scene) -> None:
     """The leader's queue is fair between the principals."""
     scene.queue.follow(leads=False)
