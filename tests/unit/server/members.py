@@ -47,8 +47,12 @@ class LocalChannel:
         if other is None or self._name not in self._net:
             return False
         data = frame if isinstance(frame, bytes) else b"".join(frame)
-        asyncio.get_running_loop().call_soon(lambda: other.on_frame(self._name, data))
+        asyncio.get_running_loop().call_soon(other.receive, self._name, data)
         return True
+
+    def receive(self, peer: str, frame: bytes) -> None:
+        if peer in self.peers():  # as with a socket, no frame arrives after the disconnection was reported
+            self.on_frame(peer, frame)
 
     def disconnect(self, peer: str, why: str) -> None:
         other = self._net.get(peer)

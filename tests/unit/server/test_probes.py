@@ -10,8 +10,8 @@ import pytest_asyncio
 from aiohttp.test_utils import TestClient, TestServer
 
 from orderbook.groups.replica import Phase
-from orderbook.server.probes import STALLED_SECONDS, NodeHealth, probe_application
-from unit.server.members import Members
+from orderbook.server.probes import STALLED_SECONDS, NodeHealth, probe_application, why_not_ready
+from unit.server.members import Members, until
 
 
 class Probes:
@@ -69,9 +69,11 @@ async def test_a_member_is_ready_until_it_drains(members: Members, probes: Probe
 async def test_a_disconnected_member_is_alive_but_not_ready(members: Members, probes: Probes) -> None:
     await members.begin("a", "b", "c")
     group = probes.health.group = members.groups["a"]
-    assert await probes.ask("/readyz") == ""
+    replica = group.replica
+    assert replica is not None
+    await until(lambda: why_not_ready(probes.health) == "", "the member to be ready")
     members.channels["a"].cut()
-    await group.until(lambda: not group.is_online, 60, "the leader to be lost")
+    await until(lambda: not replica.leader, "the leader to be lost")
     assert await probes.all() == ["", "", "no_leader"]
 
 
