@@ -73,8 +73,8 @@ def compile_in_place() -> bool:
             staged = SOURCES / f".{name}.new"
             shutil.copyfile(built / name, staged)
             staged.replace(SOURCES / name)  # running processes keep the old file
-    for old in SOURCES.glob(f"{form.LIBRARY}*__mypyc{SUFFIX}"):
-        if old.name != wanted[0]:
+    for old in SOURCES.glob(f"*{SUFFIX}"):
+        if old.name not in wanted:
             old.unlink()
     return True
 

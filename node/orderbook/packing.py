@@ -12,11 +12,13 @@ levels deep, and maps with strings or byte strings as keys (the last of equal ke
 
 from __future__ import annotations
 
+from abc import ABCMeta
 from collections.abc import Iterator, Sequence
 from reprlib import Repr
 from typing import Any, Final, NoReturn, overload
 
 import msgpack
+import msgspec
 
 MAX_DEPTH: Final = 1024  # levels of nested arrays and maps
 _REFUSED: Final = "refused"
@@ -51,7 +53,11 @@ def unpack(data: bytes, *, arrays: type[list[Any]] | type[tuple[Any, ...]] = lis
     )
 
 
-class PackedEvents(Sequence[tuple[Any, ...]]):  # noqa: PLW1641 - unhashable, like a list
+class _AbstractStructMeta(msgspec.StructMeta, ABCMeta):
+    """Lets a struct, which is created without running Python code, inherit from an abstract class."""
+
+
+class PackedEvents(msgspec.Struct, Sequence[tuple[Any, ...]], metaclass=_AbstractStructMeta, gc=False):  # noqa: PLW1641
     """Events that stay encoded until they are read. A state machine may return them instead of a list.
 
     ``data`` contains ``length`` msgpack arrays; in a filtered answer, nil replaces the hidden ones. The first
@@ -59,12 +65,9 @@ class PackedEvents(Sequence[tuple[Any, ...]]):  # noqa: PLW1641 - unhashable, li
     read them more than once.
     """
 
-    __slots__ = ("data", "length", "unrequested")
-
-    def __init__(self, data: bytes, length: int, unrequested: int) -> None:
-        self.data = data
-        self.length = length
-        self.unrequested = unrequested
+    data: bytes
+    length: int
+    unrequested: int
 
     def packed(self) -> bytes:
         """Return the events as one msgpack array."""
@@ -85,6 +88,9 @@ class PackedEvents(Sequence[tuple[Any, ...]]):  # noqa: PLW1641 - unhashable, li
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, list | PackedEvents) and list(self) == list(other)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
 
     def __repr__(self) -> str:
         return f"PackedEvents({list(self)})"

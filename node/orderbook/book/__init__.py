@@ -13,7 +13,6 @@ engine                        executes one command after the other
 trading, administration       validate the commands of traders and of admins
 matching, mass_cancel         trade, expire and cancel resting orders
 event_writer                  writes the events as bytes
-event_filter                  removes other traders from these bytes, for the answer
 
 state                         ``Book``: the whole state, and the operations that change it
 sides, price_levels, trades   pairs, their levels sorted by price, and their newest fills

@@ -22,7 +22,6 @@ COMPILED = (
     "command_reader",
     "constants",
     "engine",
-    "event_filter",
     "event_writer",
     "mass_cancel",
     "matching",
@@ -36,6 +35,7 @@ COMPILED = (
     "state_hash",
     "trades",
     "trading",
+    "visibility",
 )
 LIBRARY = "compiled_"
 OPTION = "orderbook_interpreted"

@@ -10,13 +10,15 @@ from collections.abc import Iterable
 from typing import Any
 
 import msgpack
+import msgspec
 
 from orderbook.book.commands import Command
+from orderbook.book.constants import MAX_COMMAND_BYTES
 from orderbook.packing import unpack
 
-MAX_COMMAND_BYTES = 2048  # enough for any command with the longest names
 _CONTAINERS = bytes([*range(0x80, 0xA0), 0xDC, 0xDD, 0xDE, 0xDF])  # first bytes of arrays and maps
 _FEW_CONTAINERS = 16  # per command; such bytes also occur inside numbers and names
+_encode = msgspec.msgpack.Encoder().encode
 
 
 def encode_commands(commands: Iterable[Command]) -> bytes:
@@ -26,8 +28,7 @@ def encode_commands(commands: Iterable[Command]) -> bytes:
 
 def pack(rows: Iterable[tuple[Any, ...]]) -> bytes:
     """Encode a batch of commands that are in their positional form."""
-    packed: bytes = msgpack.packb(list(rows))
-    return packed
+    return _encode(rows if type(rows) is list else list(rows))
 
 
 def holds_commands(body: bytes, count: int) -> bool:

@@ -75,6 +75,10 @@ class CommandReader:
         if not (_SCAN_IS_FASTER and self.scan(body, count)):
             self.decode(body, count)
 
+    def is_plain(self, body: bytes, count: i64) -> bool:
+        """Return True if a quick scan proves ``codec.holds_commands``. False proves nothing."""
+        return _SCAN_IS_FASTER and count < len(body) <= count * c.MAX_COMMAND_BYTES and self.scan(body, count)
+
     def advance(self) -> None:
         """Move to the next command."""
         end = self._start + self.length

@@ -15,6 +15,7 @@ FIRST_ASSIGNED_ID: Final = 4503599627370496  # 2^52; ids that clients choose are
 MAX_LEVEL_TOTAL: Final = 9223372036854775807  # 2^63 - 1
 NEVER: Final = 4611686018427387903  # the expiry of an order that does not expire
 MAX_TRADER: Final = 256  # characters of a trader's name
+MAX_COMMAND_BYTES: Final = 2048  # enough for any command with the longest names
 MAX_PAIRS: Final = 1024
 MAX_FILLS_KEPT: Final = 100000
 MAX_WINDOW_MS: Final = 86400000
@@ -22,11 +23,11 @@ ORDER_BYTES: Final = 300  # memory that is counted for a resting order,
 EXPIRY_BYTES: Final = 140  # in addition for its expiry,
 LEVEL_BYTES: Final = 180  # for a price level,
 TRADER_BYTES: Final = 230  # and for a trader
-EXPIRIES_PER_ENTRY: Final = 1000
-CANCELS_PER_ENTRY: Final = 4096  # orders that mass cancels examine
-MATCHES_PER_ENTRY: Final = 8192  # resting orders that takers match
+EXPIRIES_PER_BATCH: Final = 1000
+CANCELS_PER_BATCH: Final = 4096  # orders that mass cancels examine
+MATCHES_PER_BATCH: Final = 8192  # resting orders that takers match
 ORDERS_PER_TICK: Final = 2048  # replaces both limits in a TICK entry, because new orders wait behind it
-SEARCH_STEPS_PER_ENTRY: Final = 100000  # resting orders that fill-or-kill and post-only orders examine
+SEARCH_STEPS_PER_BATCH: Final = 100000  # resting orders that fill-or-kill and post-only orders examine
 SEARCH_STEPS_PER_LEVEL: Final = 16  # the cost of examining a price level, in orders
 
 # Operations: the first field of a command

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Sequence
+from typing import Any, Final
 
 from mypy_extensions import i64
 
@@ -10,6 +11,7 @@ from orderbook.book import constants as c
 from orderbook.book.administration import administer, is_pair_name
 from orderbook.book.command_reader import CommandReader
 from orderbook.book.mass_cancel import continue_cancelling
+from orderbook.book.matching import expire_due
 from orderbook.book.state import Book
 from orderbook.book.trading import amend, cancel, cancel_all, continue_matching, is_name, place
 
@@ -33,8 +35,16 @@ def continue_pending(book: Book) -> None:
     continue_matching(book)
 
 
-def run(book: Book, body: bytes, count: i64) -> None:
-    """Execute a batch of ``count`` commands. ``body`` may contain any bytes."""
+def run_batch(
+    book: Book, body: bytes, count: i64,
+    index: i64, now_ms: i64, elapsed_ms: i64,
+    principal: str, role: i64, session: i64, room: i64,
+) -> Sequence[tuple[Any, ...]]:  # fmt: skip
+    """Execute a batch of ``count`` commands, and return its events. ``body`` may contain any bytes."""
+    book.begin(index, now_ms, elapsed_ms)
+    book.renew_budgets()
+    book.act_for(principal, role, session, room)
+    expire_due(book)
     command = book.commands
     command.load(body, count)
     for offset in range(count):
@@ -53,6 +63,7 @@ def run(book: Book, body: bytes, count: i64) -> None:
             reason = administer(book, operation, command)
         if reason != c.OK:
             _reject(book, operation, command, reason)
+    return book.end()
 
 
 def _reject(book: Book, operation: i64, command: CommandReader, reason: i64) -> None:

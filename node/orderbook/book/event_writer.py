@@ -3,7 +3,7 @@
 Most members never read the events of an entry, and the accepting node sends them without decoding them.
 ``packing.PackedEvents`` decodes them to tuples on demand.
 
-Events about orders have a method each. The others are rare, and go through ``write``. ``event_filter``
+Events about orders have a method each. The others are rare, and go through ``write``. ``visibility``
 reads these bytes, and must support every format that is used here.
 """
 

@@ -25,7 +25,7 @@ continued  14   order_id, pair, side, price, quantity, open, resting, trader
 ========== ==== ================================================================================================
 
 ``offset`` is the position in the batch of the command that caused the event. It is -1 for events without a command:
-expiries at the start of an entry, cancellations for a closed session, and the events of a tick. The sequence of an
+expiries at the start of a batch, cancellations for a closed session, and the events of a tick. The sequence of an
 event is (log index, position among the events of the entry); it is not stored in the event.
 
 - ``accepted`` and ``amended`` precede the fills of their order. ``resting`` is the quantity that rests after these

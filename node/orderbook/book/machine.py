@@ -3,8 +3,9 @@
 Equal entries produce equal events and state hashes on every node, both compiled and interpreted. The engine has no
 clock and does no I/O.
 
-Each entry first expires the orders that are due, by expiry and arrival, and then executes its commands in order. A TICK
-entry has no commands; it continues mass cancels and unfinished orders. The work of each step is bounded.
+Each batch first expires the orders that are due, by expiry and arrival, and then executes its commands in order. A TICK
+entry has no commands; it continues mass cancels and unfinished orders. The work of each step is bounded. An entry may
+contain many batches, each with its own budgets. The sessions that an entry closes share one budget.
 
 Every command produces at least one event. A rejected command changes nothing. If a body is not an array with the
 expected number of commands, all of them are rejected.
@@ -17,7 +18,7 @@ from typing import Any, Protocol
 
 from orderbook.book.codec import encode_commands, holds_commands
 from orderbook.book.commands import Command, DefinePair, PairSpec
-from orderbook.book.engine import continue_pending, run
+from orderbook.book.engine import continue_pending, run_batch
 from orderbook.book.events import Event
 from orderbook.book.mass_cancel import clear_session
 from orderbook.book.matching import expire_due
@@ -75,17 +76,18 @@ class OrderBook:
 
     def holds(self, body: bytes, count: int) -> bool:
         """Return whether a client's body may enter the log as ``count`` commands."""
-        return holds_commands(body, count)
+        return self._book.commands.is_plain(body, count) or holds_commands(body, count)
 
     def initial_commands(self) -> list[bytes]:
         return [encode_commands([DefinePair(pair)]) for pair in self.pairs]
 
     def apply(self, context: ApplyContext, body: bytes, count: int) -> Sequence[Event]:
         """Execute a batch. Any bytes are allowed; an exception is a bug, and the node must stop."""
-        book = self._begin(context)
-        expire_due(book)
-        run(book, body, count)
-        return book.end()
+        return run_batch(
+            self._book, body, count,
+            context.index, context.now_ms, context.elapsed_ms,
+            context.principal, context.role, context.session, context.machine_bytes,
+        )  # fmt: skip
 
     def tick(self, context: ApplyContext) -> Sequence[Event]:
         """Expire due orders, and continue mass cancels and unfinished orders."""
@@ -136,10 +138,8 @@ class OrderBook:
             pass
 
     def _begin(self, context: ApplyContext) -> Book:
-        book = self._book
-        when = context.index, context.now_ms, context.elapsed_ms
-        book.begin(*when, context.principal, context.role, context.session, context.machine_bytes)
-        return book
+        self._book.begin(context.index, context.now_ms, context.elapsed_ms)
+        return self._book
 
 
 def _release(book: Book) -> Iterator[None]:

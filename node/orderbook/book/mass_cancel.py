@@ -1,6 +1,6 @@
 """Cancel all orders of a trader, a halted pair or a closed session.
 
-A mass cancel examines orders until the budget of the entry is used, and records the rest in ``PendingCancels``. The
+A mass cancel examines orders until the budget of the batch is used, and records the rest in ``PendingCancels``. The
 leader then proposes TICK entries until it is finished. Commands behave as if all orders had been cancelled at once,
 with two exceptions: the remaining orders count towards the limits of their trader and level, and a halted pair or group
 cannot be resumed yet.

@@ -4,12 +4,12 @@ An incoming order (the taker) trades with the first order of the best opposite l
 filled, reaches its limit price, or is stopped by its self-trade mode. A resting order that is due or has a pending
 cancel is removed instead of traded.
 
-The takers of one entry match at most ``MATCHES_PER_ENTRY`` orders. An unfinished taker continues in the next TICK
+The takers of one batch match at most ``MATCHES_PER_BATCH`` orders. An unfinished taker continues in the next TICK
 entries. Meanwhile its pair rejects new orders and amends (PAIR_BUSY). A fill-or-kill order that would exceed the limit
 is rejected.
 
 Fill-or-kill and post-only orders search the book before they trade. A rejected order can be repeated at no cost, so the
-searches of an entry are limited to ``SEARCH_STEPS_PER_ENTRY``.
+searches of a batch are limited to ``SEARCH_STEPS_PER_BATCH``.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from orderbook.book.constants import (
     ALLOW,
     CANCEL_BOTH,
     CANCEL_NEWEST,
-    EXPIRIES_PER_ENTRY,
+    EXPIRIES_PER_BATCH,
     OK,
     PAIR_BUSY,
     SEARCH_LIMIT_EXCEEDED,
@@ -43,8 +43,8 @@ def expire(book: Book, order: LiveOrder) -> None:
 
 
 def expire_due(book: Book) -> None:
-    """Expire a limited number of due orders at the start of an entry, and record whether more remain."""
-    left: i64 = EXPIRIES_PER_ENTRY
+    """Expire a limited number of due orders at the start of a batch, and record whether more remain."""
+    left: i64 = EXPIRIES_PER_BATCH
     order = book.due()
     while order is not None and left > 0:
         expire(book, order)
@@ -77,9 +77,9 @@ def leave(book: Book, order: LiveOrder) -> None:
 
 
 def fillable(book: Book, side: BookSide, price: i64, wanted: i64, trader: Trader, mode: i64) -> i64:
-    """Return how much of ``wanted`` a taker at ``price`` could trade with ``side`` in this entry.
+    """Return how much of ``wanted`` a taker at ``price`` could trade with ``side`` in this batch.
 
-    Return ``-SEARCH_LIMIT_EXCEEDED`` if this needs more matches or search steps than the entry has left.
+    Return ``-SEARCH_LIMIT_EXCEEDED`` if this needs more matches or search steps than the batch has left.
     """
     if not book.overdue and (mode == ALLOW or trader.open_orders == 0):
         return _in_reach(book, side, price, wanted)
@@ -136,7 +136,7 @@ def _in_reach(book: Book, side: BookSide, price: i64, wanted: i64) -> i64:
 def match(book: Book, taker: LiveOrder) -> i64:
     """Trade ``taker`` and reduce its open quantity.
 
-    Return SELF_TRADE if its self-trade mode cancels the remainder, PAIR_BUSY if the entry has no matches left, and OK
+    Return SELF_TRADE if its self-trade mode cancels the remainder, PAIR_BUSY if the batch has no matches left, and OK
     otherwise.
     """
     side = taker.side.opposite()

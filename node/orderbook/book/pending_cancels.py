@@ -1,6 +1,6 @@
 """The remaining work of mass cancels.
 
-A mass cancel takes effect at its position in the log: the orders that it covers never trade again. But each entry
+A mass cancel takes effect at its position in the log: the orders that it covers never trade again. But each batch
 removes only a limited number of them. The others have a *pending cancel*. They appear in queries and count towards
 limits until a TICK entry or a command reaches them (see ``mass_cancel``).
 
@@ -14,7 +14,7 @@ from typing import Final, final
 
 from mypy_extensions import i64, mypyc_attr
 
-from orderbook.book.constants import CANCELS_PER_ENTRY, OK, REQUESTED, SESSION_CLOSED, TRADING_HALTED
+from orderbook.book.constants import CANCELS_PER_BATCH, OK, REQUESTED, SESSION_CLOSED, TRADING_HALTED
 from orderbook.book.orders import LiveOrder
 from orderbook.book.sides import Pair
 from orderbook.book.state_hash import HASH_MASK, mix_integers, mix_text
@@ -53,7 +53,7 @@ class TraderCancel:
 
 @final
 class PendingCancels:
-    """The running mass cancels. Each entry may examine ``limit`` orders; the current one has ``left`` remaining."""
+    """The running mass cancels. Each batch may examine ``limit`` orders; the current one has ``left`` remaining."""
 
     __slots__ = ("left", "limit", "pairs", "sessions", "traders")
 
@@ -61,14 +61,11 @@ class PendingCancels:
         self.pairs: dict[str, Pair] = {}
         self.sessions: dict[int, bool] = {}
         self.traders: dict[str, TraderCancel] = {}
-        self.limit: i64 = CANCELS_PER_ENTRY
-        self.left: i64 = CANCELS_PER_ENTRY
+        self.limit: i64 = CANCELS_PER_BATCH
+        self.left: i64 = CANCELS_PER_BATCH
 
     def is_under_way(self) -> bool:
         return bool(self.traders) or bool(self.pairs) or bool(self.sessions)
-
-    def begin_entry(self) -> None:
-        self.left = self.limit
 
     def add_trader(self, trader: str, pair: str, arrivals: i64, next: LiveOrder) -> None:
         """Record that a trader's orders from ``next`` up to arrival number ``arrivals`` must be cancelled."""

@@ -18,16 +18,16 @@ from mypy_extensions import i64
 from orderbook.book.command_reader import CommandReader
 from orderbook.book.constants import (
     BOOK_FULL,
-    EXPIRIES_PER_ENTRY,
+    EXPIRIES_PER_BATCH,
     EXPIRY_BYTES,
     FIRST_ASSIGNED_ID,
     LAST_REASON,
     LEVEL_BYTES,
-    MATCHES_PER_ENTRY,
+    MATCHES_PER_BATCH,
     NEVER,
     OK,
     ORDER_BYTES,
-    SEARCH_STEPS_PER_ENTRY,
+    SEARCH_STEPS_PER_BATCH,
     SHARE_OF_BOOK_FULL,
     TOO_MANY_OPEN_ORDERS,
     TRADER_BYTES,
@@ -45,7 +45,7 @@ _MANY_DIRTY: Final = 4096
 
 @final
 class Book:
-    """The replicated state, followed by the context of the entry that is being applied."""
+    """The replicated state, followed by the context of the batch that is being applied."""
 
     __slots__ = (
         "arrivals", "base", "commands", "dirty", "elapsed", "events", "expiries", "index", "is_halted", "matches_left",
@@ -75,7 +75,7 @@ class Book:
         self.traders_hash: i64 = 0
         self.dirty: list[Trader] = []  # changed since ``traders_hash`` was updated
         self.rejected = [0] * (LAST_REASON + 1)  # commands rejected, by reason; for metrics
-        # The entry that is being applied
+        # The batch that is being applied
         self.commands: Final = CommandReader()
         self.events: Final = EventWriter()
         self.now: i64 = 0  # log time
@@ -87,22 +87,26 @@ class Book:
         self.session: Session | None = None
         self.room: i64 = 0  # new resting orders are rejected when ``size`` reaches this
         self.overdue = False  # some resting orders are due or have a pending cancel
-        self.search_steps_left: i64 = SEARCH_STEPS_PER_ENTRY
-        self.matches_limit: i64 = MATCHES_PER_ENTRY
-        self.matches_left: i64 = MATCHES_PER_ENTRY
+        self.search_steps_left: i64 = SEARCH_STEPS_PER_BATCH
+        self.matches_limit: i64 = MATCHES_PER_BATCH
+        self.matches_left: i64 = MATCHES_PER_BATCH
 
-    def begin(
-        self, index: int, now_ms: int, elapsed_ms: int, principal: str, role: int, session: int, room: int
-    ) -> None:
-        """Start a call of the state machine. Calls for the same entry share its budgets and event numbers."""
+    def begin(self, index: i64, now_ms: i64, elapsed_ms: i64) -> None:
+        """Start a call of the state machine. Events are numbered through all calls for the same entry."""
         if index != self.index:
             self.index = index
             self.base = 0
-            self.search_steps_left = SEARCH_STEPS_PER_ENTRY
-            self.matches_left = self.matches_limit
-            self.pending.begin_entry()
+            self.renew_budgets()
         self.now = now_ms
         self.elapsed = elapsed_ms
+
+    def renew_budgets(self) -> None:
+        self.search_steps_left = SEARCH_STEPS_PER_BATCH
+        self.matches_left = self.matches_limit
+        self.pending.left = self.pending.limit
+
+    def act_for(self, principal: str, role: i64, session: i64, room: i64) -> None:
+        """Set the sender of the following commands, and the memory up to which they may fill the book."""
         self.principal = principal
         self.role = role
         self.session = self._session_for(session)
@@ -259,7 +263,7 @@ class Book:
         return self.expiries[0][0] if self.expiries else None
 
     def _can_continue_matching(self) -> bool:
-        if self.is_halted:
+        if not self.unfinished or self.is_halted:
             return False
         return any(not order.side.pair.is_halted for order in self.unfinished.values())
 
@@ -340,7 +344,7 @@ class Book:
     def close_windows(self) -> None:
         """Close a limited number of rate windows that have ended."""
         windows = self.windows
-        left: i64 = EXPIRIES_PER_ENTRY
+        left: i64 = EXPIRIES_PER_BATCH
         while left > 0 and windows and windows[0][0] <= self.elapsed:
             end, name = heappop(windows)
             trader = self.traders.get(name)

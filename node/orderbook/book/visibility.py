@@ -1,21 +1,31 @@
 """Filter the events of a command for its sender. An admin sees all events, and a trader only its own.
 
 A trader does not see the name of its counterparty. ``events.public`` filters events for observers.
+
+Packed events are filtered without decoding them. They come from ``event_writer``, so only its formats occur.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from itertools import zip_longest
+from typing import Final
+
+from librt.strings import BytesWriter, read_i32_be
+from mypy_extensions import i64
 
 from orderbook.book import constants as c
-from orderbook.book.event_filter import hide_others, skip_events
-from orderbook.book.events import Event, Filled, traders_of
+from orderbook.book.events import VIEWS, Event, Filled, traders_of
 from orderbook.packing import PackedEvents
 
-MOST_NAMED = 65_536
-_MANY = (c.FILL, c.CANCELLED, c.EXPIRED)
-_BID_TRADER_AT = Filled._fields.index("bid_trader")
+MOST_NAMED: Final = 65_536
+_MANY: Final = (c.FILL, c.CANCELLED, c.EXPIRED)
+_BID_TRADER_AT: Final = Filled._fields.index("bid_trader")
+# By kind of event, a bit for each field that names a trader
+_TRADER_BITS: Final[dict[int, int]] = {
+    kind: sum(1 << position for position, name in enumerate(view._fields) if name.endswith("trader"))
+    for kind, view in VIEWS.items()
+}
 
 
 def visible(events: Sequence[Event], start: int, principal: str, role: int) -> Sequence[Event | None]:
@@ -25,9 +35,12 @@ def visible(events: Sequence[Event], start: int, principal: str, role: int) -> S
     except for the last event of each command. Feeds contain all events.
     """
     if type(events) is PackedEvents and events.length - start <= MOST_NAMED:
-        data = skip_events(events.data, start) if start else events.data
+        whole = events.data
+        data = _skip_events(whole, start) if start else whole
         if role != c.ADMIN:
-            data = hide_others(data, principal.encode())
+            data = _hide_others(data, principal.encode())
+        if data is whole:
+            return events
         return PackedEvents(data, events.length - start, max(events.unrequested - start, 0))
     events = list(events)
     named = events[start : start + MOST_NAMED]
@@ -49,3 +62,68 @@ def private(event: Event, principal: str) -> Event | None:
     if event[0] == c.FILL:
         return (*event[:_BID_TRADER_AT], *(name if name == principal else "" for name in event[_BID_TRADER_AT:]))
     return event
+
+
+def _skip_events(data: bytes, count: i64) -> bytes:
+    """Remove the first ``count`` events."""
+    at: i64 = 0
+    for _ in range(count):
+        length = i64(data[at]) - c.FIXARRAY
+        at += 1
+        for _ in range(length):
+            at = _end_of_field(data, at)
+    return data[at:]
+
+
+def _hide_others(data: bytes, principal: bytes) -> bytes:
+    """Apply ``private`` to packed events. If nothing is hidden, return the same object."""
+    out = BytesWriter()
+    copied: i64 = 0  # ``out`` is the visible form of ``data[:copied]``
+    at: i64 = 0
+    while at < len(data):
+        end, own, other = _find_traders(data, at, principal)
+        if other and not own:
+            out.write(data[copied:at])
+            out.append(c.NIL)
+            copied = end
+        elif other:
+            out.write(data[copied:other])
+            out.append(c.FIXSTR)
+            copied = _end_of_field(data, other)
+        at = end
+    if copied == 0:
+        return data
+    out.write(data[copied:])
+    return out.getvalue()
+
+
+def _find_traders(data: bytes, start: i64, principal: bytes) -> tuple[i64, i64, i64]:
+    """Return the end of an event, and the positions of the principal's name and of another name in it, or 0."""
+    trader_bits: i64 = _TRADER_BITS[data[start + 1]]
+    own: i64 = 0
+    other: i64 = 0
+    at = start + 1
+    length = i64(data[start]) - c.FIXARRAY
+    for position in range(length):
+        end = _end_of_field(data, at)
+        if (trader_bits >> position) & 1 and data[at] != c.FIXSTR:
+            header: i64 = 5 if data[at] == c.STR_32 else 1
+            if data[at + header : end] == principal:
+                own = at
+            else:
+                other = at
+        at = end
+    return at, own, other
+
+
+def _end_of_field(data: bytes, at: i64) -> i64:
+    first = i64(data[at])
+    if first == c.UINT_32:
+        return at + 5
+    if first == c.UINT_64:
+        return at + 9
+    if c.FIXSTR <= first < c.FIXSTR + 32:
+        return at + 1 + first - c.FIXSTR
+    if first == c.STR_32:
+        return at + 5 + i64(read_i32_be(data, at + 1))
+    return at + 1

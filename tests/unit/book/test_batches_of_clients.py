@@ -9,7 +9,7 @@ import msgpack
 import pytest
 
 from orderbook.book import CancelAll, Order, OrderBook, PlaceOrder, Side
-from orderbook.book.codec import MAX_COMMAND_BYTES
+from orderbook.book.constants import MAX_COMMAND_BYTES
 from orderbook.book.constants import MAX_INTEGER, MAX_TRADER
 from orderbook.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
 

@@ -1,7 +1,7 @@
 """GTD orders expire by log time: at the start of an entry, or when a command reaches them."""
 
 from orderbook.book import PlaceOrder, SelfTrade, Side, to_json
-from orderbook.book.constants import EXPIRIES_PER_ENTRY
+from orderbook.book.constants import EXPIRIES_PER_BATCH
 from unit.book.market import Market, order
 
 
@@ -46,7 +46,7 @@ def test_an_order_whose_expiry_has_passed_is_rejected_with_the_time_of_the_log()
 
 def test_due_orders_keep_resting_when_log_time_is_set_back() -> None:
     market = overdue((1, 10, 300))
-    assert len(market.tick(100)) == EXPIRIES_PER_ENTRY
+    assert len(market.tick(100)) == EXPIRIES_PER_BATCH
     assert market.tick(50) == []
     assert market.buy(2, 4, at=300) == ["accepted 2 rests 0", "fill 2x1 4@300"]
     assert market.tick(99) == []
@@ -100,7 +100,7 @@ def overdue(*extra: tuple[int, int, int]) -> Market:
     market = Market()
     good = [
         PlaceOrder(order(id, Side.ASK, 1, 9_999, "carol", tif="gtd", expires=99))
-        for id in range(10_001, 10_001 + EXPIRIES_PER_ENTRY)
+        for id in range(10_001, 10_001 + EXPIRIES_PER_BATCH)
     ]
     market.do(*good)
     for id, quantity, price in extra:
@@ -111,7 +111,7 @@ def overdue(*extra: tuple[int, int, int]) -> Market:
 
 def test_an_entry_expires_a_bounded_number_and_the_rest_is_due_at_once() -> None:
     market = overdue((1, 10, 300))
-    assert len(market.tick(100)) == EXPIRIES_PER_ENTRY
+    assert len(market.tick(100)) == EXPIRIES_PER_BATCH
     assert market.machine.next_deadline() == 100
     assert market.tick(100) == ["expired 1 10"]
 
@@ -119,8 +119,8 @@ def test_an_entry_expires_a_bounded_number_and_the_rest_is_due_at_once() -> None
 def reported(market: Market, command: PlaceOrder) -> list[str]:
     """Return the events of a command, without the expiries at the start of the entry."""
     lines = market.do(command)
-    assert all(line.startswith("expired 1") and line.endswith(" 1") for line in lines[:EXPIRIES_PER_ENTRY])
-    return lines[EXPIRIES_PER_ENTRY:]
+    assert all(line.startswith("expired 1") and line.endswith(" 1") for line in lines[:EXPIRIES_PER_BATCH])
+    return lines[EXPIRIES_PER_BATCH:]
 
 
 def test_a_taker_expires_the_due_orders_that_it_reaches() -> None:
@@ -160,7 +160,7 @@ def test_a_due_order_behind_the_last_fill_is_not_reached() -> None:
 def test_an_amend_of_a_due_order_finds_it_expired() -> None:
     market = overdue((1, 10, 300))
     lines = market.amend(1, quantity=5)
-    assert lines[EXPIRIES_PER_ENTRY:] == ["expired 1 10", "rejected 1 unknown_order"]
+    assert lines[EXPIRIES_PER_BATCH:] == ["expired 1 10", "rejected 1 unknown_order"]
 
 
 def test_an_amend_that_crosses_expires_the_due_orders_that_it_reaches() -> None:
@@ -169,4 +169,4 @@ def test_an_amend_that_crosses_expires_the_due_orders_that_it_reaches() -> None:
     market.buy(2, 4, at=299)
     market.context.now_ms = 100
     lines = market.amend(2, price=300)
-    assert lines[EXPIRIES_PER_ENTRY:] == ["amended 2 4@300 rests 4", "expired 1 10"]
+    assert lines[EXPIRIES_PER_BATCH:] == ["amended 2 4@300 rests 4", "expired 1 10"]

@@ -1,7 +1,7 @@
 """The limits on a trader's open orders and command rate are replicated state that only an admin changes."""
 
 from orderbook.book import Configure, Limits, PlaceOrder, Side
-from orderbook.book.constants import EXPIRIES_PER_ENTRY
+from orderbook.book.constants import EXPIRIES_PER_BATCH
 from unit.book.market import Market, order, restored
 
 
@@ -87,7 +87,7 @@ def test_many_traders_are_hashed_during_their_window_and_removed_after_it() -> N
     """Changed traders are hashed in groups, and an entry closes a limited number of windows."""
     market = Market()
     market.do(Configure(rate_commands=10, rate_window_ms=100))
-    count = 4 * EXPIRIES_PER_ENTRY + 100
+    count = 4 * EXPIRIES_PER_BATCH + 100
     for first in range(1, count, 1_000):
         ids = range(first, min(first + 1_000, count + 1))
         market.do(*(PlaceOrder(order(id, Side.BID, 1, 300, f"trader {id}", tif="ioc")) for id in ids))
@@ -97,4 +97,4 @@ def test_many_traders_are_hashed_during_their_window_and_removed_after_it() -> N
         market.tick(200)
         assert restored(market.machine).state_hash == market.machine.state_hash
         open_windows.append(len(market.machine._book.traders))
-    assert open_windows == [count, *range(count - EXPIRIES_PER_ENTRY, 0, -EXPIRIES_PER_ENTRY), 0]
+    assert open_windows == [count, *range(count - EXPIRIES_PER_BATCH, 0, -EXPIRIES_PER_BATCH), 0]

@@ -3,7 +3,7 @@
 import pytest
 
 from orderbook.book import CancelAll, CancelOrder, Halt, HaltPair, OrderCount, PlaceOrder, Resume, ResumePair, Side
-from orderbook.book.constants import CANCELS_PER_ENTRY, ORDERS_PER_TICK
+from orderbook.book.constants import CANCELS_PER_BATCH, ORDERS_PER_TICK
 from unit.book.market import PAIR, Market, order, restored
 
 OTHER = "BTC/USDC"
@@ -69,9 +69,9 @@ def test_an_entry_examines_a_limited_number_of_orders() -> None:
     for first in (1, 4001, 8001):
         bids(market, *range(first, first + 4000))
     reported = market.do(CancelAll("bob"))
-    assert len(reported) == CANCELS_PER_ENTRY + 1
+    assert len(reported) == CANCELS_PER_BATCH + 1
     assert len(market.tick(0)) == ORDERS_PER_TICK
-    assert len(drain(market)) == 12_000 - CANCELS_PER_ENTRY - ORDERS_PER_TICK
+    assert len(drain(market)) == 12_000 - CANCELS_PER_BATCH - ORDERS_PER_TICK
     assert market.machine.query(OrderCount()) == 0
 
 

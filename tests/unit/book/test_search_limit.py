@@ -8,9 +8,9 @@ import pytest
 
 from orderbook.book import ChangePair, PlaceOrder, Side
 from orderbook.book.constants import (
-    EXPIRIES_PER_ENTRY,
-    MATCHES_PER_ENTRY,
-    SEARCH_STEPS_PER_ENTRY,
+    EXPIRIES_PER_BATCH,
+    MATCHES_PER_BATCH,
+    SEARCH_STEPS_PER_BATCH,
     SEARCH_STEPS_PER_LEVEL,
 )
 from unit.book.market import PAIR, Market, order
@@ -43,37 +43,37 @@ def test_rejected_orders_cannot_search_the_whole_book_repeatedly(
     unfillable = PlaceOrder(order(None, Side.BID, orders + 1, 1_000, "bob", tif="fok", **terms))
     reported = Counter(market.do(*[unfillable] * MANY))
     done = reported["rejected 0 would_not_fill"]
-    assert SEARCH_STEPS_PER_ENTRY // steps <= done <= SEARCH_STEPS_PER_ENTRY // steps + 1
+    assert SEARCH_STEPS_PER_BATCH // steps <= done <= SEARCH_STEPS_PER_BATCH // steps + 1
     assert reported["rejected 0 search_limit_exceeded"] == MANY - done > 0
     assert market.do(unfillable) == ["rejected 0 would_not_fill"], "the next entry has a new budget"
 
 
 def test_a_fill_or_kill_order_that_needs_more_than_an_entry_matches_is_rejected() -> None:
     market = Market()
-    sell_each(market, MATCHES_PER_ENTRY + 1, range(100, 103))
-    assert market.buy(8, MATCHES_PER_ENTRY + 1, at=102, tif="fok") == ["rejected 8 search_limit_exceeded"]
-    assert market.buy(8, MATCHES_PER_ENTRY + 1, at=102, tif="fok", self_trade=3) == ["rejected 8 search_limit_exceeded"]
-    assert market.buy(8, MATCHES_PER_ENTRY + 2, at=102, tif="fok") == ["rejected 8 would_not_fill"]
-    assert len(market.buy(8, MATCHES_PER_ENTRY, at=102, tif="fok")) == MATCHES_PER_ENTRY + 1
+    sell_each(market, MATCHES_PER_BATCH + 1, range(100, 103))
+    assert market.buy(8, MATCHES_PER_BATCH + 1, at=102, tif="fok") == ["rejected 8 search_limit_exceeded"]
+    assert market.buy(8, MATCHES_PER_BATCH + 1, at=102, tif="fok", self_trade=3) == ["rejected 8 search_limit_exceeded"]
+    assert market.buy(8, MATCHES_PER_BATCH + 2, at=102, tif="fok") == ["rejected 8 would_not_fill"]
+    assert len(market.buy(8, MATCHES_PER_BATCH, at=102, tif="fok")) == MATCHES_PER_BATCH + 1
 
 
 def test_an_order_that_is_due_is_gone_for_every_command() -> None:
     market = Market()
-    sell_each(market, EXPIRIES_PER_ENTRY, range(300, 301), tif="gtd", expires=1_000)
+    sell_each(market, EXPIRIES_PER_BATCH, range(300, 301), tif="gtd", expires=1_000)
     for id in (7, 8, 9):
         market.sell(id, 5, at=300, tif="gtd", expires=1_000)
     market.context.now_ms = 1_000
-    assert market.sell(7, 6, at=400)[EXPIRIES_PER_ENTRY:] == ["expired 7 5", "accepted 7 rests 6"]
+    assert market.sell(7, 6, at=400)[EXPIRIES_PER_BATCH:] == ["expired 7 5", "accepted 7 rests 6"]
 
 
 @pytest.mark.parametrize("command", ["cancel", "amend"])
 def test_an_order_that_is_due_can_not_be_changed(command: str) -> None:
     market = Market()
-    sell_each(market, EXPIRIES_PER_ENTRY, range(300, 301), tif="gtd", expires=1_000)
+    sell_each(market, EXPIRIES_PER_BATCH, range(300, 301), tif="gtd", expires=1_000)
     market.sell(7, 5, at=300, tif="gtd", expires=1_000)
     market.context.now_ms = 1_000
     reported = market.cancel(7) if command == "cancel" else market.amend(7, quantity=4)
-    assert reported[EXPIRIES_PER_ENTRY:] == ["expired 7 5", "rejected 7 unknown_order"]
+    assert reported[EXPIRIES_PER_BATCH:] == ["expired 7 5", "rejected 7 unknown_order"]
 
 
 def test_new_orders_do_not_trade_outside_of_the_price_band() -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from orderbook.book import CancelAll, HaltPair, Order, OrderById, PlaceOrder, ResumePair, Side
-from orderbook.book.constants import MATCHES_PER_ENTRY, ORDERS_PER_TICK
+from orderbook.book.constants import MATCHES_PER_BATCH, ORDERS_PER_TICK
 from unit.book.market import PAIR, Market, order, restored
 
 OTHER = "BTC/USDC"
@@ -137,9 +137,9 @@ def test_pairs_take_turns() -> None:
 
 def test_an_entry_matches_a_limited_number_of_orders() -> None:
     market = Market()
-    count = MATCHES_PER_ENTRY + ORDERS_PER_TICK + 2
+    count = MATCHES_PER_BATCH + ORDERS_PER_TICK + 2
     for start in range(0, count, 4000):
         market.do(*[PlaceOrder(Order(None, PAIR, Side.ASK, 300, 1, "alice"))] * min(4000, count - start))
-    assert len(market.buy(9, count, at=300)) == MATCHES_PER_ENTRY + 2
+    assert len(market.buy(9, count, at=300)) == MATCHES_PER_BATCH + 2
     assert len(market.tick(0)) == ORDERS_PER_TICK + 1
     assert len(market.tick(0)) == 2

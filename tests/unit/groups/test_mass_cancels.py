@@ -3,7 +3,7 @@
 import pytest
 
 from orderbook.book import CancelAll, EventKind, Order, OrderCount, PlaceOrder, Side
-from orderbook.book.constants import CANCELS_PER_ENTRY
+from orderbook.book.constants import CANCELS_PER_BATCH
 from orderbook.groups.group import Consistency
 from orderbook.sessions.envelope import EntryType
 from unit.groups.real_members import OPTIONS, RealMembers, until
@@ -29,12 +29,12 @@ async def test_the_leader_continues_until_all_orders_are_cancelled(members):
         cancelled.extend(gone)
 
     follower.on_applied.append(look)
-    count = 3 * CANCELS_PER_ENTRY
+    count = 3 * CANCELS_PER_BATCH
     await leader.execute_many(
         [PlaceOrder(Order(id, "ETH/USDC", Side.BID, 100, 1, "alice")) for id in range(1, count + 1)]
     )
     done = (await leader.execute(CancelAll("alice")))[-1]
-    assert done == (EventKind.CANCELLED_ALL, 0, "alice", "", CANCELS_PER_ENTRY, True)
+    assert done == (EventKind.CANCELLED_ALL, 0, "alice", "", CANCELS_PER_BATCH, True)
     await until(lambda: follower.machine.query(OrderCount()) == 0, "the last order is cancelled")
     assert cancelled == list(range(1, count + 1))
     assert len(parts) >= 3 and EntryType.TICK in parts
