@@ -9,8 +9,7 @@ import msgpack
 import pytest
 
 from orderbook.book import CancelAll, Order, OrderBook, PlaceOrder, Side
-from orderbook.book.constants import MAX_COMMAND_BYTES
-from orderbook.book.constants import MAX_INTEGER, MAX_TRADER
+from orderbook.book.constants import MAX_COMMAND_BYTES, MAX_INTEGER, MAX_TRADER
 from orderbook.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
 
 LONGEST = "\U0001f4b9" * MAX_TRADER
