@@ -327,7 +327,11 @@ def _read_value(key: str, values: dict[str, Any], sources: dict[str, str]) -> No
         raise ConfigurationError(f"{key} and {named} are both set; set only one of them")
     file = Path(values[named])
     try:
-        text = file.read_bytes()[: MAX_VALUE_BYTES + 1].decode().strip()
+        with file.open("rb") as opened:
+            content = opened.read(MAX_VALUE_BYTES + 1)
+        if len(content) > MAX_VALUE_BYTES:
+            raise ConfigurationError(f"{named} = {str(file)!r}: the file has more than {MAX_VALUE_BYTES} bytes")
+        text = content.decode().strip()
     except FileNotFoundError as error:
         if key == MAY_BE_ABSENT:
             return
