@@ -177,7 +177,7 @@ class Connection:
         self.send_packed_control(pack_control(kind, *fields))
 
     def send_packed_control(self, packed: bytes) -> None:
-        if self.reason is None and not self.send(CONTROL, packed):
+        if not self.send(CONTROL, packed):
             self.end(Reason.NOT_READING, "the queue has no room for a control message")
 
     def _wake(self) -> None:

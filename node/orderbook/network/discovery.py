@@ -167,7 +167,7 @@ class Discovery:
             return
         for name in self._book.names():
             addresses = self._book.addresses(name)
-            if self._is_connected(name) or not addresses:
+            if self._is_connected(name):
                 continue
             search = self._searches.get(name)
             if search is not None:

@@ -187,7 +187,7 @@ class Roles:
         if state.leader not in (0, sender):
             raise ConsensusViolated(f"term {state.term} has two leaders, {state.leader} and {sender}")
         state.removal_reported = False
-        if state.role is not RaftRole.FOLLOWER or state.leader != sender:
+        if state.leader != sender:  # a candidate has no leader
             self.become_follower(state.term, sender)
         state.elapsed = 0
 

@@ -294,7 +294,7 @@ class CredentialWatcher:
         has_changed = content != part.content
         part.unchanged_checks = 0 if has_changed else part.unchanged_checks + 1
         part.content = content
-        if content != part.loaded.content and (has_changed or part.unchanged_checks % _CHECKS_BEFORE_RETRY == 0):
+        if content != part.loaded.content and part.unchanged_checks % _CHECKS_BEFORE_RETRY == 0:
             await self._load(part, is_retry=not has_changed)
 
     async def _load(self, part: _WatchedPart, *, is_retry: bool) -> None:

@@ -58,8 +58,10 @@ def consent(observed: Observation) -> RecoveryConsent | None:
     if current is not None:
         return current
     stored = _parse(observed, _stored_consent(observed))
-    node = observed.nodes.get(stored.survivor.name) if stored is not None else None
-    has_not_started = node is not None and stored is not None and node.incarnation in ("", stored.incarnation)
+    if stored is None:
+        return None
+    node = observed.nodes.get(stored.survivor.name)
+    has_not_started = node is not None and node.incarnation in ("", stored.incarnation)
     return None if has_not_started else stored
 
 
