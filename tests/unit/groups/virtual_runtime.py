@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
 from heapq import heappop, heappush
 from random import Random
@@ -65,3 +66,34 @@ class VirtualRuntime:
                 return False
             self.advance(self._heap[0][0] - self.now)
         return True
+
+
+class ImmediateRuntime(VirtualRuntime):
+    """Adds tasks on the running loop. It is its own worker: jobs and forked children run at once."""
+
+    def __init__(self):
+        super().__init__()
+        self.tasks = []
+        self.closed = False
+
+    def spawn(self, coroutine, name):
+        self.tasks.append(asyncio.create_task(coroutine))
+        return self.tasks[-1]
+
+    def fork(self, job, done):
+        self.submit(job, lambda _, error: done(error))
+
+    def worker(self, name):
+        return self
+
+    def submit(self, job, done):
+        assert not self.closed
+        try:
+            result = job()
+        except Exception as error:  # noqa: BLE001 - passed to the callback, as a real worker does
+            done(None, error)
+        else:
+            done(result, None)
+
+    def close(self):
+        self.closed = True

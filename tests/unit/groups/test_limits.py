@@ -1,0 +1,88 @@
+"""The last value that each limit of a group accepts, and the first one that it rejects."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from orderbook.groups import settings
+from orderbook.groups.bootstrap import view_from_wire
+from orderbook.groups.frames import FrameKind, MalformedFrame, pack_frame, unpack_frame, unpack_raft_frame
+from orderbook.groups.reads import Reads
+from orderbook.groups.recovery import longer_logs, recovered_entries
+from orderbook.raft import HardState, encode_configuration
+from orderbook.storage import Identity, SnapshotInfo
+from unit.raft.cluster import configuration
+
+MIB = 1 << 20
+
+
+@pytest.mark.parametrize(
+    ("position", "valid", "invalid"),
+    [(0, 1, 0), (1, bytes(16), bytes(15)), (2, 0, -1), (2, 2**63 - 1, 2**63), (3, 0, -1), (3, 2**63 - 1, 2**63)],
+)
+def test_each_field_at_the_front_of_a_frame_has_a_range(position, valid, invalid):
+    fields = [FrameKind.ANNOUNCE, b"", 1, 1, []]
+    fields[position] = valid
+    assert unpack_frame(pack_frame(*fields))
+    fields[position] = invalid
+    with pytest.raises(MalformedFrame, match="sender and receiver must be"):
+        unpack_frame(pack_frame(*fields))
+
+
+def test_a_field_of_the_wrong_type_is_named():
+    with pytest.raises(MalformedFrame, match="field 1 of LOG_END"):
+        unpack_frame(pack_frame(FrameKind.LOG_END, b"", 1, 2, 3, True))
+
+
+@pytest.mark.parametrize("check", [[1, 2, 3], ["1", 2], [1, "2"]], ids=str)
+def test_a_consistency_check_is_two_integers(check):
+    with pytest.raises(ValueError, match="consistency check"):
+        unpack_raft_frame(unpack_frame(pack_frame(FrameKind.RAFT, b"", 1, 2, 0, 1, check, [], 0)))
+
+
+@pytest.mark.parametrize(
+    ("position", "valid", "invalid"),
+    [
+        (1, 2**63 - 1, 2**63),
+        (2, 99, 100),
+        (4, [["a", 1]] * 99, [["a", 1]] * 100),
+        (5, [], [7]),
+        (6, [0, 0, 0], bytes(3)),
+    ],
+)
+def test_each_field_of_a_view_has_a_range(position, valid, invalid):
+    fields = ["a", 1, 3, b"", [], [], None]  # older versions send only these seven
+    fields[position] = valid
+    assert view_from_wire(fields)
+    fields[position] = invalid
+    with pytest.raises(ValueError, match="must be"):
+        view_from_wire(fields)
+
+
+def test_ten_thousand_reads_can_wait():
+    reads, ended = Reads(Mock()), []
+    for _ in range(10_001):
+        reads.add(1.0, ended.append)
+    assert [error.reason for error in ended] == ["overloaded"]
+
+
+@pytest.mark.parametrize(("memory", "shares"), [(1024, (168, 56, 28)), (128, (6, 2, 1))])
+def test_the_state_gets_shares_of_the_memory_that_the_program_leaves(memory, shares):
+    assert settings.shares(settings.Settings(member_memory=memory * MIB)) == tuple(share * MIB for share in shares)
+
+
+@pytest.mark.parametrize(("shortest", "accepted"), [(5_000, True), (5_001, False)])
+def test_the_shortest_session_timeout_may_equal_the_longest(shortest, accepted):
+    change = settings.encode_changes({"min_session_timeout_ms": shortest, "max_session_timeout_ms": 5_000})
+    assert (settings.changed(settings.Settings(), change) is not None) is accepted
+
+
+def test_only_a_later_log_end_prevents_a_recovery():
+    assert longer_logs({"equal": (2, 5), "index": (2, 6), "term": (3, 1), "stale": (1, 9)}, (2, 5)) == ["index", "term"]
+
+
+@pytest.mark.parametrize(("voters", "missing"), [([9], []), ([1, 2, 3], [(51, 4), (52, 4)])])
+def test_a_recovery_is_completed_unless_the_snapshot_contains_it(voters, missing):
+    identity = Identity("a", 9, bytes(16), encode_configuration(configuration([9])))
+    snapshot = SnapshotInfo(50, 3, encode_configuration(configuration(voters)), 40, 100)
+    assert [entry[:2] for entry in recovered_entries(b"group", identity, HardState(4), [], snapshot)] == missing
