@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import errno
 import os
+import stat
 from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
-from orderbook.storage import Disk, disk
+from orderbook.storage import DirectoryLocked, Disk, add_ancestor, disk, set_aside
 
 DSYNC = getattr(os, "RWF_DSYNC", None)
 
@@ -104,3 +106,108 @@ def test_blocks_reserved_for_root_are_not_free(monkeypatch: pytest.MonkeyPatch) 
     state = SimpleNamespace(f_bsize=4096, f_frsize=512, f_bfree=30, f_bavail=10)
     monkeypatch.setattr(os, "statvfs", lambda path: state)
     assert Disk().free_bytes("data") == 10 * 512
+
+
+def failing(number: int) -> Mock:
+    return Mock(side_effect=OSError(number, os.strerror(number)))
+
+
+@pytest.mark.skipif(DSYNC is None, reason="this kernel has no pwritev2 with RWF_DSYNC")
+@pytest.mark.parametrize("number", [errno.EIO, errno.ENOSPC])
+def test_a_failed_durable_write_is_not_repeated(calls: Calls, tmp_path: Path, number: int) -> None:
+    calls.instead["pwritev"] = failing(number)
+    with pytest.raises(OSError, match=os.strerror(number)):
+        Disk().create(f"{tmp_path}/f").write_durable(0, b"data")
+    assert len(calls.made) == 1
+
+
+@pytest.mark.parametrize("number", [errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS])
+def test_unsupported_dsync_is_tried_once(calls: Calls, tmp_path: Path, number: int) -> None:
+    calls.instead["pwritev"] = failing(number)
+    file = Disk().create(f"{tmp_path}/f")
+    for offset in (0, 4):
+        file.write_durable(offset, b"data")
+    assert calls.made[-4:] == [("pwrite", "f"), ("fdatasync", "f")] * 2
+
+
+def test_a_partial_read_is_completed(calls: Calls, tmp_path: Path) -> None:
+    (tmp_path / "f").write_bytes(b"0123456789")
+    calls.pread = lambda descriptor, length, offset: os.pread(descriptor, min(length, 3), offset)
+    assert Disk().open(f"{tmp_path}/f").read(1, 8) == b"12345678"
+
+
+def test_reserved_space_is_allocated(calls: Calls, tmp_path: Path) -> None:
+    Disk().create(f"{tmp_path}/f").reserve(4096)
+    assert calls.made == [("posix_fallocate", "f")]
+
+
+def test_a_relative_directory_is_durable_in_the_working_directory(
+    calls: Calls, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    Disk().make_directory("a")
+    assert calls.made == [("makedirs", "a"), ("fsync", "")]
+
+
+def test_other_users_cannot_read_a_file(calls: Calls) -> None:
+    calls.open = Mock()
+    Disk().create("f")
+    assert stat.filemode(calls.open.call_args.args[2]).endswith("rw-r-----")
+
+
+@pytest.mark.parametrize(
+    ("number", "inodes", "free", "reported"),
+    [(errno.ENOSPC, 9, 0, True), (errno.ENOSPC, 9, 1, False), (errno.ENOSPC, 0, 0, False), (errno.EACCES, 9, 0, False)],
+)
+def test_missing_inodes_are_reported_only_if_they_are_the_cause(
+    calls: Calls, number: int, inodes: int, free: int, reported: bool
+) -> None:
+    calls.open, calls.statvfs = failing(number), {"data": SimpleNamespace(f_files=inodes, f_favail=free)}.get
+    with pytest.raises(OSError, match="No free inodes" if reported else os.strerror(number)):
+        Disk().create("data/f")
+
+
+def test_a_file_system_without_locks_is_not_used(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(disk.fcntl, "flock", failing(errno.ENOLCK))
+    with pytest.raises(OSError, match=os.strerror(errno.ENOLCK)):
+        Disk().lock(str(tmp_path))
+
+
+def test_a_lock_names_only_its_present_holder_and_no_descriptor_stays_open(calls: Calls, tmp_path: Path) -> None:
+    calls.open, calls.close = Mock(wraps=calls.open), Mock(wraps=os.close)
+    (tmp_path / "lock").write_text("x" * 20)
+    lock = Disk().lock(str(tmp_path))
+    with pytest.raises(DirectoryLocked, match=str(os.getpid())):
+        Disk().lock(str(tmp_path))
+    assert (tmp_path / "lock").read_text() == f"{os.getpid()}\n"
+    lock.release()
+    lock.release()
+    Disk().sync_directory(str(tmp_path))
+    Disk().create(f"{tmp_path}/f").close()
+    assert calls.close.call_count == calls.open.call_count
+
+
+def test_a_released_lock_is_free_although_a_child_has_its_descriptor(calls: Calls, tmp_path: Path) -> None:
+    lock = Disk().lock(str(tmp_path))
+    with os.fdopen(os.dup(*calls._paths)):
+        lock.release()
+        Disk().lock(str(tmp_path)).release()
+
+
+def test_an_ancestor_is_durable_before_it_gets_its_name(calls: Calls, tmp_path: Path) -> None:
+    calls.NOTED = ("fdatasync", "rename", "fsync")
+    add_ancestor(Disk(), str(tmp_path), bytes(16))
+    assert calls.made == [("fdatasync", "ancestors.new"), ("rename", "ancestors.new"), ("fsync", tmp_path.name)]
+
+
+def test_each_step_of_setting_aside_is_durable_before_the_next_and_the_lock_stays(calls: Calls, tmp_path: Path) -> None:
+    calls.NOTED = ("fdatasync", "rename", "fsync")
+    (tmp_path / "log").touch()
+    set_aside(Disk(), str(tmp_path), bytes(16))
+    synced = ("fsync", tmp_path.name)
+    assert calls.made == [
+        *(("fdatasync", "aside-0001.new"), ("rename", "aside-0001.new"), synced),
+        synced,  # the new directory
+        *(("rename", "log"), ("fsync", "aside-0001"), synced),
+        *(("rename", "aside-0001.moving"), synced),
+    ]
