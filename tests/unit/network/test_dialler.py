@@ -116,3 +116,22 @@ def test_sync_with_waits_for_the_addresses_sent_on_the_live_connection(world):
     del world.linked["a"]
     world.runtime.call_soon(world.discovery.disconnected, "a")
     assert isinstance(world.sync_with("x:1", timeout=10), PeerUnreachable)
+
+
+def test_an_unreachable_peer_is_forgotten_after_ten_minutes_unless_it_is_configured(world):
+    world.find(a=["x:1"])
+    world.runtime.call_soon(world.discovery.received, "a", [("b", "x:2")])
+    world.run(599)
+    assert list(world.discovery.known()) == ["a", "b"]
+    world.run(4)
+    assert list(world.discovery.known()) == ["a"]
+
+
+@pytest.mark.parametrize(("addresses", "logged_again"), [(1024, False), (1025, True)])
+async def test_the_failures_of_up_to_1024_addresses_are_logged_once(world, caplog, addresses, logged_again):
+    for port in range(1, addresses + 1):
+        await world.discovery._attempt(f"x:{port}")
+    caplog.clear()
+    with caplog.at_level("INFO", "orderbook.network"):
+        await world.discovery._attempt("x:1")
+    assert bool(caplog.records) is logged_again
