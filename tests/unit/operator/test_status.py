@@ -443,3 +443,9 @@ def test_the_failed_template_is_read_from_the_stateful_set():
     stopped = replace(observed, objects={**observed.objects, observed.stateful_set_key: annotated})
     assert reported(stopped, Plan()).status["failedTemplate"] == "abc"
     assert reported(observed, Plan()).status["failedTemplate"] is None
+
+
+def test_a_condition_shows_the_first_eight_different_messages():
+    waits = tuple(Wait(Reason.NOT_ALLOWED, message) for message in "1123456789")
+    found = reported(converged(), Plan(waits=waits)).status["conditions"]
+    assert "1; 2; 3; 4; 5; 6; 7; 8" in [one["message"] for one in found]
