@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import time
 from collections.abc import AsyncIterator
+from contextlib import nullcontext
 from hashlib import sha256
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 import pytest_asyncio
@@ -15,6 +18,7 @@ from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.network.certificates import Issued, issue_peer, issue_server, new_authority
 from orderbook.server import credentials
 from orderbook.server.credentials import CredentialError, CredentialFiles, Credentials, CredentialWatcher, load
+from unit.groups.virtual_runtime import ImmediateRuntime
 from unit.server.members import until
 from unit.server.tokens import Minter
 
@@ -254,3 +258,43 @@ async def test_certificates_for_clients_and_peers_are_loaded_independently(secre
     finally:
         watch.close()
     assert watched.failures == []
+
+
+@pytest.mark.parametrize("changes", [2, 3])
+def test_files_that_keep_changing_are_read_three_times(
+    secret: Secret, monkeypatch: pytest.MonkeyPatch, changes: int
+) -> None:
+    content = credentials._read(secret.files)
+    monkeypatch.setattr(credentials, "_read", Mock(side_effect=[content, {}] * changes + [content] * 2))
+    with pytest.raises(CredentialError, match="keep changing") if changes == 3 else nullcontext():
+        load(secret.files)
+
+
+async def test_a_change_is_read_within_two_seconds_and_retried_every_thirty(
+    secret: Secret, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    runtime, attempts = ImmediateRuntime(), []
+    watcher = CredentialWatcher(runtime, secret.files, load(secret.files))
+
+    async def sleep(seconds: float) -> None:
+        runtime.advance(seconds)
+        if runtime.now > 70:
+            watcher.close()
+            await asyncio.sleep(0)
+
+    def reject(files: CredentialFiles) -> Credentials:
+        attempts.append(runtime.now)
+        raise CredentialError("not valid yet")
+
+    monkeypatch.setattr(credentials, "asyncio", Mock(sleep=sleep))
+    monkeypatch.setattr(credentials, "load_part", reject)
+    secret.write(tokens_json="{}")
+    watcher.start()
+    await asyncio.wait(runtime.tasks)
+    assert attempts == [2, 32, 62]
+
+
+async def test_outgoing_connections_get_a_renewed_certificate(secret: Secret, watched: Watched) -> None:
+    secret.write(**chain(peer(AUTHORITY)))
+    await until(lambda: watched.changes, "the new files to be loaded")
+    assert watched.watch.peer_client.current is watched.changes[0].peer_client

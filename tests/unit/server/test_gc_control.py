@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import gc
+import itertools
 import weakref
 from collections.abc import AsyncIterator
+from unittest.mock import Mock
 
 import pytest
 import pytest_asyncio
@@ -12,6 +14,7 @@ import pytest_asyncio
 from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.server import gc_control
 from orderbook.server.gc_control import GcControl
+from unit.groups.virtual_runtime import VirtualRuntime
 from unit.server.members import until
 
 
@@ -74,3 +77,26 @@ async def test_objects_are_frozen_even_if_as_many_are_freed_as_created(runtime: 
     assert gc.get_count()[0] < 1000
     await until(lambda: control.freezes, "the objects to be frozen")
     control.close()
+
+
+@pytest.mark.parametrize(
+    ("spent", "steps", "collections", "freezes"),
+    [
+        pytest.param(0.0002, 99, 99, 0, id="negligible times do not add up"),
+        pytest.param(0.0002, 100, 101, 0, id="a full collection after ten seconds"),
+        pytest.param(0.0002, 199, 200, 0, id="and not again for ten seconds"),
+        pytest.param(0.0003, 7, 7, 1, id="short times add up"),
+        pytest.param(0.002, 4, 4, 2, id="two milliseconds cause no pause"),
+        pytest.param(0.0021, 21, 1, 21, id="a longer time causes a pause"),
+        pytest.param(0.0021, 22, 2, 22, id="which ends after two seconds"),
+    ],
+)
+def test_the_time_of_a_collection_decides_the_next_steps(monkeypatch, spent, steps, collections, freezes) -> None:
+    monkeypatch.setattr(gc_control, "gc", Mock())
+    monkeypatch.setattr(gc_control, "time", Mock(thread_time=itertools.cycle([0.0, spent]).__next__))
+    runtime = VirtualRuntime()
+    control = GcControl(runtime)
+    runtime.advance(steps / 10 + 0.05)
+    control.close()
+    runtime.advance(1)
+    assert (control.collections, control.freezes) == (collections, freezes)

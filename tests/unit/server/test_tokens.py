@@ -10,6 +10,7 @@ from typing import Any
 
 import jwt
 import pytest
+from cryptography.hazmat.primitives.asymmetric.ed448 import Ed448PrivateKey
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from hypothesis import given
 from hypothesis import strategies as st
@@ -54,6 +55,8 @@ def test_a_token_expires_exactly() -> None:
         ({"exp": None}, Refusal.WRONG_CLAIMS),
         ({"exp": "soon"}, Refusal.WRONG_CLAIMS),
         ({"exp": True}, Refusal.WRONG_CLAIMS),
+        ({"exp": 2**53}, Refusal.WRONG_CLAIMS),
+        ({"iat": -1}, Refusal.WRONG_CLAIMS),
         ({"exp": NOW}, Refusal.EXPIRED),
         ({"nbf": NOW + 11}, Refusal.NOT_YET_VALID),
         ({"iat": NOW + 11}, Refusal.NOT_YET_VALID),
@@ -80,7 +83,7 @@ def test_the_error_contains_the_limit_of_the_subject() -> None:
     assert KEYS.verify(signed({**CLAIMS, "sub": "é" * 128}), "g", NOW).subject == "é" * 128
 
 
-@pytest.mark.parametrize("changed", [{"nbf": NOW + 9}, {"iat": NOW + 9}, {"aud": ["x", "g"]}])
+@pytest.mark.parametrize("changed", [{"nbf": NOW + 10}, {"iat": NOW + 10}, {"iat": 0}, {"aud": ["x", "g"]}])
 def test_valid_claims_are_accepted(changed: dict[str, Any]) -> None:
     assert KEYS.verify(signed({**CLAIMS, **changed}), "g", NOW).subject == "alice"
 
@@ -176,6 +179,10 @@ def row(**changed: Any) -> dict[str, Any]:
         (json.dumps({"keys": [row(x="AAAA")]}), '"x" must be an Ed25519 public key'),
         (json.dumps({"keys": [row(x=None)]}), '"x" must be an Ed25519 public key'),
         (json.dumps({"keys": [row(kid="")]}), '"kid" must have'),
+        (json.dumps({"keys": [row(kid="k" * 257)]}), '"kid" must have'),
+        (json.dumps({"keys": [row(kid=7)]}), '"kid" must have'),
+        (json.dumps({"keys": [row(use="enc")]}), '"use" must be sig'),
+        (json.dumps({"keys": [7]}), "expected an Ed25519 key"),
     ],
 )
 def test_invalid_key_sets_are_rejected(document: str, message: str) -> None:
@@ -189,3 +196,28 @@ def test_private_keys() -> None:
     for text in ("", "x", "-----BEGIN PRIVATE KEY-----\nAA\n-----END PRIVATE KEY-----\n"):
         with pytest.raises(ValueError, match="not an unencrypted private key"):
             tokens.read_private_key(text)
+
+
+def test_a_private_key_of_another_curve_is_rejected() -> None:
+    with pytest.raises(ValueError, match="not an Ed25519 key"):
+        tokens.read_private_key(tokens.private_pem(Ed448PrivateKey.generate()))
+
+
+def test_a_key_set_has_up_to_16_keys_with_ids_of_up_to_256_characters() -> None:
+    rows = [row(kid="k" * size) for size in (*range(1, 16), 256)]
+    assert len(TokenKeys.parse(json.dumps({"keys": rows})).ids) == 16
+    with pytest.raises(ValueError, match="1 to 16 keys"):
+        TokenKeys.parse(json.dumps({"keys": [*rows, row()]}))
+
+
+@pytest.mark.parametrize(("valid", "invalid"), [(1, 0.9), (3660 * 86400, 3660 * 86400 + 1)])
+def test_a_token_lives_between_a_second_and_ten_years(valid: float, invalid: float) -> None:
+    assert KEYS.verify(mint(KEY, "a", "trader", "g", valid, NOW), "g", NOW).expires == NOW + valid
+    with pytest.raises(ValueError, match="lifetime"):
+        mint(KEY, "a", "trader", "g", invalid, NOW)
+
+
+@pytest.mark.parametrize(("size", "message"), [(4096, "isn't a JWT"), (4097, "more than 4096 bytes")])
+def test_a_token_of_up_to_4096_bytes_is_parsed(size: int, message: str) -> None:
+    with pytest.raises(TokenRefused, match=message):
+        KEYS.verify("a" * size, "g", NOW)
