@@ -7,8 +7,11 @@ import sys
 import threading
 import time
 from collections.abc import Iterator, Sequence
+from unittest.mock import Mock
 
 import pytest
+
+from orderbook.server.open_telemetry import OpenTelemetryTracer
 
 pytest.importorskip("opentelemetry.sdk", reason="the extra `tracing` is not installed")
 
@@ -18,7 +21,7 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 from opentelemetry.sdk.trace.sampling import ParentBasedTraceIdRatio
 from opentelemetry.trace import SpanKind, StatusCode
 
-from orderbook.server.open_telemetry import CountingProcessor, OpenTelemetryTracer
+from orderbook.server.open_telemetry import CountingProcessor
 from orderbook.tracing import TRACEPARENT, TRACESTATE, Kind, context_of
 from unit.tracing.recorded import NOT_SAMPLED, SAMPLED, TRACE
 
@@ -127,3 +130,13 @@ def test_opentelemetry_is_not_imported_without_tracing() -> None:
         "sys.exit(any(name.split('.')[0] in ('opentelemetry', 'google', 'requests') for name in sys.modules))"
     )
     assert subprocess.run([sys.executable, "-c", program], timeout=SECONDS, check=False).returncode == 0
+
+
+@pytest.mark.parametrize(("set_by", "followed"), [(10_000_000, False), (10_000_001, True), (-10_000_001, True)])
+def test_spans_follow_the_wall_clock_if_it_is_set_by_more_than_ten_milliseconds(monkeypatch, set_by, followed) -> None:
+    clock, provider = Mock(monotonic_ns=lambda: 0, time_ns=lambda: 10**12), Mock()
+    monkeypatch.setattr("orderbook.server.open_telemetry.time", clock)
+    tracer = OpenTelemetryTracer(provider)
+    clock.time_ns = lambda: 10**12 + set_by
+    tracer.begin("order", None, 0.0)
+    assert provider.get_tracer().start_span.call_args.kwargs["start_time"] == 10**12 + set_by * followed
