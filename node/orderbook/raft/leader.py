@@ -145,7 +145,7 @@ class Leader:
         state.send(follower, append)
 
     def _send_snapshot(self, follower: int, progress: Progress) -> None:
-        progress.become_snapshot(self._state.log.offset)
+        progress.become_snapshot()
         self._state.outbox.snapshots_to_send.append(SnapshotSend(follower, self._state.log.offset))
 
     def _broadcast_heartbeat(self) -> None:

@@ -78,7 +78,6 @@ class Progress:
         "match",
         "next",
         "paused",
-        "pending_snapshot",
         "sent_commit",
         "silent_ticks",
         "state",
@@ -89,7 +88,6 @@ class Progress:
         self.next = next_index  # the next entry to send
         self.state = _PROBE
         self.paused = False  # PROBE: wait for the response to an append or heartbeat
-        self.pending_snapshot = 0
         self.inflight = inflight
         self.sent_commit = 0  # greatest commit index sent in an append
         self.acked_round = 0  # greatest heartbeat round acknowledged
@@ -141,9 +139,8 @@ class Progress:
         self._enter(_PROBE)
         self.next = self.match + 1
 
-    def become_snapshot(self, index: int) -> None:
+    def become_snapshot(self) -> None:
         self._enter(_SNAPSHOT)
-        self.pending_snapshot = index
 
     def snapshot_done(self, index: int) -> None:
         """Probe again after a snapshot transfer. ``index`` is the snapshot's index, or 0 if the transfer failed.
@@ -157,6 +154,5 @@ class Progress:
     def _enter(self, state: ProgressState) -> None:
         self.state = state
         self.paused = False
-        self.pending_snapshot = 0
         self.sent_commit = 0
         self.inflight.clear()

@@ -66,7 +66,7 @@ def test_a_probe_never_continues_before_the_last_match() -> None:
 
 def test_a_follower_that_reaches_the_log_again_needs_no_snapshot() -> None:
     progress = Progress(9, Inflight(100, 1000))
-    progress.become_snapshot(20)
+    progress.become_snapshot()
     assert not progress.may_send(30, 30)
     progress.accepted(10, 20)
     assert (progress.state, progress.match) == (ProgressState.SNAPSHOT, 10)
@@ -77,7 +77,7 @@ def test_a_follower_that_reaches_the_log_again_needs_no_snapshot() -> None:
 @pytest.mark.parametrize(("reached", "following"), [(20, 21), (0, 6)])
 def test_after_a_snapshot_the_next_response_determines_the_progress(reached: int, following: int) -> None:
     progress = replicating(5, 0)
-    progress.become_snapshot(20)
+    progress.become_snapshot()
     progress.snapshot_done(reached)
     assert (progress.state, progress.next) == (ProgressState.PROBE, following)
     assert not progress.may_send(30, 30)
