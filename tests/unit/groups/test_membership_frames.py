@@ -184,3 +184,9 @@ async def test_a_log_with_a_later_term_than_its_hard_state_is_rejected(scene, mo
     monkeypatch.setattr("orderbook.groups.membership.Store.open", Mock(return_value=store))
     with pytest.raises(ContradictoryData, match="the log has term 2"):
         await scene.enter()
+
+
+async def test_a_node_with_a_different_decoder_does_not_start(scene, monkeypatch):
+    monkeypatch.setattr("orderbook.groups.membership.check_decoder", Mock(side_effect=RuntimeError("differs")))
+    with pytest.raises(RuntimeError, match="differs"):
+        await scene.enter()

@@ -7,7 +7,7 @@ import pytest
 
 from orderbook.network.admission import NameConflict, NameOwnership, Place
 from orderbook.network.link import Link
-from orderbook.network.messages import Opening, Reason
+from orderbook.network.messages import ControlKind, MalformedMessage, Opening, Reason, pack_control
 from orderbook.network.peers import Peers
 from unit.groups.virtual_runtime import VirtualRuntime
 
@@ -23,7 +23,7 @@ def peers(runtime):
 
 
 def link_to(peers, name="b", process=b"first", dial=0):
-    link = Link(peers, Mock(remote_host="x"), "x", dial)
+    link = Link(peers, Mock(remote_host="x", local_host="y"), "x", dial)
     link.peer = peers.own_hello(1)._replace(name=name, process=process, address=f"{name}:1")
     return link
 
@@ -131,3 +131,47 @@ def test_a_conflict_is_logged_when_it_changes_and_listed_for_a_minute(runtime, p
         peers.names.report(NameConflict("b", Place("x:1", ""), Place(address, "")))
     assert [record.fields["refused"] for record in caplog.records] == ["x:2", "x:3"]
     assert [len(peers.names.conflicts()) for runtime.now in (60, 60.1)] == [1, 0]
+
+
+@pytest.mark.parametrize(("version", "settled"), [(1, True), (2, False)])
+def test_only_a_peer_of_version_1_owns_its_name_without_saying_so(peers, version, settled):
+    link = link_to(peers)
+    link.peer, link.connection.reason = link.peer._replace(newest=version), None
+    link._admit(b"")
+    assert link.settled is settled
+
+
+def test_a_connection_is_identified_by_the_nonce_of_its_dialler(peers):
+    assert [link.id == link.peer.nonce for link in (link_to(peers), link_to(peers, dial=1))] == [True, False]
+
+
+def test_a_peer_can_open_256_channels_of_unknown_groups(peers):
+    link = live(peers)
+    link._on_control(pack_control(ControlKind.CLOSE, 1))  # not open, so it is ignored
+    for number in range(1, 257):
+        link._on_control(pack_control(ControlKind.OPEN, number, b"g", b""))
+    with pytest.raises(MalformedMessage, match="too many"):
+        link._on_control(pack_control(ControlKind.OPEN, 257, b"g", b""))
+
+
+@pytest.mark.parametrize(("newer", "kind"), [(0, 99), (1, ControlKind.HELLO)])
+def test_an_unexpected_control_message_is_malformed_unless_a_newer_version_has_added_it(peers, newer, kind):
+    link = live(peers)
+    link.peer = link.peer._replace(newest=link.peer.newest + newer)
+    with pytest.raises(MalformedMessage, match="unexpected"):
+        link._on_control(pack_control(kind))
+
+
+@pytest.mark.parametrize(("groups", "count"), [([], 0), ([b"other"], 1), ([b"other", b"g"], 0)])
+def test_a_peer_that_has_only_other_groups_is_counted(peers, groups, count):
+    peers.channel(b"g", b"key")
+    link = link_to(peers)
+    link.openings = {number: Opening(number, group, b"") for number, group in enumerate(groups, 1)}
+    peers.admitted(link)
+    assert peers.counts.no_common_group == count
+
+
+@pytest.mark.parametrize(("reason", "count"), [(Reason.NAME_TAKEN, 1), (Reason.ITSELF, 0)])
+def test_a_connection_of_a_process_to_itself_is_no_conflict(peers, reason, count):
+    peers.ended(link_to(peers, "a"), reason, "")
+    assert len(peers.names.conflicts()) == count

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from orderbook.network.certificates import issue_server, new_authority
 from orderbook.network.tls import (
     PEER_NAME,
     client_listener_context,
@@ -22,6 +23,7 @@ from orderbook.tokens import TokenKeys
 from orderbook_operator import credentials, names
 from orderbook_operator.actions import CreateSecret
 from orderbook_operator.credentials import UnreadableSecret, read, read_authority
+from orderbook_operator.nodes import NodeAccessCache
 from orderbook_operator.observation import (
     LoadedCredentials,
     Member,
@@ -414,3 +416,95 @@ def test_only_the_survivor_is_expected_during_a_recovery() -> None:
     live = ObservedStatefulSet("uid", 1, "template", "eth-1", True, first=2)
     observed = Observation(0.0, group(), "image", stateful_set=live)
     assert list(credentials.loaded_by(observed)) == ["eth-2"]
+
+
+@pytest.mark.parametrize("file", ["certificate", "trust", "token_keys"])
+def test_each_stale_file_delays_only_a_rotation_of_the_groups_own_secrets(store: SecretStore, file: str) -> None:
+    def delaying(authority: ObservedSecret | None, mounted: ObservedSecret) -> tuple[str, ...]:
+        files = (names.PEER_CERTIFICATE, names.TRUST, names.TOKEN_KEYS)
+        loaded = replace(LoadedCredentials(*map(read(mounted).digest, files)), **{file: "stale"})
+        return credentials.awaited(store.group, authority, mounted, {"eth-0": loaded})
+
+    before = store.credentials
+    assert not delaying(store.authority, before)
+    store.rotate("once")
+    store.reconcile()
+    assert delaying(store.authority, before) == delaying(store.authority, store.credentials) == ("eth-0",)
+    assert not delaying(None, before)
+    assert not delaying(replace(store.authority, ours=False), before)
+    assert not delaying(store.authority, replace(before, ours=False))
+
+
+def test_keys_that_are_due_get_one_successor_while_nodes_do_not_answer(store: SecretStore) -> None:
+    store.now += (3650 - 365) * DAY
+    for authorities in (1, 2, 2):
+        store.reconcile(answering=())
+        found = read_authority(store.authority)
+        assert (len(found.authorities), len(found.token_keys)) == (authorities, 2)
+        store.now += 1
+
+
+def test_a_token_key_does_not_sign_before_it_is_published(store: SecretStore) -> None:
+    store.rotate("once")
+    for _ in range(2):
+        store.reconcile(dies_after=1)
+    assert store.refusing(credentials.admin_token(store.authority, AUDIENCE, store.now)) == []
+
+
+def test_a_second_rotation_does_not_extend_the_life_of_a_retired_key(store: SecretStore) -> None:
+    began = store.now
+    for store.now in (began, began + DAY):
+        store.rotate(str(store.now))
+        store.settle()
+    assert [key.retired for key in read_authority(store.authority).token_keys] == [began, began + DAY, None]
+
+
+def test_removing_the_annotation_starts_no_rotation(store: SecretStore) -> None:
+    store.rotate("once")
+    store.settle()
+    store.group = group()
+    assert not store.plan()
+
+
+@pytest.mark.parametrize("wrong", ["issuer", "hosts"])
+def test_a_valid_but_unsuitable_certificate_for_clients_is_replaced(store: SecretStore, wrong: str) -> None:
+    signer = (
+        new_authority("other", store.now, DAY) if wrong == "issuer" else read_authority(store.authority).newest.issued
+    )
+    hosts = ["localhost"] if wrong == "hosts" else sorted(read(store.credentials).client.hosts)
+    issued = issue_server(signer, "clients", hosts, store.now, DAY)
+    store.change(
+        CREDENTIALS, **{names.CLIENT_CERTIFICATE: issued.certificate.encode(), names.CLIENT_KEY: issued.key.encode()}
+    )
+    assert [action.name for action in store.plan()] == [CREDENTIALS]
+
+
+def test_expired_authorities_and_other_certificates_are_not_trusted(store: SecretStore) -> None:
+    data = store.credentials.data
+    expired = new_authority("other", store.now - DAY, DAY).certificate.encode()
+    store.change(CREDENTIALS, **{names.TRUST: data[names.TRUST] + expired + data[names.CLIENT_CERTIFICATE]})
+    store.reconcile(answering=())
+    assert store.credentials.data == data
+
+
+def test_a_certificate_of_a_lost_authority_is_replaced_when_it_expires_after_90_days(store: SecretStore) -> None:
+    before = store.credentials.data[names.PEER_CERTIFICATE]
+    del store.secrets[AUTHORITY]
+    for seconds, kept in ((90 * DAY - 1, True), (1, False)):
+        store.now += seconds
+        store.reconcile(answering=())
+        assert (store.credentials.data[names.PEER_CERTIFICATE] == before) is kept
+
+
+@pytest.mark.parametrize(
+    ("later", "version", "kept"), [(119, "1", True), (120, "1", False), (-1, "1", False), (1, "2", False)]
+)
+def test_the_operator_keeps_its_token_for_two_minutes_unless_the_secret_changes(
+    store: SecretStore, later: int, version: str, kept: bool
+) -> None:
+    access = NodeAccessCache()
+    first, second = (
+        access.get(store.group, replace(store.authority, resource_version=seen), store.credentials, b"", now).token
+        for seen, now in (("1", store.now), (version, store.now + later))
+    )
+    assert (first == second) is kept

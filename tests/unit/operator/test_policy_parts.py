@@ -370,7 +370,7 @@ def test_a_node_with_other_data_is_not_suggested_as_the_survivor(change):
     assert "continue with a survivor" in recovery.advice(change(without_majority()[0]))
 
 
-@pytest.mark.parametrize("name", ["eth-02", "eth-None", "other-2"])
+@pytest.mark.parametrize("name", ["data-eth-2", "eth-None", "other-2"])
 def test_a_consent_for_another_pod_is_reported_while_there_is_no_leader(name):
     observed = three(annotated(names.RECOVER, f"{name}/1@{three().identity.incarnation}"))
     assert not recovery.plan(observed)

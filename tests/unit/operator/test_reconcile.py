@@ -429,3 +429,48 @@ async def test_an_update_is_detected_by_outdated_pods_or_the_plan(
     fake.seen["pods"] = (ObservedPod("eth-0", "u", 0, "r2", "new", 0.0),)
     await after(Plan())
     assert may == [True, False, False, True]
+
+
+async def test_without_the_lease_no_event_is_written_and_no_finalizer_removed(
+    server: ApiServer, reconciler: Reconciler, fake: FakeGroup
+) -> None:
+    fake.lease = [False, False]
+    await reconciler.report_invalid(KEY, "invalid")
+    server.objects[PATH]["metadata"] |= {"finalizers": [names.FINALIZER], "deletionTimestamp": "2026-01-01T00:00:00Z"}
+    assert (await reconciler._release(server.objects[PATH])).result is ReconcileResult.WAITING
+    await reconciler.report_invalid((NAMESPACE, "deleted"), "invalid")
+    assert not events(server)
+
+
+@pytest.mark.parametrize(
+    ("outcome", "tried", "result"),
+    [(Outcome.REFUSED, 2, ReconcileResult.REFUSED), (Outcome.STALE, 1, ReconcileResult.STALE)],
+)
+async def test_only_a_refusal_of_an_independent_action_is_recorded_and_skipped(
+    server: ApiServer,
+    reconciler: Reconciler,
+    fake: FakeGroup,
+    planned: list[Plan],
+    outcome: Outcome,
+    tried: int,
+    result: ReconcileResult,
+) -> None:
+    planned.append(Plan((a.RecordMembers("eth-0"), FIRST)))
+    fake.results = [Result(outcome, "first"), Result(Outcome.BLOCKED, "second")]
+    assert ((await reconciler.full(KEY)).result, len(fake.done)) == (result, tried)
+    assert (("RecordMembersRefused", "first") in events(server)) is (outcome is Outcome.REFUSED)
+
+
+async def test_an_upgrade_waits_until_other_groups_are_observed_and_their_templates_verified(
+    server: ApiServer, reconciler: Reconciler, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    other, may = (NAMESPACE, "btc"), reconciler._upgrades.may
+    monkeypatch.setattr(reconcile, "plan", lambda *_: Plan())
+    reconciler.expect(other)
+    reconciler.expect(KEY)
+    assert not may(other)
+    reconciler.ended(KEY)
+    for verifying in (False, True, False):
+        monkeypatch.setattr(reconcile.template, "is_being_verified", lambda _, verifying=verifying: verifying)
+        await reconciler.full(KEY)
+        assert may(other) is not verifying

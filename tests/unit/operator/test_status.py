@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from orderbook.groups.identity import group_id
-from orderbook_operator import status
+from orderbook_operator import problems, status
 from orderbook_operator.actions import EvictPod
 from orderbook_operator.observation import Member, NameConflict, Observation, ObservedNode, ProcessLocation
 from orderbook_operator.plan import Plan, plan
@@ -22,6 +22,7 @@ from unit.operator.observed_groups import (
     converged,
     down,
     group,
+    leader_is,
     learner,
     member,
     metadata,
@@ -449,3 +450,46 @@ def test_a_condition_shows_the_first_eight_different_messages():
     waits = tuple(Wait(Reason.NOT_ALLOWED, message) for message in "1123456789")
     found = reported(converged(), Plan(waits=waits)).status["conditions"]
     assert "1; 2; 3; 4; 5; 6; 7; 8" in [one["message"] for one in found]
+
+
+@pytest.mark.parametrize(
+    ("fields", "found"),
+    [({}, True), ({"running": True}, False), ({"terminating": True}, False), ({"waiting": "ContainerCreating"}, False)],
+    ids=str,
+)
+def test_only_a_pod_that_waits_because_of_an_error_is_reported_as_not_starting(fields, found):
+    observed = changed(converged(), pod(1, running=False, waiting="ErrImagePull"), pod(1, **fields))
+    assert any(wait.reason is Reason.POD_NOT_STARTING for wait in problems.of_objects(observed)) is found
+
+
+@pytest.mark.parametrize("change", [observation(errors={}), claim(1, volume="pv"), claim(1, terminating=True)])
+def test_an_error_of_a_claim_is_reported_only_while_it_needs_a_volume(change):
+    observed = changed(converged(), claim(1, volume=""), observation(errors={"data-eth-1": "no capacity"}))
+    assert [wait.reason for wait in problems.of_objects(observed)] == [Reason.CLAIM_PENDING]
+    assert not problems.of_objects(change(observed))
+
+
+@pytest.mark.parametrize(
+    ("late", "changes", "starting", "lag"),
+    [
+        (0, [], True, "catching_up"),
+        (0, [member(1, caught_up=True)], True, "catching_up"),
+        (0, [leader_is(1)], True, "none"),
+        (1, [], False, "stuck"),
+        (1, [pod(1, terminating=True)], True, "stuck"),
+        (1e12, [no_pod(1)], True, "stuck"),
+        (0, [no_pod(1), observation(errors={"eth-1": "quota"})], False, "stuck"),
+    ],
+)
+def test_a_member_that_is_down_has_until_the_deadline_to_start(late, changes, starting, lag):
+    observed = changed(converged(), leader_is(0), down(1), pod(1, created=0, ready_changed=0), *changes)
+    observed = replace(observed, now=observed.resource.spec.progress_deadline.seconds + late)
+    assert problems.starting(observed) == ["eth-1"] * starting
+    assert status._members(observed, observed.group)[1].lag == lag
+
+
+def test_losing_the_quorum_is_a_warning_and_regaining_it_is_not():
+    waits = Plan(waits=(Wait(Reason.NO_LEADER, "no leader"),))
+    lost = reported(no_leader(converged()), waits)
+    assert {event.reason for event in lost.events if event.type == "Warning"} == {"NotQuorate", "Degraded"}
+    assert {event.type for event in reported(with_status(converged(), lost.status), Plan()).events} == {"Normal"}

@@ -16,6 +16,7 @@ from orderbook.raft import (
     decode_configuration,
     encode_configuration,
 )
+from orderbook.raft.log import Log
 from orderbook.raft.messages import (
     Append,
     AppendReply,
@@ -242,3 +243,73 @@ def test_the_numbers_of_a_message_have_63_bits():
     for entry in (Entry(LARGEST + 1, 1, 0, b""), Entry(1, LARGEST + 1, 0, b"")):
         with pytest.raises(ValueError, match="isn't an integer in"):
             from_wire(to_wire(append._replace(entries=(entry,))))
+
+
+def test_a_joint_configuration_is_left_when_the_leaders_own_write_commits_it():
+    raw = leader()
+    raw.propose_membership(THREE.voters[:1], [], 0)
+    confirm(raw, 2)
+    assert raw.configuration.outgoing
+    sent(raw)
+    assert not raw.configuration.outgoing
+
+
+def test_each_leader_transfer_is_repeated_for_a_full_election_timeout():
+    raw = leader()
+    for _ in range(2):
+        raw.transfer_leadership(2)
+        for _ in range(10):
+            sent(raw)
+            raw.step(2, HeartbeatReply(2, 0))
+            assert (2, TimeoutNow(2)) in sent(raw)
+            raw.tick()
+        assert not raw.transferee
+
+
+def test_a_removed_member_is_notified_once_and_no_longer_tracked():
+    raw, messages = leader(), []
+    raw.propose_membership(THREE.voters[:2], [], 0)
+    for _ in range(3):
+        messages += sent(raw)
+        confirm(raw, 2)
+        raw.propose([b"x"])
+    assert [to for to, message in messages if isinstance(message, Removed)] == [3]
+    assert [progress.id for progress in raw.progress()] == [2]
+
+
+def test_a_broken_connection_frees_the_bytes_in_flight():
+    raw = leader()
+    raw.propose([b"x"])
+    sent(raw)
+    raw.report_unreachable(2)
+    assert [progress.inflight_bytes for progress in raw.progress()] == [0, 17]
+
+
+@pytest.mark.parametrize("campaign", [RawNode.campaign, lambda raw: raw.step(2, TimeoutNow(1))])
+def test_a_candidate_fails_the_reads_for_its_former_leader(campaign):
+    raw = node(term=1)
+    raw.step(2, Heartbeat(1, 0, 0))
+    raw.read_index(7)
+    campaign(raw)
+    ready = raw.ready()
+    assert ready.reads_failed == (7,)
+    assert not any(isinstance(message, ReadIndex) for _, message in ready.messages)
+
+
+@pytest.mark.parametrize("message", [TimeoutNow(1), VoteReply(2, False)], ids=["candidate", "follower"])
+def test_a_new_term_starts_a_new_election_timeout(message):
+    raw = node(term=1)
+    for _ in range(9):
+        raw.tick()
+    raw.step(2, message)
+    raw.tick()
+    assert raw.role is not RaftRole.PRE_CANDIDATE
+
+
+def test_the_size_of_a_log_starts_again_after_a_snapshot():
+    entries = Log(0, 0, log(1, 1, 1))
+    entries.commit_to(1)
+    entries.compact(1)
+    entries.restart_after(9, 1)
+    entries.append([Entry(10, 1, 0, b"x")])
+    assert entries.bytes_after(9) == 17

@@ -180,3 +180,18 @@ def test_an_io_error_is_not_treated_as_a_full_disk():
 def test_an_exceeded_quota_is_named_although_the_disk_is_also_full():
     filesystem = Mock(**{"open.side_effect": OSError(errno.EDQUOT, "quota"), "free_bytes.return_value": 0})
     assert Ballast(filesystem, DIRECTORY, SMALL._replace(watermark_bytes=1)).restore(0) == (0, "over_quota")
+
+
+def test_a_start_removes_temporary_files_and_a_log_that_a_snapshot_has_replaced(disk):
+    member = busy(disk)
+    member.snapshot(9)
+    disk.create(f"{DIRECTORY}/ancestors.new")
+    assert "continues after the snapshot" in reopened(member).truncated
+    assert not {segment_name(1), "ancestors.new"} & set(disk.list_directory(DIRECTORY))
+
+
+def test_a_snapshot_that_is_finished_late_does_not_displace_newer_ones(disk):
+    member = Member(disk)
+    for index in (8, 9, 7):
+        member.snapshot(index)
+    assert [info.index for info in member.store.snapshots()] == [8, 9]

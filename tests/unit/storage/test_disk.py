@@ -13,7 +13,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from orderbook.storage import DirectoryLocked, Disk, add_ancestor, disk, set_aside
+from orderbook.storage import DirectoryLocked, Disk, add_ancestor, disk, previous_incarnation, set_aside
+from orderbook.storage.segment import segment_name
+from unit.storage.member import SMALL, Member, entries
 
 DSYNC = getattr(os, "RWF_DSYNC", None)
 
@@ -26,6 +28,7 @@ class Calls:
     def __init__(self) -> None:
         self.made: list[tuple[str, str]] = []
         self.instead: dict[str, Callable[..., Any]] = {}  # of the real call
+        self.opened = 0
         self._paths: dict[int, str] = {}
 
     def __getattr__(self, name: str) -> Any:
@@ -45,6 +48,7 @@ class Calls:
     def _open(self, path: str, *arguments: Any) -> int:
         descriptor = os.open(path, *arguments)
         self._paths[descriptor] = path
+        self.opened += 1
         return descriptor
 
 
@@ -174,7 +178,7 @@ def test_a_file_system_without_locks_is_not_used(tmp_path: Path, monkeypatch: py
 
 
 def test_a_lock_names_only_its_present_holder_and_no_descriptor_stays_open(calls: Calls, tmp_path: Path) -> None:
-    calls.open, calls.close = Mock(wraps=calls.open), Mock(wraps=os.close)
+    calls.close = Mock(wraps=os.close)
     (tmp_path / "lock").write_text("x" * 20)
     lock = Disk().lock(str(tmp_path))
     with pytest.raises(DirectoryLocked, match=str(os.getpid())):
@@ -184,7 +188,7 @@ def test_a_lock_names_only_its_present_holder_and_no_descriptor_stays_open(calls
     lock.release()
     Disk().sync_directory(str(tmp_path))
     Disk().create(f"{tmp_path}/f").close()
-    assert calls.close.call_count == calls.open.call_count
+    assert calls.close.call_count == calls.opened
 
 
 def test_a_released_lock_is_free_although_a_child_has_its_descriptor(calls: Calls, tmp_path: Path) -> None:
@@ -211,3 +215,57 @@ def test_each_step_of_setting_aside_is_durable_before_the_next_and_the_lock_stay
         *(("rename", "log"), ("fsync", "aside-0001"), synced),
         *(("rename", "aside-0001.moving"), synced),
     ]
+
+
+def member_in(directory: Path) -> Member:
+    return Member(Disk(), SMALL._replace(slice_bytes=SMALL.segment_bytes), directory=str(directory))
+
+
+def test_a_segment_is_durable_before_its_first_record_and_before_it_replaces_another(
+    calls: Calls, tmp_path: Path
+) -> None:
+    calls.NOTED = ("fdatasync", "rename", "fsync")
+    name, synced = segment_name(1), ("fsync", tmp_path.name)
+    member_in(tmp_path).close()
+    assert calls.made[:2] == [synced, ("fdatasync", name)]
+    (tmp_path / segment_name(2)).touch()
+    calls.NOTED += ("unlink",)
+    calls.made.clear()
+    member_in(tmp_path).close()
+    rewritten = [(call, f"{name}.new") for call in ("fdatasync", "fdatasync", "rename")]  # records, then zeros
+    assert calls.made == [("unlink", segment_name(2)), synced, *rewritten, synced]
+
+
+def test_a_removed_segment_is_freed_in_steps_after_its_removal_is_durable(calls: Calls, tmp_path: Path) -> None:
+    member = Member(Disk(), directory=str(tmp_path))
+    for index in (1, 2):
+        member.write(entries(index, index, size=3000), (1, 0, 0))  # one segment each
+        member.settle()
+        member.snapshot(index)
+    calls.NOTED = ("unlink", "fsync", "ftruncate", "close")
+    calls.made.clear()
+    member.store.compact(2)
+    member.settle()
+    assert [name for name, _ in calls.made] == ["unlink", "fsync", "close", "ftruncate", "close"]
+    assert (member.store.statistics.segments, member.store.statistics.log_bytes) == (1, SMALL.segment_bytes)
+    member.close()
+
+
+def test_a_store_closes_every_file_that_it_opens(calls: Calls, tmp_path: Path) -> None:
+    calls.close = Mock(wraps=os.close)
+    sender, receiver = member_in(tmp_path / "a"), member_in(tmp_path / "b")
+    sender.snapshot(9)
+    (info,) = sender.store.snapshots()
+    receiver.store.receive_snapshot(info, 0, sender.store.read_snapshot_file(info, 0, info.size))
+    assert list(receiver.store.read_snapshot(receiver.store.finish_receive(info))) == [b"state"]
+    receiver.store.reset_to_snapshot(info, (1, 0, 9), Mock())
+    assert receiver.store.health == "ok"
+    receiver.settle()
+    sender.close()
+    receiver.close()
+    member_in(tmp_path / "b").close()
+    for _ in range(2):
+        add_ancestor(Disk(), f"{tmp_path}/b", bytes(16))
+    set_aside(Disk(), f"{tmp_path}/b", bytes(16))
+    assert previous_incarnation(Disk(), f"{tmp_path}/b") == bytes(16)
+    assert calls.close.call_count == calls.opened

@@ -215,3 +215,14 @@ def test_an_identity_is_rejected_without_space_for_it() -> None:
     member = Member(disk, OPTIONS, identify=False)
     with pytest.raises(DiskFull):
         member.store.identify(IDENTITY)
+
+
+@pytest.mark.parametrize(("free", "retried"), [(SMALL.segment_bytes - 1, False), (SMALL.segment_bytes, True)])
+def test_a_waiting_write_is_retried_when_a_whole_segment_is_free(free: int, retried: bool) -> None:
+    disk, member = disk_with(0)
+    fill(member, 1, 80)
+    assert 80 not in member.durable
+    disk.open(OTHERS).truncate(0)
+    member.store._log._ballast.restore = lambda snapshot_bytes: (free, "ok")
+    assert look(member) == ("ok" if retried else "full")
+    assert (80 in member.durable) is retried
