@@ -269,6 +269,10 @@ class ApiClient:
         Raises ApiRejected, Unavailable and OutcomeUnknown.
         """
         request = _Request(method, path, query or {}, body, key, attempt_timeout or self._attempt_timeout)
+        return await self._send_with_retries(request, address)
+
+    async def _send_with_retries(self, request: _Request, address: str | None) -> Document:
+        """Try the nodes in turn, or only ``address``, while that is safe and ``patience`` lasts."""
         until = self._runtime.monotonic() + self.patience
         backoff = Backoff(self._runtime.random)
         node = address or self.address

@@ -97,10 +97,18 @@ def replay(
     reads = {"FILE": file, "--instruments": instruments}
     states = {"--state": path, "the temporary file of --state": temporary_of(path)}
     check_files(reads, {"--events": events, "--book": book, **states})
+    done = _run_or_exit(options, addresses)
+    make_output_optional()  # the replay is complete and must not be repeated
+    _summarize(done, as_json, to_stderr=STANDARD in (events, book))
+
+
+def _run_or_exit(options: Options, addresses: list[str]) -> Checkpoint:
+    """Run the replay. If it fails or is interrupted, print the reason and exit."""
+    path = options.checkpoint
     try:
         done = asyncio.run(_interruptible(options, addresses))
     except (InvalidLine, CheckpointError, ValueError, OSError) as error:
-        typer.echo(f"Error: {describe(error, file)}", err=True)
+        typer.echo(f"Error: {describe(error, options.file)}", err=True)
         raise typer.Exit(EXIT_USAGE) from error
     except GroupError as error:
         _explain(error, path)
@@ -112,8 +120,7 @@ def replay(
     if done is None:
         typer.echo(f"interrupted; to resume from {path}, run the same command again", err=True)
         raise typer.Exit(EXIT_INTERRUPTED)
-    make_output_optional()  # the replay is complete and must not be repeated
-    _summarize(done, as_json, to_stderr=STANDARD in (events, book))
+    return done
 
 
 async def _interruptible(options: Options, addresses: list[str]) -> Checkpoint | None:
