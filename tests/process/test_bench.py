@@ -10,7 +10,7 @@ import pytest
 from process.processes import command, json_lines
 
 
-@pytest.mark.parametrize("load", [("--commands", 5000), ("--one", "--commands", 200)])
+@pytest.mark.parametrize("load", [("batches", "--commands", 5000), ("single", "--commands", 200)])
 async def test_each_order_is_answered_and_all_nodes_agree(tmp_path: Path, load: tuple[object, ...]) -> None:
     ended = await command("bench", *load, "--directory", tmp_path, "--json")
     assert ended.code == 0, ended.err
@@ -21,10 +21,32 @@ async def test_each_order_is_answered_and_all_nodes_agree(tmp_path: Path, load: 
     assert result["cpu_us_per_order"]["leader"] > 0 and len(result["cpu_us_per_order"]["follower"]) == 2
 
 
+# The next two groups have one node, so that a stalled machine can't cause an election. Orders by HTTP are not retried.
+
+
+async def test_orders_by_http_are_counted_and_timed(tmp_path: Path) -> None:
+    load = ("--connections", 4, "--seconds", 0.2, "--nodes", 1)
+    ended = await command("bench", "http", *load, "--directory", tmp_path, "--json")
+    assert ended.code == 0, ended.err
+    result = json.loads(ended.out)
+    assert result["orders"] >= 4
+    assert 0 < result["latency_ms"]["p50"] <= result["latency_ms"]["p99"]
+
+
+async def test_subscribers_get_the_events_of_all_orders(tmp_path: Path) -> None:
+    load = ("--subscribers", 8, "--at", "leader", "--connections", 2, "--seconds", 0.2, "--nodes", 1, "--tls")
+    ended = await command("bench", "feed", *load, "--directory", tmp_path, "--json")
+    assert ended.code == 0, ended.err
+    result = json.loads(ended.out)
+    assert result["events_per_subscriber"] >= result["orders"] >= 2
+    assert result["delay_ms"]["p50"] <= result["delay_ms"]["p99"]
+    assert result["disconnected"] == 0
+
+
 async def test_a_short_soak_reports_resource_usage_and_loses_nothing(tmp_path: Path) -> None:
     samples = tmp_path / "samples.jsonl"
     ended = await command(
-        *("bench", "--soak", "--seconds", 4, "--rate", 4000, "--resting", 3000, "--batch", 50, "--snapshot-every", 40),
+        *("bench", "soak", "--seconds", 4, "--rate", 4000, "--resting", 3000, "--batch", 50, "--snapshot-every", 40),
         *("--samples", samples, "--directory", tmp_path, "--json"),
     )
     assert ended.code == 0, ended.err

@@ -1,4 +1,4 @@
-"""``orderbook bench --failover``: kill the leader repeatedly under load, and measure how long orders wait.
+"""``orderbook bench failover``: kill the leader repeatedly under load, and measure how long orders wait.
 
 In each round a client sends batches to the leader at a constant rate. The leader is killed with SIGKILL. The measured
 time ends with the first answer to a batch that was sent after the kill. The node is then started again, and the next
@@ -16,7 +16,7 @@ from typing import Any
 
 import aiohttp
 
-from orderbook.bench.nodes import define_pairs, percentiles, until_applied, until_online
+from orderbook.bench.nodes import define_pairs, leader_first, percentiles, until_applied, until_online, urls_of
 from orderbook.bench.order_flow import MIX, PAIRS, OrderFlow
 from orderbook.bench.order_ledger import OrderLedger
 from orderbook.bench.paced_load import EventReader, PacedTrader
@@ -24,7 +24,7 @@ from orderbook.bench.throughput import Trader, prepared_batches
 from orderbook.book import Side
 from orderbook.client.api import ApiClient
 from orderbook.runtime import Runtime
-from orderbook.server.local_group import LocalGroup, NodeProcess
+from orderbook.server.local_group import LocalGroup
 from orderbook.sessions.errors import GroupError
 from orderbook.streams.orders.client import BatchAnswer, OrderStream
 from orderbook.streams.websockets import WebSocketFeedSource
@@ -96,9 +96,8 @@ class FailoverBench:
 
     async def _round(self, number: int, rate: int) -> float:
         """Kill the leader once. Return the seconds until a new order was answered."""
-        leader = await self._leader()
-        others = [node for node in self._group.nodes if node is not leader]
-        addresses = [endpoints.clients for node in (leader, *others) if (endpoints := node.endpoints())]
+        nodes = await leader_first(self._http, self._group)
+        leader, addresses = nodes[0], urls_of(nodes)
         first, recovered, ended = asyncio.Event(), asyncio.Event(), asyncio.Event()
         killed_at = answered_at = 0.0
 
@@ -129,10 +128,6 @@ class FailoverBench:
         self._errors += trader.errors
         await trader.close()
         return answered_at - killed_at
-
-    async def _leader(self) -> NodeProcess:
-        name = (await until_online(self._http, self._group))[0]["leader"]
-        return next(node for node in self._group.nodes if node.name == name)
 
     async def _books_are_equal(self) -> bool:
         """Compare the book of each node with the one that results from the events of the log."""

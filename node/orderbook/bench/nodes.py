@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Any, NamedTuple, Self
 
 import aiohttp
@@ -16,6 +18,7 @@ from orderbook.server.local_group import LocalGroup, NodeProcess
 
 POLL_SECONDS = 0.02
 SCRAPE_SECONDS = 5.0
+_CLOCK_TICKS = os.sysconf("SC_CLK_TCK")
 _METRICS = {
     "process_resident_memory_bytes",
     "process_open_fds",
@@ -56,6 +59,17 @@ async def until_applied(
         await asyncio.sleep(interval)
 
 
+async def leader_first(http: aiohttp.ClientSession, group: LocalGroup) -> list[NodeProcess]:
+    """Wait until all nodes are online. Return them, beginning with the leader."""
+    leader = (await until_online(http, group))[0]["leader"]
+    return sorted(group.nodes, key=lambda node: node.name != leader)
+
+
+def urls_of(nodes: Sequence[NodeProcess]) -> list[str]:
+    """Return the client URLs of the nodes that listen."""
+    return [endpoints.clients for node in nodes if (endpoints := node.endpoints())]
+
+
 async def _status(http: aiohttp.ClientSession, node: NodeProcess) -> dict[str, Any] | None:
     endpoints = node.endpoints()
     if endpoints is None:
@@ -76,6 +90,29 @@ async def define_pairs(runtime: Runtime, http: aiohttp.ClientSession, addresses:
 
 
 # --- metrics ----------------------------------------------------------------------------------------------------------
+
+
+class NodeTimes:
+    """Measures the processor time of ``nodes`` from now until ``stop``. The first node is the leader."""
+
+    def __init__(self, nodes: Sequence[NodeProcess]) -> None:
+        self._before = {node: _cpu_seconds(node) for node in nodes}
+        self._spent: list[float] = []
+
+    def stop(self) -> None:
+        self._spent = [_cpu_seconds(node) - before for node, before in self._before.items()]
+
+    def per_order(self, orders: int, client_seconds: float) -> dict[str, Any]:
+        """Return the microseconds that each process needed for an order."""
+        client, leader, *followers = (round(seconds / orders * 1e6, 2) for seconds in (client_seconds, *self._spent))
+        return {"leader": leader, "follower": followers, "client": client}
+
+
+def _cpu_seconds(node: NodeProcess) -> float:
+    if node.process is None:
+        return 0.0
+    fields = Path(f"/proc/{node.process.pid}/stat").read_text().rsplit(")", 1)[1].split()
+    return (int(fields[11]) + int(fields[12])) / _CLOCK_TICKS
 
 
 class NodeSample(NamedTuple):

@@ -1,4 +1,4 @@
-"""``orderbook bench --soak``: trade a full book for a long time, and watch for leaks, lag and stalls.
+"""``orderbook bench soak``: trade a full book for a long time, and watch for leaks, lag and stalls.
 
 1. Fill the book with the wanted number of orders.
 2. Send orders as fast as they are answered for a few seconds, to measure the maximum rate.

@@ -1,4 +1,4 @@
-"""``orderbook bench``: send orders through a group as fast as it answers.
+"""``orderbook bench batches`` and ``single``: send orders through a group as fast as it answers.
 
 The group consists of real processes with durable logs, and the clients run on the same machine. Each client keeps a
 fixed number of batches in flight. The time runs from the encoding of the first batch until all nodes have applied
@@ -9,23 +9,20 @@ from __future__ import annotations
 
 import asyncio
 import gc
-import os
-from pathlib import Path
-from time import perf_counter
+from time import perf_counter, process_time
 from typing import Any, NamedTuple
 
 from orderbook.bench.engine import EntryContext, open_book
-from orderbook.bench.nodes import define_pairs, percentiles, until_applied, until_online
+from orderbook.bench.nodes import NodeTimes, define_pairs, leader_first, percentiles, until_applied, urls_of
 from orderbook.bench.order_flow import MIX, OrderFlow, Row
 from orderbook.book.codec import pack
 from orderbook.runtime import Runtime
-from orderbook.server.local_group import LocalGroup, NodeProcess
+from orderbook.server.local_group import LocalGroup
 from orderbook.sessions.client import SessionClient
 from orderbook.sessions.errors import GroupError
 from orderbook.streams.orders.client import BatchAnswer, OrderStream
 
 _APPLIED_POLL_SECONDS = 0.002  # part of the measured time
-_CLOCK_TICKS = os.sysconf("SC_CLK_TCK")
 
 
 class Load(NamedTuple):
@@ -82,9 +79,8 @@ class Trader:
 async def measure(runtime: Runtime, group: LocalGroup, load: Load) -> dict[str, Any]:
     """Send ``load`` through a running group. Raises RuntimeError if a batch failed."""
     async with group.http_session() as http:
-        statuses = await until_online(http, group)
-        leader = next(node for node in group.nodes if node.name == statuses[0]["leader"])
-        addresses = _addresses(group, leader)
+        nodes = await leader_first(http, group)
+        addresses = urls_of(nodes)
         traders = []
         for number in range(load.clients):
             count = max(load.commands // load.clients // load.batch, 1)
@@ -94,16 +90,16 @@ async def measure(runtime: Runtime, group: LocalGroup, load: Load) -> dict[str, 
         gc.collect()
         gc.freeze()
         gc.disable()
-        before = [_cpu_seconds(node) for node in group.nodes]
-        own_before = _own_cpu_seconds()
+        times = NodeTimes(nodes)
+        own_before = process_time()
         began = perf_counter()
         await asyncio.gather(*(trader.run() for trader in traders))
         answered = perf_counter()
         statuses = await until_applied(http, group, _APPLIED_POLL_SECONDS)
         spent = perf_counter() - began
         gc.enable()
-        cpu = {node.name: _cpu_seconds(node) - b for node, b in zip(group.nodes, before, strict=True)}
-        own = _own_cpu_seconds() - own_before
+        times.stop()
+        own = process_time() - own_before
         for trader in traders:
             await trader.stream.close()
     errors = [error for trader in traders for error in trader.errors]
@@ -114,11 +110,7 @@ async def measure(runtime: Runtime, group: LocalGroup, load: Load) -> dict[str, 
     return {
         "orders_per_second": int(commands / spent),
         "latency_ms": percentiles(latencies, (50, 99, 99.9)),
-        "cpu_us_per_order": {
-            "leader": round(cpu[leader.name] / commands * 1e6, 2),
-            "follower": [round(cpu[n.name] / commands * 1e6, 2) for n in group.nodes if n is not leader],
-            "client": round(own / commands * 1e6, 2),
-        },
+        "cpu_us_per_order": times.per_order(commands, own),
         "bytes_per_order": round(sum(trader.bytes for trader in traders) / commands, 1),
         "orders": commands,
         "applied_everywhere_after_ms": round((spent - (answered - began)) * 1000, 1),
@@ -142,21 +134,3 @@ def prepared_batches(seed: int, flows: int, count: int, batch: int) -> list[list
         flow.follow(book.apply(context, pack(rows), batch))
         batches.append(rows)
     return batches
-
-
-def _addresses(group: LocalGroup, leader: NodeProcess) -> list[str]:
-    """Return the client URLs of all nodes, beginning with the leader."""
-    nodes = [leader, *(node for node in group.nodes if node is not leader)]
-    return [endpoints.clients for node in nodes if (endpoints := node.endpoints())]
-
-
-def _cpu_seconds(node: NodeProcess) -> float:
-    if node.process is None:
-        return 0.0
-    fields = Path(f"/proc/{node.process.pid}/stat").read_text().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / _CLOCK_TICKS
-
-
-def _own_cpu_seconds() -> float:
-    times = os.times()
-    return times.user + times.system

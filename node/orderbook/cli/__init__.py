@@ -28,7 +28,7 @@ from typing import Any
 import typer
 
 from orderbook.cli.output import run_program
-from orderbook.cli.program import Command, build
+from orderbook.cli.program import Command, Subcommands, build
 
 # heading of --help -> (module, its commands)
 _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
@@ -65,8 +65,9 @@ def application(only: str | None = None) -> typer.Typer:
     return build("orderbook", "Run, use and administer a replicated limit order book.", chosen)
 
 
-def _load(module: str, name: str) -> Callable[..., Any]:
-    command: Callable[..., Any] = getattr(import_module(f"orderbook.cli.{module}"), name.replace("-", "_"))
+def _load(module: str, name: str) -> Callable[..., Any] | Subcommands:
+    loaded = import_module(f"orderbook.cli.{module}")
+    command: Callable[..., Any] | Subcommands = getattr(loaded, name.replace("-", "_"))
     if module in _CLIENTS:
         command = import_module("orderbook.cli.connection").with_credentials(command)
     return command

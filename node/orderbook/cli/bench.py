@@ -1,4 +1,4 @@
-"""``orderbook bench``: measure the speed and stability of a group on this machine."""
+"""``orderbook bench``: measure the speed and stability of a group on this machine, with a command for each workload."""
 
 from __future__ import annotations
 
@@ -6,9 +6,10 @@ import asyncio
 import json
 import tempfile
 from collections.abc import Awaitable, Callable, Mapping
+from enum import StrEnum
 from functools import partial
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated, Any, NamedTuple
 
 import typer
 import uvloop
@@ -16,121 +17,295 @@ import uvloop
 from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.bench import engine as engine_bench
 from orderbook.bench import failover as failover_bench
+from orderbook.bench import http_orders, throughput
 from orderbook.bench import soak as soak_bench
-from orderbook.bench import throughput as throughput_bench
-from orderbook.bench.order_flow import MIX
+from orderbook.bench import subscribers as feed_bench
 from orderbook.bench.soak import Soak
+from orderbook.bench.subscribers import FeedLoad
 from orderbook.bench.throughput import Load
 from orderbook.cli.output import check_files, open_text_output
+from orderbook.cli.program import Subcommands
 from orderbook.cli.tables import show_values
 from orderbook.server.local_group import LocalGroup
 
-EXPECTED_RATE = 150_000  # orders per second; converts --seconds into a number of commands
-EXPECTED_SINGLE_RATE = 1000  # the same with --one
-FAILOVER_BATCH = 500  # commands at most; small batches give a precise time of recovery
+# Orders for streams are generated in advance. These rates, in orders per second, convert --seconds into their number.
+BATCH_RATE = 150_000
+SINGLE_RATE = 25_000
+ONE_AT_A_TIME_RATE = 1000
+
+Result = dict[str, Any]
+
+Seconds = Annotated[float, typer.Option(help="Approximate duration of a load.", min=0.1, max=86_400)]
+Commands = Annotated[int | None, typer.Option(help="Number of commands, instead of --seconds.", min=1)]
+Batch = Annotated[int, typer.Option(help="Commands per batch.", min=1, max=4096)]
+Clients = Annotated[int, typer.Option(help="Number of clients, each with one connection.", min=1, max=100)]
+Connections = Annotated[int, typer.Option(help="HTTP connections, each with one order in flight.", min=1, max=500)]
+Rate = Annotated[int | None, typer.Option(help="Orders per second; by default half the maximum.", min=1)]
+Size = Annotated[int, typer.Option(help="Number of nodes.", min=1, max=7)]
+Directory = Annotated[
+    Path | None,
+    typer.Option(
+        metavar="DIR", help="Directory for the group's data; should be on a real disk.", exists=True, file_okay=False
+    ),
+]
+Tls = Annotated[bool, typer.Option("--tls", help="Use TLS for all connections.")]
+AsJson = Annotated[bool, typer.Option("--json", help="Print JSON.")]
 
 
-def bench(
-    engine: Annotated[bool, typer.Option("--engine", help="Measure only the matching engine, on one core.")] = False,
-    one: Annotated[bool, typer.Option("--one", help="Measure the latency of single orders.")] = False,
-    failover: Annotated[
-        bool, typer.Option("--failover", help="Kill the leader repeatedly, and measure how long orders wait.")
-    ] = False,
-    kills: Annotated[int, typer.Option(help="With --failover: number of kills.", min=1, max=1000)] = 20,
-    soak: Annotated[bool, typer.Option("--soak", help="Trade a full book, and watch memory, lag and stalls.")] = False,
-    resting: Annotated[int, typer.Option(help="With --soak: orders in the book.", min=1, max=10_000_000)] = 1_000_000,
-    snapshot_every: Annotated[int, typer.Option(help="With --soak: log entries between snapshots.", min=10)] = 5_000,
-    samples: Annotated[Path, typer.Option(help="With --soak: file for one sample per second.")] = Path("soak.jsonl"),
-    rate: Annotated[
-        int | None,
-        typer.Option(help="With --failover or --soak: orders per second; by default half the maximum.", min=1),
-    ] = None,
-    nodes: Annotated[int, typer.Option(help="Number of nodes.", min=1, max=7)] = 3,
-    batch: Annotated[int, typer.Option(help="Commands per batch.", min=1, max=4096)] = 1000,
-    window: Annotated[int, typer.Option(help="Batches in flight per client.", min=1, max=1000)] = 16,
-    clients: Annotated[int, typer.Option(help="Number of clients.", min=1, max=100)] = 1,
-    seconds: Annotated[float, typer.Option(help="Approximate duration.", min=0.1, max=86_400)] = 10.0,
-    commands: Annotated[int | None, typer.Option(help="Number of commands, instead of --seconds.", min=1)] = None,
-    directory: Annotated[
-        Path | None,
-        typer.Option(
-            metavar="DIR",
-            help="Directory for the group's data; should be on a real disk.",
-            exists=True,
-            file_okay=False,
-        ),
-    ] = None,
-    tls: Annotated[bool, typer.Option("--tls", help="Use TLS for all connections.")] = False,
-    as_json: Annotated[bool, typer.Option("--json", help="Print JSON.")] = False,
-) -> None:
-    """Measure the throughput, latency, failover or stability of a new group.
-
-    The default is the throughput. The nodes of the group are separate processes on this machine, and write every order
-    to disk. All data is deleted at the end.
-
-    Exit codes: 0 done, 1 an order failed, was lost or was duplicated, or the states of the nodes differ, 2 invalid
-    arguments.
-
-    Example: orderbook bench --seconds 10 --json
-
-    Example: orderbook bench --soak --seconds 1200 --json
-    """
-    typer.echo(f"mix: {MIX}", err=True)
-    if engine:
-        _print(engine_bench.measure(commands or 1_000_000, batch), as_json)
-        return
-    if failover:
-        job = partial(failover_bench.measure, kills=kills, batch=min(batch, FAILOVER_BATCH), rate=rate)
-        result = uvloop.run(_with_group(job, nodes, directory, tls=tls))
-        _print(result, as_json)
-        raise typer.Exit(0 if _is_correct(result) and result["book_equal"] else 1)
-    if soak:
-        check_files({}, {"--samples": samples})
-        environment = {"ORDERBOOK_RAFT__SNAPSHOT_EVERY": str(snapshot_every)}
-        with open_text_output(samples) as file:
-            job = partial(soak_bench.measure, soak=Soak(seconds, resting, batch, file, rate))
-            result = uvloop.run(_with_group(job, nodes, directory, environment, tls=tls))
-        _print(result, as_json)
-        raise typer.Exit(0 if _is_correct(result) else 1)
-    if one:
-        load = Load(commands or int(seconds * EXPECTED_SINGLE_RATE), 1, 1, clients)
-    else:
-        load = Load(commands or int(seconds * EXPECTED_RATE), batch, window, clients)
-    result = uvloop.run(_with_group(partial(throughput_bench.measure, load=load), nodes, directory, tls=tls))
-    _print(result, as_json)
-    if not result["state_hash_equal"]:
-        raise typer.Exit(1)
+class At(StrEnum):
+    LEADER = "leader"
+    FOLLOWER = "follower"
 
 
-async def _with_group(
-    job: Callable[[AsyncioRuntime, LocalGroup], Awaitable[dict[str, Any]]],
-    nodes: int,
-    directory: Path | None,
-    environment: Mapping[str, str] | None = None,
-    *,
-    tls: bool,
-) -> dict[str, Any]:
-    """Run ``job`` with a new group, and delete the group afterwards."""
+class Workload(NamedTuple):
+    """A measurement, and the variables that configure the nodes for it."""
 
-    def failed(error: BaseException) -> None:
-        raise error
+    measure: Callable[[AsyncioRuntime, LocalGroup], Awaitable[Result]]
+    environment: Mapping[str, str] = {}
 
-    runtime = AsyncioRuntime(failed)
-    with tempfile.TemporaryDirectory(prefix="orderbook-bench-", dir=directory or Path.cwd()) as root:
-        group = LocalGroup(runtime, Path(root), nodes, tls=tls, alone=True)
+    def run(self, nodes: int, directory: Path | None, tls: bool) -> Result:
+        """Measure a new group, and delete the group afterwards."""
+        with tempfile.TemporaryDirectory(prefix="orderbook-bench-", dir=directory or Path.cwd()) as root:
+            return {**uvloop.run(self._run(nodes, Path(root), tls)), "tls": tls}
+
+    async def _run(self, nodes: int, root: Path, tls: bool) -> Result:
+        def failed(error: BaseException) -> None:
+            raise error
+
+        runtime = AsyncioRuntime(failed)
+        group = LocalGroup(runtime, root, nodes, tls=tls, alone=True)
         try:
-            await group.start({"ORDERBOOK_KEY": "bench-key", "ORDERBOOK_LOG": "json", **(environment or {})})
-            return {**await job(runtime, group), "tls": tls}
+            await group.start({"ORDERBOOK_KEY": "bench-key", "ORDERBOOK_LOG": "json", **self.environment})
+            return await self.measure(runtime, group)
         finally:
             await asyncio.shield(group.stop())
 
 
-def _is_correct(result: dict[str, Any]) -> bool:
-    return result["state_hash_equal"] and not (result["lost"] + result["duplicated"] + result["outcome_unknown"])
+# --- commands ---------------------------------------------------------------------------------------------------------
 
 
-def _print(result: dict[str, Any], as_json: bool) -> None:
+def overview(seconds: Seconds = 8.0, directory: Directory = None, tls: Tls = False, as_json: AsJson = False) -> None:
+    """Run batches, single, http and feed with typical loads (the default).
+
+    Each load runs in a new group of three nodes, and prints one line.
+
+    Example: orderbook bench overview --json
+    """
+    workloads = {
+        "batches of 1,000, 16 in flight": _batches(1000, 16, 1, seconds),
+        "single orders, 1 client, 512 in flight": _single(512, 1, seconds),
+        "single orders, 64 clients, 8 in flight each": _single(8, 64, seconds),
+        "single orders, 64 clients, 1 in flight each": _single(1, 64, seconds),
+        "single orders, one at a time": _single(1, 1, seconds),
+        "HTTP, 64 connections": _http(64, seconds),
+        "HTTP, one at a time": _http(1, seconds),
+        "HTTP with 500 subscribers at a follower": _feed(500, At.FOLLOWER, 64, seconds),
+        "HTTP with 500 subscribers at the leader": _feed(500, At.LEADER, 64, seconds),
+    }
+    width = max(map(len, workloads))
+    for name, workload in workloads.items():
+        result = workload.run(3, directory, tls)
+        typer.echo(json.dumps({"workload": name, **result}) if as_json else f"{name:{width}} {_summary(result)}")
+        _check(result)
+
+
+def batches(
+    batch: Batch = 1000,
+    window: Annotated[int, typer.Option(help="Batches in flight per client.", min=1, max=1000)] = 16,
+    clients: Clients = 1,
+    seconds: Seconds = 10.0,
+    commands: Commands = None,
+    nodes: Size = 3,
+    directory: Directory = None,
+    tls: Tls = False,
+    as_json: AsJson = False,
+) -> None:
+    """Send batches of orders on WebSockets.
+
+    Example: orderbook bench batches --commands 1000000 --json
+    """
+    _report(_batches(batch, window, clients, seconds, commands).run(nodes, directory, tls), as_json)
+
+
+def single(
+    window: Annotated[int, typer.Option(help="Orders in flight per client.", min=1, max=1000)] = 1,
+    clients: Clients = 1,
+    seconds: Seconds = 10.0,
+    commands: Commands = None,
+    nodes: Size = 3,
+    directory: Directory = None,
+    tls: Tls = False,
+    as_json: AsJson = False,
+) -> None:
+    """Send single orders on WebSockets.
+
+    Example: orderbook bench single --clients 64 --window 8
+    """
+    _report(_single(window, clients, seconds, commands).run(nodes, directory, tls), as_json)
+
+
+def http(
+    connections: Connections = 64,
+    seconds: Seconds = 10.0,
+    nodes: Size = 3,
+    directory: Directory = None,
+    tls: Tls = False,
+    as_json: AsJson = False,
+) -> None:
+    """Send single orders with POST /v1/orders.
+
+    Example: orderbook bench http --connections 1
+    """
+    _report(_http(connections, seconds).run(nodes, directory, tls), as_json)
+
+
+def feed(
+    subscribers: Annotated[int, typer.Option(help="Number of subscribers.", min=1, max=10_000)] = 500,
+    at: Annotated[At, typer.Option(help="The node that serves the subscribers.")] = At.FOLLOWER,
+    connections: Connections = 64,
+    seconds: Seconds = 10.0,
+    nodes: Size = 3,
+    directory: Directory = None,
+    tls: Tls = False,
+    as_json: AsJson = False,
+) -> None:
+    """Measure how late many subscribers get events, and how much they slow down orders.
+
+    Orders are sent by HTTP as fast as they are answered, first without and then with the subscribers. The delay is that
+    of the slowest of four sampled subscribers.
+
+    Example: orderbook bench feed --subscribers 500 --at leader
+    """
+    if at is At.FOLLOWER and nodes == 1:
+        raise typer.BadParameter("a group of one node has no follower; use --at leader")
+    _report(_feed(subscribers, at, connections, seconds).run(nodes, directory, tls), as_json)
+
+
+def engine(
+    commands: Annotated[int, typer.Option(help="Number of commands.", min=1)] = 1_000_000,
+    batch: Batch = 1000,
+    as_json: AsJson = False,
+) -> None:
+    """Measure only the matching engine, on one core.
+
+    Example: orderbook bench engine --json
+    """
+    _print(engine_bench.measure(commands, batch), as_json)
+
+
+def failover(
+    kills: Annotated[int, typer.Option(help="Number of kills.", min=1, max=1000)] = 20,
+    rate: Rate = None,
+    batch: Batch = 500,
+    nodes: Size = 3,
+    directory: Directory = None,
+    tls: Tls = False,
+    as_json: AsJson = False,
+) -> None:
+    """Kill the leader repeatedly, and measure how long orders wait.
+
+    Smaller batches give a more precise time.
+
+    Example: orderbook bench failover --kills 100
+    """
+    workload = Workload(partial(failover_bench.measure, kills=kills, batch=batch, rate=rate))
+    _report(workload.run(nodes, directory, tls), as_json)
+
+
+def soak(
+    seconds: Seconds = 10.0,
+    resting: Annotated[int, typer.Option(help="Orders in the book.", min=1, max=10_000_000)] = 1_000_000,
+    snapshot_every: Annotated[int, typer.Option(help="Log entries between snapshots.", min=10)] = 5_000,
+    samples: Annotated[Path, typer.Option(help="File for one sample per second.")] = Path("soak.jsonl"),
+    rate: Rate = None,
+    batch: Batch = 1000,
+    nodes: Size = 3,
+    directory: Directory = None,
+    tls: Tls = False,
+    as_json: AsJson = False,
+) -> None:
+    """Trade a full book, and watch memory, lag and stalls.
+
+    To check a group that is already running, use orderbook soak.
+
+    Example: orderbook bench soak --seconds 1200 --json
+    """
+    check_files({}, {"--samples": samples})
+    with open_text_output(samples) as file:
+        measure = partial(soak_bench.measure, soak=Soak(seconds, resting, batch, file, rate))
+        result = Workload(measure, {"ORDERBOOK_RAFT__SNAPSHOT_EVERY": str(snapshot_every)}).run(nodes, directory, tls)
+    _report(result, as_json)
+
+
+bench = Subcommands(
+    """Measure the throughput, latency, failover or stability of a new group.
+
+    The nodes of the group are separate processes on this machine, and write every order to disk. All data is deleted at
+    the end. Without a command, this runs the overview, which takes about two minutes.
+
+    Exit codes: 0 done, 1 an order failed, was lost or was duplicated, or the states of the nodes differ, 2 invalid
+    arguments.
+
+    Example: orderbook bench
+
+    Example: orderbook bench single --window 512 --json
+    """,
+    (overview, batches, single, http, feed, engine, failover, soak),
+)
+
+
+# --- workloads --------------------------------------------------------------------------------------------------------
+
+
+def _batches(batch: int, window: int, clients: int, seconds: float, commands: int | None = None) -> Workload:
+    load = Load(commands or int(seconds * BATCH_RATE), batch, window, clients)
+    return Workload(partial(throughput.measure, load=load))
+
+
+def _single(window: int, clients: int, seconds: float, commands: int | None = None) -> Workload:
+    rate = min(ONE_AT_A_TIME_RATE * window * clients, SINGLE_RATE)
+    return Workload(partial(throughput.measure, load=Load(commands or int(seconds * rate), 1, window, clients)))
+
+
+def _http(connections: int, seconds: float) -> Workload:
+    return Workload(partial(http_orders.measure, connections=connections, seconds=seconds))
+
+
+def _feed(subscribers: int, at: At, connections: int, seconds: float) -> Workload:
+    load = FeedLoad(subscribers, at is At.LEADER, connections, seconds)
+    return Workload(partial(feed_bench.measure, load=load), load.environment())
+
+
+# --- results ----------------------------------------------------------------------------------------------------------
+
+
+def _summary(result: Result) -> str:
+    rate, latency = result["orders_per_second"], result["latency_ms"]
+    line = f"{rate:9,} orders/s  p50 {latency['p50']:6.2f} ms  p99 {latency['p99']:6.2f} ms"
+    if "delay_ms" not in result:
+        return f"{line}  leader {result['cpu_us_per_order']['leader']:.1f} µs/order"
+    share = 100 * rate / max(1, result["orders_per_second_without_subscribers"])
+    delay = f"events {result['delay_ms']['p99']:.0f} ms late (p99)" if result["delay_ms"] else "no events"
+    return f"{line}  {share:.0f} % of the rate without them, {delay}, {result['disconnected']} disconnected"
+
+
+def _report(result: Result, as_json: bool) -> None:
+    _print(result, as_json)
+    _check(result)
+
+
+def _check(result: Result) -> None:
+    """Exit with code 1 if the group has made an error. Only some workloads follow each order."""
+    problems = [f"{name}: {result[name]}" for name in ("lost", "duplicated", "outcome_unknown") if result.get(name)]
+    if not (result["state_hash_equal"] and result.get("book_equal", True)):
+        problems.append("the states of the nodes differ")
+    if problems:
+        typer.echo(f"Error: {'; '.join(problems)}", err=True)
+        raise typer.Exit(1)
+
+
+def _print(result: Result, as_json: bool) -> None:
     if as_json:
         typer.echo(json.dumps(result))
-        return
-    show_values(result)
+    else:
+        show_values(result)

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import inspect
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Annotated, Any, NamedTuple, get_args, get_origin
@@ -27,12 +27,19 @@ WIDTH = 100  # of help texts, at most
 _PLACEHOLDERS = {int: "N", float: "SECONDS", Path: "FILE", str: "TEXT"}
 
 
+class Subcommands(NamedTuple):
+    """A command that consists of further ones, named after their functions. The first one is the default."""
+
+    help: str
+    functions: Sequence[Callable[..., Any]]
+
+
 class Command(NamedTuple):
     """``heading`` is the part of the program's help that lists the command."""
 
     heading: str
     name: str
-    load: Callable[[], Callable[..., Any]]
+    load: Callable[[], Callable[..., Any] | Subcommands]
 
 
 def build(program: str, help: str, commands: Iterable[Command], **options: Any) -> typer.Typer:
@@ -49,14 +56,27 @@ def build(program: str, help: str, commands: Iterable[Command], **options: Any) 
     )
     app.callback()(lambda: None)  # a program with a single command would otherwise have no command names
     for command in commands:
-        function = with_strict_values(command.load())
-        app.command(command.name, cls=_Command, help=_help_of(function), rich_help_panel=command.heading)(function)
+        loaded = command.load()
+        if isinstance(loaded, Subcommands):
+            group = typer.Typer(
+                cls=_WithDefault, help=_help_text(loaded.help), subcommand_metavar="[COMMAND] [ARGS]..."
+            )
+            for function in loaded.functions:
+                _add(group, function.__name__, function, None)
+            app.add_typer(group, name=command.name, rich_help_panel=command.heading)
+        else:
+            _add(app, command.name, loaded, command.heading)
     return app
 
 
-def _help_of(function: Callable[..., Any]) -> str:
-    """Return the docstring. The character ``\\b`` keeps typer from wrapping an example, so that it can be copied."""
-    return re.sub(r"^Example:", "\b\nExample:", inspect.getdoc(function) or "", flags=re.MULTILINE)
+def _add(app: typer.Typer, name: str, function: Callable[..., Any], heading: str | None) -> None:
+    help = _help_text(function.__doc__ or "")
+    app.command(name, cls=_Command, help=help, rich_help_panel=heading)(with_strict_values(function))
+
+
+def _help_text(docstring: str) -> str:
+    """Format a docstring. The character ``\\b`` keeps typer from wrapping an example, so that it can be copied."""
+    return re.sub(r"^Example:", "\b\nExample:", inspect.cleandoc(docstring), flags=re.MULTILINE)
 
 
 class _Program(TyperGroup):
@@ -71,6 +91,16 @@ class _Program(TyperGroup):
         for heading, rows in sections.items():
             with formatter.section(heading):
                 formatter.write_dl(rows)
+
+
+class _WithDefault(_Program):
+    """Runs its first command if the arguments name none."""
+
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        is_unnamed = not args or (args[0].startswith("-") and args[0] not in ctx.help_option_names)
+        if is_unnamed and not ctx.resilient_parsing:  # shell completion must still offer the commands
+            args = [next(iter(self.commands)), *args]
+        return super().parse_args(ctx, args)
 
 
 class _Command(TyperCommand):

@@ -1,4 +1,4 @@
-"""``orderbook bench --engine`` and its order flow."""
+"""``orderbook bench engine`` and its order flow."""
 
 import json
 
@@ -8,7 +8,7 @@ from unit.cli.run import run
 
 
 def test_the_engine_bench_prints_the_mix_and_json() -> None:
-    result = run("bench", "--engine", "--commands", "3000", "--json")
+    result = run("bench", "engine", "--commands", "3000", "--json")
     assert result.exit_code == 0, result.output
     figures = json.loads(result.stdout.splitlines()[-1])
     assert figures["commands"] == 3000

@@ -1,4 +1,4 @@
-"""The order flow of ``orderbook bench --soak``."""
+"""The order flow of ``orderbook bench soak``."""
 
 from __future__ import annotations
 

@@ -27,6 +27,12 @@ def test_help_has_an_example_that_calls_this_command(name: str) -> None:
     assert re.search(rf"Example: (ORDERBOOK_KEY=\S+ )?orderbook {name}", text)
 
 
+@pytest.mark.parametrize("name", ["overview", "batches", "single", "http", "feed", "engine", "failover", "soak"])
+def test_each_benchmark_is_listed_and_has_an_example(name: str) -> None:
+    assert f"\n  {name} " in run("bench", "--help").output
+    assert f"Example: orderbook bench {name}" in run("bench", name, "--help").output
+
+
 def test_an_example_stays_on_one_line() -> None:
     example = "orderbook recover node-2/8123 --last-term 7 --last-index 5012 --node http://127.0.0.1:8444"
     assert f"  Example: {example}\n" in run("recover", "--help").output
@@ -67,6 +73,11 @@ def test_an_unknown_option_is_an_error(name: str) -> None:
         ("demo", "--auth", "tokens"),
         ("pairs", "--node", "ftp://x"),
         ("bench", "--directory", "no/such/directory"),
+        ("bench", "no-such-workload"),
+        ("bench", "--json", "engine"),
+        ("bench", "engine", "--kills", "1"),
+        ("bench", "single", "--window", "1_0"),
+        ("bench", "feed", "--nodes", "1"),
     ],
 )
 def test_invalid_arguments_have_exit_code_2(arguments: tuple[object, ...]) -> None:
