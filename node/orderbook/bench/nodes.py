@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import Sequence
-from pathlib import Path
+from time import clock_gettime
 from typing import Any, NamedTuple, Self
 
 import aiohttp
@@ -18,7 +17,7 @@ from orderbook.server.local_group import LocalGroup, NodeProcess
 
 POLL_SECONDS = 0.02
 SCRAPE_SECONDS = 5.0
-_CLOCK_TICKS = os.sysconf("SC_CLK_TCK")
+_CPUCLOCK_SCHED = 2
 _METRICS = {
     "process_resident_memory_bytes",
     "process_open_fds",
@@ -109,10 +108,10 @@ class NodeTimes:
 
 
 def _cpu_seconds(node: NodeProcess) -> float:
+    """Return the processor time of all threads. /proc counts it in steps of 10 ms, too coarse for a short load."""
     if node.process is None:
         return 0.0
-    fields = Path(f"/proc/{node.process.pid}/stat").read_text().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / _CLOCK_TICKS
+    return clock_gettime(~node.process.pid << 3 | _CPUCLOCK_SCHED)  # as clock_getcpuclockid(3) on Linux
 
 
 class NodeSample(NamedTuple):
