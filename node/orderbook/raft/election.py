@@ -122,8 +122,7 @@ class Election:
             state.send(sender, state.removed_message())
 
     def _may_support(self, request: PreVote | Vote) -> bool:
-        state = self._state
-        return not state.abstains and state.log.is_up_to_date(request.last_index, request.last_term)
+        return self._state.log.is_up_to_date(request.last_index, request.last_term)
 
     def _result(self) -> VoteResult:
         return self._state.active.quorum.vote_result(self._votes)

@@ -151,15 +151,6 @@ class RawNode:
         if self._roles.leader:
             self._roles.become_follower(self._state.term, 0)
 
-    def abstain(self, abstains: bool) -> None:
-        """While ``abstains`` is true, only follow: don't vote, campaign or lead.
-
-        The caller sets it when the state of this node can't be trusted.
-        """
-        self._state.abstains = abstains
-        if abstains:
-            self.step_down()
-
     # Reports
 
     def persisted(self, index: int, term: int) -> None:

@@ -53,7 +53,6 @@ class State:
         self.outbox = Outbox()
         self.was_member = configurations.ever_had(self.id)
         self.removal_reported = False
-        self.abstains = False
         self.elapsed = 0
         self.timeout = 0
         self.reset_timer()
@@ -62,11 +61,11 @@ class State:
     def promotable(self) -> bool:
         """Whether this node may campaign.
 
-        It must be a voter with a complete log, not be removed and not abstain. A change that removes its vote counts
+        It must be a voter with a complete log, and must not be removed. A change that removes its vote counts
         only when it is committed. Until then the group may need this node's log to elect a leader. If elected, it
         commits the change without counting itself toward the quorum (dissertation, section 4.2.2).
         """
-        if self.abstains or self.removal_reported or self.durability.snapshot:
+        if self.removal_reported or self.durability.snapshot:
             return False
         active = self.active
         undecided = active.index > self.log.commit and self.id in self.configurations.before.voters

@@ -450,14 +450,13 @@ def test_4_2_3_the_loss_of_a_leader_never_extends_the_election_timeout() -> None
     assert ticks_until_campaign(raw) == 1
 
 
-@pytest.mark.parametrize("what", ["knows no leader", "abstains", "is a learner", "leads"])
+@pytest.mark.parametrize("what", ["knows no leader", "is a learner", "leads"])
 def test_4_2_3_the_loss_of_a_leader_affects_only_voters_that_follow_it(what: str) -> None:
     raw = node(voters=configuration([2, 3], [1]) if what == "is a learner" else THREE)
     if what == "leads":
         elect(raw)
     elif what != "knows no leader":
         raw.step(2, Heartbeat(1, 0, 0))
-    raw.abstain(what == "abstains")
     sent(raw)
     raw.report_leader_lost()
     if what == "knows no leader":

@@ -110,10 +110,6 @@ class Script:
         self.cluster[int(node)].step_down()
         self.cluster.look(int(node))
 
-    def do_abstain(self, node: str) -> None:
-        self.cluster[int(node)].abstain(True)
-        self.cluster.look(int(node))
-
     def do_work(self, nodes: str) -> None:
         """Process one Ready of each node. Its writes stay pending."""
         for node in _ids(nodes):
