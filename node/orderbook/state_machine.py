@@ -22,7 +22,10 @@ Event = tuple[Any, ...]
 
 
 class ApplyContext:
-    """The position, time and principal of a batch. The object is reused for every entry, so don't store it."""
+    """The position, time and principal of a batch. The object is reused, so don't store it.
+
+    Several batches can share an entry. They have the same ``index`` and the same times.
+    """
 
     __slots__ = ("elapsed_ms", "index", "machine_bytes", "machine_version", "now_ms", "principal", "role", "session")
 

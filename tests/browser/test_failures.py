@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -125,10 +124,8 @@ async def test_the_page_catches_up_after_a_disconnection(tmp_path: Path, monkeyp
 
         proxy.block()
         await has_text(page, "#state", "Disconnected")
-        for start in range(0, RETAINED + 100, 50):  # one entry per order, more than the node retains
-            await asyncio.gather(
-                *(exchange.place(pair, "bid", 1000 + number, 10) for number in range(start, start + 50))
-            )
+        for number in range(RETAINED + 100):  # one at a time, so that each order has its own entry
+            await exchange.place(pair, "bid", 1000 + number, 10)
         await exchange.place(pair, "ask", 3000, 950)
         proxy.unblock()
         await exchange.shows_the_book(page, pair)

@@ -24,12 +24,13 @@ from orderbook.server.api import order_stream_json
 from orderbook.server.api.order_stream_json import MalformedText
 from orderbook.sessions.envelope import (
     EntryType,
-    Header,
     MalformedEnvelope,
+    Proposal,
+    Request,
     UnknownFormat,
     decode_entry,
-    encode_request,
-    stamp,
+    decode_proposal,
+    encode_proposal,
 )
 from orderbook.streams.feeds import frames as feed_frames
 from orderbook.streams.feeds.frames import FeedFrameKind, MalformedFeedFrame, pack_feed_frame
@@ -43,14 +44,17 @@ from orderbook.streams.topics.frames import (
     TopicFrameKind,
     pack_topic_frame,
 )
+from unit.groups.log_writer import entry_of
 
 INCARNATION = bytes(range(16))
 MEMBERS = tuple(Member(f"node-{number}", number) for number in (1, 2, 3))
 CONFIGURATION = Configuration(MEMBERS, (), ())
 CODEC = MessageCodec(Order)
 ORDER = Order(1, "ETH/USDC", Side.BID, 300, 5, "bob")
-HEADER = Header(7, 9, 3, 1, 1, 0, "alice", 2, {"traceparent": "00-1-2-01"})
-ENTRY = stamp(encode_request(EntryType.COMMANDS, HEADER, msgpack.packb([PlaceOrder(ORDER).encoded()])), 1_000_000)
+REQUEST = Request(EntryType.COMMANDS, msgpack.packb([PlaceOrder(ORDER).encoded()]), 1, 3, 1)
+TRACED = Proposal([REQUEST], "alice", 2, 7, 9, {"traceparent": "00-1-2-01"})
+JOINED = Proposal([REQUEST, REQUEST], "bob", 2, 7, 10)
+ENTRY = entry_of(TRACED, stamp_ms=1_000_000)
 
 
 class Decoder(NamedTuple):
@@ -106,7 +110,7 @@ DECODERS = {
             raft_frame(Vote(4, 1, 3, True), Heartbeat(4, 1, 7)),
             raft_frame(InstallSnapshot(4, SnapshotMeta(9, 3, CONFIGURATION, 1))),
             pack_frame(FrameKind.ANNOUNCE, b"", 1, 0, View(MEMBERS[0], 3, INCARNATION, MEMBERS, MEMBERS[1:]).to_wire()),
-            pack_frame(FrameKind.PROPOSE, INCARNATION, 1, 2, [ENTRY[17:]]),
+            pack_frame(FrameKind.PROPOSE, INCARNATION, 1, 2, [encode_proposal(TRACED)]),
             pack_frame(FrameKind.PROPOSED, INCARNATION, 1, 2, [[1, 2, 3], [2, "not_leader"]]),
             pack_frame(FrameKind.SNAPSHOT_CHUNK, INCARNATION, 1, 2, [9, 3, encode(CONFIGURATION), 1, 99], 0, b"chunk"),
             pack_frame(FrameKind.SNAPSHOT_PROGRESS, INCARNATION, 1, 2, 9, 5, None),
@@ -165,13 +169,14 @@ DECODERS = {
         ],
     ),
     "replies": Decoder(
-        order_frames.unpack_reply,
+        order_frames.unpack_replies,
         (ValueError,),
         [
             order_frames.pack(ReplyKind.OPENED, 1, 3, 10_000),
             order_frames.pack(ReplyKind.ANSWER, 2, 9, 0, [PLACED]),
             order_frames.pack(ReplyKind.REJECTED, 3, 2, 7),
             order_frames.pack(ReplyKind.UNAVAILABLE, 4, "not_leader"),
+            order_frames.pack(ReplyKind.SEVERAL, 0, [[ReplyKind.DONE, 5], [ReplyKind.ANSWER, 6, 9, 1, [PLACED]]]),
         ],
     ),
     "json requests": Decoder(
@@ -186,7 +191,12 @@ DECODERS = {
         ],
     ),
     "envelopes": Decoder(
-        decode_entry, (MalformedEnvelope, UnknownFormat), [ENTRY, stamp(encode_request(EntryType.TICK, HEADER), 5)]
+        decode_entry,
+        (MalformedEnvelope, UnknownFormat),
+        [ENTRY, entry_of(JOINED, JOINED), entry_of(Proposal([Request(EntryType.TICK)], "", 3))],
+    ),
+    "proposals": Decoder(
+        decode_proposal, (MalformedEnvelope, UnknownFormat), [*map(encode_proposal, (TRACED, JOINED))]
     ),
     "configurations": Decoder(
         decode, (ValueError,), [encode(CONFIGURATION), encode(Configuration(MEMBERS[:2], MEMBERS[:1], MEMBERS[2:]))]

@@ -15,9 +15,16 @@ from orderbook.book.machine import OrderBook
 from orderbook.groups.settings import Settings, changed
 from orderbook.groups.state import ReplicatedState
 from orderbook.roles import Role
-from orderbook.sessions.envelope import EntryType, MalformedEnvelope, UnknownFormat, decode_entry
+from orderbook.sessions.envelope import (
+    EntryType,
+    MalformedEnvelope,
+    Proposal,
+    Request,
+    UnknownFormat,
+    decode_entry,
+)
 from unit.book.invariants import check_structure
-from unit.groups.log_writer import LogWriter
+from unit.groups.log_writer import LogWriter, apply_entry
 
 PAIR = "ETH/USDC"
 
@@ -29,6 +36,8 @@ def prepared_log() -> LogWriter:
     log.write(EntryType.PLAIN_COMMANDS, OrderBook().encode([DefinePair(PairSpec(PAIR))]), commands=1)
     log.open()
     log.write(EntryType.PLAIN_COMMANDS, body_of(1, 2, 3), commands=3)
+    requests = [Request(EntryType.PLAIN_COMMANDS, body_of(id), 1) for id in (4, 5, 6)]
+    log.joined(Proposal(requests[:2], "alice", Role.TRADER), Proposal(requests[2:], "root", Role.ADMIN))
     return log
 
 
@@ -74,7 +83,7 @@ def test_mutated_entries_have_the_same_result_on_every_replica(data: st.DataObje
     results: list[Any] = []
     for state in log.states:
         try:
-            results.append(state.apply(log.index + 1, entry))
+            results.append(apply_entry(state, log.index + 1, entry))
         except (MalformedEnvelope, UnknownFormat) as error:
             results.append((type(error), str(error)))
             assert state.state_hash == before

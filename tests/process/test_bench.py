@@ -46,7 +46,8 @@ async def test_subscribers_get_the_events_of_all_orders(tmp_path: Path) -> None:
 async def test_a_short_soak_reports_resource_usage_and_loses_nothing(tmp_path: Path) -> None:
     samples = tmp_path / "samples.jsonl"
     ended = await command(
-        *("bench", "soak", "--seconds", 4, "--rate", 4000, "--resting", 3000, "--batch", 50, "--snapshot-every", 40),
+        *("bench", "soak", "--seconds", 4, "--rate", 4000, "--resting", 3000),
+        *("--batch", 200, "--snapshot-every", 10),  # smaller batches could share their entries
         *("--samples", samples, "--directory", tmp_path, "--json"),
     )
     assert ended.code == 0, ended.err

@@ -73,9 +73,7 @@ def operations_by_pair(history: History) -> dict[str, list[Operation]]:
 
 def check_log(history: History) -> None:
     """Compare the history with the log. Raises HistoryBroken."""
-    log = _log(history)
-    places = _places(history, log)
-    _check_matching(history, log, places)
+    _check_matching(history, _executed(history, _log(history)))
     _check_real_time(history)
 
 
@@ -106,63 +104,62 @@ def _log(history: History) -> Log:
     return logs[0]
 
 
-def _places(history: History, log: Log) -> dict[int, Write]:
-    """Map each log index to the write that produced its entry.
+def _executed(history: History, log: Log) -> list[Write]:
+    """Return the writes in the order of the log, each with its index and events. Several can share an entry."""
+    answered: dict[tuple[int, int], Write] = {}
+    for write in history.writes:
+        if write.answered:
+            place = (write.index, write.events[0]["sequence"][1] if write.events else -1)
+            if answered.setdefault(place, write) is not write:
+                raise HistoryBroken(f"{write} and {answered[place]} have the same place in the log")
+    unknown = [write for write in history.writes if write.outcome == "outcome_unknown"]
+    executed = []
+    for index in sorted(log):
+        rest = log[index]
+        while rest:
+            write = answered.pop((index, rest[0]["sequence"][1]), None) or _take_unknown(unknown, index, rest)
+            if rest[: len(write.events)] != list(write.events):
+                raise HistoryBroken(f"{write} was answered {write.events}; the log has {rest}")
+            executed.append(write)
+            rest = rest[len(write.events) :]
+    if answered:
+        raise HistoryBroken(f"{answered[min(answered)]} was answered, but is missing from the log")
+    return executed
+
+
+def _take_unknown(unknown: list[Write], index: int, events: list[Document]) -> Write:
+    """Remove the write that produced the first of these events, and return it with its index and events.
 
     A write with an unknown outcome is identified by its order ids, which its client never uses again.
     """
-    places: dict[int, Write] = {}
-    for write in history.writes:
-        if not write.answered:
-            continue
-        if write.index in places:
-            raise HistoryBroken(f"{write} and {places[write.index]} have the same log index")
-        if write.index not in log:
-            raise HistoryBroken(f"{write} was answered, but is missing from the log")
-        if log[write.index] != list(write.events):
-            raise HistoryBroken(f"{write} was answered {write.events}; the log has {log[write.index]}")
-        places[write.index] = write
-    unknown = [write for write in history.writes if write.outcome == "outcome_unknown"]
-    for index in sorted(log.keys() - places.keys()):
-        found = [write for write in unknown if _orders_of(write) == _orders_in(log[index])]
-        if not found:
-            raise HistoryBroken(f"entry {index} matches no write that may have been executed: {log[index]}")
-        places[index] = found[0]
-        unknown.remove(found[0])
-    return places
+    starts = [place for place, event in enumerate(events) if _starts_a_command(event)]
+    for write in unknown:
+        count = len(write.rows)
+        if [row[1] for row in write.rows] == [events[place]["order_id"] for place in starts[:count]]:
+            unknown.remove(write)
+            return write._replace(index=index, events=tuple(events[: [*starts, len(events)][count]]))
+    raise HistoryBroken(f"entry {index} matches no write that may have been executed: {events}")
 
 
-def _orders_of(write: Write) -> list[int]:
-    return [row[1] for row in write.rows]
+def _starts_a_command(event: Document) -> bool:
+    """A cancellation that was not requested, such as that of an IOC remainder, belongs to the preceding command."""
+    is_requested = event["event"] == "cancelled" and event["reason"] == "requested"
+    return is_requested or event["event"] in ("accepted", "rejected", "amended")
 
 
-def _orders_in(entry: list[Document]) -> list[int]:
-    """Return the order id of each command in the entry.
-
-    The first event of a command names its order. A cancellation that was not requested, such as that of an IOC
-    remainder, belongs to the preceding command.
-    """
-    found: list[int] = []
-    for event in entry:
-        own = event["event"] == "cancelled" and event["reason"] == "requested"
-        if own or event["event"] in ("accepted", "rejected", "amended"):
-            found.append(event["order_id"])
-    return found
-
-
-def _check_matching(history: History, log: Log, places: Mapping[int, Write]) -> None:
-    """Replay the log in the naive matcher, and compare the events of each entry and the result of each read."""
+def _check_matching(history: History, executed: list[Write]) -> None:
+    """Replay the log in the naive matcher, and compare the events of each write and the result of each read."""
     books: dict[str, NaiveBook] = {}
     reads = sorted(history.reads, key=lambda read: read.index)
     seen = 0
-    for index, write in sorted(places.items()):
-        while seen < len(reads) and reads[seen].index < index:
+    for write in executed:
+        while seen < len(reads) and reads[seen].index < write.index:
             _check_read(reads[seen], books)
             seen += 1
         book = books.setdefault(write.pair, NaiveBook())
         expected = tuple(line for row in write.rows for line in book.run(row, 0))
-        if words(log[index]) != expected:
-            raise HistoryBroken(f"{write} produced {words(log[index])} at {index}; expected {expected}")
+        if words(write.events) != expected:
+            raise HistoryBroken(f"{write} produced {words(write.events)}; expected {expected}")
     for read in reads[seen:]:
         if read.index > history.index:
             raise HistoryBroken(f"{read} is beyond the final index {history.index}")

@@ -16,8 +16,8 @@ from linearizability.checker import NotLinearizable
 from process.processes import Running, running_group
 from recorded import recorder
 from recorded.corruptions import BY_CLIENTS, OF_THE_LOG
-from recorded.history import History, Unfinished, parse
-from recorded.oracles import HistoryBroken, check, check_black_box, check_log
+from recorded.history import History, Unfinished, Write, parse
+from recorded.oracles import HistoryBroken, _executed, check, check_black_box, check_log
 
 PAIRS = ["ETH/USDC", "BTC/USDC"]
 SECONDS = 250.0
@@ -92,3 +92,18 @@ def test_a_history_without_an_end_line_is_rejected() -> None:
     begin = '{"begin":{"pairs":["ETH/USDC"],"consumers":[[1,0],[1,0]]}}\n'
     with pytest.raises(Unfinished):
         parse(begin)
+
+
+def test_writes_with_and_without_an_answer_are_found_in_a_shared_entry() -> None:
+    entry = [{"event": "accepted", "order_id": id, "sequence": [9, id]} for id in range(5)]
+
+    def write(outcome: str, *ids: int) -> Write:
+        rows, events = tuple((recorder.PLACE, id) for id in ids), tuple(entry[id] for id in ids)
+        return Write("alice", PAIRS[0], rows, 0.0, 1.0, outcome, 9, events)
+
+    writes = [write("answered", 0), write("outcome_unknown", 1, 2), write("outcome_unknown", 3), write("answered", 4)]
+    seen = tuple(one if one.answered else one._replace(index=0, events=()) for one in reversed(writes))
+    assert _executed(History(seen, (), (), 9), {9: entry}) == writes
+    for wrong in (seen[1:], (*seen, write("answered", 0)), (*seen, write("answered", 2))):
+        with pytest.raises(HistoryBroken):
+            _executed(History(wrong, (), (), 9), {9: entry})

@@ -12,6 +12,8 @@ from orderbook.groups.options import ReplicaOptions
 SMALL = {
     "orderbook.sessions.idempotency_keys.EXPIRED_PER_ENTRY": 1,
     "orderbook.groups.log_queue.LEAST_PACE": 1e-6,  # a millisecond for a request
+    "orderbook.groups.log_queue.JOINED_SECONDS": 0.004,
+    "orderbook.groups.proposals.JOINED_BYTES": 5_000,
     "orderbook.groups.proposals.PROPOSE_BYTES": 300,
     "orderbook.groups.state._CHUNK_BYTES": 300,
     "orderbook.sessions.state.CLOSED_BYTES_PER_ENTRY": 500,

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 
 import msgpack
 import pytest
+from msgspec import structs
 
 from faults.disk import FaultyFile
 from orderbook.book import OrderBook
@@ -21,6 +22,7 @@ from orderbook.groups import membership as group_membership
 from orderbook.groups.leadership import LeaderClocks, MemberReports
 from orderbook.groups.proposals import Proposals
 from orderbook.groups.reads import Reads
+from orderbook.groups.replica import Replica
 from orderbook.groups.state import Applied, ReplicatedState
 from orderbook.network import peers
 from orderbook.network.admission import NameOwnership, why_refused
@@ -99,13 +101,13 @@ def come_back_under_the_old_id_without_a_disk(patch: Patch) -> None:
 
 
 def let_log_time_go_back(patch: Patch) -> None:
-    apply = ReplicatedState.apply
+    begin = ReplicatedState.begin
 
-    def apply_at_its_stamp(self: ReplicatedState, *entry: Any) -> Applied:
+    def begin_at_its_stamp(self: ReplicatedState, *entry: Any) -> Applied:
         self.now_ms = 0
-        return apply(self, *entry)
+        return begin(self, *entry)
 
-    patch.setattr(ReplicatedState, "apply", apply_at_its_stamp)
+    patch.setattr(ReplicatedState, "begin", begin_at_its_stamp)
 
 
 def vote_for_a_shorter_log(patch: Patch) -> None:
@@ -191,9 +193,9 @@ def forget_what_is_left_of_a_mass_cancel_in_a_snapshot(patch: Patch) -> None:
 
 def say_unavailable_for_what_may_be_in_a_log(patch: Patch) -> None:
     def leader_changed(self: Proposals, leader: int) -> None:
-        for pending in list(self._pending.values()):
-            if pending.leader not in (0, leader):
-                self._finish(pending, None, Unavailable("no_leader"))
+        for pending in list(self._sent.values()):
+            if pending.leader != leader:
+                self._end(pending.number, Unavailable("no_leader"))
 
     patch.setattr(Proposals, "leader_changed", leader_changed)
 
@@ -295,10 +297,19 @@ def apply_by_the_rules_that_this_member_knows(patch: Patch) -> None:
 
 
 def keep_sessions_over_a_recovery(patch: Patch) -> None:
-    def recovery(self: ReplicatedState, envelope: Any, context: Any, before: Any) -> Applied:
-        return self._answer(envelope, self.index, 0, [], before)
+    patch.setitem(state._HANDLERS, EntryType.RECOVERY, lambda self, request: self._result())
 
-    patch.setitem(state._HANDLERS, EntryType.RECOVERY, recovery)
+
+def read_the_state_within_an_entry(patch: Patch) -> None:
+    async def at_once(self: Replica) -> None:
+        pass
+
+    patch.setattr(Replica, "between_entries", at_once)
+
+
+def number_the_events_of_each_request_from_zero(patch: Patch) -> None:
+    record = ReplicatedState._record
+    patch.setattr(ReplicatedState, "_record", lambda self, events: structs.replace(record(self, events), ordinal=0))
 
 
 def take_part_with_an_old_disk(patch: Patch) -> None:
@@ -343,13 +354,13 @@ def begin_elapsed_time_anew_with_each_leader(patch: Patch) -> None:
 
 
 def end_sessions_by_log_time(patch: Patch) -> None:
-    apply = ReplicatedState.apply
+    begin = ReplicatedState.begin
 
-    def apply_with_one_clock(self: ReplicatedState, index: int, payload: bytes) -> Applied:
+    def begin_with_one_clock(self: ReplicatedState, index: int, payload: bytes) -> Applied:
         stamp_ms = decode_entry(payload).stamp
-        return apply(self, index, payload[:9] + stamp_ms.to_bytes(8, "big") + payload[17:])
+        return begin(self, index, payload[:9] + stamp_ms.to_bytes(8, "big") + payload[17:])
 
-    patch.setattr(ReplicatedState, "apply", apply_with_one_clock)
+    patch.setattr(ReplicatedState, "begin", begin_with_one_clock)
 
 
 def take_a_used_up_quota_for_a_broken_disk(patch: Patch) -> None:
@@ -411,6 +422,8 @@ BUGS: dict[Callable[[Patch], None], Hunt] = {
     raise_the_machines_version_before_all_know_it: VERSIONS,
     apply_by_the_rules_that_this_member_knows: VERSIONS,
     keep_sessions_over_a_recovery: RECOVERY,
+    read_the_state_within_an_entry: Hunt(50, {"clients": 6}),
+    number_the_events_of_each_request_from_zero: USUAL,
     take_part_with_an_old_disk: OLD_DISKS,
     forget_acknowledgements_at_a_restart: Hunt(100, {}, ("put_an_old_disk_back", "lose_power_everywhere")),
     verify_the_log_only_at_a_restart: COPIES,

@@ -57,6 +57,7 @@ class Write:
     status: Status = Status.OPEN
     returned: float = 0.0
     index: int = 0  # log index according to the answer
+    ordinal: int = 0  # of its first event in that entry
     events: Any = None
     outcome: Outcome = Outcome.OK
     mode: WriteMode = WriteMode.SESSION
@@ -293,7 +294,7 @@ class Client:
         self._open -= 1
         if error is None:
             write.status = Status.ANSWERED
-            write.index, write.events = answer
+            write.index, write.ordinal, write.events = answer
             self._seen = max(self._seen, write.index)
         elif isinstance(error, RequestRejected):
             write.status, write.outcome = Status.REFUSED, error.outcome

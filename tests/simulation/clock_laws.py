@@ -15,7 +15,7 @@ from orderbook.groups.replica import Replica
 from orderbook.groups.state import Applied, ReplicatedState
 from orderbook.raft import Configuration, Entry, EntryKind, Member
 from orderbook.sessions.envelope import EntryType, decode_entry
-from orderbook.sessions.state import Outcome
+from orderbook.sessions.state import Outcome, Result
 from simulation.runtime import EPOCH_MS, Clock
 
 LEAD_MS = ReplicaOptions().clock_lead_ms
@@ -86,7 +86,7 @@ class ClockLaws:
                 )
         self._leadership[term] = ran_ms, max(elapsed_ms, state_ms), pauses
 
-    def applied(self, applied: Applied, payload: bytes, state: ReplicatedState) -> None:
+    def applied(self, applied: Applied, results: list[Result], payload: bytes, state: ReplicatedState) -> None:
         """Check elapsed time and sessions when an entry is applied for the first time."""
         envelope, sessions = decode_entry(payload), self._sessions
         if applied.type == EntryType.RECOVERY:
@@ -97,14 +97,17 @@ class ClockLaws:
         if state.elapsed_ms != now_ms:
             raise LawBroken(f"elapsed time is {state.elapsed_ms} at {applied.log_index}; the log has {now_ms}")
         due = {id for id, (active_ms, timeout_ms) in sessions.items() if active_ms + timeout_ms <= now_ms}
-        session, ended = envelope.header.session, set(applied.closed)
-        if applied.type == EntryType.CLOSE_SESSION and applied.outcome is Outcome.OK:
-            ended.discard(session)
+        requests = [request for proposal in envelope.proposals for request in proposal.requests]
+        ended = set(applied.closed)
+        if applied.type == EntryType.CLOSE_SESSION and results[0].outcome is Outcome.OK:
+            ended.discard(requests[0].session)
         if ended - due or (due - ended and not state.sessions.are_due(now_ms)):  # closing may take several entries
             raise LawBroken(f"sessions {sorted(due)} are due at {applied.log_index}, and {sorted(ended)} end")
         for id in applied.closed:
             sessions.pop(id, None)
-        if applied.opened:
-            sessions[applied.opened] = now_ms, applied.detail
-        elif session in sessions and session not in due and applied.outcome is not Outcome.NOT_OWNER:
-            sessions[session] = now_ms, sessions[session][1]
+        for request, result in zip(requests, results, strict=True):
+            session = request.session
+            if result.opened:
+                sessions[result.opened] = now_ms, result.detail
+            elif session in sessions and session not in due and result.outcome is not Outcome.NOT_OWNER:
+                sessions[session] = now_ms, sessions[session][1]

@@ -20,13 +20,14 @@ from faults.network import FaultyChannel
 from orderbook.groups.group import Consistency, Group
 from orderbook.groups.local import LocalTransport
 from orderbook.groups.replica import Replica
-from orderbook.groups.state import Applied
 from orderbook.roles import Role
 from orderbook.runtime import Runtime
-from orderbook.sessions.envelope import EntryType, Header
+from orderbook.sessions.envelope import EntryType, Request
 from orderbook.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, RequestRejected, Unavailable
-from orderbook.sessions.state import Outcome, digest_of
+from orderbook.sessions.state import Outcome, Result, digest_of
 from simulation.machine import Observe
+
+READ_INTERVALS = (0.0, 0.0, 0.05, 0.2)  # seconds; a busy node reads many requests at once, which then share an entry
 
 Reply = Callable[[list[Any]], None]
 
@@ -43,7 +44,19 @@ class Frontend:
         self._channel = channel
         self._group = group
         self._transports: dict[str, tuple[Replica, LocalTransport]] = {}
-        channel.on_frame = self._on_frame
+        self._read_every = runtime.random.choice(READ_INTERVALS)
+        self._unread: list[tuple[str, bytes]] = []
+        channel.on_frame = self._gather if self._read_every else self._on_frame
+
+    def _gather(self, client: str, frame: bytes) -> None:
+        if not self._unread:
+            self._runtime.call_later(self._read_every, self._read_all)
+        self._unread.append((client, frame))
+
+    def _read_all(self) -> None:
+        unread, self._unread = self._unread, []
+        for client, frame in unread:
+            self._on_frame(client, frame)
 
     def _on_frame(self, client: str, frame: bytes) -> None:
         number, kind, *fields = msgpack.unpackb(frame)
@@ -74,18 +87,17 @@ class Frontend:
         if key:
             entry_type = EntryType.KEYED_COMMANDS
             body = msgpack.packb([*key, digest_of(body), body])
-        header = Header(0, 0, 0, 0, commands, 0, client, role_of(client))
 
-        def answered(applied: Applied | None, error: GroupError | None) -> None:
-            if applied is not None and applied.outcome is not Outcome.OK:
-                error = RequestRejected(applied.outcome, applied.detail)
-            _reply_to(applied, error, reply)
+        def answered(result: Result | None, error: GroupError | None) -> None:
+            if result is not None and result.outcome is not Outcome.OK:
+                error = RequestRejected(result.outcome, result.detail)
+            _reply_to(result, error, reply)
 
-        replica.submit(entry_type, header, body, answered)
+        replica.submit(client, role_of(client), Request(entry_type, body, commands), answered)
 
     def _submit(self, transport: LocalTransport, kind: str, fields: list[Any], reply: Reply) -> None:
-        def answered(applied: Applied | None, error: GroupError | None) -> None:
-            _reply_to(applied, error, reply)
+        def answered(result: Result | None, error: GroupError | None) -> None:
+            _reply_to(result, error, reply)
 
         if kind == "open":
             transport.open_session(*fields, lambda opened, error: reply(_error(error) if error else ["ok", *opened]))
@@ -106,12 +118,12 @@ class Frontend:
             reply(["ok", answer.at, answer.value])
 
 
-def _reply_to(applied: Applied | None, error: GroupError | None, reply: Reply) -> None:
+def _reply_to(result: Result | None, error: GroupError | None, reply: Reply) -> None:
     if error is not None:
         reply(_error(error))
     else:
-        assert applied is not None
-        reply(["ok", applied.answer_index, applied.answer[applied.answer_start :]])
+        assert result is not None
+        reply(["ok", result.log_index, result.ordinal + result.start, result.events[result.start :]])
 
 
 def _error(error: GroupError) -> list[Any]:

@@ -70,9 +70,12 @@ def _check_write(write: Write, runs: list[Run], laws: Laws) -> None:
             raise HistoryBroken(f"{write} was answered, and is in no log")
         if runs[0].index != write.index:
             raise HistoryBroken(f"{write} was executed at {runs[0].index}")
-        ran = laws.answers[write.index]
-        if not _equal(write.events, ran.answer[ran.answer_start :]):
+        ran = laws.results[write.index][write.digest]
+        if not _equal(write.events, ran.events[ran.start :]):
             raise HistoryBroken(f"{write} has an answer that differs from its result: {ran}")
+        published = laws.answers[write.index].events[write.ordinal : write.ordinal + len(write.events)]
+        if not _equal(write.events, published):
+            raise HistoryBroken(f"{write} names a sequence at which the entry has {published}")
 
 
 def _check_reused_key(write: Write, runs: list[Run]) -> None:
@@ -87,10 +90,10 @@ def _check_session_order(client: Client, runs: dict[bytes, list[Run]]) -> None:
     last: dict[int, tuple[int, int]] = {}
     for write in client.writes:
         for run in runs.get(write.digest, []) if write.mode is WriteMode.SESSION else ():
-            index, number = last.get(run.session, (0, -1))
-            if run.index <= index:
-                raise HistoryBroken(f"{client.name}'s {write.number} ran at {run.index}, {number} before it at {index}")
-            last[run.session] = (run.index, write.number)
+            position, number = last.get(run.session, (-1, -1))
+            if run.position <= position:
+                raise HistoryBroken(f"{client.name}'s {write.number} ran at {run.index}, before its {number}")
+            last[run.session] = (run.position, write.number)
 
 
 def _check_read(read: Read, laws: Laws) -> None:

@@ -18,20 +18,19 @@ A recovery from a lost majority starts a new incarnation. Only the entries in th
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
-import msgpack
+import msgspec
 
 from orderbook.book import CancelReason, EventKind, OrderBook, RejectReason, view
-from orderbook.groups.log_queue import Done
 from orderbook.groups.replica import Phase, Replica
-from orderbook.groups.state import Applied
+from orderbook.groups.state import Applied, ReplicatedState
 from orderbook.raft import Configuration, Entry, EntryKind, Outgoing, RaftRole, RawNode, Ready, decode_configuration
 from orderbook.raft.messages import AppendReply, Vote, VoteReply
-from orderbook.sessions.envelope import EntryType, Header
+from orderbook.sessions.envelope import COMMAND_TYPES, EntryType, Proposal
 from orderbook.sessions.errors import GroupError, Unavailable
-from orderbook.sessions.state import digest_of
+from orderbook.sessions.state import Result, digest_of
 from simulation.clock_laws import ClockLaws, LawBroken
 from simulation.machine import Observe
 from simulation.runtime import Clock
@@ -57,6 +56,23 @@ class WatchedReplica:
         self.applied = replica.state.index
         self.led = 0  # newest term in which it was seen to lead
         self.took_part = False
+        self.results: list[Result] = []  # of the entry that is being applied
+        self._state: ReplicatedState | None = None
+        self._record_results()
+        replica.on_change.append(self._record_results)
+
+    def _record_results(self) -> None:
+        if self._state is self.replica.state:
+            return
+        self._state, self.results = self.replica.state, []
+        execute = self._state.execute
+
+        def recorded(proposal: Proposal) -> Iterator[Result]:
+            for result in execute(proposal):
+                self.results.append(result)
+                yield result
+
+        self._state.execute = recorded  # type: ignore[method-assign]
 
 
 class Promise(NamedTuple):
@@ -92,6 +108,8 @@ class Laws:
         self._committed_in: dict[int, int] = {}  # index -> term in which it was committed
         self.last_committed = 0
         self.answers: dict[int, Applied] = {}  # index -> result on the first member that applied it
+        self.results: dict[int, dict[bytes, Result]] = {}  # by index and by the digest of an executed batch
+        self._packed_results: dict[int, bytes] = {}
         self.observations: dict[int, Any] = {}  # index -> what a reader sees there
         self.configurations: list[tuple[int, Configuration]] = []  # committed ones, in order
         self.entries: Counter[str] = Counter()  # statistics: applied entries by type
@@ -100,8 +118,8 @@ class Laws:
         self._hashes: dict[int, int] = {}
         self._newest: Applied | None = None
         self._promises: dict[int, Promise] = {}
-        self._ran: set[tuple[int, int]] = set()  # (member, request) of entries that were applied
-        self._denied: set[tuple[int, int]] = set()  # of requests that ended as Unavailable
+        self._ran: set[tuple[int, int]] = set()  # (member, number) of proposals that were applied
+        self._denied: set[tuple[int, int]] = set()  # of proposals that ended as Unavailable
 
     # --- replicas -----------------------------------------------------------------------------------------------------
 
@@ -123,19 +141,14 @@ class Laws:
 
         node.ready = ready  # type: ignore[method-assign]
         replica.on_applied.append(lambda applied: self._applied(watched, applied))
-        submit = replica.submit
+        end = replica.proposals._end
 
-        def submit_watched(kind: EntryType, header: Header, body: bytes, done: Done, timeout: float = 0.0) -> None:
-            request = replica._proposals._next
+        def end_watched(number: int, error: GroupError) -> None:
+            if isinstance(error, Unavailable) and number in replica.proposals._sent:
+                self._record_unavailable(watched, number, error)
+            end(number, error)
 
-            def answered(applied: Applied | None, error: GroupError | None) -> None:
-                if isinstance(error, Unavailable):
-                    self._record_unavailable(watched, request, error)
-                done(applied, error)
-
-            submit(kind, header, body, answered, timeout)
-
-        replica.submit = submit_watched  # type: ignore[method-assign]
+        replica.proposals._end = end_watched  # type: ignore[method-assign]
         return watched
 
     def _check_restart(self, name: str, node: RawNode) -> None:
@@ -318,28 +331,41 @@ class Laws:
         if state.index > self.last_committed:
             raise LawBroken(f"{watched.name} applied {state.index}; only {self.last_committed} is committed")
         watched.applied = state.index
-        self._same_hash(watched, state.index, state.state_hash)
+        if not state.is_within_entry:
+            self._same_hash(watched, state.index, state.state_hash)
 
     def _applied(self, watched: WatchedReplica, applied: Applied) -> None:
         """Check the entry that this member has just applied."""
         state, index = watched.replica.state, applied.log_index
-        place = (applied.origin, applied.request)
-        self._ran.add(place)
-        if place in self._denied:
-            raise LawBroken(f"{place} is executed at {index}, although it failed with Unavailable")
+        for proposal in applied.proposals:
+            place = (proposal.origin, proposal.number)
+            self._ran.add(place)
+            if place in self._denied:
+                raise LawBroken(f"{place} is executed at {index}, although it failed with Unavailable")
+        results, watched.results = watched.results, []
+        packed = _packed(applied, results)
         first = self.answers.setdefault(index, applied)
         if first is applied:
+            self._packed_results[index] = packed
+            self._record_batches(state, applied, results)
             self.observations[index] = state.machine.query(Observe())
             is_set = applied.type == EntryType.SET_LOG_TIME_BACK
             if self._newest is not None and self._newest.now_ms > applied.now_ms and not is_set:
                 raise LawBroken(f"log time goes back from {self._newest.now_ms} to {applied.now_ms} at {index}")
             self._newest = applied
             (entry,) = watched.replica.node._state.log.entries(index, index)
-            self.clocks.applied(applied, entry.payload, state)
+            self.clocks.applied(applied, results, entry.payload, state)
             self._check_machine(watched, applied)
-        elif _answer_of(first) != _answer_of(applied):
-            raise LawBroken(f"{watched.name} answers {applied} at {index}; another answered {first}")
+        elif self._packed_results[index] != packed:
+            raise LawBroken(f"{watched.name} has {applied} and {results} at {index}; another had {first}")
         self._same_hash(watched, index, state.state_hash)
+
+    def _record_batches(self, state: ReplicatedState, applied: Applied, results: list[Result]) -> None:
+        executed = [each for each in results if applied.type in COMMAND_TYPES and not (each.outcome or each.replayed)]
+        runs = state.machine.runs[-len(executed) :] if executed else []  # type: ignore[attr-defined]
+        self.results[applied.log_index] = {run.digest: result for run, result in zip(runs, executed, strict=True)}
+        self.entries["of several proposals"] += len(applied.proposals) > 1
+        self.entries["with joined requests"] += len(results) > len(applied.proposals)
 
     def _check_machine(self, watched: WatchedReplica, applied: Applied) -> None:
         """Check the state machine. One member is enough, because all states are equal."""
@@ -366,7 +392,7 @@ class Laws:
         if known != own:
             raise LawBroken(f"{watched.name} has state hash {own:x} at {index}; another had {known:x}")
 
-    # --- used by the final checks ----- -------------------------------------------------------------------------------
+    # --- used by the final checks -------------------------------------------------------------------------------------
 
     def observed(self, index: int) -> Any:
         """Return the result of ``Observe`` after ``index``. Raft's own entries don't change it."""
@@ -377,11 +403,11 @@ class Laws:
         return self.observations[index]
 
 
-def _answer_of(applied: Applied) -> bytes:
-    """Return the answer in a comparable form. It is packed because a snapshot turns tuples into lists."""
-    fields = [getattr(applied, field) for field in Applied.__slots__]
-    packed: bytes = msgpack.packb([int(applied.outcome), *fields[1:4], *fields[5:]], default=list)  # PackedEvents
-    return packed
+def _packed(applied: Applied, results: list[Result]) -> bytes:
+    """Return an entry's effects in a comparable form. They are packed because a snapshot turns tuples into lists."""
+    return msgspec.msgpack.encode(
+        [msgspec.structs.replace(each, events=list(each.events)) for each in (applied, *results)]
+    )
 
 
 def _name_of(event: Any) -> str:

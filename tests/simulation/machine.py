@@ -33,6 +33,7 @@ class Run(NamedTuple):
     index: int
     session: int
     digest: bytes
+    position: int  # in the order of all batches
 
 
 class Observe(NamedTuple):
@@ -66,7 +67,7 @@ class RecordingMachine(StateMachine):
         return bodies
 
     def apply(self, context: ApplyContext, body: bytes, count: int) -> list[Event]:
-        self._record(Run(context.index, context.session, digest_of(body)))
+        self._record(Run(context.index, context.session, digest_of(body), len(self.runs)))
         events: list[Event] = self.inner.apply(context, body, count)
         return events
 

@@ -15,7 +15,7 @@ from orderbook.groups.replica import Replica
 from orderbook.groups.settings import encode_changes
 from orderbook.raft import RaftRequestRejected
 from orderbook.roles import Role as PrincipalRole
-from orderbook.sessions.envelope import EntryType, Header
+from orderbook.sessions.envelope import EntryType, Request
 from orderbook.storage import OBSTACLES
 from simulation.damage import LOG, SNAPSHOT
 from simulation.node import End, Node
@@ -298,8 +298,11 @@ def _jump_all(world: World, distance: int) -> None:
 def set_log_time_back(world: World) -> None:
     leader = world.leader()
     if leader is not None:
-        header = Header(0, 0, 0, 0, 0, 0, "", PrincipalRole.ADMIN)
-        leader.act(lambda here: here.submit(EntryType.SET_LOG_TIME_BACK, header, b"", lambda answer, error: None))
+        leader.act(
+            lambda here: here.submit(
+                "", PrincipalRole.ADMIN, Request(EntryType.SET_LOG_TIME_BACK), lambda answer, error: None
+            )
+        )
 
 
 def change_a_clocks_pace(world: World, random: Random) -> None:
@@ -349,9 +352,12 @@ def _configure(world: World, name: str, value: int) -> None:
     if leader is None:
         world.later(0.1, _configure, world, name, value)
     else:
-        header = Header(0, 0, 0, 0, 0, 0, "", PrincipalRole.ADMIN)
         body = encode_changes({name: value})
-        leader.act(lambda here: here.submit(EntryType.CONFIGURE, header, body, lambda answer, error: None))
+        leader.act(
+            lambda here: here.submit(
+                "", PrincipalRole.ADMIN, Request(EntryType.CONFIGURE, body), lambda answer, error: None
+            )
+        )
 
 
 def fail_a_fork(world: World, random: Random) -> None:

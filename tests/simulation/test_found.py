@@ -160,3 +160,8 @@ def test_a_version_waits_for_the_outgoing_voters_of_a_joint_configuration(seed):
     world.later(3.0, lead)
     world.later(5.0, leave_the_others)
     assert world.run().counts["versions raised"] == 1
+
+
+def test_a_leader_on_a_slow_network_does_not_append_faster_than_it_commits():
+    """Requests timed out in the log and were repeated. The log grew, and in the end every request timed out."""
+    World(70121, []).run()

@@ -6,7 +6,7 @@ trade. Halts are rare and short.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from random import Random
 from typing import Any, NamedTuple
 
@@ -31,8 +31,6 @@ from orderbook.book import (
     Side,
     TimeInForce,
 )
-from orderbook.book.machine import ApplyContext
-from orderbook.book.state import Book
 from orderbook.roles import Role
 from simulation.runtime import EPOCH_MS
 
@@ -48,12 +46,19 @@ STEP = 2  # orders that a mass cancel examines, or a taker matches, in one entry
 class SteppingBook(OrderBook):
     """An order book that spreads even small mass cancels and orders over several entries."""
 
+    def __init__(self, pairs: Iterable[Any]) -> None:
+        super().__init__(pairs)
+        self._limit_steps()
+
     def fresh(self) -> SteppingBook:
         return SteppingBook(self.pairs)
 
-    def _begin(self, context: ApplyContext) -> Book:
+    def restore(self, chunks: Iterable[bytes]) -> Iterator[None]:
+        yield from super().restore(chunks)
+        self._limit_steps()
+
+    def _limit_steps(self) -> None:
         self._book.pending.limit = self._book.matches_limit = STEP
-        return super()._begin(context)
 
 
 class MalformedCommand(NamedTuple):

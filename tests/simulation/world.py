@@ -18,7 +18,7 @@ from orderbook.groups.options import ReplicaOptions
 from orderbook.groups.settings import encode_changes
 from orderbook.raft import RaftRole
 from orderbook.roles import Role
-from orderbook.sessions.envelope import EntryType, Header
+from orderbook.sessions.envelope import EntryType, Request
 from orderbook.storage import StoreOptions
 from simulation.black_box import check_black_box
 from simulation.bounds import small_bounds, with_small_bounds
@@ -330,9 +330,12 @@ class World:
         if leader is not None and leader.replica is not None:
             replica = leader.replica
             if replica.state.settings.version_soak_ms != SOAK_MS:
-                header = Header(0, 0, 0, 0, 0, 0, "", Role.ADMIN)
                 body = encode_changes({"version_soak_ms": SOAK_MS})
-                leader.act(lambda here: here.submit(EntryType.CONFIGURE, header, body, lambda answer, error: None))
+                leader.act(
+                    lambda here: here.submit(
+                        "", Role.ADMIN, Request(EntryType.CONFIGURE, body), lambda answer, error: None
+                    )
+                )
 
     def _give_incarnation(self, node: Node) -> None:
         """Configure the incarnation, as the operator does. This is optional in a world without spare machines."""

@@ -1,6 +1,6 @@
 """Compare the answers that clients received with the events of the group's log.
 
-Answers and events may arrive in any order. At the end, each acknowledged command must be in the log, at the index that
+Answers and events may arrive in any order. At the end, each acknowledged command must be in the log, at the place that
 its answer named and with the same events; otherwise it counts as ``lost``. Order ids are never reused, so an order that
 was accepted more than once counts as ``duplicated``.
 """
@@ -25,8 +25,8 @@ class OrderLedger:
         self.levels = LevelBook()
         self.acknowledged = 0  # commands
         self.index = 0  # of the last log entry that was read completely
-        self._answers: dict[int, tuple[int, int, Sequence[Any]]] = {}  # index -> (commands, first ordinal, events)
-        self._entries: dict[int, list[Event]] = {}  # by log index, not answered yet
+        self._answers: dict[int, list[tuple[int, int, Sequence[Any]]]] = {}  # by index: commands, first ordinal, events
+        self._entries: dict[int, list[Event | None]] = {}  # by index, until all is answered; None is an answered event
         self._reading: tuple[int, list[Event]] | None = None
         self._first_id = first_id
         self._accepted = bytearray(1 << 16)  # by order id minus first_id: times accepted, capped at 2
@@ -36,11 +36,10 @@ class OrderLedger:
     def answered(self, commands: int, log_index: int, first_ordinal: int, events: Sequence[Any]) -> None:
         """Record the answer to a batch."""
         self.acknowledged += commands
-        entry = self._entries.pop(log_index, None)
-        if entry is None:
-            self._answers[log_index] = (commands, first_ordinal, events)
+        if log_index in self._entries:
+            self._compare(log_index, commands, first_ordinal, events)
         else:
-            self._compare(commands, first_ordinal, events, entry)
+            self._answers.setdefault(log_index, []).append((commands, first_ordinal, events))
 
     def add_event(self, log_index: int, event: Event) -> None:
         """Record the next event of the log."""
@@ -60,7 +59,7 @@ class OrderLedger:
     @property
     def lost(self) -> int:
         """The number of acknowledged commands that the log doesn't contain or contradicts, up to ``index``."""
-        return self._differing + sum(commands for commands, _, _ in self._answers.values())
+        return self._differing + sum(commands for answers in self._answers.values() for commands, _, _ in answers)
 
     @property
     def duplicated(self) -> int:
@@ -72,15 +71,20 @@ class OrderLedger:
             if event[0] == EventKind.ACCEPTED:
                 self._count(event[2])
             self.levels.follow(event)
-        answer = self._answers.pop(index, None)
-        if answer is None:
-            self._entries[index] = entry
-        else:
-            self._compare(*answer, entry)
+        self._entries[index] = [*entry]
+        for answer in self._answers.pop(index, ()):
+            self._compare(index, *answer)
 
-    def _compare(self, commands: int, first: int, events: Sequence[Any], entry: list[Event]) -> None:
-        if [tuple(event) for event in events] != entry[first:]:
+    def _compare(self, index: int, commands: int, first: int, events: Sequence[Any]) -> None:
+        """Compare an answer with its part of an entry. Other batches may share the entry."""
+        entry, end = self._entries.get(index, []), first + len(events)
+        following = entry[end] if end < len(entry) else None
+        if [tuple(event) for event in events] != entry[first:end] or (following and _continues_a_batch(following)):
             self._differing += commands
+            return
+        entry[first:end] = [None] * len(events)
+        if all(event is None or event[1] < 0 for event in reversed(entry)):
+            self._entries.pop(index, None)
 
     def _count(self, id: int) -> None:
         place = id - self._first_id
@@ -91,3 +95,7 @@ class OrderLedger:
         if self._accepted[place] == 1:
             self._duplicated += 1
         self._accepted[place] = min(self._accepted[place] + 1, 2)
+
+
+def _continues_a_batch(event: Event) -> bool:
+    return bool(event[1] > 0 or (event[1] == 0 and event[0] == EventKind.FILL))

@@ -19,10 +19,10 @@ from typing import Any, TypeVar, overload
 from orderbook.book import Fill, Order
 from orderbook.groups.group import Group
 from orderbook.groups.local import LocalTransport
-from orderbook.groups.state import Applied
 from orderbook.runtime import Runtime
 from orderbook.sessions.client import Answered, Opened, SessionClient
 from orderbook.sessions.errors import GroupError, Unavailable
+from orderbook.sessions.state import Result
 from orderbook.streams.feeds.client import FEEDS, Feed, open_feed
 from orderbook.streams.feeds.local import LocalFeedSource
 from orderbook.streams.feeds.market_data import BookDelta, BookSnapshot, Event
@@ -192,9 +192,9 @@ def _order_producer(
         runtime, _MemberTransport(group, principal), timeout_ms=session_timeout_ms, cancel_on_close=cancel_on_disconnect
     )
 
-    def read(applied: Applied) -> BatchAnswer:
-        events: list[list[Any] | None] = [list(event) for event in applied.answer[applied.answer_start :]]
-        return BatchAnswer(applied.answer_index, applied.answer_start, events)
+    def read(result: Result) -> BatchAnswer:
+        events: list[list[Any] | None] = [list(event) for event in result.events[result.start :]]
+        return BatchAnswer(result.log_index, result.ordinal + result.start, events)
 
     async def close() -> None:
         group.on_change.remove(changed)

@@ -10,7 +10,7 @@ frames             messages between members            ticker            ticks, 
 snapshots          written, sent and installed         apply_queue       committed entries
 state              the replicated state                settings          its settings
 
-A request passes through ``replica``, ``intake``, ``log_queue`` and ``fair_queue`` (which request is next),
+A request passes through ``replica``, ``log_queue`` and ``fair_queue`` (which request is next),
 ``leadership`` (into the log), ``state``, and ``proposals`` (back to the client). ``local`` connects sessions of the
 same process; ``reads`` are strong reads. ``statistics`` and ``entry_spans`` are for metrics and traces.
 """

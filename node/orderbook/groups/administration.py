@@ -89,7 +89,7 @@ class GroupStatus(NamedTuple):
     last_term: int = 0
     commit: int = 0
     applied: int = 0
-    state_hash: int = 0
+    state_hash: int = 0  # 0 while an entry is partly applied
     log_time_ms: int = 0
     log_time_ahead_ms: int | None = None  # ahead of the voters' clocks; only the leader knows it
     snapshot_index: int = 0
@@ -142,7 +142,7 @@ def status(group: Group) -> GroupStatus:
         last_term=node.last_term,
         commit=node.commit,
         applied=state.index,
-        state_hash=state.state_hash,
+        state_hash=0 if state.is_within_entry else state.state_hash,
         log_time_ms=state.now_ms,
         log_time_ahead_ms=replica.leadership.log_time_ahead_ms(),
         snapshot_index=group.storage.snapshot_index,

@@ -4,45 +4,60 @@ On a follower, a write to the log has priority, because the leader waits for its
 needs the interpreter. Applying is therefore postponed until one write finishes or one tick passes. It is not postponed
 if a client of this member is waiting for an answer. Before it applies entries, the follower also lets other processes
 use the processor. One of them may be the leader.
+
+An entry can contain hundreds of requests, so a turn may end in the middle of one. Readers of the state then wait for
+the end of this entry, and the next entry waits for these readers.
 """
 
 from __future__ import annotations
 
+import asyncio
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
-from orderbook.groups.state import Applied
 from orderbook.raft import Entry
+from orderbook.runtime import Runtime
+
+_ENDED = object()
 
 
 class ApplyQueue:
-    """``apply(entry, began)`` applies an entry. ``timed`` gets the result and the duration in seconds."""
+    """``apply(entry)`` is a generator that applies an entry. It yields whenever the time ``until`` has passed."""
 
-    def __init__(
-        self,
-        monotonic: Callable[[], float],
-        max_seconds: float,
-        apply: Callable[[Entry, float], Applied | None],
-        timed: Callable[[Applied | None, float], None],
-        give_way: Callable[[], None],
-    ) -> None:
-        self._give_way = give_way
-        self._monotonic = monotonic
+    def __init__(self, runtime: Runtime, max_seconds: float, apply: Callable[[Entry], Iterator[None]]) -> None:
+        self.until = 0.0  # end of the present turn, in monotonic seconds
+        self._runtime = runtime
         self._max_seconds = max_seconds  # of a turn
         self._apply = apply
-        self._timed = timed
         self._entries: deque[Entry] = deque()
+        self._begun: Iterator[None] | None = None  # the rest of a partly applied entry
+        self._ended = asyncio.Event()
+        self._readers = 0
         self._writes = 0  # in progress
         self._due = False  # a write ended or a tick passed since the last turn
 
     def __len__(self) -> int:
-        return len(self._entries)
+        return len(self._entries) + (self._begun is not None)
 
     def add(self, entries: Sequence[Entry]) -> None:
         self._entries.extend(entries)
 
     def clear(self) -> None:
+        """Drop all entries, including the rest of a partly applied one."""
         self._entries.clear()
+        self._begun = None
+        self._ended.set()
+
+    async def entry_ended(self) -> None:
+        """Wait until no entry is partly applied. No further entry starts before the caller's next ``await``."""
+        if self._begun is None:
+            return
+        self._ended.clear()
+        self._readers += 1
+        try:
+            await self._ended.wait()
+        finally:
+            self._readers -= 1
 
     def write_began(self) -> None:
         self._writes += 1
@@ -55,24 +70,22 @@ class ApplyQueue:
         self._due = True
 
     def turn(self, awaited: bool) -> bool:
-        """Apply at least one entry, and more until the time of a turn is over. Return whether any was applied.
+        """Apply entries until the time of a turn is over. Return False if there are none, or they are postponed.
 
         ``awaited`` means that a client of this member waits for committed entries.
         """
         due, self._due = self._due, False
-        if not self._entries or (self._writes and not due and not awaited):
+        if not self or (self._writes and not due and not awaited):
             return False
         if not awaited:
-            self._give_way()
-        began = self._monotonic()
-        until = began + self._max_seconds
-        while True:
-            applied = self._apply(self._entries.popleft(), began)
-            now = self._monotonic()
-            self._timed(applied, now - began)
-            began = now
-            if not self._entries:
-                return True
-            if now > until:
-                self._due = True  # the remaining entries have already waited for a write
-                return True
+            self._runtime.give_way()
+        self.until = self._runtime.monotonic() + self._max_seconds
+        while self._begun is not None or (self._entries and not self._readers):
+            self._begun = self._begun or self._apply(self._entries.popleft())
+            if next(self._begun, _ENDED) is _ENDED:
+                self._begun = None
+                self._ended.set()
+            if self._runtime.monotonic() >= self.until:
+                break
+        self._due = bool(self)  # the remaining entries have already waited for a write
+        return True

@@ -10,20 +10,20 @@ orderbook.apply      all                   the replicated state starts to apply 
 ===================  ====================  =========================================================================
 
 ``propose`` is the parent of the others. The accepting member stores its context in the entry. Only entries with
-commands are traced, and only sampled ones carry a context. A batch is one entry and one trace.
+commands are traced, and only sampled ones carry a context. A traced batch has an entry of its own.
 
 Entries that were in the log at the start of the process were traced before. They are applied again without a span.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from orderbook.groups.log_queue import Done
-from orderbook.groups.state import Applied
 from orderbook.raft import Entry
-from orderbook.sessions.envelope import Header, metadata_of
+from orderbook.sessions.envelope import Request, first_proposal
 from orderbook.sessions.errors import GroupError
+from orderbook.sessions.state import Result
 from orderbook.tracing import Context, Kind, MalformedContext, Span, Tracer, context_of
 
 MAX_OPEN = 1024  # entries that wait to be committed; further ones are not traced
@@ -40,30 +40,30 @@ class EntrySpans:
         self._appends: dict[tuple[int, int], Span] = {}  # by (index, term)
         self._commits: dict[int, tuple[int, Span]] = {}  # by index: term, span
 
-    def accepted(self, header: Header, done: Done) -> tuple[Header, Done]:
-        """Start the span of a request. Return the header for the entry, and the callback for the answer."""
+    def accepted(self, request: Request, metadata: Context | None, done: Done) -> tuple[Context | None, Done]:
+        """Start the span of a request. Return the metadata for the entry, and the callback for the answer."""
         began = self._now()
-        received = self._received(header)
-        bare = header._replace(metadata=None)
-        span = self._tracer.begin("orderbook.propose", received, began, Kind.SERVER) if header.commands else None
+        received = self._received(metadata)
+        span = self._tracer.begin("orderbook.propose", received, began, Kind.SERVER) if request.commands else None
         if span is None:
-            return bare, done
+            return None, done
 
-        def answered(applied: Applied | None, error: GroupError | None) -> None:
+        def answered(result: Result | None, error: GroupError | None) -> None:
             answered_at = self._now()  # before the client gets the answer
-            done(applied, error)
-            attributes: dict[str, str | int] = {"orderbook.commands": header.commands}
-            if applied is not None:
-                attributes |= {"orderbook.index": applied.answer_index, **_outcome(applied)}
+            done(result, error)
+            attributes: dict[str, str | int] = {"orderbook.commands": request.commands}
+            if result is not None:
+                attributes |= {"orderbook.index": result.log_index, **_outcome(result)}
             span.end(answered_at, attributes, "" if error is None else str(error))
 
-        return bare._replace(metadata={**(received or {}), **span.context}), answered
+        return {**(received or {}), **span.context}, answered
 
     def writing(self, entries: Sequence[Entry], leads: bool) -> None:
         """Start spans for entries that are passed to the log. They replace earlier entries at the same index."""
         for entry in entries:
             self._commits.pop(entry.index, None)
-            metadata = metadata_of(entry.payload)
+            proposal = first_proposal(entry.payload)
+            metadata = None if proposal is None else proposal.metadata
             if metadata is not None and len(self._commits) < MAX_OPEN:
                 began = self._now()
                 if (append := self._begin("raft.append", metadata, began)) is not None:
@@ -88,19 +88,20 @@ class EntrySpans:
                 if span is not None and term == entry.term:
                     span.end(now, _place(entry))
 
-    def applied(self, entry: Entry, applied: Applied, began: float) -> None:
-        """Record the span of an applied entry with metadata. ``began`` is the start."""
-        if entry.index > self._last_index:
-            span = self._begin("orderbook.apply", applied.metadata, began)
+    def applying(self, entry: Entry, metadata: Context, results: Iterator[Result], began: float) -> Iterator[Result]:
+        """Pass on the result of a traced entry. Its span lasts from ``began`` until before the client is answered."""
+        for result in results:
+            span = self._begin("orderbook.apply", metadata, began) if entry.index > self._last_index else None
             if span is not None:
-                events = {"orderbook.events": len(applied.events)}
-                span.end(self._now(), {**_place(entry), **_outcome(applied), **events})
+                events = {"orderbook.events": 0 if result.replayed else len(result.events)}
+                span.end(self._now(), {**_place(entry), **_outcome(result), **events})
+            yield result
 
-    def _received(self, header: Header) -> Context | None:
-        if header.metadata is None:
+    def _received(self, metadata: Context | None) -> Context | None:
+        if metadata is None:
             return None
         try:
-            return context_of(header.metadata)
+            return context_of(metadata)
         except MalformedContext:
             self.ignored += 1
             return None
@@ -113,8 +114,8 @@ class EntrySpans:
             return None
 
 
-def _outcome(applied: Applied) -> dict[str, str]:
-    return {"orderbook.outcome": applied.outcome.name.lower()}
+def _outcome(result: Result) -> dict[str, str]:
+    return {"orderbook.outcome": result.outcome.name.lower()}
 
 
 def _place(entry: Entry) -> dict[str, int]:

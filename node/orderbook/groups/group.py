@@ -31,6 +31,7 @@ from orderbook.runtime import Conditions, run_on
 from orderbook.sessions.client import SessionClient
 from orderbook.sessions.envelope import MAX_COMMANDS
 from orderbook.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, Unavailable
+from orderbook.sessions.state import Result
 from orderbook.state_machine import Event, StateMachine
 from orderbook.storage import Health, Identity, StorageStatistics, add_ancestor, ancestors, set_aside
 from orderbook.tracing import Tracer
@@ -325,7 +326,7 @@ class Group:
     def _submit(self, session: SessionClient, count: int, body: bytes) -> asyncio.Future[list[list[Event]]]:
         future: asyncio.Future[list[list[Event]]] = asyncio.get_running_loop().create_future()
 
-        def done(answer: Applied | None, error: GroupError | None) -> None:
+        def done(answer: Result | None, error: GroupError | None) -> None:
             if future.done():
                 return
             if error is not None:
@@ -355,9 +356,15 @@ class Group:
                 )
             except TimeoutError as error:
                 raise Unavailable("deadline") from error
-        if replica.phase is Phase.RESTORING:
-            raise Unavailable("restoring")
+        await replica.between_entries()
+        if replica.phase is Phase.RESTORING or replica.state.is_within_entry:
+            raise Unavailable(replica.phase.value)
         return QueryResult(replica.state.machine.query(query), replica.state.index)
+
+    async def between_entries(self) -> None:
+        """Wait until no entry is partly applied. ``machine`` can then be read until the caller's next ``await``."""
+        if self.replica is not None:
+            await self.replica.between_entries()
 
     async def _strong_read(self, replica: Replica, timeout: float) -> None:
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -432,10 +439,10 @@ class Committed:
         )
 
 
-def by_command(applied: Applied, count: int) -> list[list[Event]]:
+def by_command(result: Result, count: int) -> list[list[Event]]:
     """Return the events of each command of a batch."""
     results: list[list[Event]] = [[] for _ in range(count)]
-    for event in applied.answer[applied.answer_start :]:
+    for event in result.events[result.start :]:
         if event[1] >= 0:
             results[event[1]].append(event)
     return results

@@ -1,6 +1,6 @@
 """What a member does while it is the leader.
 
-``Leadership`` writes the time into each request and appends it to the log. It also appends entries of the group itself,
+``Leadership`` writes the time into each entry and appends it to the log. It also appends entries of the group itself,
 which ``Housekeeping`` selects. Both depend on what the members report with their Raft messages (``MemberReports``).
 ``LeaderClocks`` reads the time for the entries, and ``CommitNotifier`` tells the followers what is committed.
 
@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from typing import NamedTuple
 
 import msgpack
 
@@ -32,7 +31,7 @@ from orderbook.raft import (
 )
 from orderbook.roles import Role
 from orderbook.runtime import Runtime, Timer
-from orderbook.sessions.envelope import EntryType, Header, encode_request, stamp
+from orderbook.sessions.envelope import EntryType, Proposal, Request, encode_entry, encode_proposal
 from orderbook.storage import OBSTACLES, Store
 
 Places = list[tuple[int, int]]  # (term, index) of each entry
@@ -78,8 +77,8 @@ class Leadership:
         self._next_transfer = 0.0
         self._transfer_interval = DISK_CHECK_SECONDS
 
-    def propose(self, requests: list[bytes]) -> Places | str:
-        """Append requests and return their places in the log, or a reason of ``Unavailable``.
+    def propose(self, entries: list[list[bytes]]) -> Places | str:
+        """Append entries, given as their proposals. Return their places in the log, or a reason of ``Unavailable``.
 
         A new leader accepts requests when its first entry is committed and the initial commands of the state machine
         are in its log. So every order finds its pair defined. The first leader of a group also waits until a majority
@@ -93,7 +92,7 @@ class Leadership:
         stamp_ms, elapsed_ms = self._clocks.read(self._runtime.monotonic())
         if not stamp_ms and not self._state().now_ms:
             return "no_leader"
-        return self._append(requests, stamp_ms, elapsed_ms)
+        return self._append(entries, stamp_ms, elapsed_ms)
 
     def add_report(self, member: int, clock_ms: int, version: int, check: tuple[int, int] | None, memory: int) -> None:
         """Store what a member reported with a Raft message."""
@@ -122,12 +121,12 @@ class Leadership:
     def _is_ready(self) -> bool:
         return self._soft_state.term == self._housekeeping.term and self._housekeeping.initial_done
 
-    def _append(self, requests: list[bytes], stamp_ms: int, elapsed_ms: int) -> Places | str:
+    def _append(self, entries: list[list[bytes]], stamp_ms: int, elapsed_ms: int) -> Places | str:
         try:
-            term, first = self._node.propose([stamp(request, stamp_ms, elapsed_ms) for request in requests])
+            term, first = self._node.propose([encode_entry(proposals, stamp_ms, elapsed_ms) for proposals in entries])
         except (NotLeader, ProposalsPaused, TooManyUncommitted) as error:
             return REASONS[type(error)]
-        return [(term, first + number) for number in range(len(requests))]
+        return [(term, first + number) for number in range(len(entries))]
 
     def tick(self, now: float) -> None:
         """Check the disk once a second, and propose the housekeeping entries that are due."""
@@ -202,17 +201,10 @@ class Leadership:
         )
         memory = self._reports.least_memory(node.members, self._options.memory, state.settings.member_memory)
         result = self._reports.check_result(node.quorum)
-        for entry in self._housekeeping.due(stamp_ms, self._elapsed_ms, result, version, memory):
-            header = Header(0, 0, 0, 0, entry.commands, 0, "", Role.ADMIN)
-            request = encode_request(entry.type, header, entry.body)
-            if isinstance(self._append([request], stamp_ms, self._elapsed_ms), str):
+        for request in self._housekeeping.due(stamp_ms, self._elapsed_ms, result, version, memory):
+            proposal = encode_proposal(Proposal([request], "", Role.ADMIN))
+            if isinstance(self._append([[proposal]], stamp_ms, self._elapsed_ms), str):
                 self._housekeeping.retry()
-
-
-class HousekeepingEntry(NamedTuple):
-    type: EntryType
-    body: bytes = b""
-    commands: int = 0
 
 
 class Housekeeping:
@@ -251,17 +243,17 @@ class Housekeeping:
 
     def due(
         self, stamp_ms: int, elapsed_ms: int, result: CheckResult | None, version: int, memory: int = 0
-    ) -> list[HousekeepingEntry]:
+    ) -> list[Request]:
         """Return the entries to propose now, with these times.
 
         ``result``, ``version`` and ``memory`` come from ``MemberReports``; None or 0 means unknown.
         """
         state = self._state
-        entries: list[HousekeepingEntry] = []
+        entries: list[Request] = []
         if not self.initial_done:
             self.initial_done = True
             initial = state.machine.initial_commands()
-            entries += [HousekeepingEntry(EntryType.PLAIN_COMMANDS, body, 1) for body in initial]
+            entries += [Request(EntryType.PLAIN_COMMANDS, body, 1) for body in initial]
         starts_log_time = stamp_ms > 0 and not state.has_begun
         if starts_log_time or state.is_due(stamp_ms, elapsed_ms):
             self._add(entries, EntryType.TICK)
@@ -275,10 +267,10 @@ class Housekeeping:
             self._add(entries, EntryType.CONFIGURE, encode_changes({"member_memory": memory}))
         return entries
 
-    def _add(self, entries: list[HousekeepingEntry], type: EntryType, body: bytes = b"") -> None:
+    def _add(self, entries: list[Request], type: EntryType, body: bytes = b"") -> None:
         if type not in self._proposed:
             self._proposed.add(type)
-            entries.append(HousekeepingEntry(type, body))
+            entries.append(Request(type, body))
 
 
 class MemberReports:

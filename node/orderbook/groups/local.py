@@ -7,17 +7,16 @@ from collections.abc import Callable
 import msgpack
 
 from orderbook.groups.replica import Replica
-from orderbook.groups.state import Applied
 from orderbook.roles import Role
 from orderbook.sessions.client import Answered, Opened
-from orderbook.sessions.envelope import MAX_PRINCIPAL_BYTES, EntryType, Header
+from orderbook.sessions.envelope import MAX_PRINCIPAL_BYTES, EntryType, Request
 from orderbook.sessions.errors import GroupError, RequestRejected
-from orderbook.sessions.state import Outcome
+from orderbook.sessions.state import Outcome, Result
 from orderbook.tracing import Context
 
 
 class LocalTransport:
-    """A ``SessionTransport`` whose answers are ``Applied``. The sessions belong to ``principal``.
+    """A ``SessionTransport`` whose answers are ``Result``. The sessions belong to ``principal``.
 
     Raises ValueError if the name of the principal is too long.
     """
@@ -33,11 +32,11 @@ class LocalTransport:
     def open_session(
         self, timeout_ms: int, cancel_on_close: bool, done: Callable[[Opened | None, GroupError | None], None]
     ) -> None:
-        def opened(applied: Applied | None, error: GroupError | None) -> None:
-            done(Opened(applied.opened, applied.detail) if applied is not None else None, error)
+        def opened(result: Result | None, error: GroupError | None) -> None:
+            done(Opened(result.opened, result.detail) if result is not None else None, error)
 
         body = msgpack.packb([timeout_ms, cancel_on_close])
-        self._submit(EntryType.OPEN_SESSION, self._header(0), body, opened)
+        self._submit(Request(EntryType.OPEN_SESSION, body), opened)
 
     def send_batch(
         self,
@@ -49,23 +48,19 @@ class LocalTransport:
         done: Answered,
         context: Context | None = None,
     ) -> None:
-        header = self._header(session)._replace(first=first, commands=commands, acked=acked, metadata=context)
-        self._submit(EntryType.COMMANDS, header, body, done)
+        self._submit(Request(EntryType.COMMANDS, body, commands, session, first, acked), done, context)
 
     def keep_alive(self, session: int, acked: int, done: Answered) -> None:
-        self._submit(EntryType.KEEP_ALIVE, self._header(session)._replace(acked=acked), b"", done)
+        self._submit(Request(EntryType.KEEP_ALIVE, session=session, acked=acked), done)
 
     def close_session(self, session: int, done: Answered) -> None:
-        self._submit(EntryType.CLOSE_SESSION, self._header(session), b"", done)
+        self._submit(Request(EntryType.CLOSE_SESSION, session=session), done)
 
-    def _header(self, session: int) -> Header:
-        return Header(0, 0, session, 0, 0, 0, self._principal, self._role)
-
-    def _submit(self, entry_type: EntryType, header: Header, body: bytes, done: Answered) -> None:
-        def answered(applied: Applied | None, error: GroupError | None) -> None:
-            if applied is not None and applied.outcome is not Outcome.OK:
-                done(None, RequestRejected(applied.outcome, applied.detail))
+    def _submit(self, request: Request, done: Answered, context: Context | None = None) -> None:
+        def answered(result: Result | None, error: GroupError | None) -> None:
+            if result is not None and result.outcome is not Outcome.OK:
+                done(None, RequestRejected(result.outcome, result.detail))
             else:
-                done(applied, error)
+                done(result, error)
 
-        self._replica.submit(entry_type, header, body, answered)
+        self._replica.submit(self._principal, self._role, request, answered, context)

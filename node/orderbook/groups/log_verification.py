@@ -24,7 +24,7 @@ from orderbook.groups.state import ReplicatedState
 from orderbook.packing import shown, unpack
 from orderbook.raft import Entry, EntryKind, Member, RawNode
 from orderbook.runtime import Runtime, Timer
-from orderbook.sessions.envelope import EntryType, Header, decode_entry, type_of
+from orderbook.sessions.envelope import EntryType, Request, first_proposal
 
 
 class KnownLog(NamedTuple):
@@ -77,7 +77,7 @@ class KnownLogs:
         node: RawNode,
         state: Callable[[], ReplicatedState],
         mark_every: float,
-        submit: Callable[[EntryType, Header, bytes, Callable[..., None]], None],
+        submit: Callable[[str, int, Request, Callable[..., None]], None],
         logged: dict[int, int],
     ) -> None:
         self._node = node
@@ -86,6 +86,7 @@ class KnownLogs:
         self._submit = submit
         self._logged = logged
         self._next_mark = 0.0
+        self._is_marking = False
 
     def of(self, member: Member) -> KnownLog:
         node, log = self._node, self._acknowledged_by(member.id)
@@ -114,20 +115,24 @@ class KnownLogs:
         return known if known is not None and lacks_entries(known, node.term, node.last_index) else None
 
     def tick(self, now: float) -> None:
-        """Propose a mark if the log has grown and the last mark is old enough."""
+        """Propose a mark if the log has grown, and the last mark has ended and is old enough."""
         state, own = self._state(), self._node.id
-        if now >= self._next_mark and state.last_change_index > state.marks.get(own, 0):
+        if not self._is_marking and now >= self._next_mark and state.last_change_index > state.marks.get(own, 0):
             self._next_mark = now + self._mark_every
-            self._submit(EntryType.MARK, Header(0, 0, 0, 0, 0, 0, "", 0), msgpack.packb(state.index), lambda *_: None)
+            self._is_marking = True
+            self._submit("", 0, Request(EntryType.MARK, msgpack.packb(state.index)), self._marked)
+
+    def _marked(self, _result: object, _error: object) -> None:
+        self._is_marking = False  # a mark that failed is proposed again
 
 
 def marks_in(entries: Iterable[Entry]) -> dict[int, int]:
     """Return the newest mark of each member in these entries."""
     marks = {}
     for _, _, kind, payload in entries:
-        if kind != EntryKind.CONFIGURATION and payload and type_of(payload) == EntryType.MARK:
-            _, _, _, header, body = decode_entry(payload)
-            marks[header.origin] = unpack(body)
+        proposal = first_proposal(payload) if kind != EntryKind.CONFIGURATION else None
+        if proposal is not None and proposal.requests[0].type is EntryType.MARK:
+            marks[proposal.origin] = unpack(proposal.requests[0].body)
     return marks
 
 

@@ -26,7 +26,7 @@ from orderbook.groups.identity import first_incarnation, recovered_incarnation
 from orderbook.groups.state import MAX_RECOVERY_NUMBER
 from orderbook.raft import Entry, EntryKind, HardState, Member, decode_configuration
 from orderbook.roles import Role
-from orderbook.sessions.envelope import EntryType, Header, encode_request, stamp
+from orderbook.sessions.envelope import EntryType, Proposal, Request, encode_entry, encode_proposal
 from orderbook.sessions.errors import GroupError
 from orderbook.storage import Identity, SnapshotInfo
 
@@ -91,8 +91,8 @@ def recovered_entries(
         return []
     last_index = entries[-1].index if entries else snapshot.index if snapshot is not None else 0
     number = int.from_bytes(identity.incarnation[:4], "big") % MAX_RECOVERY_NUMBER + 1
-    header = Header(0, 0, 0, 0, 0, 0, "", Role.ADMIN)
-    recovery = stamp(encode_request(EntryType.RECOVERY, header, msgpack.packb(number)), 0)
+    request = Request(EntryType.RECOVERY, msgpack.packb(number))
+    recovery = encode_entry([encode_proposal(Proposal([request], "", Role.ADMIN))], 0)
     return [
         Entry(last_index + 1, hard_state.term, EntryKind.CONFIGURATION, identity.configuration),
         Entry(last_index + 2, hard_state.term, EntryKind.NORMAL, recovery),

@@ -3,7 +3,7 @@
 Everything runs on the event loop, in turns. A turn processes what Raft has ready: it writes entries and hard state to
 the log, sends messages, and applies committed entries. It runs at once after a message from a member or a finished
 write, because the latency of orders depends on these. It runs in the next iteration of the loop after a request, so
-that requests that arrive together become one append.
+that requests that arrive together share an entry.
 
 This class fulfils the duties that ``raft.node`` lists. It reports a write to Raft when the log calls back. It sends
 messages without waiting for the disk, because Raft holds back those that depend on a write.
@@ -14,16 +14,15 @@ coroutines.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from enum import StrEnum
 from typing import Final
 
 from orderbook.groups.apply_queue import ApplyQueue
 from orderbook.groups.entry_spans import EntrySpans
 from orderbook.groups.frames import Frame, FrameKind, Transport, pack_by_member, unpack_raft_frame
-from orderbook.groups.intake import Intake
 from orderbook.groups.leadership import CommitNotifier, Leadership
-from orderbook.groups.log_queue import Done, Pending
+from orderbook.groups.log_queue import Done
 from orderbook.groups.log_verification import KnownLogs
 from orderbook.groups.options import ReplicaOptions
 from orderbook.groups.proposals import Proposals
@@ -35,10 +34,13 @@ from orderbook.groups.ticker import ApplyLag, FailureDetector, Ticker
 from orderbook.network.channel import Channel
 from orderbook.raft import Entry, EntryKind, Member, Outgoing, RawNode, Ready
 from orderbook.runtime import Runtime
-from orderbook.sessions.envelope import EntryType, Header, UnknownFormat, encode_request
+from orderbook.sessions.envelope import EntryType, Proposal, Request, UnknownFormat
 from orderbook.sessions.errors import MalformedPeer, Unavailable
+from orderbook.sessions.state import Result
 from orderbook.storage import Identity, Store
 from orderbook.tracing import Tracer
+
+REPLAY_BYTES = 200  # after a restart, a request takes about as long to apply as this many bytes of a large batch
 
 
 class Phase(StrEnum):
@@ -88,16 +90,14 @@ class Replica:
         self._on_failure = on_failure
         self._reads = Reads(self.node.read_index)
         self.leadership = Leadership(runtime, options, node, store, lambda: self.state)
-        self._intake = Intake(runtime, options, node.id, self.leadership, self.transport)
-        self._proposals = self._intake.proposals
-        self._proposals.start_at(runtime.random.getrandbits(31) << 32)
+        self.proposals = Proposals(runtime, options, node.id, self.leadership, self.transport)
         self.known_logs = KnownLogs(node, lambda: self.state, options.mark_every, self.submit, logged_marks)
         self._apply_lag = ApplyLag(options.election_ticks)
         self._failure_detector = FailureDetector(node, channel, self.transport.name_of)
         self._commit_notifier = CommitNotifier(runtime, node, options.commit_hold, self.wake)
         self.snapshots = Snapshots(runtime, store, self)
         self.spans = EntrySpans(tracer, runtime.monotonic, node.last_index) if tracer is not None else None
-        self._committed = ApplyQueue(runtime.monotonic, options.apply_slice, self._apply, self._timed, runtime.give_way)
+        self._committed = ApplyQueue(runtime, options.apply_slice, self._apply)
         self._turn_scheduled = False
         self._leader = 0  # the leader at the end of the last turn
         self._caught_up = False  # whether it was online since the start, or since a snapshot replaced its state
@@ -126,7 +126,7 @@ class Replica:
         self._ticker.stop()
         self._committed.clear()
         self._commit_notifier.stop()
-        self._intake.stop()
+        self.proposals.stop()
         self._reads.stop("stopped")
         self.snapshots.stop()
 
@@ -136,7 +136,7 @@ class Replica:
         if self.leads:
             self.node.step_down()
         self._committed.clear()
-        self._intake.stop()
+        self.proposals.stop()
         self._reads.stop(phase.value)
         self.snapshots.stop()
         self._changed()
@@ -181,36 +181,34 @@ class Replica:
         """The delay of the event loop at each tick."""
         return self._ticker.lag
 
-    @property
-    def proposals(self) -> Proposals:
-        """For statistics."""
-        return self._proposals
-
     # --- requests -----------------------------------------------------------------------------------------------------
 
-    def submit(self, entry_type: EntryType, header: Header, body: bytes, done: Done, timeout: float = 0.0) -> None:
-        """Append an entry to the log of the group. Call ``done`` with the answer when it is applied here, or an error.
+    def submit(
+        self, principal: str, role: int, request: Request, done: Done, metadata: dict[str, str] | None = None
+    ) -> None:
+        """Append a request to the log of the group. Call ``done`` with the result when it is applied here, or an error.
 
-        This method sets ``header.origin`` and ``header.request``. Raises ValueError if a field is out of its range.
+        ``metadata`` is the client's trace context. Raises ValueError if the request is too large.
         """
         self.statistics.proposals += 1
-        if self.spans is not None:
-            header, done = self.spans.accepted(header, done)
-        request = self._proposals.next_request()
-        encoded = encode_request(entry_type, Header(self.node.id, request, *header[2:]), body)
-        began = self.runtime.monotonic()
-        deadline = began + (timeout or self.options.proposal_timeout)
-        pending = Pending(header.principal, self.node.id, request, encoded, began, deadline, done)
+        if self.spans is None:
+            metadata = None
+        else:
+            metadata, done = self.spans.accepted(request, metadata, done)
         problem = self._unavailable_reason()
-        try:
-            if problem is not None:
-                raise Unavailable(problem)
-            self._proposals.add(pending)
-        except Unavailable as error:
-            self._proposals.unavailable += 1
-            done(None, error)
+        if problem is not None:
+            self.proposals.fail(done, Unavailable(problem))
             return
-        self.wake()
+        self.proposals.add(principal, role, request, done, metadata)
+        if not self._turn_scheduled:
+            self.wake()
+
+    async def between_entries(self) -> None:
+        """Wait until no entry is partly applied. The state can then be read until the caller's next ``await``.
+
+        If the member is no longer in the phase MEMBER, it may have abandoned an entry; see ``state.is_within_entry``.
+        """
+        await self._committed.entry_ended()
 
     def read(self, done: ReadDone, timeout: float = 0.0) -> None:
         """Call ``done(None)`` when this state contains everything that any member answered before this call."""
@@ -222,7 +220,7 @@ class Replica:
         self.wake()
 
     def _unavailable_reason(self) -> str | None:
-        if self.phase is not Phase.MEMBER:
+        if self.phase is not _MEMBER:
             return self.phase.value
         leader = self._soft_state.leader
         if not leader:
@@ -262,7 +260,7 @@ class Replica:
         """The connection to a node broke."""
         self.peer_changed(peer)
         if self.leader and self.transport.name_of(self.leader) == peer:
-            self._proposals.leader_lost(self.leader)
+            self.proposals.leader_lost(self.leader)
 
     def peer_changed(self, peer: str) -> None:
         """A connection to a node broke or was created. Messages may be lost, and the node may have been restarted."""
@@ -305,7 +303,7 @@ class Replica:
         """``ready`` is ``node.has_ready()``. None means that there may also be new requests to pass to Raft first."""
         try:
             if ready is None:
-                self._intake.turn(self._soft_state.leader)
+                self.proposals.turn(self._soft_state.leader, self._soft_state.term)
                 if self._reads.gathered() and self.state.has_begun:
                     self._reads.start_round()
                 ready = self.node.has_ready()
@@ -372,40 +370,58 @@ class Replica:
 
     def _apply_some(self) -> None:
         """Apply committed entries for a limited time. The next turn applies the rest."""
-        awaited = self._leader == self.node.id or len(self._proposals) > 0 or len(self._reads) > 0
+        awaited = self._leader == self.node.id or len(self.proposals) > 0 or len(self._reads) > 0
         if self.phase is not _MEMBER or not self._committed.turn(awaited):
             return
-        if self._committed or self._intake.has_turn():
+        if self._committed or self.proposals.has_turn():
             self.wake()
         self.node.applied(self.state.index)
         self._reads.applied(self.state.index)
         self.snapshots.take_if_due()
 
-    def _apply(self, entry: Entry, began: float) -> Applied | None:
+    def _apply(self, entry: Entry) -> Iterator[None]:
+        """Apply an entry. Yield between two requests if the time of the turn is over."""
         index, term, kind, payload = entry
+        self.proposals.committed(index, term)
         if kind == _CONFIGURATION or not payload:
             self._commit_notifier.applied(0)
             self.state.skip(index)
             self._update_names()
-            self._proposals.committed(index, term)
-            return None
-        applied = self.state.apply(index, payload)
-        if self.spans is not None and applied.metadata is not None:
-            self.spans.applied(entry, applied, began)
-        self._commit_notifier.applied(applied.origin)
-        self._proposals.committed(index, term)
-        if applied.origin == self.node.id:
-            self._proposals.applied(applied)  # the client comes first
+            return
+        began = self.runtime.monotonic()
+        applied = self.state.begin(index, payload)
+        requests = 0
+        for proposal in applied.proposals:
+            if requests and self.runtime.monotonic() >= self._committed.until:
+                yield
+            results = self.state.execute(proposal)
+            if self.spans is not None and applied.metadata is not None:
+                results = self.spans.applying(entry, applied.metadata, results, began)
+            yield from self._execute(proposal, results)
+            requests += len(proposal.requests)
+        self.state.end()
         for listener in self.on_applied:
             listener(applied)
-        self.snapshots.log_grew(len(payload))
-        if applied.type >= _TICK or applied.origin == 0:
+        self.snapshots.log_grew(len(payload) + (requests - 1) * REPLAY_BYTES)
+        if applied.type >= _TICK or applied.proposals[0].origin == 0:
             self._after_housekeeping(applied)
-        return applied
+        self.statistics.apply_seconds.observe(self.runtime.monotonic() - began)
 
-    def _timed(self, applied: Applied | None, seconds: float) -> None:
-        self.statistics.apply_seconds.observe(seconds)
-        self._intake.applied(applied, seconds)
+    def _execute(self, proposal: Proposal, results: Iterator[Result]) -> Iterator[None]:
+        """Execute the requests of a proposal, and answer those of this member's clients."""
+        monotonic, committed = self.runtime.monotonic, self._committed
+        unanswered, left = self.proposals.unanswered(proposal), len(proposal.requests)
+        seconds, resumed = 0.0, monotonic()
+        for result in results:
+            if unanswered:
+                unanswered.popleft().done(result, None)
+            left -= 1
+            if left and monotonic() >= committed.until:
+                seconds += monotonic() - resumed
+                yield
+                resumed = monotonic()
+        self._commit_notifier.applied(proposal.origin)
+        self.proposals.applied(proposal, seconds + monotonic() - resumed)
 
     def _after_housekeeping(self, applied: Applied) -> None:
         self.leadership.applied(applied)
@@ -434,7 +450,7 @@ class Replica:
         """Continue with the state of the snapshot."""
         self.state = state
         self.leadership.restored()
-        self._proposals.skipped_to(state.index)
+        self.proposals.skipped_to(state.index)
         self.phase = Phase.MEMBER
         self._update_names()
         self._changed()
@@ -452,8 +468,7 @@ class Replica:
             self._apply_lag.tick(self.node.known_commit, self._follows)
             self.node.tick()
             self._reads.tick(now)
-            self._proposals.expire(now)
-            self._intake.tick(now)
+            self.proposals.tick(now)
             self.snapshots.tick()
             self.leadership.tick(now)
             if self.is_online:
@@ -469,7 +484,7 @@ class Replica:
             return
         self.statistics.leader_changes += 1
         self.statistics.elections_won += leader == self.node.id
-        self._proposals.leader_changed(leader)
+        self.proposals.leader_changed(leader)
         if self._leader == self.node.id:
             self.snapshots.stop_sending()
         self._leader = leader
@@ -486,8 +501,8 @@ class Replica:
 
 _FRAMES: dict[int, Callable[[Replica, Frame], None]] = {
     FrameKind.RAFT: Replica._on_raft,
-    FrameKind.PROPOSE: lambda replica, frame: replica._intake.forwarded(frame.sender, frame.fields[0]),
-    FrameKind.PROPOSED: lambda replica, frame: replica._proposals.proposed(frame.fields[0]),
+    FrameKind.PROPOSE: lambda replica, frame: replica.proposals.forwarded(frame.sender, frame.fields[0]),
+    FrameKind.PROPOSED: lambda replica, frame: replica.proposals.proposed(frame.fields[0]),
     FrameKind.SNAPSHOT_CHUNK: lambda replica, frame: replica.snapshots.on_chunk(frame.sender, *frame.fields[:3]),
     FrameKind.SNAPSHOT_PROGRESS: lambda replica, frame: replica.snapshots.on_progress(frame.sender, *frame.fields[:3]),
 }

@@ -44,6 +44,8 @@ class SnapshotOwner(Protocol):
     options: ReplicaOptions
     transport: Transport
 
+    async def between_entries(self) -> None: ...
+
     def begin_restoring(self) -> None: ...
 
     def restored(self, state: ReplicatedState) -> None: ...
@@ -146,6 +148,7 @@ class Snapshots:
     async def _take(self) -> Exception | None:
         started = self._runtime.monotonic()
         try:
+            await self._owner.between_entries()
             if self._stopped or self._installing is not None:
                 return Unavailable("stopped" if self._stopped else "restoring")
             if self._owner.state.index == self._newest_index():

@@ -1,12 +1,13 @@
 """The replicated state of a group: two clocks, sessions, idempotency keys, settings, and the user's state machine.
 
-``ReplicatedState.apply`` turns a committed entry into state, with the same result on every member. It has no side
-effects. The order of work within an entry is fixed:
+A committed entry changes the state in the same way on every member, and has no side effects. It is applied in steps:
 
-1. Advance the clocks to the times of the entry, if these are later.
-2. Close the expired sessions, ordered by deadline and id, and tell the state machine. The number per entry is bounded.
-   Further expired sessions can't be used any more, and the leader proposes TICK entries to close them.
-3. Execute the entry.
+1. ``begin`` advances the clocks to the times of the entry, if these are later. Then it closes the expired sessions,
+   ordered by deadline and id, and tells the state machine. The number per entry is bounded. Further expired sessions
+   can't be used any more, and the leader proposes TICK entries to close them.
+2. ``execute`` executes the requests of a proposal one by one. The caller may pause between them, but must not read the
+   state then.
+3. ``end`` advances ``index``.
 
 Log time (``now_ms``) is used for dates, such as the expiry of an order. It follows the voters' clocks and never
 decreases. If they were ahead, it stands still until they reach it, or until an administrator sets it back. Elapsed time
@@ -16,52 +17,47 @@ decreases. If they were ahead, it stands still until they reach it, or until an 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 import msgpack
+from msgspec import Struct
 
 from orderbook.groups.settings import Settings, changed, restored, shares
 from orderbook.packing import PackedEvents, shown, unpack
 from orderbook.roles import Role
-from orderbook.sessions.envelope import EntryType, Envelope, UnknownFormat, decode_entry
+from orderbook.sessions.envelope import EntryType, Proposal, Request, UnknownFormat, decode_entry
 from orderbook.sessions.idempotency_keys import MAX_DIGEST_BYTES, MAX_KEY_BYTES, IdempotencyKeys
-from orderbook.sessions.state import HASH_MASK, KeepBounds, KeptResult, Outcome, Session, Sessions, mix
+from orderbook.sessions.state import (
+    EVENT_BYTES,
+    HASH_MASK,
+    KeepBounds,
+    KeptResult,
+    Outcome,
+    Result,
+    Session,
+    Sessions,
+    mix,
+)
 from orderbook.state_machine import ApplyContext, Event, StateMachine
 
-SNAPSHOT_FORMAT = 2
+SNAPSHOT_FORMAT = 3
 RECOVERY_SHIFT = 43  # session id = recovery number << 43 | log index of the OPEN_SESSION entry
 MAX_RECOVERY_NUMBER = (1 << 20) - 1
 MAX_MARKS = 256  # of present and former members; the lowest ones are dropped
 _CHUNK_BYTES = 64 << 10
-_NO_EVENTS: list[Event] = []
-_SET_MACHINE_VERSION = int(EntryType.SET_MACHINE_VERSION)
+_SET_MACHINE_VERSION = EntryType.SET_MACHINE_VERSION
 
 
-@dataclass(slots=True)
-class Applied:
-    """The result of one entry.
-
-    ``events`` are the new events of this entry; the sequence of ``events[n]`` is (log_index, n). The answer to the
-    client is ``answer[answer_start:]``. For a repeated request, these are the events of the entry at ``answer_index``,
-    which executed it. ``closed`` and ``opened`` are ids of sessions; ``opened`` is 0 if there is none. ``metadata`` is
-    the trace context of the entry.
-    """
+class Applied(Struct, gc=False):
+    """An entry and its effects. ``now_ms``, ``events`` and ``closed`` are complete when the entry has ended."""
 
     log_index: int
-    type: int
-    origin: int
-    request: int
-    outcome: Outcome
-    detail: int
-    answer_index: int
-    answer_start: int
-    answer: Sequence[Event]
-    events: Sequence[Event]
     now_ms: int
-    closed: tuple[int, ...] = ()
-    opened: int = 0
-    metadata: dict[str, str] | None = None
+    events: Sequence[Event] = ()  # of all requests; the sequence of ``events[n]`` is (log_index, n)
+    type: int = 0  # of the first request; only batches of commands share an entry
+    proposals: Sequence[Proposal] = ()
+    metadata: dict[str, str] | None = None  # the trace context
+    closed: tuple[int, ...] = ()  # ids of the sessions that ended
 
 
 class CheckResult(NamedTuple):
@@ -86,7 +82,12 @@ class ReplicatedState:
         self.marks: dict[int, int] = {}  # member id -> index that its log has reached, see ``log_verification``
         self._last_skipped = self._before_skipped = 0  # see ``last_change_index``
         self.recovery_number = 0  # identifies the last recovery from a lost majority; 0 if there was none
+        self.is_within_entry = False  # between ``begin`` and ``end``
         self._context = ApplyContext()
+        self._entry = Applied(0, 0)
+        self._stamp = 0  # the log time that the leader wrote into the entry
+        self._events: list[Sequence[Event]] = []  # of the entry so far, one element for each call of the machine
+        self._event_count = 0
 
     def _use(self, settings: Settings) -> None:
         self.settings = settings
@@ -114,9 +115,10 @@ class ReplicatedState:
         return self._before_skipped if self._last_skipped == self.index else self.index
 
     def _skip_as_change(self) -> None:
-        if self._last_skipped != self.index - 1:
-            self._before_skipped = self.index - 1
-        self._last_skipped = self.index
+        index = self._context.index
+        if self._last_skipped != index - 1:
+            self._before_skipped = index - 1
+        self._last_skipped = index
 
     def is_due(self, now_ms: int, elapsed_ms: int) -> bool:
         """Return whether a TICK entry with these times would do anything."""
@@ -132,240 +134,211 @@ class ReplicatedState:
         """Advance over an entry of Raft itself: a no-op or a configuration."""
         self.index = index
 
-    def apply(self, index: int, payload: bytes) -> Applied:
-        """Apply one entry. Raises UnknownFormat, before any change, if a newer version wrote it."""
+    # --- the steps of an entry ----------------------------------------------------------------------------------------
+
+    def begin(self, index: int, payload: bytes) -> Applied:
+        """Start to apply an entry. Raises UnknownFormat, before any change, if a newer version wrote it."""
         envelope = decode_entry(payload)
-        stamp, elapsed, entry_type, header, _ = envelope
-        if entry_type == _SET_MACHINE_VERSION:
-            self._check_known(envelope)
-        if stamp > self.now_ms:
-            self.now_ms = stamp
-        if elapsed > self.elapsed_ms:
-            self.elapsed_ms = elapsed
-        self.index = index
+        first = envelope.proposals[0]
+        entry_type = first.requests[0].type
+        if entry_type is _SET_MACHINE_VERSION and first.role == Role.ADMIN:
+            self._check_known(_unpacked(first.requests[0].body))
+        self.is_within_entry = True
+        self._stamp = envelope.stamp
         context = self._context
         context.index = index
-        context.now_ms = self.now_ms
-        context.elapsed_ms = self.elapsed_ms
+        context.now_ms = self.now_ms = max(self.now_ms, envelope.stamp)
+        context.elapsed_ms = self.elapsed_ms = max(self.elapsed_ms, envelope.elapsed)
         context.machine_version = self.machine_version
         context.machine_bytes = self.shares.machine
-        closed, before = self._close_due(context)
-        _, _, context.session, _, _, _, context.principal, context.role, metadata = header
-        applied = _HANDLERS[entry_type](self, envelope, context, before)
-        applied.metadata = metadata
-        if closed:
-            applied.closed = closed + applied.closed
-        return applied
+        self._entry = Applied(index, self.now_ms, (), entry_type, envelope.proposals, first.metadata)
+        if self.sessions.are_due(self.elapsed_ms):
+            self._closed(self.sessions.take_due(self.elapsed_ms))
+        return self._entry
 
-    def _check_known(self, envelope: Envelope) -> None:
-        if envelope.header.role == Role.ADMIN:
-            version = _unpacked(envelope.body)
-            if type(version) is int and version > self.machine.version:
-                raise UnknownFormat(
-                    f"version {version} of the state machine {self.machine.signature!r}; "
-                    f"this node supports up to {self.machine.version}"
-                )
+    def execute(self, proposal: Proposal) -> Iterator[Result]:
+        """Execute the next proposal of the entry. Yield the result of each request."""
+        context = self._context
+        context.principal, context.role = proposal.principal, proposal.role
+        for request in proposal.requests:
+            context.session = request.session
+            if request.type in _FOR_ADMINS and proposal.role != Role.ADMIN:
+                yield self._result(Outcome.NOT_PERMITTED)
+            else:
+                yield _HANDLERS[request.type](self, request)
 
-    def _close_due(self, context: ApplyContext) -> tuple[tuple[int, ...], list[Event]]:
-        if not self.sessions.are_due(self.elapsed_ms):
-            return (), _NO_EVENTS
-        due = self.sessions.take_due(self.elapsed_ms)
-        events: list[Event] = []
-        for session in due:
-            events += self._closed(context, session)
-        return tuple(session.id for session in due), events
+    def end(self) -> None:
+        """Complete the entry after its last proposal."""
+        entry = self._entry
+        entry.now_ms, entry.events = self.now_ms, _concatenated(self._events, self._event_count)
+        self._events, self._event_count = [], 0
+        self.index = entry.log_index
+        self.is_within_entry = False
 
-    def _closed(self, context: ApplyContext, session: Session) -> Sequence[Event]:
-        """Tell the state machine about a removed session."""
-        context.principal = session.principal
-        context.role = session.role
-        context.session = session.id
-        return self.machine.session_closed(context, session.cancel_on_close)
+    def _check_known(self, version: Any) -> None:
+        if type(version) is int and version > self.machine.version:
+            raise UnknownFormat(
+                f"version {version} of the state machine {self.machine.signature!r}; "
+                f"this node supports up to {self.machine.version}"
+            )
 
-    def _run(self, context: ApplyContext, body: bytes, count: int, before: list[Event]) -> tuple[Sequence[Event], int]:
-        events = self.machine.apply(context, body, count)
-        start = _count_unrequested(events)
-        return ([*before, *events], start + len(before)) if before else (events, start)
+    def _closed(self, sessions: list[Session]) -> None:
+        """Tell the state machine about removed sessions."""
+        context = self._context
+        self._entry.closed += tuple(session.id for session in sessions)
+        for session in sessions:
+            context.principal, context.role, context.session = session.principal, session.role, session.id
+            self._record(self.machine.session_closed(context, session.cancel_on_close))
 
-    def _commands(self, envelope: Envelope, context: ApplyContext, before: list[Event]) -> Applied:
-        _, _, _, header, body = envelope
-        _, _, id, first, commands, acked, principal, _, _ = header
-        session = self.sessions.find(id, principal, self.elapsed_ms)
-        if isinstance(session, Outcome):
-            return self._rejected(envelope, session, id, before)
-        known = self.sessions.find_batch(session, first, commands, body)
-        if known is None:
-            events, start = self._run(context, body, commands, before)
-            kept = KeptResult(first, commands, body, False, self.index, start, events, len(body))
-            self.sessions.keep(session, kept, self._bounds)
-            applied = self._answer(envelope, self.index, start, events, events)
-        elif isinstance(known, KeptResult):
-            applied = self._answer(envelope, known.log_index, known.start, known.events, before)
+    def _record(self, events: Sequence[Event]) -> Result:
+        """Add what the state machine has returned to the events of the entry."""
+        ordinal = self._event_count
+        if type(events) is PackedEvents:
+            self._event_count += events.length
+            start = events.unrequested
         else:
-            applied = self._rejected(envelope, *known, before)
-        self.sessions.touch(session, acked, self.elapsed_ms)
-        self.sessions.changed(session)
-        return applied
+            self._event_count += len(events)
+            start = next((position for position, event in enumerate(events) if event[1] >= 0), len(events))
+        self._events.append(events)
+        return Result(self._context.index, ordinal, start, events)
 
-    def _plain_commands(self, envelope: Envelope, context: ApplyContext, before: list[Event]) -> Applied:
-        events, start = self._run(context, envelope.body, envelope.header.commands, before)
-        return self._answer(envelope, self.index, start, events, events)
+    def _result(self, outcome: Outcome = Outcome.OK, detail: int = 0) -> Result:
+        """Return a result without events."""
+        return Result(self._context.index, outcome=outcome, detail=detail)
 
-    def _keyed_commands(self, envelope: Envelope, context: ApplyContext, before: list[Event]) -> Applied:
-        header = envelope.header
-        fields = _unpacked(envelope.body)
-        if type(fields) is not list or [type(field) for field in fields] != [str, bytes, bytes]:
-            return self._rejected(envelope, Outcome.MALFORMED, 0, before)
+    # --- requests, by type --------------------------------------------------------------------------------------------
+
+    def _commands(self, request: Request) -> Result:
+        sessions, first, commands, body = self.sessions, request.first, request.commands, request.body
+        session = sessions.find(request.session, self._context.principal, self.elapsed_ms)
+        if not isinstance(session, Session):
+            return self._result(session, request.session)
+        known = sessions.find_batch(session, first, commands, body)
+        if known is None:
+            result = self._record(self.machine.apply(self._context, body, commands))
+            size = len(body) + EVENT_BYTES * (self._event_count - result.ordinal)
+            sessions.keep(session, KeptResult(first, commands, body, False, result, size), self._bounds)
+        else:
+            result = known.replay() if isinstance(known, KeptResult) else self._result(*known)
+        sessions.touch(session, request.acked, self.elapsed_ms)
+        return result
+
+    def _plain_commands(self, request: Request) -> Result:
+        return self._record(self.machine.apply(self._context, request.body, request.commands))
+
+    def _keyed_commands(self, request: Request) -> Result:
+        principal = self._context.principal
+        fields = _unpacked(request.body)
+        if type(fields) is not list or [*map(type, fields)] != [str, bytes, bytes]:
+            return self._result(Outcome.MALFORMED)
         key, digest, body = fields
         if len(key.encode()) > MAX_KEY_BYTES or len(digest) > MAX_DIGEST_BYTES:
-            return self._rejected(envelope, Outcome.MALFORMED, 0, before)
+            return self._result(Outcome.MALFORMED)
         since_ms = self.elapsed_ms - self.settings.key_lifetime_ms
         self.keys.expire(since_ms)
-        kept = self.keys.find(header.principal, key, since_ms)
-        if kept is not None and kept.body != digest:
-            return self._rejected(envelope, Outcome.KEY_REUSED, kept.log_index, before)
+        kept = self.keys.find(principal, key, since_ms)
         if kept is not None:
-            return self._answer(envelope, kept.log_index, kept.start, kept.events, before)
-        events, start = self._run(context, body, header.commands, before)
-        kept = KeptResult(1, header.commands, digest, True, self.index, start, events, len(body))
-        most, most_bytes = self.settings.max_keys, self.shares.keys
-        self.keys.keep(header.principal, key, kept, self.elapsed_ms, most, most_bytes)
-        return self._answer(envelope, self.index, start, events, events)
+            return kept.replay() if kept.body == digest else self._result(Outcome.KEY_REUSED, kept.result.log_index)
+        result = self._record(self.machine.apply(self._context, body, request.commands))
+        kept = KeptResult(1, request.commands, digest, True, result, len(body) + EVENT_BYTES * len(result.events))
+        self.keys.keep(principal, key, kept, self.elapsed_ms, self.settings.max_keys, self.shares.keys)
+        return result
 
-    def _open_session(self, envelope: Envelope, context: ApplyContext, before: list[Event]) -> Applied:
-        fields = _unpacked(envelope.body)
-        if type(fields) is not list or [type(field) for field in fields] != [int, bool]:
-            return self._rejected(envelope, Outcome.MALFORMED, 0, before)
+    def _open_session(self, request: Request) -> Result:
+        context = self._context
+        fields = _unpacked(request.body)
+        if type(fields) is not list or [*map(type, fields)] != [int, bool]:
+            return self._result(Outcome.MALFORMED)
         if len(self.sessions.by_id) >= self.settings.max_sessions:
-            return self._rejected(envelope, Outcome.TOO_MANY_SESSIONS, self.settings.max_sessions, before)
+            return self._result(Outcome.TOO_MANY_SESSIONS, self.settings.max_sessions)
         allowed = self.settings.max_sessions_of_one
-        owner = self.sessions.owners.get(envelope.header.principal)
+        owner = self.sessions.owners.get(context.principal)
         if owner is not None and len(owner.sessions) >= allowed:
-            return self._rejected(envelope, Outcome.TOO_MANY_OF_PRINCIPAL, allowed, before)
+            return self._result(Outcome.TOO_MANY_OF_PRINCIPAL, allowed)
         timeout = min(max(fields[0], self.settings.min_session_timeout_ms), self.settings.max_session_timeout_ms)
-        header = envelope.header
-        id = self.recovery_number << RECOVERY_SHIFT | self.index
-        self.sessions.open(Session(id, header.principal, header.role, timeout, fields[1], self.elapsed_ms))
-        applied = self._answer(envelope, self.index, 0, _NO_EVENTS, before, detail=timeout)
-        applied.opened = id
-        return applied
+        id = self.recovery_number << RECOVERY_SHIFT | context.index
+        self.sessions.open(Session(id, context.principal, context.role, timeout, fields[1], self.elapsed_ms))
+        return Result(context.index, detail=timeout, opened=id)
 
-    def _close_session(self, envelope: Envelope, context: ApplyContext, before: list[Event]) -> Applied:
-        session = self.sessions.find(envelope.header.session, envelope.header.principal, self.elapsed_ms)
-        if isinstance(session, Outcome):
-            return self._rejected(envelope, session, envelope.header.session, before)
+    def _close_session(self, request: Request) -> Result:
+        session = self.sessions.find(request.session, self._context.principal, self.elapsed_ms)
+        if not isinstance(session, Session):
+            return self._result(session, request.session)
         self.sessions.remove(session)
-        events = [*before, *self._closed(context, session)]
-        applied = self._answer(envelope, self.index, len(events), events, events)
-        applied.closed = (session.id,)
-        return applied
+        self._closed([session])
+        return self._result()
 
-    def _keep_alive(self, envelope: Envelope, context: ApplyContext, before: list[Event]) -> Applied:
-        session = self.sessions.find(envelope.header.session, envelope.header.principal, self.elapsed_ms)
-        if isinstance(session, Outcome):
-            return self._rejected(envelope, session, envelope.header.session, before)
-        self.sessions.touch(session, envelope.header.acked, self.elapsed_ms)
-        self.sessions.changed(session)
-        return self._answer(envelope, self.index, 0, _NO_EVENTS, before)
+    def _keep_alive(self, request: Request) -> Result:
+        session = self.sessions.find(request.session, self._context.principal, self.elapsed_ms)
+        if not isinstance(session, Session):
+            return self._result(session, request.session)
+        self.sessions.touch(session, request.acked, self.elapsed_ms)
+        return self._result()
 
-    def _tick(self, envelope: Envelope, context: ApplyContext, before: list[Event]) -> Applied:
-        events = self.machine.tick(context)
-        return self._answer(envelope, self.index, 0, _NO_EVENTS, [*before, *events] if before else events)
+    def _tick(self, request: Request) -> Result:
+        self._record(self.machine.tick(self._context))
+        return self._result()
 
-    def _consistency_check(self, envelope: Envelope, context: ApplyContext, before: list[Event]) -> Applied:
+    def _consistency_check(self, request: Request) -> Result:
         self._skip_as_change()
-        applied = self._answer(envelope, self.index, 0, _NO_EVENTS, before)
-        self.checks[self.index] = self.state_hash
+        self.checks[self._context.index] = self.state_hash
         while len(self.checks) > 16:
             del self.checks[next(iter(self.checks))]
-        return applied
+        return self._result()
 
-    def _mark(self, envelope: Envelope, context: ApplyContext, before: list[Event]) -> Applied:
+    def _mark(self, request: Request) -> Result:
         self._skip_as_change()
-        reached = _unpacked(envelope.body)
-        if type(reached) is not int or not 0 < reached < self.index:
-            return self._rejected(envelope, Outcome.MALFORMED, 0, before)
-        member = envelope.header.origin
+        reached = _unpacked(request.body)
+        if type(reached) is not int or not 0 < reached < self._context.index:
+            return self._result(Outcome.MALFORMED)
+        member = self._entry.proposals[0].origin
         self.marks[member] = max(reached, self.marks.get(member, 0))
         while len(self.marks) > MAX_MARKS:
             del self.marks[min(self.marks, key=lambda member: (self.marks[member], member))]
-        return self._answer(envelope, self.index, 0, _NO_EVENTS, before)
+        return self._result()
 
-    def _check_result(self, envelope: Envelope, context: ApplyContext, before: list[Event]) -> Applied:
+    def _check_result(self, request: Request) -> Result:
         self._skip_as_change()
-        if envelope.header.role != Role.ADMIN:
-            return self._rejected(envelope, Outcome.NOT_PERMITTED, 0, before)
-        fields = _unpacked(envelope.body)
-        if type(fields) is not list or [type(field) for field in fields] not in ([int, int], [int, type(None)]):
-            return self._rejected(envelope, Outcome.MALFORMED, 0, before)
+        fields = _unpacked(request.body)
+        if type(fields) is not list or [*map(type, fields)] not in ([int, int], [int, type(None)]):
+            return self._result(Outcome.MALFORMED)
         self.check_result = CheckResult(*fields)
-        return self._answer(envelope, self.index, 0, _NO_EVENTS, before)
+        return self._result()
 
-    def _configure(self, envelope: Envelope, context: ApplyContext, before: list[Event]) -> Applied:
-        if envelope.header.role != Role.ADMIN:
-            return self._rejected(envelope, Outcome.NOT_PERMITTED, 0, before)
-        settings = changed(self.settings, envelope.body)
+    def _configure(self, request: Request) -> Result:
+        settings = changed(self.settings, request.body)
         if settings is None:
-            return self._rejected(envelope, Outcome.MALFORMED, 0, before)
+            return self._result(Outcome.MALFORMED)
         self._use(settings)
-        return self._answer(envelope, self.index, 0, _NO_EVENTS, before)
+        return self._result()
 
-    def _set_machine_version(self, envelope: Envelope, context: ApplyContext, before: list[Event]) -> Applied:
-        if envelope.header.role != Role.ADMIN:
-            return self._rejected(envelope, Outcome.NOT_PERMITTED, 0, before)
-        version = _unpacked(envelope.body)
+    def _set_machine_version(self, request: Request) -> Result:
+        version = _unpacked(request.body)
         if type(version) is not int:
-            return self._rejected(envelope, Outcome.MALFORMED, 0, before)
+            return self._result(Outcome.MALFORMED)
         self.machine_version = max(self.machine_version, version)
-        return self._answer(envelope, self.index, 0, _NO_EVENTS, before)
+        return self._result()
 
-    def _recovery(self, envelope: Envelope, context: ApplyContext, before: list[Event]) -> Applied:
-        if envelope.header.role != Role.ADMIN:
-            return self._rejected(envelope, Outcome.NOT_PERMITTED, 0, before)
-        number = _unpacked(envelope.body)
+    def _recovery(self, request: Request) -> Result:
+        number = _unpacked(request.body)
         if type(number) is not int or not 1 <= number <= MAX_RECOVERY_NUMBER:
-            return self._rejected(envelope, Outcome.MALFORMED, 0, before)
+            return self._result(Outcome.MALFORMED)
         self.recovery_number = number
-        closed = list(self.sessions.by_id.values())
-        events = list(before)
-        for session in closed:
+        sessions = list(self.sessions.by_id.values())
+        for session in sessions:
             self.sessions.remove(session)
-            events += self._closed(context, session)
+        self._closed(sessions)
         self.keys = IdempotencyKeys()
-        applied = self._answer(envelope, self.index, 0, _NO_EVENTS, events)
-        applied.closed = tuple(session.id for session in closed)
-        return applied
+        return self._result()
 
-    def _set_log_time_back(self, envelope: Envelope, context: ApplyContext, before: list[Event]) -> Applied:
-        """Set log time back. The answer's ``detail`` is the correction in milliseconds, or 0 if none was needed."""
-        problem = Outcome.OK if envelope.stamp else Outcome.CLOCKS_UNKNOWN
-        if envelope.header.role != Role.ADMIN:
-            problem = Outcome.NOT_PERMITTED
-        if problem:
-            return self._rejected(envelope, problem, 0, before)
-        ahead_ms = self.now_ms - envelope.stamp
-        self.now_ms = context.now_ms = envelope.stamp
-        return self._answer(envelope, self.index, 0, _NO_EVENTS, before, ahead_ms)
+    def _set_log_time_back(self, request: Request) -> Result:
+        """Set log time back. The result's ``detail`` is the correction in milliseconds, or 0 if none was needed."""
+        if not self._stamp:
+            return self._result(Outcome.CLOCKS_UNKNOWN)
+        ahead_ms, self.now_ms = self.now_ms - self._stamp, self._stamp
+        return self._result(detail=ahead_ms)
 
-    def _answer(
-        self,
-        envelope: Envelope,
-        index: int,
-        start: int,
-        answer: Sequence[Event],
-        events: Sequence[Event],
-        detail: int = 0,
-    ) -> Applied:
-        _, _, entry_type, header, _ = envelope
-        origin, request = header[:2]
-        return Applied(
-            self.index, entry_type, origin, request, Outcome.OK, detail, index, start, answer, events, self.now_ms
-        )
-
-    def _rejected(self, envelope: Envelope, outcome: Outcome, detail: int, events: list[Event]) -> Applied:
-        applied = self._answer(envelope, self.index, 0, _NO_EVENTS, events, detail)
-        applied.outcome = outcome
-        return applied
+    # --- snapshots ----------------------------------------------------------------------------------------------------
 
     def snapshot(self) -> Iterator[bytes]:
         """Yield the state in chunks of bounded size.
@@ -447,14 +420,14 @@ class ReplicatedState:
         return int(contents_hash)
 
 
-def _count_unrequested(events: Sequence[Event]) -> int:
-    """Return the number of events before those of the first command."""
-    if type(events) is PackedEvents:
-        return events.unrequested
-    count = 0
-    while count < len(events) and events[count][1] < 0:
-        count += 1
-    return count
+def _concatenated(parts: list[Sequence[Event]], count: int) -> Sequence[Event]:
+    """Return the ``count`` events of all parts as one sequence. Packed events stay packed."""
+    if len(parts) == 1:
+        return parts[0]
+    packed = [part.data for part in parts if type(part) is PackedEvents]
+    if count and len(packed) == len(parts):
+        return PackedEvents(b"".join(packed), count, 0)
+    return [event for part in parts for event in part]
 
 
 def _in_chunks(kind: bytes, rows: Iterable[tuple[list[Any], int]]) -> Iterator[bytes]:
@@ -486,7 +459,14 @@ def _unpacked(body: bytes) -> Any:
         return None
 
 
-_HANDLERS: dict[int, Callable[[ReplicatedState, Envelope, ApplyContext, list[Event]], Applied]] = {
+_FOR_ADMINS = {
+    EntryType.CHECK_RESULT,
+    EntryType.CONFIGURE,
+    EntryType.SET_MACHINE_VERSION,
+    EntryType.RECOVERY,
+    EntryType.SET_LOG_TIME_BACK,
+}
+_HANDLERS: dict[int, Callable[[ReplicatedState, Request], Result]] = {
     EntryType.COMMANDS: ReplicatedState._commands,
     EntryType.PLAIN_COMMANDS: ReplicatedState._plain_commands,
     EntryType.KEYED_COMMANDS: ReplicatedState._keyed_commands,

@@ -1,4 +1,4 @@
-"""Counters of one member, which the metrics read. They are updated on the event loop, at most once for each entry."""
+"""Counters of one member, which the metrics read. They are updated on the event loop."""
 
 from __future__ import annotations
 
@@ -35,9 +35,9 @@ class Histogram:
         self.counts = [0] * (len(SECONDS_BUCKETS) + 1)
         self.total = 0.0
 
-    def observe(self, seconds: float) -> None:
-        self.counts[bisect_left(SECONDS_BUCKETS, seconds)] += 1
-        self.total += seconds
+    def observe(self, seconds: float, times: int = 1) -> None:
+        self.counts[bisect_left(SECONDS_BUCKETS, seconds)] += times
+        self.total += seconds * times
 
 
 class Statistics:

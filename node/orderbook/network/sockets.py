@@ -51,15 +51,20 @@ _SHORT, _MEDIUM, _LONG = Struct(">BB"), Struct(">BBH"), Struct(">BBQ")
 WebSocket = ClientWebSocketResponse[Any] | web.WebSocketResponse[Any]
 
 
-def write_now(socket: WebSocket, transport: asyncio.WriteTransport | None, message: bytes) -> bool:
-    """Write a small message at once. Return False, and do nothing, if earlier messages are still being written.
+def write_now(
+    socket: WebSocket, transport: asyncio.WriteTransport | None, *messages: bytes, text: bool = False
+) -> bool:
+    """Write small messages in one call. Return False, and do nothing, if earlier messages are still being written.
 
     The transport buffers what the peer doesn't read, at most ``SMALL_BYTES``. The socket must not use compression, and
     the caller must not have closed it.
     """
-    if transport is None or len(message) > SMALL_BYTES or transport.get_write_buffer_size() or transport.is_closing():
+    if transport is None or transport.get_write_buffer_size() or transport.is_closing():
         return False
-    transport.write(websocket_frame(message, masked=isinstance(socket, ClientWebSocketResponse)))
+    if sum(map(len, messages)) > SMALL_BYTES:
+        return False
+    masked = isinstance(socket, ClientWebSocketResponse)
+    transport.write(b"".join([websocket_frame(message, masked=masked, text=text) for message in messages]))
     return True
 
 

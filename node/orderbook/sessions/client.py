@@ -19,7 +19,10 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 from typing import Any, NamedTuple, Protocol
+
+from msgspec import Struct
 
 from orderbook.backoff import Backoff
 from orderbook.runtime import Runtime, Timer
@@ -74,19 +77,16 @@ class SessionTransport(Protocol):
     def close_session(self, session: int, done: Answered) -> None: ...
 
 
-class _Batch:
-    __slots__ = ("answered", "attempt", "body", "commands", "context", "done", "first", "lost_answer", "outstanding")
-
-    def __init__(self, commands: int, body: bytes, done: Answered, context: Context | None) -> None:
-        self.first = 0
-        self.commands = commands
-        self.body = body
-        self.done = done
-        self.context = context
-        self.attempt = 0  # the last one in this session; 0 before the first
-        self.outstanding = 0  # attempts without an answer
-        self.lost_answer = False  # an attempt ended in OutcomeUnknown
-        self.answered = False
+class _Batch(Struct):
+    commands: int
+    body: bytes
+    done: Answered
+    context: Context | None
+    first: int = 0
+    attempt: int = 0  # the last one in this session; 0 before the first
+    outstanding: int = 0  # attempts without an answer
+    lost_answer: bool = False  # an attempt ended in OutcomeUnknown
+    answered: bool = False
 
     @property
     def may_be_executed(self) -> bool:
@@ -209,10 +209,8 @@ class SessionClient:
         return self._retry is not None or self._opening or self._ended is not None or self._lost is not None
 
     def _advance(self) -> None:
-        if self._is_blocked():
-            return
         if not self.session:
-            if self._queue or self._flight:
+            if (self._queue or self._flight) and not self._is_blocked():
                 self._open()
             return
         while self._queue and len(self._flight) < self._window and not self._is_blocked():
@@ -252,23 +250,23 @@ class SessionClient:
         self._transport.open_session(self._requested_timeout_ms, self._cancel_on_close, opened)
 
     def _send(self, batch: _Batch) -> None:
-        attempt = batch.attempt = self._attempt
+        batch.attempt = self._attempt
         batch.outstanding += 1
-        unanswered = self._flight[0].first  # the group has executed everything before this command
-
-        def done(answer: Any, error: GroupError | None) -> None:
-            batch.outstanding -= 1
-            if not batch.answered and self._ended is None:
-                if error is None:
-                    self._finish(batch, answer, None)
-                else:
-                    self._on_error(batch, attempt, unanswered, error)
-                if self._lost is not None:
-                    self._settle()
-
+        done = partial(self._on_reply, batch, self._attempt, self._flight[0].first)
         self._transport.send_batch(
             self.session, batch.first, batch.commands, self._acked, batch.body, done, batch.context
         )
+
+    def _on_reply(self, batch: _Batch, attempt: int, unanswered: int, answer: Any, error: GroupError | None) -> None:
+        """End an attempt. When it was sent, the group had executed everything before the command ``unanswered``."""
+        batch.outstanding -= 1
+        if not batch.answered and self._ended is None:
+            if error is None:
+                self._finish(batch, answer, None)
+            else:
+                self._on_error(batch, attempt, unanswered, error)
+            if self._lost is not None:
+                self._settle()
 
     def _on_error(self, batch: _Batch, attempt: int, unanswered: int, error: GroupError) -> None:
         if isinstance(error, RequestRejected):
@@ -295,7 +293,8 @@ class SessionClient:
             if not self._is_resumed:
                 self._acked = done.first + done.commands - 1
         self._end(batch, answer, error)
-        self._advance()
+        if self._queue:
+            self._advance()
 
     def _end(self, batch: _Batch, answer: Any, error: GroupError | None) -> None:
         batch.answered = True

@@ -16,7 +16,7 @@ from orderbook.sessions.state import HASH_MASK, KeptResult, mix
 MAX_KEY_BYTES = 256
 MAX_DIGEST_BYTES = 64
 
-EXPIRED_PER_ENTRY = 1_000  # maximum number of expired keys that one log entry removes
+EXPIRED_PER_ENTRY = 1_000  # maximum number of expired keys that one request removes
 EXPIRED_BYTES_PER_ENTRY = 4 << 20  # size of their results
 
 
@@ -89,30 +89,28 @@ class IdempotencyKeys:
         if share is None:
             share = self._shares[principal] = _Share()
         share.keys[key] = None
-        share.size += kept.size()
-        self.size += kept.size()
-        self.hash = (self.hash + mix(principal, key, now_ms, kept.log_index)) & HASH_MASK
+        share.size += kept.size
+        self.size += kept.size
+        self.hash = (self.hash + mix(principal, key, now_ms, kept.result.log_index)) & HASH_MASK
 
     def _drop(self, principal: str, key: str) -> None:
         at_ms, kept = self._kept.pop((principal, key))
         share = self._shares[principal]
         del share.keys[key]
-        share.size -= kept.size()
+        share.size -= kept.size
         if not share.keys:
             del self._shares[principal]
-        self.size -= kept.size()
-        self.hash = (self.hash - mix(principal, key, at_ms, kept.log_index)) & HASH_MASK
+        self.size -= kept.size
+        self.hash = (self.hash - mix(principal, key, at_ms, kept.result.log_index)) & HASH_MASK
 
     def dump(self) -> Iterator[tuple[list[Any], int]]:
         """Yield the keys for a snapshot, oldest first, with their approximate sizes."""
-        for (principal, key), (at_ms, k) in self._kept.items():
-            row = [principal, key, at_ms, k.commands, k.body, k.log_index, k.start, list(k.events), k.body_bytes]
-            yield row, k.size()
+        for (principal, key), (at_ms, kept) in self._kept.items():
+            yield [principal, key, at_ms, *kept.to_row()], kept.size
 
     def load(self, rows: list[list[Any]]) -> None:
         """Add keys of a snapshot. Raises ValueError if a key is repeated."""
-        for principal, key, at_ms, commands, digest, index, start, events, body_bytes in rows:
+        for principal, key, at_ms, *row in rows:
             if (principal, key) in self._kept:
                 raise ValueError(f"the snapshot is inconsistent: {principal} has the key {key} twice")
-            events = [tuple(event) for event in events]
-            self._add(principal, key, KeptResult(1, commands, digest, True, index, start, events, body_bytes), at_ms)
+            self._add(principal, key, KeptResult.from_row(row), at_ms)

@@ -28,6 +28,7 @@ from heapq import heapify, heappop, heappush, heapreplace
 from typing import Any
 
 import msgpack
+from msgspec import Struct
 
 from orderbook.state_machine import Event
 
@@ -48,7 +49,7 @@ class KeepBounds:
 
 
 class Outcome(IntEnum):
-    """The result of an entry. If it isn't OK, the entry changed nothing. Numbers are part of the wire format."""
+    """How a request ended. If it isn't OK, the request changed nothing. Numbers are part of the wire format."""
 
     OK = 0
     SEQUENCE_GAP = 1  # detail: the expected number
@@ -64,25 +65,56 @@ class Outcome(IntEnum):
     CLOCKS_UNKNOWN = 11  # the leader doesn't know the clocks of enough voters
 
 
-@dataclass(slots=True)
-class KeptResult:
-    """The result of a batch: ``events[start:]`` of the entry at ``log_index``."""
+class Result(Struct, gc=False):
+    """The result of a request. ``events[n]`` has the sequence (log_index, ordinal + n).
+
+    The answer to the client is ``events[start:]``; the events before it, such as expiries, were not requested.
+    ``replayed`` means that this is the stored result of an earlier request. ``opened`` is the id of a new session.
+    """
+
+    log_index: int
+    ordinal: int = 0
+    start: int = 0
+    events: Sequence[Event] = ()
+    outcome: Outcome = Outcome.OK
+    detail: int = 0
+    opened: int = 0
+    replayed: bool = False
+
+
+class KeptResult(Struct, gc=False):
+    """A batch and its result, stored for repeated requests."""
 
     first: int
     commands: int
     body: bytes  # the batch, or its digest after a restart
     is_digest: bool
-    log_index: int
-    start: int
-    events: Sequence[Event]
-    body_bytes: int  # size of the batch
+    result: Result
+    size: int  # approximate memory; the same on all members, whether they store the body or a digest
 
-    def size(self) -> int:
-        """Return the approximate memory. All members get the same number, whether they store the body or a digest."""
-        return self.body_bytes + EVENT_BYTES * len(self.events)
+    def replay(self) -> Result:
+        result = self.result
+        return Result(result.log_index, result.ordinal, result.start, result.events, replayed=True)
 
-    def digest(self) -> bytes:
-        return self.body if self.is_digest else digest_of(self.body)
+    def to_row(self) -> list[Any]:
+        """Return the fields for a snapshot."""
+        digest = self.body if self.is_digest else digest_of(self.body)
+        result = self.result
+        return [
+            self.first,
+            self.commands,
+            digest,
+            result.log_index,
+            result.ordinal,
+            result.start,
+            list(result.events),
+            self.size,
+        ]
+
+    @classmethod
+    def from_row(cls, row: list[Any]) -> KeptResult:
+        first, commands, digest, index, ordinal, start, events, size = row
+        return cls(first, commands, digest, True, Result(index, ordinal, start, [*map(tuple, events)]), size)
 
 
 class Owner:
@@ -190,7 +222,7 @@ class Sessions:
 
     def _mix_changed(self) -> None:
         for s in self._changed.values():
-            places = (s.kept[0].log_index, s.kept[-1].log_index) if s.kept else ()
+            places = (s.kept[0].result.log_index, s.kept[-1].result.log_index) if s.kept else ()
             terms = (s.id, s.principal, s.role, s.timeout_ms, s.cancel_on_close)
             new = mix(*terms, s.active_ms, s.last, s.acked, len(s.kept), s.kept_bytes, *places)
             self._hash = (self._hash - s.mix + new) & HASH_MASK
@@ -269,16 +301,18 @@ class Sessions:
         """Extend the session after a request, and drop the results that the client has acknowledged."""
         session.active_ms = now_ms
         if acked > session.acked:
-            session.acked = min(acked, session.last)
+            session.acked = acked = acked if acked < session.last else session.last
             kept = session.kept
-            while kept and kept[0].first + kept[0].commands - 1 <= session.acked:
+            while kept and kept[0].first + kept[0].commands - 1 <= acked:
                 self._drop_oldest(session)
+        if session.id not in self._changed:
+            self.changed(session)
 
     def keep(self, session: Session, kept: KeptResult, bounds: KeepBounds) -> None:
         """Store the result of an executed batch."""
         session.last = kept.first + kept.commands - 1
         self._append(session, kept)
-        while len(session.kept) > 1 and (len(session.kept) > bounds.batches or session.kept_bytes > bounds.size):
+        while (len(session.kept) > bounds.batches or session.kept_bytes > bounds.size) and len(session.kept) > 1:
             self._drop_oldest(session)
         if self.kept_bytes > bounds.size_of_all:
             self._make_room(bounds.size_of_all)
@@ -301,7 +335,7 @@ class Sessions:
             self.changed(fullest)
 
     def _append(self, session: Session, kept: KeptResult) -> None:
-        size = kept.size()
+        size = kept.size
         session.kept.append(kept)
         session.kept_bytes += size
         session.owner.kept_bytes += size
@@ -315,7 +349,7 @@ class Sessions:
         return before - session.kept_bytes
 
     def _drop_oldest(self, session: Session) -> None:
-        size = session.kept.popleft().size()
+        size = session.kept.popleft().size
         session.kept_bytes -= size
         session.owner.kept_bytes -= size
         self.kept_bytes -= size
@@ -338,20 +372,19 @@ class Sessions:
     def dump_kept(self) -> Iterator[tuple[list[Any], int]]:
         """Yield the results for a snapshot, with their approximate sizes."""
         for session in self.by_id.values():
-            for k in session.kept:
-                row = [session.id, k.first, k.commands, k.digest(), k.log_index, k.start, list(k.events), k.body_bytes]
-                yield row, k.size()
+            for kept in session.kept:
+                yield [session.id, *kept.to_row()], kept.size
 
     def load_kept(self, rows: list[list[Any]]) -> None:
         """Add results of a snapshot, after its sessions. Raises ValueError if their numbers don't match."""
-        for id, first, commands, digest, index, start, events, body_bytes in rows:
-            session = self.by_id[id]
+        for id, *row in rows:
+            session, kept = self.by_id[id], KeptResult.from_row(row)
+            first, commands = kept.first, kept.commands
             newest = session.kept[-1] if session.kept else None
             if first + commands - 1 > session.last or (newest and first != newest.first + newest.commands):
                 raise ValueError(
                     f"the snapshot is inconsistent: session {id} executed {session.last} commands, but the result "
                     f"of {first} to {first + commands - 1} follows {newest and newest.first + newest.commands - 1}"
                 )
-            events = [tuple(event) for event in events]
-            self._append(session, KeptResult(first, commands, digest, True, index, start, events, body_bytes))
+            self._append(session, kept)
             self.changed(session)

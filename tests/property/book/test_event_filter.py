@@ -33,6 +33,6 @@ def test_packed_events_are_filtered_like_tuples() -> None:
             for reader in READERS:
                 packed, expected = visible(events, start, *reader), visible(list(events), start, *reader)
                 assert isinstance(packed, PackedEvents)
-                frame = frames.pack(frames.ReplyKind.ANSWER, 7, 8, start, packed)
+                frame = frames.pack_answer(7, 8, start, packed)
                 assert msgpack.unpackb(frame, use_list=False) == (2, 7, 8, start, tuple(expected))
     assert kinds == set(EventKind)

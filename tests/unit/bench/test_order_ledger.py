@@ -79,3 +79,23 @@ def test_an_order_that_was_accepted_twice_is_duplicated() -> None:
     answer(ledger, log)
     read(ledger, log, twice=11)
     assert (ledger.lost, ledger.duplicated) == (0, 2)
+
+
+@pytest.mark.parametrize("answers_first", [True, False])
+@pytest.mark.parametrize(
+    ("parts", "lost"),
+    [([(2, 4), (0, 2), (4, 7)], 0), ([(0, 2), (0, 2)], 2), ([(4, 6)], 2)],
+    ids=["correct", "the same place twice", "incomplete"],
+)
+def test_batches_that_share_an_entry(answers_first: bool, parts: list[tuple[int, int]], lost: int) -> None:
+    _, log = entries()
+    shared, ledger = [*log[11], *log[12], *log[13]], OrderLedger()
+
+    def answer_parts(ledger: OrderLedger, _log: object) -> None:
+        for first, end in parts:
+            ledger.answered(2, 11, first, shared[first:end])
+
+    for step in (answer_parts, read) if answers_first else (read, answer_parts):
+        step(ledger, {10: log[10], 11: shared})
+    assert ledger.lost == lost
+    assert lost or 11 not in ledger._entries

@@ -2,13 +2,43 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgpack
 
 from orderbook.groups.state import Applied, ReplicatedState
 from orderbook.roles import Role
-from orderbook.sessions.envelope import EntryType, Header, encode_request, stamp
+from orderbook.sessions.envelope import EntryType, Proposal, Request, encode_entry, encode_proposal
+from orderbook.sessions.state import Outcome, Result
+from orderbook.state_machine import Event
+
+
+def entry_of(*proposals: Proposal, stamp_ms: int = 5, elapsed_ms: int = 0) -> bytes:
+    return encode_entry([*map(encode_proposal, proposals)], stamp_ms, elapsed_ms)
+
+
+def apply_entry(state: ReplicatedState, index: int, payload: bytes) -> tuple[Applied, list[Result]]:
+    """Apply an entry without a pause. Return its effects, and the result of each request."""
+    applied = state.begin(index, payload)
+    results = [result for proposal in applied.proposals for result in state.execute(proposal)]
+    state.end()
+    return applied, results
+
+
+class Written(NamedTuple):
+    """An applied entry with a single request."""
+
+    applied: Applied
+    log_index: int
+    events: list[Event]
+    closed: tuple[int, ...]
+    result: Result
+    outcome: Outcome
+    detail: int
+
+    @property
+    def answer(self) -> list[Event]:
+        return list(self.result.events[self.result.start :])
 
 
 class LogWriter:
@@ -32,24 +62,30 @@ class LogWriter:
 
     def write(
         self, type: EntryType, body: bytes = b"", session: int = 0, first: int = 0, commands: int = 0, acked: int = 0
-    ) -> Applied:
+    ) -> Written:
+        """Append an entry with one request."""
+        request = Request(type, body, commands, session, first, acked)
+        applied, [result] = self.joined(Proposal([request], self.principal, self.role, 7, self.index + 1))
+        events = list(applied.events)
+        return Written(applied, applied.log_index, events, applied.closed, result, result.outcome, result.detail)
+
+    def joined(self, *proposals: Proposal) -> tuple[Applied, list[Result]]:
         """Append an entry and apply it to all states. Their results must be equal. Return the first one."""
         self.index += 1
-        header = Header(7, self.index, session, first, commands, acked, self.principal, self.role)
-        payload = stamp(encode_request(type, header, body), self.clock_ms, self.elapsed_ms)
+        payload = entry_of(*proposals, stamp_ms=self.clock_ms, elapsed_ms=self.elapsed_ms)
         self.entries.append((self.index, payload))
-        results = [state.apply(self.index, payload) for state in self.states]
+        results = [apply_entry(state, self.index, payload) for state in self.states]
         assert all(result == results[0] for result in results)
         return results[0]
 
-    def batch(self, session: int, first: int, *amounts: int, acked: int = 0) -> Applied:
+    def batch(self, session: int, first: int, *amounts: int, acked: int = 0) -> Written:
         body = msgpack.packb([["add", amount] for amount in amounts])
         return self.write(EntryType.COMMANDS, body, session, first, len(amounts), acked)
 
-    def plain(self, *commands: list[Any]) -> Applied:
+    def plain(self, *commands: list[Any]) -> Written:
         return self.write(EntryType.PLAIN_COMMANDS, msgpack.packb(commands), commands=len(commands))
 
-    def keyed(self, key: str, *amounts: int, digest: bytes | None = None) -> Applied:
+    def keyed(self, key: str, *amounts: int, digest: bytes | None = None) -> Written:
         commands = msgpack.packb([["add", amount] for amount in amounts])
         body = msgpack.packb([key, commands if digest is None else digest, commands])
         return self.write(EntryType.KEYED_COMMANDS, body, commands=len(amounts))
@@ -58,19 +94,19 @@ class LogWriter:
         """Open a session and return its id."""
         applied = self.write(EntryType.OPEN_SESSION, msgpack.packb([timeout_ms, cancel]))
         assert applied.outcome == 0, applied
-        return applied.opened
+        return applied.result.opened
 
-    def close(self, session: int) -> Applied:
+    def close(self, session: int) -> Written:
         return self.write(EntryType.CLOSE_SESSION, session=session)
 
-    def keep_alive(self, session: int, acked: int = 0) -> Applied:
+    def keep_alive(self, session: int, acked: int = 0) -> Written:
         return self.write(EntryType.KEEP_ALIVE, session=session, acked=acked)
 
-    def tick(self, after_ms: int = 0) -> Applied:
+    def tick(self, after_ms: int = 0) -> Written:
         self.clock_ms += after_ms
         return self.write(EntryType.TICK)
 
-    def by_admin(self, type: EntryType, value: Any = None) -> Applied:
+    def by_admin(self, type: EntryType, value: Any = None) -> Written:
         """Append an entry of an admin with a msgpack body."""
         role, self.role = self.role, Role.ADMIN
         try:
@@ -78,5 +114,5 @@ class LogWriter:
         finally:
             self.role = role
 
-    def configure(self, **changes: int) -> Applied:
+    def configure(self, **changes: int) -> Written:
         return self.by_admin(EntryType.CONFIGURE, changes)

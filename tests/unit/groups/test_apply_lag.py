@@ -114,13 +114,17 @@ async def test_a_member_that_was_online_accepts_requests_while_it_lags(tmp_path:
     await members.close_all()
 
 
-async def test_a_restarted_member_is_online_when_it_has_caught_up(tmp_path: Path) -> None:
+async def test_a_restarted_member_is_online_when_it_has_caught_up(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     members = RealMembers(tmp_path)
     await members.start("a", "b", "c")
     await members.online()
     name = members.a_follower().identity.name
     await members.close(name)
     leader = members.leader()
+    monkeypatch.setattr("orderbook.groups.log_queue.JOINED_BYTES", 0)  # an entry for each order
+    monkeypatch.setattr("orderbook.groups.proposals.JOINED_BYTES", 0)
     await asyncio.gather(*(leader.execute(order(id)) for id in range(1, 1001)))
     committed = leader.replica.state.index  # type: ignore[union-attr]
     again = await members.open(name)

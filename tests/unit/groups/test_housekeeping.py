@@ -3,9 +3,12 @@
 import msgpack
 import pytest
 
-from orderbook.groups.leadership import Housekeeping, HousekeepingEntry
+from orderbook.groups.leadership import Housekeeping
 from orderbook.groups.state import CheckResult, ReplicatedState
-from orderbook.sessions.envelope import EntryType
+from orderbook.sessions.envelope import (
+    EntryType,
+    Request,
+)
 from unit.groups.counter_machine import Counter
 from unit.groups.log_writer import LogWriter
 
@@ -24,9 +27,9 @@ class Leader:
         return self.housekeeping.due(self.log.clock_ms, self.log.elapsed_ms, result, version, memory)
 
     def apply(self, type, *fields):
-        applied = self.log.write(type, *fields)
-        self.housekeeping.applied(applied.type)
-        return applied
+        written = self.log.write(type, *fields)
+        self.housekeeping.applied(written.applied.type)
+        return written
 
 
 @pytest.fixture
@@ -42,13 +45,13 @@ def test_the_first_leader_starts_log_time_once_the_clocks_are_known():
     housekeeping = Housekeeping(ReplicatedState(Counter()), 100)
     housekeeping.start_term(1)
     assert housekeeping.due(0, 0, None, 0) == []
-    assert housekeeping.due(1000, 50, None, 0) == [HousekeepingEntry(EntryType.TICK)]
+    assert housekeeping.due(1000, 50, None, 0) == [Request(EntryType.TICK)]
     assert housekeeping.due(1000, 50, None, 0) == []
 
 
 def test_the_initial_commands_are_proposed_once_per_term():
     leader = Leader(initial=INITIAL)
-    initial = [HousekeepingEntry(EntryType.PLAIN_COMMANDS, body, 1) for body in INITIAL]
+    initial = [Request(EntryType.PLAIN_COMMANDS, body, 1) for body in INITIAL]
     assert leader.due() == initial
     assert leader.due() == []
     leader.housekeeping.start_term(1)
@@ -62,7 +65,7 @@ def test_a_passed_deadline_needs_one_tick(leader):
     leader.log.clock_ms += 99
     assert leader.due() == []
     leader.log.clock_ms += 1
-    assert leader.due() == [HousekeepingEntry(EntryType.TICK)]
+    assert leader.due() == [Request(EntryType.TICK)]
     assert leader.due() == []
     leader.apply(EntryType.TICK)
     assert leader.due() == []
@@ -72,7 +75,7 @@ def test_ticks_are_repeated_while_something_is_due(leader):
     leader.log.plain(*[["alarm", 100]] * 5)
     leader.log.clock_ms += 100
     ticks = 0
-    while leader.due() == [HousekeepingEntry(EntryType.TICK)]:
+    while leader.due() == [Request(EntryType.TICK)]:
         assert leader.apply(EntryType.TICK).events
         ticks += 1
     assert ticks == 3
@@ -82,13 +85,13 @@ def test_deadlines_are_compared_with_log_time_if_the_clock_is_behind(leader):
     leader.log.plain(*[["alarm", 100]] * 5)
     leader.log.tick(after_ms=200)
     leader.log.clock_ms -= 5_000
-    assert leader.due() == [HousekeepingEntry(EntryType.TICK)]
+    assert leader.due() == [Request(EntryType.TICK)]
 
 
 def test_an_expired_session_needs_a_tick(leader):
     session = leader.log.open(timeout_ms=5_000)
     leader.log.clock_ms += 5_000
-    assert leader.due() == [HousekeepingEntry(EntryType.TICK)]
+    assert leader.due() == [Request(EntryType.TICK)]
     assert leader.apply(EntryType.TICK).closed == (session,)
     assert leader.due() == []
 
@@ -99,7 +102,7 @@ def test_a_consistency_check_follows_after_a_number_of_entries():
         leader.log.plain(["add", 1])
     assert leader.due() == []
     leader.log.plain(["add", 1])
-    assert leader.due() == [HousekeepingEntry(EntryType.CONSISTENCY_CHECK)]
+    assert leader.due() == [Request(EntryType.CONSISTENCY_CHECK)]
     leader.log.plain(["add", 1])
     assert leader.due() == []
     leader.apply(EntryType.CONSISTENCY_CHECK)
@@ -107,21 +110,19 @@ def test_a_consistency_check_follows_after_a_number_of_entries():
         leader.log.plain(["add", 1])
         assert leader.due() == []
     leader.log.plain(["add", 1])
-    assert leader.due() == [HousekeepingEntry(EntryType.CONSISTENCY_CHECK)]
+    assert leader.due() == [Request(EntryType.CONSISTENCY_CHECK)]
 
 
 def test_a_check_result_is_proposed_once(leader):
-    entry = HousekeepingEntry(EntryType.CHECK_RESULT, msgpack.packb([5, 77]))
+    entry = Request(EntryType.CHECK_RESULT, msgpack.packb([5, 77]))
     assert leader.due(result=CheckResult(5, 77)) == [entry]
     assert leader.due(result=CheckResult(5, 77)) == []
     leader.apply(EntryType.CHECK_RESULT)
-    assert leader.due(result=CheckResult(6, None)) == [
-        HousekeepingEntry(EntryType.CHECK_RESULT, msgpack.packb([6, None]))
-    ]
+    assert leader.due(result=CheckResult(6, None)) == [Request(EntryType.CHECK_RESULT, msgpack.packb([6, None]))]
 
 
 def test_a_newer_version_is_proposed_once_and_an_older_one_never(leader):
-    raising = [HousekeepingEntry(EntryType.SET_MACHINE_VERSION, msgpack.packb(2))]
+    raising = [Request(EntryType.SET_MACHINE_VERSION, msgpack.packb(2))]
     assert leader.due(version=0) == leader.due(version=1) == []
     assert leader.due(version=2) == raising
     assert leader.due(version=2) == []
@@ -160,7 +161,7 @@ def test_the_memory_of_the_smallest_member_becomes_a_setting(leader):
     leader.due()
     assert leader.due(memory=0) == []
     assert leader.due(memory=leader.state.settings.member_memory) == []
-    entry = HousekeepingEntry(EntryType.CONFIGURE, msgpack.packb({"member_memory": 2 << 30}))
+    entry = Request(EntryType.CONFIGURE, msgpack.packb({"member_memory": 2 << 30}))
     assert leader.due(memory=2 << 30) == [entry]
     assert leader.due(memory=2 << 30) == [], "the entry is already proposed"
     before = leader.state.shares.machine

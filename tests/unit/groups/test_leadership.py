@@ -12,14 +12,20 @@ from orderbook.groups.options import ReplicaOptions
 from orderbook.groups.state import ReplicatedState
 from orderbook.roles import Role
 from orderbook.runtime import Runtime
-from orderbook.sessions.envelope import EntryType, Header, decode_entry, encode_request
+from orderbook.sessions.envelope import (
+    EntryType,
+    Proposal,
+    Request,
+    decode_entry,
+    encode_proposal,
+)
 from orderbook.storage import Store
 from unit.groups.counter_machine import Counter
 from unit.groups.log_writer import LogWriter
 from unit.groups.virtual_runtime import VirtualRuntime
 from unit.raft.cluster import Cluster
 
-REQUEST = encode_request(EntryType.PLAIN_COMMANDS, Header(1, 1, 0, 0, 1, 0, "alice", Role.TRADER), b"")
+ENTRY = [encode_proposal(Proposal([Request(EntryType.PLAIN_COMMANDS, b"", 1)], "alice", Role.TRADER, 1, 1))]
 
 
 class Disk:
@@ -54,7 +60,11 @@ class Scene:
 
     def proposed(self) -> list[int]:
         """Return the types of the entries since the last call."""
-        return [decode_entry(entry.payload).type for entry in self.cluster[1].ready().entries if entry.payload]
+        return [
+            decode_entry(entry.payload).proposals[0].requests[0].type
+            for entry in self.cluster[1].ready().entries
+            if entry.payload
+        ]
 
 
 @pytest.fixture
@@ -64,10 +74,10 @@ def scene() -> Scene:
 
 def test_requests_are_rejected_before_log_time_starts(scene: Scene) -> None:
     """Otherwise the next entry would advance log time from 0 to now, and let keys and sessions expire."""
-    assert scene.leadership.propose([REQUEST]) == "no_leader"
+    assert scene.leadership.propose([ENTRY]) == "no_leader"
     scene.receive_report(2)
     scene.tick()
-    term, index = scene.leadership.propose([REQUEST])[0]
+    term, index = scene.leadership.propose([ENTRY])[0]
     entry = scene.cluster[1].ready().entries[-1]
     assert (entry.term, entry.index, decode_entry(entry.payload).stamp) == (term, index, scene.runtime.wall_ms())
 
@@ -78,7 +88,7 @@ def test_entries_contain_log_time_and_elapsed_time(scene: Scene) -> None:
         scene.receive_report(member, behind_ms=60_000)
     scene.tick()
     scene.runtime.advance(0.25)
-    scene.leadership.propose([REQUEST])
+    scene.leadership.propose([ENTRY])
     envelope = decode_entry(scene.cluster[1].ready().entries[-1].payload)
     assert envelope.stamp == scene.runtime.wall_ms() - 60_000 + ReplicaOptions().clock_lead_ms
     assert envelope.elapsed == 7_250
@@ -88,7 +98,7 @@ def test_elapsed_time_excludes_suspensions(scene: Scene) -> None:
     scene.receive_report(2)
     scene.tick()
     scene.runtime.advance(3_600.0)
-    scene.leadership.propose([REQUEST])
+    scene.leadership.propose([ENTRY])
     election_timeout = ReplicaOptions().election_ticks * ReplicaOptions().tick
     assert decode_entry(scene.cluster[1].ready().entries[-1].payload).elapsed == election_timeout * 1000
 
@@ -122,7 +132,7 @@ def test_a_machine_version_is_raised_when_all_have_run_it_for_long_enough(scene:
 def test_requests_are_accepted_while_log_time_stands_still(scene: Scene) -> None:
     """The clocks of a majority are unknown, but log time has started before."""
     scene.state.now_ms = scene.runtime.wall_ms()
-    assert isinstance(scene.leadership.propose([REQUEST]), list)
+    assert isinstance(scene.leadership.propose([ENTRY]), list)
 
 
 def test_with_a_full_disk_transfers_become_less_frequent(scene: Scene) -> None:

@@ -2,29 +2,35 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterator
 from itertools import count
 
 import pytest
 
 from orderbook.groups.log_queue import FIRST_PACE, REQUEST_BYTES, LogQueue, Pending
+from orderbook.groups.options import ReplicaOptions
+from unit.groups.virtual_runtime import VirtualRuntime
 
 ME, OTHER = 1, 2
 BYTES = 19_000
 SECONDS = (REQUEST_BYTES + BYTES) * FIRST_PACE  # expected duration of such a request
 
 
-class Scene:
+class Scene(VirtualRuntime):
     """Three such requests can be in progress."""
 
     def __init__(self) -> None:
-        self.now = 0.0
-        self.queue = LogQueue(2.5 * SECONDS, lambda: self.now)
+        super().__init__()
+        self.queue = LogQueue(self, ReplicaOptions(most_ahead=2.5 * SECONDS, proposal_timeout=10.0), ME)
         self.queue.follow(leads=True)
         self.numbers: Iterator[int] = count(1)
 
     def add(self, principal: str, times: int = 1, sender: int = ME, began: float = 0.0) -> list[Pending]:
-        added = [Pending(principal, sender, next(self.numbers), bytes(BYTES), began) for _ in range(times)]
+        added = [
+            Pending(principal, REQUEST_BYTES + BYTES, began, False, sender, next(self.numbers), b"", deque())
+            for _ in range(times)
+        ]
         for pending in added:
             self.queue.add(pending)
         return added
@@ -34,7 +40,7 @@ class Scene:
         return [pending.principal for pending in self.last]
 
     def apply(self, pending: Pending, seconds: float = SECONDS) -> None:
-        self.queue.over(pending.sender, pending.request, seconds)
+        self.queue.over(pending.origin, pending.number, seconds)
 
 
 @pytest.fixture
@@ -117,22 +123,15 @@ def test_a_failed_request_makes_room(scene: Scene) -> None:
     scene.add("mallory", 10)
     scene.taken()
     for pending in scene.last:
-        scene.queue.over(pending.sender, pending.request)
+        scene.queue.over(pending.origin, pending.number)
     scene.queue.over(ME, 999)  # an entry of an earlier process
     assert scene.taken() == ["mallory"] * 3
-
-
-def test_an_ended_request_is_not_admitted(scene: Scene) -> None:
-    for pending in scene.add("alice", 2):
-        pending.ended = True
-    scene.add("alice")
-    assert len(scene.queue.take()) == 1
 
 
 def test_late_requests_are_removed(scene: Scene) -> None:
     old = scene.add("mallory", 2, began=1.0)
     scene.add("alice", began=3.0)
-    assert scene.queue.late(3.0) == old
+    assert scene.queue.tick(8.0) == old
     assert scene.taken() == ["alice"]
 
 
@@ -143,8 +142,21 @@ def test_requests_at_a_lost_leader_do_not_block_others(scene: Scene) -> None:
     assert scene.taken() == ["alice"] * 2
 
 
-def test_requests_of_others_are_removed_after_a_leader_change(scene: Scene) -> None:
+def test_removed_requests_are_not_admitted(scene: Scene) -> None:
+    waiting = scene.add("trudy", 5, OTHER)
+    assert scene.queue.take_all() == waiting
     scene.add("alice")
-    others = scene.add("trudy", 5, OTHER)
-    assert scene.queue.take_others(ME) == others
     assert scene.taken() == ["alice"]
+
+
+def test_a_leader_admits_nothing_while_a_commit_takes_half_of_the_timeout(scene: Scene) -> None:
+    (slow,) = scene.add("alice")
+    scene.taken()
+    scene.add("bob", began=4.0)
+    scene.queue.tick(4.9)
+    assert scene.queue.has_turn()
+    scene.queue.tick(5.1)
+    assert scene.taken() == []
+    scene.apply(slow)
+    scene.queue.tick(5.2)
+    assert scene.taken() == ["bob"]

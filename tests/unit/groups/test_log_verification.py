@@ -10,9 +10,10 @@ import pytest
 from orderbook.book import Order, OrderCount, PlaceOrder, Side
 from orderbook.groups.administration import status
 from orderbook.groups.group import Consistency, Group
-from orderbook.groups.log_verification import KnownLog, LogVerification, lacks_entries
+from orderbook.groups.log_verification import KnownLog, KnownLogs, LogVerification, lacks_entries
 from orderbook.groups.replica import Phase
 from orderbook.raft import Member
+from orderbook.sessions.errors import Unavailable
 from unit.groups.real_members import SECONDS, RealMembers, until
 
 
@@ -147,3 +148,15 @@ def test_a_leader_outside_of_the_known_configuration_can_answer():
     verification.answered("e", KnownLog(0, 0, 7))
     assert took_part == [True]
     assert verification.asks("b") and not verification.asks("e")
+
+
+def test_a_member_proposes_one_mark_at_a_time_and_repeats_one_that_failed():
+    submitted = []
+    state = SimpleNamespace(index=9, last_change_index=9, marks={})
+    logs = KnownLogs(SimpleNamespace(id=1), lambda: state, 1.0, lambda *request: submitted.append(request), {})
+    logs.tick(0.0)
+    logs.tick(5.0)
+    [(_, _, _, done)] = submitted
+    done(None, Unavailable("overloaded"))
+    logs.tick(6.0)
+    assert len(submitted) == 2

@@ -15,11 +15,15 @@ from orderbook.groups.local import LocalTransport
 from orderbook.groups.recovery import RecoveryRefused
 from orderbook.groups.replica import Phase
 from orderbook.groups.snapshots import ContradictoryData, restored_state
-from orderbook.groups.state import Applied, ReplicatedState
+from orderbook.groups.state import ReplicatedState
 from orderbook.raft import Member
 from orderbook.roles import Role
-from orderbook.sessions.envelope import EntryType, Header
+from orderbook.sessions.envelope import (
+    EntryType,
+    Request,
+)
 from orderbook.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, Unavailable
+from orderbook.sessions.state import Result
 from orderbook.storage.disk import DiskFile
 from unit.groups.real_members import SECONDS, RealMembers, until
 
@@ -199,12 +203,13 @@ class Held:
             self._on_frame(*frame)
 
 
-def submit(group, *commands) -> list[tuple[Applied | None, GroupError | None]]:
+def submit(group, *commands) -> list[tuple[Result | None, GroupError | None]]:
     """Submit a batch to one member without a session. The list gets the result."""
-    outcome: list[tuple[Applied | None, GroupError | None]] = []
-    header = Header(0, 0, 0, 0, len(commands), 0, "alice", Role.ADMIN)
+    outcome: list[tuple[Result | None, GroupError | None]] = []
     body = group.machine.encode(commands)
-    group.replica.submit(EntryType.PLAIN_COMMANDS, header, body, lambda *end: outcome.append(end))
+    group.replica.submit(
+        "alice", Role.ADMIN, Request(EntryType.PLAIN_COMMANDS, body, len(commands)), lambda *end: outcome.append(end)
+    )
     return outcome
 
 

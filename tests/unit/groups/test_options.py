@@ -13,7 +13,10 @@ from orderbook.book import Order, OrderBook, PlaceOrder, Side
 from orderbook.groups.options import ReplicaOptions
 from orderbook.groups.replica import Replica
 from orderbook.roles import Role
-from orderbook.sessions.envelope import EntryType, Header
+from orderbook.sessions.envelope import (
+    EntryType,
+    Request,
+)
 from orderbook.sessions.errors import GroupError, OutcomeUnknown, Unavailable
 from unit.groups.real_members import OPTIONS, RealMembers, until
 
@@ -53,12 +56,13 @@ def order(id: int) -> PlaceOrder:
     return PlaceOrder(Order(id, "ETH/USDC", Side.BID, 100, 1, "alice"))
 
 
-def submit(replica: Replica, id: int, timeout: float = 0.0) -> list[GroupError | None]:
+def submit(replica: Replica, id: int) -> list[GroupError | None]:
     """Submit an order. The list gets the result."""
     ends: list[GroupError | None] = []
-    header = Header(0, 0, 0, 0, 1, 0, "alice", Role.TRADER)
     body = OrderBook().encode([order(id)])
-    replica.submit(EntryType.PLAIN_COMMANDS, header, body, lambda _applied, error: ends.append(error), timeout)
+    replica.submit(
+        "alice", Role.TRADER, Request(EntryType.PLAIN_COMMANDS, body, 1), lambda _applied, error: ends.append(error)
+    )
     return ends
 
 
@@ -96,7 +100,9 @@ async def test_requests_and_reads_without_an_answer_end_at_their_deadline(
         patch.setattr(replica._store, "write", lambda *write: None)
         patch.setattr(replica._reads, "_ask", lambda number: None)
         replica.read(ends.append, timeout=0.1)
-        request = submit(replica, 1, timeout=0.1)
+        assert replica.proposals._timeout == OPTIONS_OF_ONE.proposal_timeout
+        patch.setattr(replica.proposals, "_timeout", 0.1)
+        request = submit(replica, 1)
         await until(lambda: ends and request, "both have ended")
     assert isinstance(ends[0], Unavailable)
     assert ends[0].reason == "deadline"

@@ -8,8 +8,11 @@ from hypothesis import strategies as st
 from orderbook.groups.settings import ALLOWED, Settings, encode_changes
 from orderbook.groups.state import CheckResult, ReplicatedState
 from orderbook.roles import Role
-from orderbook.sessions.envelope import EntryType, UnknownFormat
-from orderbook.sessions.state import KeptResult, Outcome, Session, Sessions
+from orderbook.sessions.envelope import (
+    EntryType,
+    UnknownFormat,
+)
+from orderbook.sessions.state import KeptResult, Outcome, Result, Session, Sessions
 from unit.groups.counter_machine import Counter
 from unit.groups.log_writer import LogWriter
 
@@ -30,7 +33,7 @@ def log(state):
 def test_a_repeated_key_gets_the_same_answer(state, log):
     ran = log.keyed("order-1", 5)
     again = log.keyed("order-1", 5)
-    assert (again.outcome, again.answer_index, again.answer) == (Outcome.OK, ran.log_index, ran.answer)
+    assert (again.outcome, again.result.log_index, again.answer) == (Outcome.OK, ran.log_index, ran.answer)
     assert again.events == []
     assert state.machine.total == 5
 
@@ -81,7 +84,7 @@ def test_too_large_results_displace_the_oldest_keys(state, log):
     assert len(state.keys) == 2
     log.write(EntryType.KEYED_COMMANDS, bigger, commands=1)
     assert len(state.keys) == 1
-    assert log.write(EntryType.KEYED_COMMANDS, bigger, commands=1).answer_index == log.index - 1
+    assert log.write(EntryType.KEYED_COMMANDS, bigger, commands=1).result.log_index == log.index - 1
 
 
 @pytest.mark.parametrize(
@@ -201,8 +204,8 @@ def test_an_entry_of_an_unknown_type_stops_the_node_before_any_change(state, log
     log.plain(["add", 1])
     before = (state.index, state.state_hash)
     _, payload = log.entries[-1]
-    with pytest.raises(UnknownFormat, match="entry type 99"):
-        state.apply(2, payload[:17] + b"\x63" + payload[18:])
+    with pytest.raises(UnknownFormat, match=r"entry type.* 99"):
+        state.begin(2, payload[:21] + b"\x63" + payload[22:])
     assert (state.index, state.state_hash) == before
 
 
@@ -320,7 +323,7 @@ def test_the_hash_covers_all_terms_of_a_session(other):
 def test_the_hash_covers_the_place_and_size_of_kept_results(log_index, body_bytes):
     def with_result(log_index, body_bytes):
         session = Session(1, "alice", Role.TRADER, 10_000, False, 0)
-        session.kept.append(KeptResult(1, 1, b"", False, log_index, 0, [], body_bytes))
+        session.kept.append(KeptResult(1, 1, b"", False, Result(log_index), body_bytes))
         session.kept_bytes = body_bytes
         return session
 

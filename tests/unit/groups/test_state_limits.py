@@ -5,18 +5,22 @@ import pytest
 
 from orderbook.groups.state import ReplicatedState
 from orderbook.roles import Role
-from orderbook.sessions.envelope import EntryType, Header, encode_request, stamp
+from orderbook.sessions.envelope import (
+    EntryType,
+    Proposal,
+    Request,
+)
 from orderbook.sessions.state import Outcome
 from unit.groups.counter_machine import Counter
-from unit.groups.log_writer import LogWriter
+from unit.groups.log_writer import LogWriter, apply_entry, entry_of
 
 
 def marks_after(reports: list[tuple[int, int]]) -> dict[int, int]:
     """Apply a mark for each pair of member and log index, and return the marks that are kept."""
     state = ReplicatedState(Counter())
     for index, (member, reached) in enumerate(reports, start=100):
-        header = Header(member, index, 0, 0, 0, 0, "", Role.ADMIN)
-        state.apply(index, stamp(encode_request(EntryType.MARK, header, msgpack.packb(reached)), 1))
+        mark = Request(EntryType.MARK, msgpack.packb(reached))
+        apply_entry(state, index, entry_of(Proposal([mark], "", Role.ADMIN, member, index)))
     return state.marks
 
 

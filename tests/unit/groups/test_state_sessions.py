@@ -2,9 +2,12 @@
 
 import msgpack
 import pytest
+from msgspec.structs import replace
 
 from orderbook.groups.state import ReplicatedState
-from orderbook.sessions.envelope import EntryType
+from orderbook.sessions.envelope import (
+    EntryType,
+)
 from orderbook.sessions.state import CLOSED_BYTES_PER_ENTRY, CLOSED_PER_ENTRY, EVENT_BYTES, Outcome
 from unit.groups.counter_machine import Counter
 from unit.groups.log_writer import LogWriter
@@ -25,10 +28,10 @@ def log(state):
 def test_a_repeated_batch_gets_the_same_answer(state, log):
     session = log.open()
     ran = log.batch(session, 1, 5, 6)
-    assert ran.answer[ran.answer_start :] == [("added", 0, 5), ("added", 1, 11)]
+    assert ran.answer == [("added", 0, 5), ("added", 1, 11)]
     again = log.batch(session, 1, 5, 6)
     assert again.outcome is Outcome.OK
-    assert (again.answer_index, again.answer_start, again.answer) == (ran.log_index, ran.answer_start, ran.answer)
+    assert again.result == replace(ran.result, replayed=True)
     assert again.events == []
     assert again.log_index == ran.log_index + 1
     assert state.machine.total == 11
@@ -39,7 +42,7 @@ def test_a_late_repetition_is_answered(state, log):
     first = log.batch(session, 1, 5)
     log.batch(session, 2, 6, 7)
     log.batch(session, 4, 8)
-    assert log.batch(session, 1, 5).answer_index == first.log_index
+    assert log.batch(session, 1, 5).result.log_index == first.log_index
     assert state.machine.total == 26
 
 
@@ -94,7 +97,7 @@ def test_acknowledging_future_commands_has_no_effect(log):
     log.batch(session, 1, 5)
     log.keep_alive(session, acked=1000)
     ran = log.batch(session, 2, 6)
-    assert log.batch(session, 2, 6).answer_index == ran.log_index
+    assert log.batch(session, 2, 6).result.log_index == ran.log_index
 
 
 def test_a_lower_acknowledgement_has_no_effect(log):
@@ -176,7 +179,7 @@ def test_a_closed_session_is_unknown(state, log):
     keeps, cancels = log.open(), log.open(cancel=True)
     closed = log.close(keeps)
     assert (closed.outcome, closed.closed, closed.events) == (Outcome.OK, (keeps,), [("closed", -1, keeps)])
-    assert closed.answer[closed.answer_start :] == []
+    assert closed.answer == []
     log.close(cancels)
     assert state.machine.closed == [[keeps, "alice", 2, False], [cancels, "alice", 2, True]]
     assert log.batch(keeps, 1, 5).outcome is Outcome.SESSION_UNKNOWN
@@ -245,7 +248,7 @@ def test_an_admin_sets_log_time_back_to_the_clocks(state, log):
     assert log.write(EntryType.SET_LOG_TIME_BACK).outcome is Outcome.NOT_PERMITTED
     assert state.now_ms == 1_000_000 + DAY_MS
     done = log.by_admin(EntryType.SET_LOG_TIME_BACK)
-    assert (done.outcome, done.detail, done.now_ms, state.now_ms) == (Outcome.OK, DAY_MS, 1_000_000, 1_000_000)
+    assert (done.outcome, done.detail, done.applied.now_ms, state.now_ms) == (Outcome.OK, DAY_MS, 1_000_000, 1_000_000)
     assert log.tick(after_ms=DAY_MS + 2_999).events == []
     assert log.tick(after_ms=1).events == [("rang", -1, 1_003_000 + DAY_MS)]
 
@@ -308,7 +311,7 @@ def test_expired_sessions_are_closed_before_the_entry_is_executed(state, log):
     log.clock_ms += 1_000
     applied = log.plain(["add", 3])
     assert applied.events == [("closed", -1, session), ("added", 0, 3)]
-    assert applied.answer_start == 1
+    assert (applied.result.ordinal, applied.answer) == (1, [("added", 0, 3)])
     assert applied.closed == (session,)
 
 

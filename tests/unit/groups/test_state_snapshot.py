@@ -13,10 +13,13 @@ from orderbook.book.commands import CancelOrder, DefinePair, Order, PairSpec, Pl
 from orderbook.book.machine import OrderBook
 from orderbook.groups.state import ReplicatedState
 from orderbook.roles import Role
-from orderbook.sessions.envelope import EntryType, UnknownFormat
+from orderbook.sessions.envelope import (
+    EntryType,
+    UnknownFormat,
+)
 from orderbook.sessions.state import Outcome
 from unit.groups.counter_machine import Counter
-from unit.groups.log_writer import LogWriter
+from unit.groups.log_writer import LogWriter, apply_entry
 from unit.histories import histories
 
 
@@ -40,9 +43,9 @@ def test_a_restored_state_answers_repetitions():
     ran = log.batch(session, 1, 5, 6)
     keyed = log.keyed("k", 1)
     log.states.append(restored(state, Counter()))
-    assert log.batch(session, 1, 5, 6).answer_index == ran.log_index
+    assert log.batch(session, 1, 5, 6).result.log_index == ran.log_index
     assert log.batch(session, 1, 5, 7).outcome is Outcome.REPEAT_DIFFERS
-    assert log.keyed("k", 1).answer_index == keyed.log_index
+    assert log.keyed("k", 1).result.log_index == keyed.log_index
     assert log.keyed("k", 2).outcome is Outcome.KEY_REUSED
 
 
@@ -52,7 +55,7 @@ def test_a_state_can_be_restored_twice():
     session = log.open()
     ran = log.batch(session, 1, 5)
     log.states.append(restored(restored(state, Counter()), Counter()))
-    assert log.batch(session, 1, 5).answer_index == ran.log_index
+    assert log.batch(session, 1, 5).result.log_index == ran.log_index
 
 
 def test_chunks_have_a_limited_size():
@@ -248,7 +251,7 @@ def test_a_replay_of_the_log_gives_the_same_state(history):
         take(step, log, sessions)
     replayed = ReplicatedState(Counter())
     for entry in log.entries:
-        replayed.apply(*entry)
+        apply_entry(replayed, *entry)
     assert list(replayed.snapshot()) == list(state.snapshot())
     assert replayed.checks == state.checks
 

@@ -17,7 +17,7 @@ import pytest_asyncio
 from orderbook.network import http_server
 from orderbook.network.http_server import MIN_CONNECTIONS, RESERVED_DESCRIPTORS, HttpServer, room_for_connections
 from orderbook.server.api.application import MAX_BODY_BYTES, client_application
-from orderbook.streams.orders.frames import SUBPROTOCOL, ReplyKind, RequestKind, pack, unpack_reply
+from orderbook.streams.orders.frames import SUBPROTOCOL, OpenedReply, RequestKind, pack, unpack_replies
 from unit.server.members import SECONDS, Members
 from unit.server.tokens import Minter
 
@@ -106,7 +106,7 @@ async def test_an_idle_websocket_stays_open(server: HttpServer) -> None:
         writer.write(b"G")
         await ends(reader)  # this connection is newer, so both deadlines have passed
         await socket.send_bytes(pack(RequestKind.OPEN, 1, 30_000, False))
-        assert unpack_reply(await socket.receive_bytes())[0] == ReplyKind.OPENED
+        assert isinstance(unpack_replies(await socket.receive_bytes())[0], OpenedReply)
         writer.close()
 
 

@@ -13,7 +13,7 @@ import pytest
 from orderbook.book import Order, PlaceOrder, Side, encode_commands
 from orderbook.server.api.application import client_application
 from orderbook.sessions.state import Outcome
-from orderbook.streams.orders.frames import MAX_REQUEST_BYTES, SUBPROTOCOL, ReplyKind, RequestKind, pack, unpack_reply
+from orderbook.streams.orders.frames import MAX_REQUEST_BYTES, SUBPROTOCOL, ReplyKind, RequestKind, pack
 from unit.server.http_client import CheckedClient
 from unit.server.members import PAIR, SECONDS, Members
 
@@ -26,7 +26,7 @@ async def connect(http: CheckedClient) -> aiohttp.ClientWebSocketResponse:
 
 async def ask(socket: aiohttp.ClientWebSocketResponse, kind: RequestKind, *fields: Any) -> list[Any]:
     await socket.send_bytes(pack(kind, 1, *fields))
-    return list(unpack_reply(await socket.receive_bytes()))
+    return list(msgpack.unpackb(await socket.receive_bytes()))
 
 
 async def trades(socket: aiohttp.ClientWebSocketResponse) -> None:

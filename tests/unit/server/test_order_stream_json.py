@@ -177,3 +177,20 @@ async def test_json_is_the_default_and_the_first_known_subprotocol_applies(http:
     assert both.protocol == SUBPROTOCOL
     await plain.close()
     await both.close()
+
+
+async def test_each_reply_to_requests_that_wait_together_is_a_message(http: CheckedClient) -> None:
+    page = await Page.open(http, "alice")
+    session, numbers = await page.session(), range(1, 11)
+    for n in numbers:
+        await page.socket.send_json(
+            {"type": "batch", "request": n, "session": session, "first": n, "commands": [BID | {"id": n}]}
+        )
+    sequences = []
+    for n in numbers:
+        reply = await page.socket.receive_json()
+        page.node.check(reply)
+        [[event]] = reply["results"]
+        assert reply["request"] == event["order_id"] == n
+        sequences.append(tuple(event["sequence"]))
+    assert sequences == sorted(set(sequences))

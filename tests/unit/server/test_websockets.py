@@ -11,6 +11,7 @@ import pytest
 import pytest_asyncio
 from aiohttp import web
 
+from orderbook.network.sockets import write_now
 from orderbook.roles import Role
 from orderbook.server.api import websockets
 from orderbook.server.api.websockets import WebSocketConnection
@@ -53,7 +54,7 @@ class Client:
 @pytest_asyncio.fixture
 async def connect(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Callable[..., Client]]:
     """Disable writing without the queue."""
-    monkeypatch.setattr(websockets, "write_now", lambda *message: False)
+    monkeypatch.setattr(websockets, "write_now", lambda *message, text=False: False)
     clients: list[Client] = []
 
     def connect(**options: Any) -> Client:
@@ -118,8 +119,18 @@ async def test_an_idle_connection_is_written_immediately(
     connect: Callable[..., Client], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     client, written = connect(), list[bytes]()
-    monkeypatch.setattr(websockets, "write_now", lambda socket, transport, data: written.append(data) is None)
     assert client.connection.send(b"first")  # the writer has not started yet
     await until(lambda: client.connection.queued_bytes == 0 and client.socket.taken, "it is written")
+    monkeypatch.setattr(websockets, "write_now", lambda socket, transport, data: written.append(data) is None)
     assert client.connection.send(b"second")
     assert (written, client.connection.queued_bytes) == ([b"second"], 0)
+
+
+async def test_queued_messages_are_written_in_one_call(
+    connect: Callable[..., Client], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(websockets, "write_now", write_now)
+    client = connect(text=True)
+    assert client.connection.send(b"x") and client.connection.send(b"y")
+    await until(lambda: client.connection.queued_bytes == 0, "they are written")
+    client.request.transport.write.assert_called_once_with(b"\x81\x01x\x81\x01y")

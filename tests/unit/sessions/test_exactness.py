@@ -152,8 +152,8 @@ def test_every_batch_is_executed_at_most_once_and_has_one_correct_answer(fates, 
     for number in bodies:
         ((answer, error),) = answers[number]
         if error is None:
-            assert (answer.answer_index, number) in runs
-            assert [event[0] for event in answer.answer[answer.answer_start :]] == ["added", "added"]
+            assert (answer.result.log_index, number) in runs
+            assert [event[0] for event in answer.answer] == ["added", "added"]
         else:
             assert isinstance(error, OutcomeUnknown), error
             assert unsure_when_answered[number], "the client could have determined the outcome"

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from orderbook.client_credentials import NotAuthorized
 from orderbook.sessions.client import SessionClient, SessionLost
 from orderbook.sessions.errors import OutcomeUnknown, RequestRejected, Unavailable
-from orderbook.sessions.state import KeepBounds, KeptResult, Outcome, Session, Sessions
+from orderbook.sessions.state import KeepBounds, KeptResult, Outcome, Result, Session, Sessions
 from unit.groups.virtual_runtime import VirtualRuntime
 
 BOUNDS = KeepBounds(1000, 1 << 30, 1 << 30)
@@ -64,11 +64,13 @@ class LossyGroup:
         result = self.sessions.find_batch(session, first, commands, body)
         if result is None:
             self.executed.append(body)
-            self.sessions.keep(session, KeptResult(first, commands, body, False, self._index, 0, [], len(body)), BOUNDS)
+            self.sessions.keep(
+                session, KeptResult(first, commands, body, False, Result(self._index), len(body)), BOUNDS
+            )
             result = session.kept[-1]
         self.sessions.touch(session, acked, 0)
         if isinstance(result, KeptResult):
-            return result.log_index, None
+            return result.result.log_index, None
         return None, RequestRejected(*result)
 
     def _answer(self, done: Any, answer: Any, error: Any) -> None:

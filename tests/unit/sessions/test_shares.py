@@ -31,16 +31,18 @@ def test_the_principal_with_the_most_keys_loses_its_oldest(
     first = log.keyed("mine", 5)
     log.principal = "mallory"
     indexes = [log.keyed(f"k{number}", *[1] * amounts, digest=b"d").log_index for number in range(50)]
-    assert log.keyed("k0", *[1] * amounts, digest=b"d").answer_index > indexes[-1], "the command must be executed again"
-    assert log.keyed("k49", *[1] * amounts, digest=b"d").answer_index == indexes[-1]
+    assert log.keyed("k0", *[1] * amounts, digest=b"d").result.log_index > indexes[-1], (
+        "the command must be executed again"
+    )
+    assert log.keyed("k49", *[1] * amounts, digest=b"d").result.log_index == indexes[-1]
     log.principal = "alice"
-    assert log.keyed("mine", 5).answer_index == first.log_index
+    assert log.keyed("mine", 5).result.log_index == first.log_index
 
 
 def test_the_newest_key_is_kept(log: LogWriter) -> None:
     log.configure(max_key_bytes=1 << 16)
     large = log.keyed("large", *[1] * 2_000, digest=b"d")
-    assert log.keyed("large", *[1] * 2_000, digest=b"d").answer_index == large.log_index
+    assert log.keyed("large", *[1] * 2_000, digest=b"d").result.log_index == large.log_index
 
 
 def test_expired_keys_are_dropped_in_parts(state: ReplicatedState, log: LogWriter) -> None:
@@ -50,11 +52,11 @@ def test_expired_keys_are_dropped_in_parts(state: ReplicatedState, log: LogWrite
     log.tick(after_ms=2_000)
     last = f"k{many - 1}"
     again = log.keyed(last, 2)
-    assert (again.outcome, again.answer_index > indexes[-1]) == (Outcome.OK, True), (
+    assert (again.outcome, again.result.log_index > indexes[-1]) == (Outcome.OK, True), (
         "an expired key accepts another body"
     )
     assert len(state.keys) == many - EXPIRED_PER_ENTRY
-    assert log.keyed(last, 2).answer_index == again.log_index
+    assert log.keyed(last, 2).result.log_index == again.log_index
     log.keyed("one more", 1)
     assert len(state.keys) == 2
 
@@ -86,7 +88,7 @@ def test_the_principal_with_the_most_results_loses_its_own(state: ReplicatedStat
         log.write(EntryType.COMMANDS, b"x" * 50_000, of_mallory, 1, 1)
     assert state.sessions.kept_bytes <= 1 << 20
     log.principal = "alice"
-    assert [log.batch(session, number, number).answer_index for number in numbers] == indexes
+    assert [log.batch(session, number, number).result.log_index for number in numbers] == indexes
 
 
 def test_a_restored_member_drops_the_same_results(state: ReplicatedState, log: LogWriter) -> None:

@@ -7,13 +7,20 @@ from typing import Any
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
-from orderbook.sessions.envelope import EntryType, Header, decode_entry, encode_request, metadata_of, stamp
+from orderbook.sessions.envelope import (
+    EntryType,
+    Proposal,
+    Request,
+    first_proposal,
+)
 from orderbook.streams.orders.frames import RequestKind, pack
 from orderbook.tracing import MAX_CONTEXT_BYTES, TRACEPARENT, TRACESTATE, MalformedContext, context_of
+from unit.groups.log_writer import entry_of
 from unit.tracing.recorded import SAMPLED, TRACE
 
-HEADER = Header(origin=7, request=3, session=12, first=1, commands=2, acked=0, principal="alice", role=1)
+PROPOSAL = Proposal([Request(EntryType.COMMANDS, b"body", 2, 12, 1)], "alice", 1, 7, 3)
 
 
 @pytest.mark.parametrize(
@@ -56,10 +63,9 @@ def test_an_invalid_or_large_context_is_rejected(received: Any) -> None:
 
 
 def test_an_entry_without_a_context_uses_one_byte_for_it() -> None:
-    entry = stamp(encode_request(EntryType.COMMANDS, HEADER, b"body"), 0x0102030405060708, 0x0A0B)
+    entry = entry_of(PROPOSAL, stamp_ms=0x0102030405060708, elapsed_ms=0x0A0B)
     times = "0102030405060708" + "0000000000000a0b"
-    assert entry.hex() == "02" + times + "01" + "000f" + "9907030c010200a5616c69636501c0" + b"body".hex()
-    assert metadata_of(entry) is None
+    assert entry.hex() == "03" + times + "9196919601c404" + b"body".hex() + "020c0100" + "a5616c696365010703c0"
 
 
 def test_a_batch_without_a_context_has_the_same_encoding_as_before() -> None:
@@ -67,11 +73,11 @@ def test_a_batch_without_a_context_has_the_same_encoding_as_before() -> None:
 
 
 @given(st.none() | st.dictionaries(st.text(max_size=20), st.text(max_size=20), max_size=4))
-def test_metadata_is_read_without_decoding_the_rest(metadata: dict[str, str] | None) -> None:
-    entry = stamp(encode_request(EntryType.COMMANDS, HEADER._replace(metadata=metadata), b"body"), 5)
-    assert metadata_of(entry) == decode_entry(entry).header.metadata
+def test_metadata_is_read_from_an_entry(metadata: dict[str, str] | None) -> None:
+    proposal = replace(PROPOSAL, metadata=metadata)
+    assert first_proposal(entry_of(proposal)) == proposal
 
 
 @given(st.binary(max_size=200))
 def test_metadata_of_any_bytes_raises_no_error(payload: bytes) -> None:
-    assert metadata_of(payload) is None or type(metadata_of(payload)) is dict
+    assert isinstance(first_proposal(payload), Proposal | None)

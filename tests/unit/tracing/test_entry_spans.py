@@ -8,15 +8,19 @@ from typing import Any
 import pytest
 
 from orderbook.groups.entry_spans import MAX_OPEN, EntrySpans
-from orderbook.groups.state import Applied
 from orderbook.raft import Entry, EntryKind
-from orderbook.sessions.envelope import EntryType, Header, encode_request, stamp
+from orderbook.sessions.envelope import (
+    EntryType,
+    Proposal,
+    Request,
+)
 from orderbook.sessions.errors import GroupError, Unavailable
-from orderbook.sessions.state import Outcome
+from orderbook.sessions.state import Result
 from orderbook.tracing import MAX_CONTEXT_BYTES, TRACESTATE, Context
+from unit.groups.log_writer import entry_of
 from unit.tracing.recorded import NOT_SAMPLED, SAMPLED, RecordingTracer
 
-HEADER = Header(7, 3, 12, 1, 2, 0, "alice", 1)
+REQUEST = Request(EntryType.COMMANDS, b"body", 2, 12, 1)
 
 
 class Clock:
@@ -35,32 +39,27 @@ class Member:
         self.tracer = RecordingTracer(samples=samples)
         self.clock = Clock()
         self.spans = EntrySpans(self.tracer, self.clock, last_index)
-        self.answers: list[tuple[Applied | None, GroupError | None]] = []
+        self.answers: list[tuple[Result | None, GroupError | None]] = []
 
-    def accept(self, header: Header = HEADER) -> tuple[Header, Any]:
-        return self.spans.accepted(header, lambda applied, error: self.answers.append((applied, error)))
+    def accept(self, metadata: Any = None, request: Request = REQUEST) -> tuple[Context | None, Any]:
+        return self.spans.accepted(request, metadata, lambda applied, error: self.answers.append((applied, error)))
 
 
 def entry(index: int, term: int = 1, metadata: Context | None = SAMPLED) -> Entry:
-    encoded = encode_request(EntryType.COMMANDS, HEADER._replace(metadata=metadata), b"body")
-    return Entry(index, term, EntryKind.NORMAL, stamp(encoded, 5))
-
-
-def applied(index: int, metadata: Any = SAMPLED) -> Applied:
-    return Applied(index, EntryType.COMMANDS, 7, 3, Outcome.OK, 0, index, 0, [], [(1, 0)], 5, metadata=metadata)
+    return Entry(index, term, EntryKind.NORMAL, entry_of(Proposal([REQUEST], "alice", 1, 7, 3, metadata)))
 
 
 def test_a_request_is_traced_until_its_response_and_its_entry_contains_the_whole_context() -> None:
     member = Member()
-    header, done = member.accept(HEADER._replace(metadata={**SAMPLED, "key": "of a later version"}))
-    assert header.metadata is not None and header.metadata["key"] == "of a later version"
-    assert header.metadata["traceparent"] != SAMPLED["traceparent"]
+    stored, done = member.accept({**SAMPLED, "key": "of a later version"})
+    assert stored is not None and stored["key"] == "of a later version"
+    assert stored["traceparent"] != SAMPLED["traceparent"]
     assert not member.tracer.finished
-    done(applied(9), None)
+    done(Result(9), None)
     [span] = member.tracer.finished
     assert span.name == "orderbook.propose" and span.parent is not None and not span.error
     assert span.attributes == {"orderbook.commands": 2, "orderbook.index": 9, "orderbook.outcome": "ok"}
-    assert member.answers == [(applied(9), None)]
+    assert member.answers == [(Result(9), None)]
 
 
 def test_the_span_of_a_failed_request_has_the_reason() -> None:
@@ -73,24 +72,24 @@ def test_the_span_of_a_failed_request_has_the_reason() -> None:
 @pytest.mark.parametrize("metadata", [None, NOT_SAMPLED])
 def test_an_entry_of_an_unsampled_trace_has_no_context(metadata: Context | None) -> None:
     member = Member(samples=False)
-    header, done = member.accept(HEADER._replace(metadata=metadata))
-    assert header.metadata is None
-    done(applied(9, None), None)
+    stored, done = member.accept(metadata)
+    assert stored is None
+    done(Result(9), None)
     assert member.answers and not member.tracer.begun
 
 
 @pytest.mark.parametrize("metadata", [{}, [1], {"traceparent": "00"}, {**SAMPLED, TRACESTATE: "x" * MAX_CONTEXT_BYTES}])
 def test_an_invalid_context_is_counted_and_the_request_starts_a_new_trace(metadata: Any) -> None:
     member = Member()
-    header, _ = member.accept(HEADER._replace(metadata=metadata))
+    stored, _ = member.accept(metadata)
     assert member.spans.ignored == 1
-    assert header.metadata is not None and list(header.metadata) == ["traceparent"]
+    assert stored is not None and list(stored) == ["traceparent"]
 
 
 def test_requests_without_commands_are_not_traced() -> None:
     member = Member()
-    header, _ = member.accept(HEADER._replace(commands=0, metadata=SAMPLED))
-    assert header.metadata is None and not member.tracer.begun
+    stored, _ = member.accept(SAMPLED, Request(EntryType.KEEP_ALIVE))
+    assert stored is None and not member.tracer.begun
 
 
 def test_a_leader_reports_append_and_commit_and_a_follower_only_append() -> None:
@@ -123,7 +122,7 @@ def test_no_commit_is_reported_for_a_replaced_entry() -> None:
 def test_recovered_entries_are_applied_without_a_span() -> None:
     member = Member(last_index=5)
     for index in (5, 6):
-        member.spans.applied(entry(index), applied(index), began=0.5)
+        assert next(member.spans.applying(entry(index), SAMPLED, iter([Result(index)]), began=0.5)) == Result(index)
     [span] = member.tracer.finished
     assert (span.name, span.began, span.attributes["orderbook.index"]) == ("orderbook.apply", 0.5, 6)
 
@@ -132,7 +131,7 @@ def test_other_metadata_is_not_changed() -> None:
     member = Member()
     for metadata in ({"another": "use"}, {}):
         member.spans.writing([entry(1, metadata=metadata)], True)
-        member.spans.applied(entry(1, metadata=metadata), applied(1, metadata), began=0.5)
+        next(member.spans.applying(entry(1, metadata=metadata), metadata, iter([Result(1)]), began=0.5))
     assert not member.tracer.begun
 
 

@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 from orderbook.book import Command, DefinePair, Order, PairSpec, PlaceOrder, Side, encode_commands
-from orderbook.sessions.envelope import EntryType, Header, encode_request
+from orderbook.sessions.envelope import (
+    EntryType,
+    Proposal,
+    Request,
+)
 from orderbook.streams.feeds.frames import FeedKind
 from unit.streams.feeds.log_node import LogNode
 from unit.tracing.recorded import SAMPLED, RecordingTracer
 
 
-def traced(commands: list[Command]) -> bytes:
-    header = Header(7, 1, 0, 0, len(commands), 0, "root", 3, SAMPLED)
-    return encode_request(EntryType.PLAIN_COMMANDS, header, encode_commands(commands))
+def traced(commands: list[Command]) -> Proposal:
+    request = Request(EntryType.PLAIN_COMMANDS, encode_commands(commands), len(commands))
+    return Proposal([request], "root", 3, 7, 1, SAMPLED)
 
 
 def order(id: int, side: Side) -> PlaceOrder:

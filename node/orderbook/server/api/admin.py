@@ -63,29 +63,30 @@ async def configure(call: Call[NoParameters, NoParameters, Configuration]) -> Re
     assert settings is not None  # the model ensures that one of the two is set
     changes = encode_changes(settings.model_dump(exclude_none=True))
     try:
-        applied = await call.submit(EntryType.CONFIGURE, changes, 0)
+        result = await call.submit(EntryType.CONFIGURE, changes, 0)
     except RequestRejected as error:
         if error.outcome is not Outcome.MALFORMED:
             raise
         message = "min_session_timeout_ms must not exceed max_session_timeout_ms"
         raise ApiError(422, "rejected", message, reason="contradicting_settings") from error
-    return _configuration(call, None, applied.log_index)
+    return _configuration(call, None, result.log_index)
 
 
 async def set_log_time_back(call: Call[NoParameters, NoParameters, None]) -> Response:
     """Set log time back. Orders that have expired because it was ahead stay cancelled."""
-    applied = await call.submit(EntryType.SET_LOG_TIME_BACK, b"", 0)
+    result = await call.submit(EntryType.SET_LOG_TIME_BACK, b"", 0)
+    await call.group.between_entries()
     replica = call.group.replica
     assert replica is not None  # it has just answered
     orders, first_expiry_ms = replica.state.machine.query(Expiries())
     document = {
-        "index": applied.log_index,
-        "log_time_ms": applied.now_ms,
-        "set_back_ms": applied.detail,
+        "index": result.log_index,
+        "log_time_ms": replica.state.now_ms,
+        "set_back_ms": result.detail,
         "orders_with_expiry": orders,
         "first_expiry_ms": first_expiry_ms,
     }
-    return Response(document, headers={INDEX_HEADER: str(applied.log_index)})
+    return Response(document, headers={INDEX_HEADER: str(result.log_index)})
 
 
 async def _run(call: Call[Any, Any, Any], command: Any) -> Response:

@@ -20,16 +20,15 @@ from orderbook.book import EventKind, RejectReason, TopOfBook, to_json
 from orderbook.book.events import Rejected
 from orderbook.book.visibility import MOST_NAMED
 from orderbook.groups.group import Consistency, Group, QueryResult
-from orderbook.groups.state import Applied
 from orderbook.network.admission import NameOwnership
 from orderbook.roles import Role
 from orderbook.server.api.errors import ApiError
 from orderbook.server.api.fields import NoParameters, Parameters
 from orderbook.server.api.requests import Reading
 from orderbook.server.credentials import NOTHING_LOADED, CredentialReport
-from orderbook.sessions.envelope import EntryType, Header
+from orderbook.sessions.envelope import EntryType, Request
 from orderbook.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, RequestRejected
-from orderbook.sessions.state import Outcome
+from orderbook.sessions.state import Outcome, Result
 from orderbook.state_machine import Event
 
 INDEX_HEADER = "Orderbook-Index"
@@ -132,10 +131,10 @@ class Call(Generic[P, Q, B]):
         if self.key is not None:
             entry_type = EntryType.KEYED_COMMANDS
             body = msgpack.packb([self.key, blake2b(body, digest_size=32).digest(), body])
-        applied = await self.submit(entry_type, body, len(commands))
+        result = await self.submit(entry_type, body, len(commands))
         if self.turn is not None and len(commands) > FEW_COMMANDS:
             await self.turn()
-        return self._outcomes(applied, len(commands))
+        return self._outcomes(result, len(commands))
 
     async def run_one(self, command: Any) -> Outcomes:
         """Execute a command, and raise ApiError if the book rejects it."""
@@ -147,7 +146,7 @@ class Call(Generic[P, Q, B]):
             raise ApiError(422, "rejected", message, outcomes.headers, reason=reason, index=index, events=events)
         return outcomes
 
-    async def submit(self, entry_type: EntryType, body: bytes, count: int) -> Applied:
+    async def submit(self, entry_type: EntryType, body: bytes, count: int) -> Result:
         """Append an entry to the log in the name of the principal, and wait until it is applied.
 
         Raises the errors of ``run``.
@@ -155,27 +154,26 @@ class Call(Generic[P, Q, B]):
         replica = self.group.replica
         if replica is None:
             raise NotBootstrapped(self.group.waits_for)
-        future: asyncio.Future[Applied] = asyncio.get_running_loop().create_future()
+        future: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
 
-        def done(applied: Applied | None, error: GroupError | None) -> None:
+        def done(result: Result | None, error: GroupError | None) -> None:
             if future.done():
                 return
-            if applied is None:
+            if result is None:
                 future.set_exception(error if error is not None else OutcomeUnknown("no answer"))
             else:
-                future.set_result(applied)
+                future.set_result(result)
 
-        header = Header(0, 0, 0, 0, count, 0, self.principal.name, self.principal.role, self.trace)
-        replica.submit(entry_type, header, body, done)
-        applied = await future
-        if applied.outcome is not Outcome.OK:
-            raise RequestRejected(applied.outcome, applied.detail)
-        return applied
+        replica.submit(*self.principal, Request(entry_type, body, count), done, self.trace)
+        result = await future
+        if result.outcome is not Outcome.OK:
+            raise RequestRejected(result.outcome, result.detail)
+        return result
 
-    def _outcomes(self, applied: Applied, count: int) -> Outcomes:
+    def _outcomes(self, result: Result, count: int) -> Outcomes:
         by_command: list[list[tuple[Event, tuple[int, int]]]] = [[] for _ in range(count)]
-        start = applied.answer_start
-        visible = self.group.machine.visible(applied.answer, start, *self.principal)
+        start = result.ordinal + result.start
+        visible = self.group.machine.visible(result.events, result.start, *self.principal)
         kept = omitted = 0
         for ordinal, event in enumerate(visible, start):
             if event is None or event[1] < 0:
@@ -186,9 +184,8 @@ class Call(Generic[P, Q, B]):
                 omitted += 1
                 continue
             kept += 1
-            own.append((event, (applied.answer_index, ordinal)))
-        replayed = applied.answer_index != applied.log_index
-        return Outcomes(applied.answer_index, by_command, omitted, replayed)
+            own.append((event, (result.log_index, ordinal)))
+        return Outcomes(result.log_index, by_command, omitted, result.replayed)
 
 
 def unknown_pair(pair: str, index: int) -> ApiError:

@@ -122,6 +122,7 @@ async def _serve(
     subscription = None
     try:
         with sockets.opened(connection, grant):
+            await feeds.between_entries()
             subscription = feeds.subscribe(connection, wanted)
             async for _message in socket:
                 connection.close("feeds accept no messages")

@@ -23,6 +23,7 @@ async def get_group(call: Call[NoParameters, GroupReading, None]) -> Response:
     """
     if call.query.consistency == Consistency.STRONG.value or call.query.min_index is not None:
         await call.ask(OrderCount(), call.query)
+    await call.group.between_entries()
     status = administration.status(call.group)
     security = {"auth": call.security.auth, "credentials": call.security.credentials._asdict()}
     filled = {"book_filled": round(call.group.machine.query(Filled()), 3)}

@@ -26,7 +26,8 @@ from orderbook.streams.orders.entry import OrderEntry, OrderStreamStatistics
 from orderbook.streams.orders.frames import MAX_REQUEST_BYTES, SUBPROTOCOL
 
 BYTES_A_TURN = 16_000
-MESSAGE_BYTES = 1000  # the overhead of a message takes as long as this many bytes
+TEXT_MESSAGE_BYTES = 500  # the overhead of a message takes as long as this many bytes
+BINARY_MESSAGE_BYTES = 50
 _ENDS = (WSMsgType.CLOSE, WSMsgType.CLOSING, WSMsgType.CLOSED)
 ORDER_STREAM_STATISTICS = web.AppKey("ORDER_STREAM_STATISTICS", OrderStreamStatistics)
 """The key of the statistics in the application that ``client_application`` returns."""
@@ -89,12 +90,12 @@ async def _read(
     Thousands may arrive at the same time, so only a few are processed before the event loop continues. A large message
     always waits for its turn, because a client can send one on each of many connections.
     """
-    wanted = WSMsgType.TEXT if text else WSMsgType.BINARY
+    wanted, overhead = (WSMsgType.TEXT, TEXT_MESSAGE_BYTES) if text else (WSMsgType.BINARY, BINARY_MESSAGE_BYTES)
     used = 0
     while True:
         message = await socket.receive()
         if message.type is wanted:
-            used += MESSAGE_BYTES + len(message.data)
+            used += overhead + len(message.data)
             if used > BYTES_A_TURN:
                 used = 0
                 await turn()

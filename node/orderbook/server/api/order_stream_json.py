@@ -6,10 +6,10 @@ An invalid message closes the connection, with a reason that names the field and
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable
 from typing import Annotated, Any, Literal
 
+import msgspec
 from pydantic import Field, TypeAdapter, ValidationError
 
 from orderbook.book import CancelAll, CancelOrder, to_json
@@ -21,7 +21,8 @@ from orderbook.server.api.requests import MAX_ORDERS, Amendment, NewOrder
 from orderbook.server.api.responses import Event
 from orderbook.sessions.state import Outcome
 from orderbook.streams.connection import ClientConnection
-from orderbook.streams.orders.frames import ReplyKind, RequestKind, pack, unpack_reply
+from orderbook.streams.orders import frames
+from orderbook.streams.orders.frames import RequestKind, pack
 from orderbook.strict import RepeatedKey, TooComplex, check_complexity, check_keys
 
 Number = Annotated[int, Field(ge=0, le=(1 << 63) - 1)]
@@ -77,7 +78,7 @@ class OpenSession(f.Document):
 
 
 class Batch(f.Document):
-    """Execute commands as one log entry; the reply is `answer`.
+    """Execute commands, with no other command between them; the reply is `answer`.
 
     The commands of a session are numbered from 1 without gaps, and `first` is the number of the first one here. If a
     batch is repeated, its stored result is returned. `acked` is the last command whose result has arrived.
@@ -160,6 +161,12 @@ Reply = Annotated[
     Opened | BatchAnswer | Done | RejectedReply | UnavailableReply | OutcomeUnknownReply, Field(discriminator="type")
 ]
 _REQUESTS: TypeAdapter[OpenSession | Batch | KeepAlive | CloseSession] = TypeAdapter(Request)
+_TYPES: dict[type, str] = {
+    frames.OpenedReply: "opened",
+    frames.DoneReply: "done",
+    frames.UnavailableReply: "unavailable",
+    frames.OutcomeUnknownReply: "outcome_unknown",
+}
 
 
 class MalformedText(ValueError):
@@ -188,27 +195,19 @@ def packed_request(text: str) -> bytes:
     return pack(RequestKind.BATCH, request.request, *fields)
 
 
-def reply_text(frame: bytes) -> bytes:
-    """Convert the binary frame of a reply to JSON."""
-    return json.dumps(_reply(frame), separators=(",", ":")).encode()
+def reply_texts(frame: bytes) -> list[bytes]:
+    """Convert each reply in a binary frame to a JSON message."""
+    return [msgspec.json.encode(_document(reply)) for reply in frames.unpack_replies(frame)]
 
 
-def _reply(frame: bytes) -> dict[str, Any]:
-    kind, number, *fields = unpack_reply(frame)
-    name = "answer" if kind == ReplyKind.ANSWER else ReplyKind(kind).name.lower()
-    document: dict[str, Any] = {"type": name, "request": number}
-    if kind == ReplyKind.OPENED:
-        document |= {"session": fields[0], "timeout_ms": fields[1]}
-    elif kind == ReplyKind.ANSWER:
-        index, start, events = fields[:3]
-        document |= {"index": index, "results": _by_command(index, start, events)}
-    elif kind == ReplyKind.REJECTED:
-        document |= {"reason": Outcome(fields[0]).name.lower(), "detail": fields[1]}
-    elif kind == ReplyKind.UNAVAILABLE:
-        document["reason"] = fields[0]
-    elif kind == ReplyKind.OUTCOME_UNKNOWN:
-        document["message"] = fields[0]
-    return document
+def _document(reply: frames.Reply) -> dict[str, Any]:
+    if isinstance(reply, frames.AnswerReply):
+        results = _by_command(reply.log_index, reply.first_ordinal, reply.events)
+        return {"type": "answer", "request": reply.request, "index": reply.log_index, "results": results}
+    if isinstance(reply, frames.RejectedReply):
+        reason = Outcome(reply.outcome).name.lower()
+        return {"type": "rejected", "request": reply.request, "reason": reason, "detail": reply.detail}
+    return {"type": _TYPES[type(reply)], **msgspec.structs.asdict(reply)}
 
 
 def _by_command(index: int, start: int, events: list[list[Any] | None]) -> list[list[dict[str, Any]]]:
@@ -235,7 +234,7 @@ class JsonOrders:
         return self._connection.queued_bytes
 
     def send(self, data: bytes) -> bool:
-        return self._connection.send(reply_text(data))
+        return all(map(self._connection.send, reply_texts(data)))
 
     def close(self, reason: str) -> None:
         self._connection.close(reason)

@@ -135,6 +135,13 @@ class WebSocketConnection:
     async def _write(self) -> None:
         with suppress(ConnectionError):
             while True:
+                if (
+                    self._queue
+                    and not self._socket.closed
+                    and write_now(self._socket, self._transport, *self._queue, text=self._text)
+                ):
+                    self._queue.clear()
+                    self._queued_bytes = 0
                 while self._queue:
                     data = self._queue.popleft()
                     if self._text:

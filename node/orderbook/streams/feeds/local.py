@@ -97,6 +97,7 @@ class LocalFeedSource:
         if feeds is None:
             raise ConnectionError(f"{address} is down")
         connection = LocalConnection(self._principal, self._role, self._max_queued)
+        await feeds.between_entries()
         try:
             return LocalFeedConnection(feeds, connection, feeds.subscribe(connection, request))
         except Unavailable as error:

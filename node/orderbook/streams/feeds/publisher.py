@@ -151,6 +151,10 @@ class Feeds:
         if request.pair is not None and self.is_book and request.pair not in self._pairs():
             raise FeedNotFound("unknown_pair", f"this group has no pair {request.pair}")
 
+    async def between_entries(self) -> None:
+        """Wait until the book can be read. Call this directly before ``subscribe``."""
+        await self._group.between_entries()
+
     def subscribe(self, connection: SubscriberConnection, request: FeedRequest) -> Subscription:
         """Send a feed to ``connection`` until it is closed. Raises what ``check`` raises."""
         self.check(request, connection.role)

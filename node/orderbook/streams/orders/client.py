@@ -25,7 +25,18 @@ from orderbook.runtime import Runtime
 from orderbook.sessions.client import Answered, Opened
 from orderbook.sessions.errors import GroupError, OutcomeUnknown, RequestRejected, Unavailable
 from orderbook.sessions.state import Outcome
-from orderbook.streams.orders.frames import SUBPROTOCOL, ReplyKind, RequestKind, pack, unpack_reply
+from orderbook.streams.orders.frames import (
+    SUBPROTOCOL,
+    AnswerReply,
+    DoneReply,
+    OpenedReply,
+    RejectedReply,
+    Reply,
+    RequestKind,
+    UnavailableReply,
+    pack,
+    unpack_replies,
+)
 from orderbook.tracing import Context
 
 UNAVAILABLE_SECONDS = 1.0  # leave a node that has only replied with Unavailable for so long
@@ -34,12 +45,7 @@ CHECK_SECONDS = 0.5
 GROUP_REASONS = ("overloaded", "over_budget", "transferring")  # of Unavailable; other nodes would reply the same
 
 # These run for each batch. A lookup in an enum takes longer than one in the module.
-_BATCH, _ANSWER, _UNAVAILABLE, _BINARY = (
-    RequestKind.BATCH,
-    ReplyKind.ANSWER,
-    ReplyKind.UNAVAILABLE,
-    aiohttp.WSMsgType.BINARY,
-)
+_BATCH, _BINARY = RequestKind.BATCH.value, aiohttp.WSMsgType.BINARY
 _logger = logging.getLogger("orderbook.client")
 
 
@@ -84,7 +90,7 @@ class OrderStream:
         self._warning = ""  # the last one, so that it is logged once
         self._next_request = 1
         self._waiting: dict[int, Answered] = {}  # by request
-        self._deadlines: deque[tuple[float, int]] = deque()  # (time, request), in the order of both
+        self._checks: deque[tuple[float, int]] = deque()  # (time, next request) at each recent check
         self._queue: deque[bytes] = deque()
         self._queued = asyncio.Event()
         self._idle: DialledSocket | None = None  # the connection, while the queue is empty
@@ -101,7 +107,7 @@ class OrderStream:
     def open_session(
         self, timeout_ms: int, cancel_on_close: bool, done: Callable[[Opened | None, GroupError | None], None]
     ) -> None:
-        self._request(RequestKind.OPEN, done, timeout_ms, cancel_on_close)
+        self._request(done, pack(RequestKind.OPEN, self._next_request, timeout_ms, cancel_on_close))
 
     def send_batch(
         self,
@@ -113,28 +119,26 @@ class OrderStream:
         done: Answered,
         context: Context | None = None,
     ) -> None:
-        fields = (session, first, commands, acked, body)
-        self._request(_BATCH, done, *fields if context is None else (*fields, context))
+        self._request(done, pack(_BATCH, self._next_request, session, first, commands, acked, body, context))
 
     def keep_alive(self, session: int, acked: int, done: Answered) -> None:
-        self._request(RequestKind.KEEP_ALIVE, done, session, acked)
+        self._request(done, pack(RequestKind.KEEP_ALIVE, self._next_request, session, acked))
 
     def close_session(self, session: int, done: Answered) -> None:
-        self._request(RequestKind.CLOSE, done, session)
+        self._request(done, pack(RequestKind.CLOSE, self._next_request, session))
 
-    def _request(self, kind: RequestKind, done: Answered, *fields: Any) -> None:
+    def _request(self, done: Answered, message: bytes) -> None:
+        """Send a request at once if it is the only one. Otherwise write it together with those that follow it."""
         if not self.is_connected:
             done(None, self.refusal or Unavailable("not_online"))
             return
-        number = self._next_request
+        self._waiting[self._next_request] = done
         self._next_request += 1
-        self._waiting[number] = done
-        self._deadlines.append((self._runtime.monotonic() + REPLY_TIMEOUT_SECONDS, number))
-        message = pack(kind, number, *fields)
-        if self._idle is not None and not self._queue and write_now(self._idle, self._idle.transport, message):
-            return
+        if not self._queue:
+            if len(self._waiting) == 1 and self._idle and write_now(self._idle, self._idle.transport, message):
+                return
+            self._queued.set()
         self._queue.append(message)
-        self._queued.set()
 
     # --- the connection -----------------------------------------------------------------------------------------------
 
@@ -198,7 +202,8 @@ class OrderStream:
         try:
             async for message in socket:
                 if message.type is _BINARY:
-                    self._on_reply(message.data)
+                    for reply in unpack_replies(message.data):
+                        self._on_reply(reply)
         finally:
             self._idle = None
             for task in tasks:
@@ -218,6 +223,8 @@ class OrderStream:
 
     async def _write(self, socket: aiohttp.ClientWebSocketResponse) -> None:
         while True:
+            if isinstance(socket, DialledSocket) and write_now(socket, socket.transport, *self._queue):
+                self._queue.clear()
             while self._queue:
                 await socket.send_bytes(self._queue.popleft())
             self._queued.clear()
@@ -225,42 +232,39 @@ class OrderStream:
             await self._queued.wait()
             self._idle = None
 
-    def _on_reply(self, data: bytes) -> None:
-        kind, number, *fields = unpack_reply(data)
-        done = self._waiting.pop(number, None)
+    def _on_reply(self, reply: Reply) -> None:
+        done = self._waiting.pop(reply.request, None)
         if done is None:
             return
-        if kind != _UNAVAILABLE:
+        if type(reply) is not UnavailableReply:
             self._unavailable_since = None
-        if kind == _ANSWER:
-            done(BatchAnswer(*fields[:3]), None)
-        elif kind == ReplyKind.OPENED:
-            done(Opened(*fields[:2]), None)
-        elif kind == ReplyKind.DONE:
+        if isinstance(reply, AnswerReply):
+            done(BatchAnswer(reply.log_index, reply.first_ordinal, reply.events), None)
+        elif isinstance(reply, OpenedReply):
+            done(Opened(reply.session, reply.timeout_ms), None)
+        elif isinstance(reply, DoneReply):
             done(None, None)
-        elif kind == ReplyKind.REJECTED:
-            done(None, RequestRejected(Outcome(fields[0]), fields[1]))
-        elif kind == ReplyKind.UNAVAILABLE:
-            reason = fields[0]
-            if reason not in GROUP_REASONS and self._unavailable_since is None:
+        elif isinstance(reply, RejectedReply):
+            done(None, RequestRejected(Outcome(reply.outcome), reply.detail))
+        elif isinstance(reply, UnavailableReply):
+            if reply.reason not in GROUP_REASONS and self._unavailable_since is None:
                 self._unavailable_since = self._runtime.monotonic()
-            done(None, Unavailable(reason if reason in Unavailable.REASONS else "not_online"))
+            done(None, Unavailable(reply.reason if reply.reason in Unavailable.REASONS else "not_online"))
         else:
-            done(None, OutcomeUnknown(fields[0]))
+            done(None, OutcomeUnknown(reply.message))
 
     def _expire(self, now: float) -> bool:
-        """Fail the requests that have passed their deadline. Return whether there were any."""
-        expired = False
-        while self._deadlines and (self._deadlines[0][0] <= now or self._deadlines[0][1] not in self._waiting):
-            _, number = self._deadlines.popleft()
-            done = self._waiting.pop(number, None)
-            if done is not None:
-                expired = True
-                done(None, OutcomeUnknown("the node did not reply in time"))
-        return expired
+        """Fail the requests that have waited for REPLY_TIMEOUT_SECONDS. Return whether there were any."""
+        self._checks.append((now, self._next_request))
+        first_in_time = 0
+        while self._checks and self._checks[0][0] + REPLY_TIMEOUT_SECONDS <= now:
+            _, first_in_time = self._checks.popleft()
+        expired = [self._waiting.pop(number) for number in list(self._waiting) if number < first_in_time]
+        for done in expired:
+            done(None, OutcomeUnknown("the node did not reply in time"))
+        return bool(expired)
 
     def _fail_all(self, why: str) -> None:
         waiting, self._waiting = self._waiting, {}
-        self._deadlines.clear()
         for done in waiting.values():
             done(None, OutcomeUnknown(why))

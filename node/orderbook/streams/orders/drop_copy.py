@@ -21,7 +21,7 @@ from orderbook.book.codec import decode_commands
 from orderbook.roles import Role
 from orderbook.runtime import Runtime
 from orderbook.streams.connection import ClientConnection
-from orderbook.streams.orders.frames import MalformedRequest, RequestKind, unpack_request
+from orderbook.streams.orders.frames import Batch, MalformedRequest, RequestFrame, unpack_request
 from orderbook.streams.topics.broker import TopicBroker
 from orderbook.streams.topics.producer import Producer
 
@@ -77,14 +77,11 @@ class CopiedConnection:
     def close(self) -> None:
         self._producer.close()
 
-    def _copy(self, request: list[Any]) -> None:
-        if request[0] != RequestKind.BATCH:
+    def _copy(self, frame: RequestFrame) -> None:
+        if not isinstance(frame, Batch) or (frame.session, frame.first) <= self._last:
             return
-        session, first, commands, _, body = request[2:7]
-        if (session, first) <= self._last:
-            return
-        self._last = (session, first + commands - 1)
-        rows = decode_commands(body) or ()
+        self._last = (frame.session, frame.first + frame.commands - 1)
+        rows = decode_commands(frame.body) or ()
         orders = [order for row in rows if (order := order_of(row, self._connection.principal)) is not None]
         allowed = self._drop_copy.allow(len(orders))
         for order in orders[:allowed]:

@@ -2,26 +2,39 @@
 
 A client may send many requests without waiting for replies. Requests beyond the budget of its principal get the reply
 Unavailable (``over_budget``), and don't enter the log. A malformed message closes the connection.
+
+Replies that are ready in the same iteration of the event loop are sent in one frame.
 """
 
 from __future__ import annotations
 
-from typing import Any
+from functools import partial
 
 import msgpack
 
 from orderbook.groups.group import Group
-from orderbook.groups.replica import Replica
-from orderbook.groups.state import Applied
 from orderbook.roles import Role
-from orderbook.sessions.envelope import EntryType, Header
+from orderbook.sessions.envelope import EntryType, Request
 from orderbook.sessions.errors import GroupError, Unavailable
-from orderbook.sessions.state import Outcome
+from orderbook.sessions.state import Outcome, Result
+from orderbook.state_machine import StateMachine
 from orderbook.streams.connection import ClientConnection
-from orderbook.streams.orders.frames import MalformedRequest, ReplyKind, RequestKind, pack, unpack_request
+from orderbook.streams.orders.frames import (
+    Batch,
+    Close,
+    KeepAlive,
+    MalformedRequest,
+    Open,
+    ReplyKind,
+    join_replies,
+    pack,
+    pack_answer,
+    unpack_request,
+)
+
+JOINED_REPLY_BYTES = 32 << 10  # replies of this size are sent without waiting for more
 
 # These run for each batch. A lookup in an enum takes longer than one in the module.
-_BATCH, _ANSWER = RequestKind.BATCH, ReplyKind.ANSWER
 _COMMANDS, _OK, _OBSERVER = EntryType.COMMANDS, Outcome.OK, Role.OBSERVER
 
 
@@ -46,83 +59,73 @@ class OrderEntry:
         self._group = group
         self._connection = connection
         self._is_disconnected = False
+        self._unanswered = 0
+        self._replies: list[bytes] = []  # not sent yet
+        self._reply_bytes = 0
 
     def on_message(self, data: bytes) -> None:
+        connection, replica = self._connection, self._group.replica
         try:
-            request = unpack_request(data)
+            frame = unpack_request(data)
         except MalformedRequest as error:
-            self._connection.close(f"malformed request: {error}")
+            self._flush()
+            connection.close(f"malformed request: {error}")
             return
         self._statistics.requests += 1
-        number = request[1]
-        try:
-            if self._connection.role is _OBSERVER:
-                raise _Rejection(Outcome.NOT_PERMITTED)
-            self._submit(request)
-        except _Rejection as rejection:
-            self._reply(ReplyKind.REJECTED, number, int(rejection.outcome), 0)
-        except Unavailable as error:
-            self._reply(ReplyKind.UNAVAILABLE, number, error.reason)
-
-    def _submit(self, request: list[Any]) -> None:
-        kind, number = request[:2]
-        session = first = commands = acked = 0
-        metadata = None
-        body = b""
-        if kind == _BATCH:
-            entry_type = _COMMANDS
-            session, first, commands, acked, body = request[2:7]
-            if len(request) > 7 and self._group.tracer is not None:
-                metadata = request[7]
-        elif kind == RequestKind.OPEN:
-            entry_type = EntryType.OPEN_SESSION
-            body = msgpack.packb(request[2:4])
-        elif kind == RequestKind.KEEP_ALIVE:
-            entry_type = EntryType.KEEP_ALIVE
-            session, acked = request[2:4]
+        self._unanswered += 1
+        if connection.role is _OBSERVER:
+            self._reply(pack(ReplyKind.REJECTED, frame.request, Outcome.NOT_PERMITTED, 0))
+        elif replica is None:
+            self._reply(pack(ReplyKind.UNAVAILABLE, frame.request, "not_online"))
+        elif not isinstance(frame, Batch):
+            replica.submit(
+                connection.principal, connection.role, _request_of(frame), partial(self._ended, frame.request)
+            )
+        elif (machine := replica.state.machine).holds(frame.body, frame.commands):
+            request = Request(_COMMANDS, frame.body, frame.commands, frame.session, frame.first, frame.acked)
+            done = partial(self._batch_ended, machine, frame.request)
+            context = None if replica.spans is None else frame.trace_context()
+            replica.submit(connection.principal, connection.role, request, done, context)
         else:
-            entry_type = EntryType.CLOSE_SESSION
-            session = request[2]
-        replica = self._group.replica
-        if replica is None:
-            raise Unavailable("not_online")
-        if kind == _BATCH and not replica.state.machine.holds(body, commands):
-            raise _Rejection(Outcome.MALFORMED)
+            self._reply(pack(ReplyKind.REJECTED, frame.request, Outcome.MALFORMED, 0))
 
-        def done(applied: Applied | None, error: GroupError | None) -> None:
-            self._answer(replica, kind, number, applied, error)
+    def _batch_ended(self, machine: StateMachine, number: int, result: Result | None, error: GroupError | None) -> None:
+        if result is None or result.outcome is not _OK:
+            self._ended(number, result, error)
+        elif not self._is_disconnected:
+            events = machine.visible(result.events, result.start, self._connection.principal, self._connection.role)
+            self._reply(pack_answer(number, result.log_index, result.ordinal + result.start, events))
 
-        principal, role = self._connection.principal, self._connection.role
-        header = Header(0, 0, session, first, commands, acked, principal, role, metadata)
-        replica.submit(entry_type, header, body, done)
-
-    def _answer(
-        self, replica: Replica, kind: int, number: int, applied: Applied | None, error: GroupError | None
-    ) -> None:
-        if self._is_disconnected:
-            return
-        if applied is None:
-            if isinstance(error, Unavailable):
-                self._reply(ReplyKind.UNAVAILABLE, number, error.reason)
-            else:
-                self._reply(ReplyKind.OUTCOME_UNKNOWN, number, str(error))
-        elif applied.outcome is not _OK:
-            self._reply(ReplyKind.REJECTED, number, int(applied.outcome), applied.detail)
-        elif kind == _BATCH:
-            connection, start = self._connection, applied.answer_start
-            events = replica.state.machine.visible(applied.answer, start, connection.principal, connection.role)
-            self._reply(_ANSWER, number, applied.answer_index, start, events)
-        elif kind == RequestKind.OPEN:
-            self._reply(ReplyKind.OPENED, number, applied.opened, applied.detail)
+    def _ended(self, number: int, result: Result | None, error: GroupError | None) -> None:
+        if isinstance(error, Unavailable):
+            self._reply(pack(ReplyKind.UNAVAILABLE, number, error.reason))
+        elif result is None:
+            self._reply(pack(ReplyKind.OUTCOME_UNKNOWN, number, str(error)))
+        elif result.outcome is not _OK:
+            self._reply(pack(ReplyKind.REJECTED, number, result.outcome, result.detail))
+        elif result.opened:
+            self._reply(pack(ReplyKind.OPENED, number, result.opened, result.detail))
         else:
-            self._reply(ReplyKind.DONE, number)
+            self._reply(pack(ReplyKind.DONE, number))
 
-    def _reply(self, kind: ReplyKind, number: int, *fields: Any) -> None:
-        if not self._connection.send(pack(kind, number, *fields)):
-            self._is_disconnected = True
+    def _reply(self, reply: bytes) -> None:
+        self._unanswered -= 1
+        self._replies.append(reply)
+        self._reply_bytes += len(reply)
+        if not self._unanswered or self._reply_bytes >= JOINED_REPLY_BYTES:
+            self._flush()
+        elif len(self._replies) == 1:
+            self._group.setup.runtime.call_soon(self._flush)
+
+    def _flush(self) -> None:
+        replies, self._replies, self._reply_bytes = self._replies, [], 0
+        if replies and not self._is_disconnected:
+            self._is_disconnected = not self._connection.send(join_replies(replies))
 
 
-class _Rejection(Exception):
-    def __init__(self, outcome: Outcome) -> None:
-        super().__init__(outcome.name)
-        self.outcome = outcome
+def _request_of(frame: Open | KeepAlive | Close) -> Request:
+    if isinstance(frame, Open):
+        return Request(EntryType.OPEN_SESSION, msgpack.packb([frame.timeout_ms, frame.cancel_on_close]))
+    if isinstance(frame, KeepAlive):
+        return Request(EntryType.KEEP_ALIVE, session=frame.session, acked=frame.acked)
+    return Request(EntryType.CLOSE_SESSION, session=frame.session)

@@ -25,6 +25,7 @@ DONE             none
 REJECTED         outcome, detail: see ``sessions.state.Outcome``
 UNAVAILABLE      reason: the request was not executed
 OUTCOME_UNKNOWN  message: the request may have been executed
+SEVERAL          [reply, ...]: replies that were ready at the same time; its own request number is 0
 ===============  ===================================================================================================
 
 Compatibility: a later version may append fields, which receivers ignore. A request of an unknown kind closes the
@@ -33,20 +34,23 @@ connection.
 
 from __future__ import annotations
 
+import re
+import struct
+from collections.abc import Sequence
+from contextlib import suppress
 from enum import IntEnum
-from typing import Any
+from typing import Annotated, Any
 
 import msgpack
+import msgspec
+from msgspec import Meta, Raw, Struct
 
-from orderbook.packing import PackedEvents, shown
-from orderbook.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
+from orderbook.packing import PackedEvents
+from orderbook.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS, Number
 
 SUBPROTOCOL = "orderbook.v1.msgpack"
 MAX_REQUEST_BYTES = MAX_BODY_BYTES + 8192
-_SMALL_BYTES = 1024  # decoding such a request is fast, whatever it contains
-_MAX_CONTAINERS = 16
-_MAX_ELEMENTS = 64  # of an array or a map
-_MAX_NUMBER = (1 << 63) - 1
+_MAX_METADATA_BYTES = 8192
 
 
 class RequestKind(IntEnum):
@@ -56,9 +60,6 @@ class RequestKind(IntEnum):
     CLOSE = 4
 
 
-_BATCH = int(RequestKind.BATCH)
-
-
 class ReplyKind(IntEnum):
     OPENED = 1
     ANSWER = 2
@@ -66,114 +67,147 @@ class ReplyKind(IntEnum):
     REJECTED = 4
     UNAVAILABLE = 5
     OUTCOME_UNKNOWN = 6
+    SEVERAL = 7
 
 
 class MalformedRequest(ValueError):
     """A request is invalid. The message names the field and the allowed values."""
 
 
-_NUMBER = "an integer from 0 to 2^63-1"
-_REQUEST_FIELDS: dict[int, tuple[tuple[str, type, str], ...]] = {
-    RequestKind.OPEN: (("timeout_ms", int, _NUMBER), ("cancel_on_close", bool, "true or false")),
-    RequestKind.BATCH: (
-        ("session", int, _NUMBER),
-        ("first", int, _NUMBER),
-        ("commands", int, f"an integer from 1 to {MAX_COMMANDS}"),
-        ("acked", int, _NUMBER),
-        ("body", bytes, f"at most {MAX_BODY_BYTES} bytes"),
-    ),
-    RequestKind.KEEP_ALIVE: (("session", int, _NUMBER), ("acked", int, _NUMBER)),
-    RequestKind.CLOSE: (("session", int, _NUMBER),),
+class _Frame(Struct, array_like=True, gc=False):
+    request: Number
+
+
+class Open(_Frame, tag=RequestKind.OPEN.value):
+    timeout_ms: Number
+    cancel_on_close: bool
+
+
+class Batch(_Frame, tag=RequestKind.BATCH.value):
+    session: Number
+    first: Number
+    commands: Annotated[int, Meta(ge=1, le=MAX_COMMANDS)]
+    acked: Number
+    body: Annotated[bytes, Meta(max_length=MAX_BODY_BYTES)]
+    metadata: Raw = Raw(b"\xc0")  # decoded only by a node that traces
+
+    def trace_context(self) -> Any:
+        """Return the decoded metadata. If it is large or malformed, return its bytes, which are no valid context."""
+        if len(self.metadata) <= _MAX_METADATA_BYTES:
+            with suppress(ValueError, TypeError):
+                return msgpack.unpackb(self.metadata)
+        return bytes(self.metadata)
+
+
+class KeepAlive(_Frame, tag=RequestKind.KEEP_ALIVE.value):
+    session: Number
+    acked: Number
+
+
+class Close(_Frame, tag=RequestKind.CLOSE.value):
+    session: Number
+
+
+class OpenedReply(_Frame, tag=ReplyKind.OPENED.value):
+    session: int
+    timeout_ms: int
+
+
+class AnswerReply(_Frame, tag=ReplyKind.ANSWER.value):
+    log_index: int
+    first_ordinal: int
+    events: list[Any]
+
+
+class DoneReply(_Frame, tag=ReplyKind.DONE.value):
+    pass
+
+
+class RejectedReply(_Frame, tag=ReplyKind.REJECTED.value):
+    outcome: int
+    detail: int
+
+
+class UnavailableReply(_Frame, tag=ReplyKind.UNAVAILABLE.value):
+    reason: str
+
+
+class OutcomeUnknownReply(_Frame, tag=ReplyKind.OUTCOME_UNKNOWN.value):
+    message: str
+
+
+RequestFrame = Open | Batch | KeepAlive | Close
+Reply = OpenedReply | AnswerReply | DoneReply | RejectedReply | UnavailableReply | OutcomeUnknownReply
+
+
+class _Several(_Frame, tag=ReplyKind.SEVERAL.value):
+    replies: list[Reply]
+
+
+class _Kind(Struct, array_like=True):
+    kind: RequestKind
+
+
+_REQUESTS: dict[RequestKind, type[Struct]] = dict(zip(RequestKind, (Open, Batch, KeepAlive, Close), strict=True))
+_ALLOWED = {
+    "cancel_on_close": "true or false",
+    "commands": f"an integer from 1 to {MAX_COMMANDS}",
+    "body": f"at most {MAX_BODY_BYTES} bytes",
 }
-_REQUEST_SHAPES: dict[int, tuple[list[type], int]] = {
-    kind: ([int, int, *(type for _, type, _ in fields)], 2 + sum(type is not bytes for _, type, _ in fields))
-    for kind, fields in _REQUEST_FIELDS.items()
-}
-"""The types of a whole request, and how many of its first values are numbers or booleans."""
-_REPLY_FIELDS: dict[int, tuple[type, ...]] = {
-    ReplyKind.OPENED: (int, int),
-    ReplyKind.ANSWER: (int, int, list),
-    ReplyKind.DONE: (),
-    ReplyKind.REJECTED: (int, int),
-    ReplyKind.UNAVAILABLE: (str,),
-    ReplyKind.OUTCOME_UNKNOWN: (str,),
-}
+_ANSWER = ReplyKind.ANSWER.value
+_PACKED_ANSWER = struct.Struct(">BB BQ BQ BI BI")  # an ANSWER up to its events, with numbers of fixed width
+_encode = msgspec.msgpack.Encoder().encode
+_REQUEST: msgspec.msgpack.Decoder[RequestFrame] = msgspec.msgpack.Decoder(RequestFrame)
+_REPLY: msgspec.msgpack.Decoder[Reply | _Several] = msgspec.msgpack.Decoder(Reply | _Several)
 
 
-def pack(kind: RequestKind | ReplyKind, request: int, *fields: Any) -> bytes:
-    """Encode a frame. If the last field is PackedEvents, its bytes are copied."""
-    if fields and type(fields[-1]) is PackedEvents:
-        with_nil: bytes = msgpack.packb((int(kind), request, *fields[:-1], None))
-        return with_nil[:-1] + fields[-1].packed()
-    packed: bytes = msgpack.packb((int(kind), request, *fields))
-    return packed
+def pack(*fields: Any) -> bytes:
+    """Encode a frame from its kind, its request number and its further fields."""
+    return _encode(fields)
 
 
-def unpack_request(data: bytes) -> list[Any]:
-    """Decode a request and check all fields. Return ``[kind, request, ...]``. Raises MalformedRequest."""
+def pack_answer(request: int, log_index: int, first_ordinal: int, events: Sequence[Any]) -> bytes:
+    """Encode an ANSWER. The bytes of PackedEvents are copied."""
+    if type(events) is not PackedEvents:
+        return pack(_ANSWER, request, log_index, first_ordinal, events)
+    head = _PACKED_ANSWER.pack(0x95, _ANSWER, 0xCF, request, 0xCF, log_index, 0xCE, first_ordinal, 0xDD, events.length)
+    return head + events.data
+
+
+def join_replies(replies: list[bytes]) -> bytes:
+    """Return one frame with all these replies."""
+    return replies[0] if len(replies) == 1 else pack(ReplyKind.SEVERAL, 0, [*map(Raw, replies)])
+
+
+def unpack_request(data: bytes) -> RequestFrame:
+    """Decode a request and check all fields. Raises MalformedRequest."""
     try:
-        values = msgpack.unpackb(data) if len(data) <= _SMALL_BYTES else _unpack_bounded(data)
-    except MalformedRequest:
-        raise
-    except Exception as error:
+        return _REQUEST.decode(data)
+    except msgspec.ValidationError as error:
+        raise MalformedRequest(_explain(data, str(error))) from error
+    except (ValueError, RecursionError) as error:
         raise MalformedRequest(f"not msgpack: {error}") from error
-    if type(values) is not list or len(values) < 2:
-        raise MalformedRequest("a request must be an array [kind, request, ...]")
-    kind = values[0]
-    if type(kind) is not int or kind not in _REQUEST_SHAPES:
-        allowed = ", ".join(f"{int(kind)} ({kind.name})" for kind in RequestKind)
-        raise MalformedRequest(f"kind must be one of {allowed}, not {shown(values[0])}")
-    types, count = _REQUEST_SHAPES[kind]
-    numbers = values[:count]
-    if [*map(type, values[: len(types)])] != types or min(numbers) < 0 or max(numbers) > _MAX_NUMBER:
-        raise MalformedRequest(_wrong_field(values))
-    if kind == _BATCH and not 1 <= values[4] <= MAX_COMMANDS:
-        raise MalformedRequest(f"commands must be an integer from 1 to {MAX_COMMANDS}, not {values[4]}")
-    if kind == _BATCH and len(values[6]) > MAX_BODY_BYTES:
-        raise MalformedRequest(f"body can have at most {MAX_BODY_BYTES} bytes, not {len(values[6])}")
-    return values
 
 
-def _unpack_bounded(data: bytes) -> Any:
-    """Decode a large request, but stop early if it consists of many small values, such as a million empty maps."""
-    containers = 0
-
-    def count(container: Any) -> Any:
-        nonlocal containers
-        containers += 1
-        if containers > _MAX_CONTAINERS:
-            raise MalformedRequest(f"a request may contain at most {_MAX_CONTAINERS} arrays and maps")
-        return container
-
-    return msgpack.unpackb(
-        data, list_hook=count, object_hook=count, max_array_len=_MAX_ELEMENTS, max_map_len=_MAX_ELEMENTS
-    )
-
-
-def _wrong_field(values: list[Any]) -> str:
-    """Describe the first invalid field of a request."""
-    if type(values[1]) is not int or not 0 <= values[1] <= _MAX_NUMBER:
-        return f"request must be {_NUMBER}, not {shown(values[1])}"
-    fields = _REQUEST_FIELDS[values[0]]
-    if len(values) < 2 + len(fields):
-        return f"{RequestKind(values[0]).name} must have {len(fields)} fields, not {len(values) - 2}"
-    return next(
-        f"{name} must be {allowed}, not {shown(value)}"
-        for (name, expected, allowed), value in zip(fields, values[2:], strict=False)
-        if type(value) is not expected or (isinstance(value, int) and not 0 <= value <= _MAX_NUMBER)
-    )
+def _explain(data: bytes, problem: str) -> str:
+    """Name the field that msgspec's message ``problem`` gives as a position, and its allowed values."""
+    try:
+        kind = msgspec.msgpack.decode(data, type=_Kind).kind
+    except (ValueError, RecursionError):
+        allowed = ", ".join(f"{kind.value} ({kind.name})" for kind in RequestKind)
+        return f"a request must be an array [kind, request, ...]; kind must be one of {allowed}"
+    names = _REQUESTS[kind].__struct_fields__
+    position = re.search(r"`\$\[(\d+)\]`$", problem)
+    if position is None:
+        return f"{kind.name} must have the fields {', '.join(names)}"
+    name = names[int(position[1]) - 1]
+    return f"{name} must be {_ALLOWED.get(name, 'an integer from 0 to 2^63-1')}"
 
 
-def unpack_reply(data: bytes) -> list[Any]:
-    """Decode a reply and check all fields. Return ``[kind, request, ...]``. Raises ValueError."""
-    values = msgpack.unpackb(data)
-    if type(values) is not list or [*map(type, values[:2])] != [int, int]:
-        raise ValueError(f"a reply must be an array [kind, request, ...], not {shown(values)}")
-    types = _REPLY_FIELDS.get(values[0])
-    if types is None:
-        raise ValueError(f"unknown kind of reply: {shown(values)}")
-    fields = values[2 : 2 + len(types)]
-    if tuple(map(type, fields)) != types:
-        name, expected = ReplyKind(values[0]).name, [each.__name__ for each in types]
-        raise ValueError(f"{name} must have fields of the types {expected}, not {shown(fields)}")
-    return values
+def unpack_replies(data: bytes) -> list[Reply]:
+    """Decode the replies of a frame and check all fields. Raises ValueError."""
+    try:
+        frame = _REPLY.decode(data)
+    except (ValueError, TypeError, RecursionError) as error:
+        raise ValueError(f"malformed reply: {error}") from error
+    return frame.replies if isinstance(frame, _Several) else [frame]

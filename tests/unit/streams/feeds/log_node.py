@@ -14,13 +14,18 @@ from orderbook.book import Command, DefinePair, Order, OrderBook, PairSpec, Plac
 from orderbook.groups.replica import Phase
 from orderbook.groups.state import Applied, ReplicatedState
 from orderbook.roles import Role
-from orderbook.sessions.envelope import EntryType, Header, encode_request, stamp
+from orderbook.sessions.envelope import (
+    EntryType,
+    Proposal,
+    Request,
+)
 from orderbook.state_machine import Event
 from orderbook.storage import Identity
 from orderbook.streams.feeds.frames import FeedFrameKind, FeedKind, FeedRequest, unpack_feed_frame
 from orderbook.streams.feeds.packets import Packet
 from orderbook.streams.feeds.publisher import FeedOptions, Feeds, Subscription
 from orderbook.tracing import Tracer
+from unit.groups.log_writer import apply_entry, entry_of
 from unit.groups.virtual_runtime import VirtualRuntime
 
 PAIR = "ETH/USDC"
@@ -51,6 +56,9 @@ class GroupDouble:
         assert self.replica is not None
         return self.replica.state.machine
 
+    async def between_entries(self) -> None:
+        """Return at once, because ``LogNode`` applies whole entries."""
+
     def changed(self) -> None:
         for listener in self.on_change:
             listener()
@@ -64,17 +72,14 @@ class Log:
 
     def write(self, commands: Sequence[Command], principal: str = "root", role: Role = Role.ADMIN) -> None:
         body = encode_commands(commands)
-        header = Header(7, len(self.entries) + 1, 0, 0, len(commands), 0, principal, role)
-        self.append(encode_request(EntryType.PLAIN_COMMANDS, header, body))
+        self.append(Proposal([Request(EntryType.PLAIN_COMMANDS, body, len(commands))], principal, role, 7))
 
     def quiet(self) -> None:
         """Write an entry that has no events."""
-        self.append(
-            encode_request(EntryType.OPEN_SESSION, Header(7, 1, 0, 0, 0, 0, "root", 3), msgpack.packb([1000, False]))
-        )
+        self.append(Proposal([Request(EntryType.OPEN_SESSION, msgpack.packb([1000, False]))], "root", Role.ADMIN, 7))
 
-    def append(self, encoded: bytes) -> None:
-        self.entries.append((len(self.entries) + 1, stamp(encoded, 1_000_000 + len(self.entries))))
+    def append(self, *proposals: Proposal) -> None:
+        self.entries.append((len(self.entries) + 1, entry_of(*proposals, stamp_ms=1_000_000 + len(self.entries))))
 
 
 class LogNode:
@@ -104,7 +109,7 @@ class LogNode:
         replica = self.group.replica
         assert replica is not None
         for index, payload in self.log.entries[replica.state.index : through]:
-            applied = replica.state.apply(index, payload)
+            applied, _ = apply_entry(replica.state, index, payload)
             self.history.append((index, applied.events))
             for listener in self.group.on_applied:
                 listener(applied)

@@ -11,7 +11,7 @@ from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.sessions.errors import OutcomeUnknown, Unavailable
 from orderbook.streams.orders import client
 from orderbook.streams.orders.client import OrderStream
-from orderbook.streams.orders.frames import SUBPROTOCOL, ReplyKind, pack, unpack_request
+from orderbook.streams.orders.frames import SUBPROTOCOL, ReplyKind, join_replies, pack, unpack_request
 
 
 class Node:
@@ -31,7 +31,7 @@ class Node:
         self.connections += 1
         async for message in socket:
             self.requests += 1
-            reply = self.reply(unpack_request(message.data)[1])
+            reply = self.reply(unpack_request(message.data).request)
             if reply is not None:
                 await socket.send_bytes(reply)
         return socket
@@ -130,3 +130,11 @@ async def test_the_outcome_of_waiting_requests_is_unknown_when_the_connection_en
     stream.keep_alive(5, 0, lambda _answer, error: ended.set_result(error))
     await stream.close()
     assert isinstance(await ended, OutcomeUnknown)
+
+
+async def test_one_frame_answers_several_requests(start, monkeypatch):
+    monkeypatch.setattr(client, "REPLY_TIMEOUT_SECONDS", 60.0)
+    several = join_replies([answers(3), is_unavailable(2), answers(1)])
+    stream = await start(Node(lambda number: several if number == 3 else None))
+    first, second, third = await asyncio.gather(ask(stream), ask(stream), ask(stream))
+    assert (first, second.reason, third) == (None, "quarantined", None)

@@ -9,13 +9,16 @@ import msgpack
 import pytest
 
 from orderbook.groups.group import Group
-from orderbook.groups.state import Applied
 from orderbook.roles import Role
-from orderbook.sessions.envelope import EntryType, Header
+from orderbook.sessions.envelope import (
+    EntryType,
+    Request,
+)
 from orderbook.sessions.errors import GroupError, OutcomeUnknown, Unavailable
-from orderbook.sessions.state import Outcome
-from orderbook.streams.orders.entry import OrderEntry
-from orderbook.streams.orders.frames import ReplyKind, RequestKind, pack, unpack_reply
+from orderbook.sessions.state import Outcome, Result
+from orderbook.streams.orders.entry import JOINED_REPLY_BYTES, OrderEntry
+from orderbook.streams.orders.frames import ReplyKind, RequestKind, pack
+from unit.groups.virtual_runtime import VirtualRuntime
 
 Done = Any
 
@@ -29,18 +32,20 @@ class Client:
         self.takes = True
         self.reason = ""
         self.replies: list[list[Any]] = []
-        self.asked: list[tuple[EntryType, Header, bytes, Done]] = []
+        self.asked: list[tuple[str, Role, Request, Done, Any]] = []
+        self.runtime = VirtualRuntime()
         machine = SimpleNamespace(
             visible=lambda events, start, principal, role: events[start:], holds=lambda body, count: body != b"rubbish"
         )
-        replica = SimpleNamespace(
-            submit=lambda *request: self.asked.append(request), state=SimpleNamespace(machine=machine)
-        )
-        self.group = SimpleNamespace(replica=replica, tracer=None)
+        replica = SimpleNamespace(submit=self.submit, spans=None, state=SimpleNamespace(machine=machine))
+        self.group = SimpleNamespace(replica=replica, setup=SimpleNamespace(runtime=self.runtime))
         self.entry = OrderEntry(cast("Group", self.group), self)
 
+    def submit(self, principal: str, role: Role, request: Request, done: Done, metadata: Any = None) -> None:
+        self.asked.append((principal, role, request, done, metadata))
+
     def send(self, data: bytes) -> bool:
-        self.replies.append(unpack_reply(data))
+        self.replies.append(msgpack.unpackb(data))
         return self.takes
 
     def close(self, reason: str) -> None:
@@ -53,9 +58,11 @@ class Client:
         self.ask(RequestKind.BATCH, number, 12, 1, 1, 0, body)
 
     def answer(self, place: int = 0, error: GroupError | None = None, outcome: Outcome = Outcome.OK) -> None:
-        done = self.asked.pop(place)[3]
+        _, _, request, done, _ = self.asked.pop(place)
+        opened = 50 if request.type is EntryType.OPEN_SESSION else 0
         events: list[Any] = [(9,), (1, 0), (1, 1)]
-        done(None if error else Applied(50, 1, 1, 1, outcome, 33, 40, 1, events, [], 0, opened=50), error)
+        done(None if error else Result(40, 5, 1, events, outcome, 33, opened), error)
+        self.runtime.advance(0)
 
 
 @pytest.mark.parametrize(
@@ -70,16 +77,16 @@ class Client:
 def test_requests_become_entries_of_the_connected_principal(kind: RequestKind, fields: Any, asked: Any) -> None:
     client = Client()
     client.ask(kind, 7, *fields)
-    [(entry_type, header, body, _)] = client.asked
-    assert (entry_type, header.session, header.first, header.commands, header.acked, body) == asked
-    assert (header.principal, header.role, header.metadata) == ("alice", Role.TRADER, None)
+    [(principal, role, request, _, metadata)] = client.asked
+    assert (request.type, request.session, request.first, request.commands, request.acked, request.body) == asked
+    assert (principal, role, metadata) == ("alice", Role.TRADER, None)
 
 
 @pytest.mark.parametrize(
     ("kind", "fields", "reply"),
     [
         (RequestKind.OPEN, (1, True), [ReplyKind.OPENED, 7, 50, 33]),
-        (RequestKind.BATCH, (12, 1, 2, 0, b""), [ReplyKind.ANSWER, 7, 40, 1, [[1, 0], [1, 1]]]),
+        (RequestKind.BATCH, (12, 1, 2, 0, b""), [ReplyKind.ANSWER, 7, 40, 6, [[1, 0], [1, 1]]]),
         (RequestKind.KEEP_ALIVE, (12, 4), [ReplyKind.DONE, 7]),
         (RequestKind.CLOSE, (12,), [ReplyKind.DONE, 7]),
     ],
@@ -136,3 +143,36 @@ def test_a_malformed_message_closes_the_connection() -> None:
     client = Client()
     client.entry.on_message(b"\xc1")
     assert client.reason.startswith("malformed request: not msgpack")
+
+
+def with_batches(count: int) -> tuple[Client, list[Done]]:
+    client = Client()
+    for number in range(count):
+        client.batch(number)
+    return client, [asked[3] for asked in client.asked]
+
+
+def test_replies_of_one_iteration_share_a_frame_and_the_last_reply_does_not_wait() -> None:
+    client, done = with_batches(3)
+    done[0](Result(40), None)
+    done[1](None, Unavailable("no_leader"))
+    assert not client.replies
+    client.runtime.advance(0)
+    done[2](Result(41), None)
+    assert client.replies == [
+        [ReplyKind.SEVERAL, 0, [[ReplyKind.ANSWER, 0, 40, 0, []], [ReplyKind.UNAVAILABLE, 1, "no_leader"]]],
+        [ReplyKind.ANSWER, 2, 41, 0, []],
+    ]
+
+
+def test_a_large_reply_does_not_wait() -> None:
+    client, done = with_batches(2)
+    done[0](Result(40, events=[(1, 0, "x" * JOINED_REPLY_BYTES)]), None)
+    assert len(client.replies) == 1
+
+
+def test_waiting_replies_are_sent_before_a_malformed_message_closes_the_connection() -> None:
+    client, done = with_batches(2)
+    done[0](Result(40), None)
+    client.entry.on_message(b"")
+    assert client.replies and client.reason
