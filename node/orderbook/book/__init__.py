@@ -9,13 +9,12 @@ events, levels, visibility    the results of commands, their sum by price, and t
 queries                       queries and their results
 
 command_reader                reads the bytes of a batch into integers
-engine                        executes one command after the other
-trading, administration       validate the commands of traders and of admins
+trading, administration       validate and execute the commands of traders and of admins
 matching, mass_cancel         trade, expire and cancel resting orders
 event_writer                  writes the events as bytes
 
 state                         ``Book``: the whole state, and the operations that change it
-sides, price_levels, trades   pairs, their levels sorted by price, and their newest fills
+pairs                         pairs, their levels sorted by price, and their newest fills
 orders, order_index           orders, the lists that contain them, and their index by id
 pending_cancels               the remaining work of mass cancels
 state_hash, snapshots         the state as a number and as bytes

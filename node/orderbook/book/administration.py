@@ -27,9 +27,8 @@ from mypy_extensions import i64
 from orderbook.book import constants as c
 from orderbook.book.command_reader import ABSENT, NO, YES, CommandReader
 from orderbook.book.mass_cancel import clear_pair
-from orderbook.book.sides import Pair
+from orderbook.book.pairs import Pair
 from orderbook.book.state import Book
-from orderbook.book.trading import is_name
 
 _ASSET_CHARACTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-_"
 _DIGITS = "0123456789"
@@ -57,6 +56,11 @@ def administer(book: Book, operation: i64, command: CommandReader) -> i64:
     if operation == c.RESUME and command.length == 1:
         return _resume(book)
     return c.MALFORMED
+
+
+def is_name(text: str | None) -> bool:
+    """Return whether a field is a valid name of a trader."""
+    return text is not None and 0 < len(text) <= c.MAX_TRADER
 
 
 def is_pair_name(value: Any) -> bool:

@@ -18,7 +18,7 @@ from mypy_extensions import i32, i64, u8
 
 from orderbook.book import constants as c
 from orderbook.book.orders import LiveOrder
-from orderbook.book.trades import Trade
+from orderbook.book.pairs import Trade
 from orderbook.packing import PackedEvents
 
 NO_COMMAND: Final = -1

@@ -18,7 +18,6 @@ from typing import Any, Protocol
 
 from orderbook.book.codec import encode_commands, holds_commands
 from orderbook.book.commands import Command, DefinePair, PairSpec
-from orderbook.book.engine import continue_pending, run_batch
 from orderbook.book.events import Event
 from orderbook.book.mass_cancel import clear_session
 from orderbook.book.matching import expire_due
@@ -26,6 +25,7 @@ from orderbook.book.orders import release
 from orderbook.book.queries import Statistics, answer, statistics
 from orderbook.book.snapshots import dump, load
 from orderbook.book.state import Book
+from orderbook.book.trading import continue_pending, run_batch
 from orderbook.book.visibility import visible
 
 _RELEASED_PER_SLICE = 2_000

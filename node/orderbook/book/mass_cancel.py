@@ -15,8 +15,8 @@ from mypy_extensions import i64
 from orderbook.book.constants import REQUESTED, SESSION_CLOSED, TRADING_HALTED
 from orderbook.book.matching import cancel_resting
 from orderbook.book.orders import LiveOrder, Trader
+from orderbook.book.pairs import Pair
 from orderbook.book.pending_cancels import TraderCancel
-from orderbook.book.sides import Pair
 from orderbook.book.state import Book
 
 

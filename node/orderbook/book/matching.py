@@ -29,7 +29,7 @@ from orderbook.book.constants import (
     WHILE_MATCHING,
 )
 from orderbook.book.orders import Level, LiveOrder, Trader
-from orderbook.book.sides import BookSide
+from orderbook.book.pairs import BookSide
 from orderbook.book.state import Book
 
 

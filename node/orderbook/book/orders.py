@@ -18,7 +18,7 @@ from orderbook.book.constants import ALLOW, BID, GTC, LIMIT, MARKET, NEVER
 from orderbook.book.state_hash import HASH_MASK, mix_integers, mix_order, mix_text
 
 if TYPE_CHECKING:
-    from orderbook.book.sides import BookSide
+    from orderbook.book.pairs import BookSide
 
 _TRADER_SEED = 2
 

@@ -16,7 +16,7 @@ from mypy_extensions import i64, mypyc_attr
 
 from orderbook.book.constants import CANCELS_PER_BATCH, OK, REQUESTED, SESSION_CLOSED, TRADING_HALTED
 from orderbook.book.orders import LiveOrder
-from orderbook.book.sides import Pair
+from orderbook.book.pairs import Pair
 from orderbook.book.state_hash import HASH_MASK, mix_integers, mix_text
 
 EVERY_PAIR: Final = ""

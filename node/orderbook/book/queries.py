@@ -9,9 +9,8 @@ from orderbook.book import constants as c
 from orderbook.book.commands import Side, TimeInForce
 from orderbook.book.events import Event, fill_of
 from orderbook.book.orders import LiveOrder
-from orderbook.book.sides import BookSide, Pair
+from orderbook.book.pairs import BookSide, FillRing, Pair
 from orderbook.book.state import Book
-from orderbook.book.trades import FillRing
 
 
 class TopOfBook(NamedTuple):

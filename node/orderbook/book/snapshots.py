@@ -27,8 +27,8 @@ from mypy_extensions import i64
 
 from orderbook.book.constants import BID, GTC, GTD, NEVER
 from orderbook.book.orders import LiveOrder, Session, Trader
+from orderbook.book.pairs import Pair
 from orderbook.book.pending_cancels import PendingCancels, TraderCancel
-from orderbook.book.sides import Pair
 from orderbook.book.state import Book
 from orderbook.packing import unpack
 

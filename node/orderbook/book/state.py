@@ -35,8 +35,8 @@ from orderbook.book.constants import (
 from orderbook.book.event_writer import EventWriter
 from orderbook.book.order_index import OrderIndex
 from orderbook.book.orders import Level, LiveOrder, Session, Trader
+from orderbook.book.pairs import Pair
 from orderbook.book.pending_cancels import PendingCancels
-from orderbook.book.sides import Pair
 from orderbook.book.state_hash import HASH_MASK, mix_integers
 
 _FEW_STALE: Final = 64

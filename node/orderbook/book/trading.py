@@ -1,7 +1,7 @@
-"""The commands of traders: place, cancel, amend and cancel all.
+"""Execute a batch, and the commands of traders in it: place, cancel, amend and cancel all.
 
-Each function validates its command, and returns OK or the reason for a rejection. A rejected command changes nothing,
-except that it may remove an order that is due or has a pending cancel.
+The function for a command validates it, and returns OK or the reason for a rejection. A rejected command changes
+nothing, except that it may remove an order that is due or has a pending cancel.
 
 Trailing defaults are omitted, and other defaults are nil::
 
@@ -13,20 +13,79 @@ Trailing defaults are omitted, and other defaults are nil::
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from typing import Any, Final
+
 from mypy_extensions import i64
 
 from orderbook.book import constants as c
+from orderbook.book.administration import administer, is_name, is_pair_name
 from orderbook.book.command_reader import ABSENT, NO, YES, CommandReader
-from orderbook.book.mass_cancel import cancel_of_trader
-from orderbook.book.matching import cancel_resting, fillable, leave, match, must_leave
+from orderbook.book.mass_cancel import cancel_of_trader, continue_cancelling
+from orderbook.book.matching import cancel_resting, expire_due, fillable, leave, match, must_leave
 from orderbook.book.orders import LiveOrder
 from orderbook.book.pending_cancels import EVERY_PAIR
 from orderbook.book.state import Book
 
+# By operation, the position of the field that a rejection repeats
+_TRADER_FIELDS: Final = {c.PLACE: 6, c.CANCEL: 3, c.AMEND: 4, c.CANCEL_ALL: 1}
+_PAIR_FIELDS: Final = {
+    c.PLACE: 2,
+    c.CANCEL_ALL: 2,
+    c.DEFINE_PAIR: 1,
+    c.CHANGE_PAIR: 1,
+    c.HALT_PAIR: 1,
+    c.RESUME_PAIR: 1,
+}
 
-def is_name(text: str | None) -> bool:
-    """Return whether a field is a valid name of a trader."""
-    return text is not None and 0 < len(text) <= c.MAX_TRADER
+
+def run_batch(
+    book: Book, body: bytes, count: i64,
+    index: i64, now_ms: i64, elapsed_ms: i64,
+    principal: str, role: i64, session: i64, room: i64,
+) -> Sequence[tuple[Any, ...]]:  # fmt: skip
+    """Execute a batch of ``count`` commands, and return its events. ``body`` may contain any bytes."""
+    book.begin(index, now_ms, elapsed_ms)
+    book.renew_budgets()
+    book.act_for(principal, role, session, room)
+    expire_due(book)
+    command = book.commands
+    command.load(body, count)
+    for offset in range(count):
+        command.advance()
+        book.events.offset = offset
+        operation = command.field(0)
+        if operation == c.PLACE:
+            reason = place(book, command)
+        elif operation == c.CANCEL:
+            reason = cancel(book, command)
+        elif operation == c.AMEND:
+            reason = amend(book, command)
+        elif operation == c.CANCEL_ALL:
+            reason = cancel_all(book, command)
+        else:
+            reason = administer(book, operation, command)
+        if reason != c.OK:
+            _reject(book, operation, command, reason)
+    return book.end()
+
+
+def _reject(book: Book, operation: i64, command: CommandReader, reason: i64) -> None:
+    """Report a rejection, with the order id and the pair if they are valid.
+
+    The event belongs to the principal, unless an admin acts for a trader.
+    """
+    book.rejected[reason] += 1
+    number: i64 = 0
+    if c.PLACE <= operation <= c.AMEND and command.field(1) > 0:
+        number = command.field(1)
+    trader = command.text(_TRADER_FIELDS[operation]) if operation in _TRADER_FIELDS else None
+    if trader is None or book.role != c.ADMIN or not is_name(trader):
+        trader = book.principal
+    pair = command.text(_PAIR_FIELDS[operation]) if operation in _PAIR_FIELDS else None
+    if pair is None or not is_pair_name(pair):
+        pair = ""
+    book.events.write(c.REJECTED, number, reason, trader, pair, book.now)
 
 
 def place(book: Book, command: CommandReader) -> i64:
@@ -226,7 +285,15 @@ def _execute(book: Book, order: LiveOrder) -> i64:
     return 0
 
 
-def continue_matching(book: Book) -> None:
+def continue_pending(book: Book) -> None:
+    """Continue the mass cancels and then the unfinished orders of earlier entries."""
+    book.pending.left = min(book.pending.left, c.ORDERS_PER_TICK)
+    book.matches_left = min(book.matches_left, c.ORDERS_PER_TICK)
+    continue_cancelling(book)
+    _continue_matching(book)
+
+
+def _continue_matching(book: Book) -> None:
     """Continue the unfinished orders in turn."""
     if not book.unfinished or book.is_halted:
         return

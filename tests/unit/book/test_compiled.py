@@ -11,7 +11,7 @@ import pytest
 from orderbook.book import _compiled
 
 BOOK = Path(_compiled.__file__).parent
-ASK = "import orderbook.book as book, orderbook.book.engine as e; print(book.FORM, e.__file__.endswith('.py'))"
+ASK = "import orderbook.book as book, orderbook.book.trading as e; print(book.FORM, e.__file__.endswith('.py'))"
 
 
 @pytest.fixture

@@ -7,7 +7,7 @@ import pytest
 from orderbook.book.constants import MAX_INTEGER
 from orderbook.book.order_index import OrderIndex
 from orderbook.book.orders import LiveOrder, Trader
-from orderbook.book.sides import Pair
+from orderbook.book.pairs import Pair
 
 SIDE = Pair("A/B", 0, "1", "1", 0).bids
 STEPS = [1, 3, 2**8, 2**20, 2**31 - 1, 2**32, 2**40]
