@@ -28,6 +28,12 @@ except ModuleNotFoundError:  # the script also runs without hatchling
 ROOT = Path(__file__).resolve().parent
 SOURCES = ROOT / "node" / "orderbook" / "book"
 SUFFIX = EXTENSION_SUFFIXES[0]
+C_OPTIONS = (
+    "-fvisibility=hidden",  # the C compiler does not inline functions that a library exports
+    "-fno-plt",  # call the interpreter's functions without a detour
+    "--param=max-inline-insns-auto=120",  # mypyc's error handling makes even small functions look large to gcc
+    "--param=inline-unit-growth=100",
+)
 
 
 class NotCompiled(Exception):
@@ -104,8 +110,8 @@ def _compile(scratch: str, library: str) -> None:
         group_name=f"orderbook.book.{library}",
         target_dir=f"{scratch}/c",
     )
-    for extension in extensions:  # the C compiler does not inline functions that a library exports
-        extension.extra_compile_args = [*extension.extra_compile_args, "-fvisibility=hidden"]
+    for extension in extensions:
+        extension.extra_compile_args = [*extension.extra_compile_args, *C_OPTIONS]
     command = build_ext(Distribution({"name": "orderbook-book", "ext_modules": extensions}))
     command.build_lib = f"{scratch}/lib"
     command.build_temp = f"{scratch}/objects"

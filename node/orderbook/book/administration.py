@@ -58,11 +58,6 @@ def administer(book: Book, operation: i64, command: CommandReader) -> i64:
     return c.MALFORMED
 
 
-def is_name(text: str | None) -> bool:
-    """Return whether a field is a valid name of a trader."""
-    return text is not None and 0 < len(text) <= c.MAX_TRADER
-
-
 def is_pair_name(value: Any) -> bool:
     """Return whether a value consists of two assets and a slash, such as ``ETH/USDC``."""
     if type(value) is not str:
@@ -207,8 +202,8 @@ def _resume(book: Book) -> i64:
 def _configure(book: Book, command: CommandReader) -> i64:
     if not 2 <= command.length <= 5:
         return c.MALFORMED
-    name = command.text(1)
-    if command.field(1) != ABSENT and not is_name(name):
+    name = command.name(1)
+    if command.field(1) != ABSENT and (name is None or not name.is_valid_trader):
         return c.INVALID_TRADER
     max_open_orders = command.field_or(2, c.NEVER)
     rate_commands = command.field_or(3, c.NEVER)
@@ -223,7 +218,7 @@ def _configure(book: Book, command: CommandReader) -> i64:
         book.rate_window_ms = _chosen(rate_window_ms, book.rate_window_ms)
         book.events.write(c.CONFIGURED, "", book.max_open_orders, book.rate_commands, book.rate_window_ms)
         return c.OK
-    trader = book.trader_named(name)
+    trader = book.trader_of(name)
     resets = max_open_orders == c.NEVER and rate_commands == c.NEVER and rate_window_ms == c.NEVER
     trader.max_open_orders = _chosen(max_open_orders, -1 if resets else trader.max_open_orders)
     trader.rate_commands = _chosen(rate_commands, -1 if resets else trader.rate_commands)

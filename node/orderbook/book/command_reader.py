@@ -8,7 +8,7 @@ value             field
 0 .. MAX_INTEGER  this integer
 ABSENT            nil, or a field after the end of the command
 NO, YES           a boolean
-_TEXT - n         the n-th string of the batch
+_TEXT - n         the n-th string in the reader's table
 INVALID           anything else, such as a float or an integer out of range
 ================  ==========================================================
 
@@ -24,12 +24,13 @@ from __future__ import annotations
 from typing import Final, final
 
 from librt.strings import read_i64_be
-from librt.vecs import vec
+from librt.vecs import append, vec
 from mypy_extensions import i64, mypyc_attr
 
 from orderbook.book import constants as c
-from orderbook.book._compiled import FORM
 from orderbook.book.codec import decode_commands
+from orderbook.book.orders import Trader
+from orderbook.book.pairs import Pair
 
 INVALID: Final = -1
 ABSENT: Final = -2
@@ -39,45 +40,53 @@ _TEXT: Final = -5
 
 _MAX_FIELDS: Final = 15  # more than any command has; further fields are dropped
 _PADDING: Final = bytes(16)  # lets ``scan`` read whole words at the end of a body
-_CACHED_TEXTS: Final = 4096  # a power of two
-_SCAN_IS_FASTER: Final = FORM == "compiled"
+_CACHED_TEXTS: Final = 4093  # a prime
+_MAX_TABLE_BYTES: Final = 4 << 20  # a larger table of strings is cleared before the next batch
+_TEXT_BYTES: Final = 500  # memory for a name and its trader, without the characters
+IS_COMPILED: Final = not __file__.endswith(".py")  # otherwise ``scan`` is slower than ``decode``
 
 
 @final
 @mypyc_attr(acyclic=True)
-class _CachedText:
-    """A decoded string of up to 16 bytes. ``head`` and ``tail`` are its first and last eight bytes."""
+class Name:
+    """A string in a command. The names of pairs and traders repeat, so all commands share one object for each."""
 
-    __slots__ = ("head", "length", "tail", "text")
+    __slots__ = ("head", "is_valid_trader", "length", "pair", "tail", "text", "trader", "value")
 
-    def __init__(self, length: i64, head: i64, tail: i64, text: str) -> None:
-        self.length = length
-        self.head = head
-        self.tail = tail
-        self.text = text
+    def __init__(self, text: str, value: i64) -> None:
+        self.is_valid_trader: Final = 0 < len(text) <= c.MAX_TRADER
+        self.text: Final = text
+        self.trader: Trader | None = None  # the last results of ``Book.trader_of`` and ``Book.pair_of``
+        self.pair: Pair | None = None
+        self.value: Final = value  # of a field with this string
+        self.length: i64 = 0  # for ``scan``: the number of bytes, and the first and last eight of them
+        self.head: i64 = 0
+        self.tail: i64 = 0
 
 
 @final
 class CommandReader:
     """A cursor over the commands of a batch. Call ``load``, and then ``advance`` before each command."""
 
-    __slots__ = ("_cache", "_start", "_texts", "_values", "length")
+    __slots__ = ("_cache", "_names", "_names_by_text", "_start", "_table_bytes", "_values", "length")
 
     def __init__(self) -> None:
         self.length: i64 = 0  # number of fields of the current command; 0 unless it is an array
         self._start: i64 = 0  # position of its first field in ``_values``
         self._values = vec[i64]()  # for each command, its length and then its fields
-        self._texts: Final[list[str]] = []
-        self._cache: Final = [_CachedText(0, 0, 0, "")] * _CACHED_TEXTS
+        self._names: Final[list[Name]] = []
+        self._names_by_text: Final[dict[str, Name]] = {}
+        self._table_bytes: i64 = 0
+        self._cache: Final = [Name("", INVALID)] * _CACHED_TEXTS
 
     def load(self, body: bytes, count: i64) -> None:
         """Read a body. Unless it is an array of ``count`` values, the batch consists of ``count`` empty commands."""
-        if not (_SCAN_IS_FASTER and self.scan(body, count)):
+        if not (IS_COMPILED and self.scan(body, count)):
             self.decode(body, count)
 
     def is_plain(self, body: bytes, count: i64) -> bool:
         """Return True if a quick scan proves ``codec.holds_commands``. False proves nothing."""
-        return _SCAN_IS_FASTER and count < len(body) <= count * c.MAX_COMMAND_BYTES and self.scan(body, count)
+        return IS_COMPILED and count < len(body) <= count * c.MAX_COMMAND_BYTES and self.scan(body, count)
 
     def advance(self) -> None:
         """Move to the next command."""
@@ -89,17 +98,44 @@ class CommandReader:
         """Return a field of the current command; see the table above."""
         if position >= self.length:
             return ABSENT
-        return self._values[self._start + position]
+        at = self._start + position
+        return self._values[at]
 
     def field_or(self, position: i64, default: i64) -> i64:
         """Return a field, or ``default`` if it is absent."""
         value = self.field(position)
-        return default if value == ABSENT else value
+        if value == ABSENT:
+            return default
+        return value
 
-    def text(self, position: i64) -> str | None:
+    def name(self, position: i64) -> Name | None:
         """Return a field if it is a string."""
         value = self.field(position)
-        return self._texts[_TEXT - value] if value <= _TEXT else None
+        return self._names[_TEXT - value] if value <= _TEXT else None
+
+    def text(self, position: i64) -> str | None:
+        name = self.name(position)
+        return None if name is None else name.text
+
+    def intern(self, text: str) -> Name:
+        """Return the shared object for a string."""
+        name = self._names_by_text.get(text)
+        if name is None:
+            name = self._names_by_text[text] = Name(text, _TEXT - len(self._names))
+            self._names.append(name)
+            self._table_bytes += _TEXT_BYTES + len(text)
+        return name
+
+    def next_ids(self, count: i64, operation: i64) -> vec[i64]:
+        """Return the order ids of those of the next ``count`` commands that have this operation."""
+        ids = vec[i64](capacity=count)
+        values = self._values
+        at = self._start + self.length
+        for _command in range(count):  # mypyc would create an object for "_"
+            if values[at] >= 2 and values[at + 1] == operation:
+                ids = append(ids, values[at + 2])
+            at += 1 + values[at]
+        return ids
 
     def decode(self, body: bytes, count: i64) -> None:
         """Read any body with the msgpack library."""
@@ -115,7 +151,7 @@ class CommandReader:
                 if type(field) is int and 0 <= field <= c.MAX_INTEGER:
                     values.append(field)
                 elif type(field) is str:
-                    values.append(self._add_text(field))
+                    values.append(self.intern(field).value)
                 elif field is None:
                     values.append(ABSENT)
                 else:
@@ -140,12 +176,13 @@ class CommandReader:
             return False
 
     def _scan_commands(self, data: bytes, at: i64, end: i64, count: i64) -> bool:
+        values = self._values
         slot: i64 = 0
-        for _ in range(count):
+        for _command in range(count):
             length = i64(data[at]) - c.FIXARRAY
             if length < 0 or length > 15:
                 return False
-            self._values[slot] = length
+            values[slot] = length
             slot += 1
             at += 1
             last = slot + length
@@ -154,7 +191,7 @@ class CommandReader:
                 at += size
                 if value == INVALID or at > end:
                     return False
-                self._values[slot] = value
+                values[slot] = value
                 slot += 1
         return at == end
 
@@ -187,29 +224,29 @@ class CommandReader:
         return INVALID, 1
 
     def _scan_text(self, data: bytes, at: i64, length: i64, end: i64) -> i64:
-        """Read a string. The names of pairs and traders repeat, so short strings are cached."""
+        """Read a string. A cache finds those of up to 16 bytes without decoding them."""
         if at + length > end:
             return INVALID
         if length == 0 or length > 16:
-            return self._add_text(data[at : at + length].decode())
+            return self.intern(data[at : at + length].decode()).value
         head = read_i64_be(data, at)
         tail: i64 = 0
         if length <= 8:
             head >>= 64 - 8 * length
         else:
             tail = read_i64_be(data, at + length - 8)
-        slot = ((head ^ tail) % 2147483647 * 1327217885 >> 19) & (_CACHED_TEXTS - 1)  # multiplicative hashing
+        slot = (head ^ tail) % _CACHED_TEXTS
         cached = self._cache[slot]
         if cached.head != head or cached.tail != tail or cached.length != length:
-            cached = _CachedText(length, head, tail, data[at : at + length].decode())
+            cached = self.intern(data[at : at + length].decode())
+            cached.length, cached.head, cached.tail = length, head, tail
             self._cache[slot] = cached
-        return self._add_text(cached.text)
-
-    def _add_text(self, text: str) -> i64:
-        number: i64 = len(self._texts)
-        self._texts.append(text)
-        return _TEXT - number
+        return cached.value
 
     def _reset(self) -> None:
         self._start = self.length = 0
-        self._texts.clear()
+        if self._table_bytes > _MAX_TABLE_BYTES:
+            self._table_bytes = 0
+            self._names.clear()
+            self._names_by_text.clear()
+            self._cache[:] = [Name("", INVALID)] * _CACHED_TEXTS

@@ -13,11 +13,12 @@ from collections.abc import Sequence
 from functools import lru_cache
 from typing import Any, Final, final
 
-from librt.strings import BytesWriter, write_i32_be, write_i64_be
-from mypy_extensions import i32, i64, u8
+from librt.strings import BytesWriter, write_i16_le, write_i32_be, write_i64_be
+from mypy_extensions import i64
 
 from orderbook.book import constants as c
-from orderbook.book.orders import LiveOrder
+from orderbook.book._compiled import i16, i32, u8
+from orderbook.book.orders import LiveOrder, pack_text
 from orderbook.book.pairs import Trade
 from orderbook.packing import PackedEvents
 
@@ -57,7 +58,7 @@ class EventWriter:
         self._begin(kind, 2 + len(fields))
         for field in fields:
             if isinstance(field, str):
-                self._text(field.encode())
+                self._out.write(pack_text(field))
             elif isinstance(field, bool):
                 self._boolean(field)
             else:
@@ -68,9 +69,8 @@ class EventWriter:
         self._order(order)
         self._integer(order.quantity)
         self._resting(order.open)
-        self._text(order.trader.encoded_name)
-        self._code(order.kind)
-        self._code(order.time_in_force)
+        self._out.write(order.trader.packed_name)
+        self._two_bytes(order.kind, order.time_in_force)
 
     def amended(self, order: LiveOrder, old_price: i64, old_quantity: i64, old_open: i64, kept_place: bool) -> None:
         self._begin(c.AMENDED, 14)
@@ -78,7 +78,7 @@ class EventWriter:
         self._integer(order.quantity)
         self._integer(order.open)
         self._resting(order.open)
-        self._text(order.trader.encoded_name)
+        self._out.write(order.trader.packed_name)
         self._integer(old_price)
         self._integer(old_quantity)
         self._integer(old_open)
@@ -99,29 +99,29 @@ class EventWriter:
         self._begin(c.FILL, 13)
         self._integer(bid.number)
         self._integer(ask.number)
-        self._text(bid.side.pair.encoded_name)
+        self._out.write(bid.side.pair.packed_name)
         self._integer(trade.price)
         self._integer(trade.quantity)
         self._code(trade.taker_side)
         self._integer(bid.open)
         self._integer(ask.open)
         self._integer(trade.time_ms)
-        self._text(bid.trader.encoded_name)
-        self._text(ask.trader.encoded_name)
+        self._out.write(bid.trader.packed_name)
+        self._out.write(ask.trader.packed_name)
 
     def cancelled(self, order: LiveOrder, quantity: i64, open: i64, reason: i64) -> None:
         self._begin(c.CANCELLED, 10)
         self._order(order)
         self._integer(quantity)
         self._integer(open)
-        self._text(order.trader.encoded_name)
+        self._out.write(order.trader.packed_name)
         self._code(reason)
 
     def expired(self, order: LiveOrder) -> None:
         self._begin(c.EXPIRED, 8)
         self._order(order)
         self._integer(order.open)
-        self._text(order.trader.encoded_name)
+        self._out.write(order.trader.packed_name)
 
     def continued(self, order: LiveOrder, resting: i64) -> None:
         self._begin(c.CONTINUED, 10)
@@ -129,21 +129,19 @@ class EventWriter:
         self._integer(order.quantity)
         self._integer(order.open)
         self._integer(resting)
-        self._text(order.trader.encoded_name)
+        self._out.write(order.trader.packed_name)
 
     def _begin(self, kind: i64, length: i64) -> None:
         self.count += 1
         if self.offset == NO_COMMAND:
             self.unrequested += 1
         assert length < 16, "longer events need the format ARRAY_16"
-        self._out.append(u8(c.FIXARRAY + length))
-        self._code(kind)
+        self._two_bytes(c.FIXARRAY + length, kind)
         self._integer(self.offset)
 
     def _order(self, order: LiveOrder) -> None:
         self._integer(order.number)
-        self._text(order.side.pair.encoded_name)
-        self._code(order.side.code)
+        self._out.write(order.side.packed_name)
         self._integer(order.limit_price())
 
     def _resting(self, quantity: i64) -> None:
@@ -156,6 +154,10 @@ class EventWriter:
     def _code(self, code: i64) -> None:
         assert code <= c.MAX_FIXINT
         self._out.append(u8(code))
+
+    def _two_bytes(self, first: i64, code: i64) -> None:
+        assert code <= c.MAX_FIXINT
+        write_i16_le(self._out, i16(code << 8 | first))
 
     def _integer(self, value: i64) -> None:
         """Write an integer from -32 on."""
@@ -170,12 +172,3 @@ class EventWriter:
 
     def _boolean(self, value: bool) -> None:
         self._out.append(c.TRUE if value else c.FALSE)
-
-    def _text(self, encoded: bytes) -> None:
-        length: i64 = len(encoded)
-        if length < 32:
-            self._out.append(u8(c.FIXSTR + length))
-        else:
-            self._out.append(c.STR_32)
-            write_i32_be(self._out, i32(length))
-        self._out.write(encoded)

@@ -1,8 +1,8 @@
 """The open orders of a book by id.
 
 This is a hash table in which the orders of a bucket are linked through ``LiveOrder.index_next``. A dictionary would
-need an object for each id, and would stall all members at the same entry when it is resized. This table grows by one
-bucket at a time (Litwin, "Linear Hashing", 1980).
+need an object for each id, and would stall all members at the same entry when it is resized. This table grows by a few
+buckets at a time (Litwin, "Linear Hashing", 1980).
 
 Clients choose the ids, so they must not be able to predict collisions. The hash function therefore depends on the hash
 seed of the process, like that of strings. The order of the buckets never affects events, snapshots or the state hash.
@@ -10,25 +10,35 @@ seed of the process, like that of strings. The order of the buckets never affect
 
 from __future__ import annotations
 
-from typing import Final, final
+from typing import Any, Final, final
 
+from librt.vecs import vec
 from mypy_extensions import i64
 
 from orderbook.book.orders import LiveOrder
 
 _PRIME: Final = 2147483647  # 2^31 - 1
-_MIN_BUCKETS: Final = 256
-_BUCKETS_PER_ORDER: Final = 2
+_STEP: Final = 256  # a power of two; the number of buckets that are added at once
+_BUCKETS_PER_ORDER: Final = 3
 
 
 @final
 class OrderIndex:
-    __slots__ = ("_buckets", "_high_factor", "_highest", "_low_factor", "_mask", "count")
+    __slots__ = (
+        "_buckets",
+        "_high_factor",
+        "_highest",
+        "_loaded",
+        "_low_factor",
+        "_mask",
+        "count",
+    )
 
     def __init__(self) -> None:
         self.count: i64 = 0
-        self._buckets: Final[list[LiveOrder | None]] = [None] * _MIN_BUCKETS
-        self._mask: i64 = _MIN_BUCKETS - 1  # the smallest 2^n - 1 that covers all buckets
+        self._loaded: i64 = 0  # keeps the C compiler from removing the reads of ``prefetch``
+        self._buckets: Final[list[LiveOrder | None]] = [None] * _STEP
+        self._mask: i64 = _STEP - 1  # the smallest 2^n - 1 that covers all buckets
         self._highest: i64 = 0  # of all ids so far
         self._low_factor: i64 = hash("low bits") % _PRIME
         self._high_factor: i64 = hash("high bits") % _PRIME
@@ -44,6 +54,29 @@ class OrderIndex:
         while order is not None and order.number != number:
             order = order.index_next
         return order
+
+    def prefetch(self, numbers: vec[i64]) -> None:
+        """Load the memory that removing these orders will need into the processor's cache. Any numbers are allowed.
+
+        Each loop reads only addresses that the loop before has loaded, so its cache misses overlap. Only the first
+        order of each bucket is loaded, which is usually the right one.
+        """
+        buckets: list[Any] = self._buckets  # untyped, because a type check would wait for the order
+        places = vec[i64]([self._bucket_of(number) for number in numbers])
+        places = vec[i64]([place for place in places if buckets[place] is not None])
+        orders: list[LiveOrder] = [buckets[place] for place in places]
+        for order in orders:
+            self._loaded ^= order.number ^ order.contribution ^ order.arrival
+        for order in orders:
+            self._load(order.previous)
+            self._load(order.next)
+            self._load(order.trader_previous)
+            self._load(order.trader_next)
+            self._load(order.session_previous)
+            self._load(order.session_next)
+            self._load(order.index_next)
+            if order.level is not None:
+                self._loaded ^= order.level.price
 
     def add(self, order: LiveOrder) -> None:
         self._insert(order)
@@ -88,6 +121,10 @@ class OrderIndex:
         self.count -= len(taken)
         return taken
 
+    def _load(self, order: LiveOrder | None) -> None:
+        if order is not None:
+            self._loaded ^= order.number
+
     def _bucket_of(self, number: i64) -> i64:
         """Hash an id. Runs of 256 consecutive ids get adjacent buckets, which saves cache misses."""
         run = (((number >> 8) & 0xFFFFFF) * self._low_factor + ((number >> 32) & 0xFFFFFF) * self._high_factor) % _PRIME
@@ -102,14 +139,19 @@ class OrderIndex:
         self._buckets[bucket] = order
 
     def _split(self) -> None:
-        """Add a bucket, and redistribute the orders of the bucket that stood in for it."""
+        """Add buckets, and redistribute the orders of the buckets that stood in for them."""
         new: i64 = len(self._buckets)
         if new > self._mask:
             self._mask = 2 * self._mask + 1
         old = new & (self._mask >> 1)
-        order = self._buckets[old]
-        self._buckets[old] = None
-        self._buckets.append(None)
+        moved = self._buckets[old : old + _STEP]
+        empty = [None] * _STEP
+        self._buckets[old : old + _STEP] = empty
+        self._buckets.extend(empty)
+        for order in moved:
+            self._insert_chain(order)
+
+    def _insert_chain(self, order: LiveOrder | None) -> None:
         while order is not None:
             after = order.index_next
             self._insert(order)

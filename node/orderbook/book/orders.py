@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final, final
 
 from mypy_extensions import i64, mypyc_attr
 
-from orderbook.book.constants import ALLOW, BID, GTC, LIMIT, MARKET, NEVER
+from orderbook.book.constants import ALLOW, BID, FIXSTR, GTC, LIMIT, MARKET, NEVER, STR_32
 from orderbook.book.state_hash import HASH_MASK, mix_integers, mix_order, mix_text
 
 if TYPE_CHECKING:
@@ -23,19 +23,39 @@ if TYPE_CHECKING:
 _TRADER_SEED = 2
 
 
+def pack_text(text: str) -> bytes:
+    """Encode a string for events. Traders and pairs store their names in this form."""
+    encoded = text.encode("utf-8", "surrogatepass")
+    if len(encoded) < 32:
+        return (FIXSTR + len(encoded)).to_bytes(1, "big") + encoded
+    return bytes([STR_32]) + len(encoded).to_bytes(4, "big") + encoded
+
+
 @final
 @mypyc_attr(acyclic=True)
 class Trader:
     """The orders, limits and rate window of a trader. The book removes idle traders."""
 
     __slots__ = (
-        "contribution", "encoded_name", "first", "is_dirty", "is_registered", "last", "max_open_orders", "name",
-        "open_orders", "rate_commands", "rate_window_ms", "text", "window_count", "window_end",
+        "contribution",
+        "first",
+        "is_dirty",
+        "is_registered",
+        "last",
+        "max_open_orders",
+        "name",
+        "open_orders",
+        "packed_name",
+        "rate_commands",
+        "rate_window_ms",
+        "text",
+        "window_count",
+        "window_end",
     )  # fmt: skip
 
     def __init__(self, name: str) -> None:
         self.name: Final = name
-        self.encoded_name: Final = name.encode("utf-8", "surrogatepass")
+        self.packed_name: Final = pack_text(name)
         self.text: i64 = mix_text(name, _TRADER_SEED)
         self.open_orders: i64 = 0
         self.first: LiveOrder | None = None
@@ -125,7 +145,7 @@ class Session:
 
 
 @final
-@mypyc_attr(acyclic=True)
+@mypyc_attr(acyclic=True, free_list_len=1)
 class Level:
     """The orders at one price, in the order of arrival."""
 
@@ -169,7 +189,7 @@ class Level:
 
 
 @final
-@mypyc_attr(acyclic=True)
+@mypyc_attr(acyclic=True, free_list_len=1)
 class LiveOrder:
     """An order that is matching or resting. ``quantity`` is its total, and ``quantity - open`` is filled."""
 
@@ -181,12 +201,12 @@ class LiveOrder:
 
     def __init__(self, side: BookSide, trader: Trader) -> None:
         # Fields that are used together are adjacent, to reduce cache misses.
-        self.number: i64 = 0  # the id
-        self.index_next: LiveOrder | None = None  # see ``order_index``
         self.previous: LiveOrder | None = None
         self.next: LiveOrder | None = None
         self.trader_previous: LiveOrder | None = None
         self.trader_next: LiveOrder | None = None
+        self.number: i64 = 0  # the id
+        self.index_next: LiveOrder | None = None  # see ``order_index``
         self.side: Final = side
         self.trader: Final = trader
         self.level: Level | None = None  # None unless it is in the book
@@ -196,13 +216,13 @@ class LiveOrder:
         self.contribution: i64 = 0  # to the state hash
         self.quantity: i64 = 0
         self.price: i64 = 0
+        self.session_previous: LiveOrder | None = None
+        self.session_next: LiveOrder | None = None
         self.arrival: i64 = 0
         self.kind: i64 = LIMIT
         self.time_in_force: i64 = GTC
         self.self_trade: i64 = ALLOW
         self.post_only = False
-        self.session_previous: LiveOrder | None = None
-        self.session_next: LiveOrder | None = None
 
     def limit_price(self) -> i64:
         """Return the price that the trader gave, or 0 for a market order."""
@@ -213,7 +233,9 @@ class LiveOrder:
     def mixed(self) -> i64:
         """Return the order's part of the state hash."""
         session = self.session
-        number: i64 = 0 if session is None else session.id
+        number: i64 = 0
+        if session is not None:
+            number = session.id
         terms: i64 = self.self_trade + (8 if self.post_only else 0) + (16 if self.side.code == BID else 32)
         rest: i64 = ((self.side.text + self.trader.text) & HASH_MASK) ^ terms
         return mix_order(self.number, self.price, self.open, self.quantity, self.arrival, self.expiry, number, rest)

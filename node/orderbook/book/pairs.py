@@ -6,18 +6,18 @@ Both sides use the same code: a greater ``sign * price`` is a better price. The 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import chain
 from typing import Any, Final, final
 
+from librt.vecs import append, pop, vec
 from mypy_extensions import i64, mypyc_attr
 
 from orderbook.book.constants import ASK, BID, FILL, MAX_INTEGER, MAX_LEVEL_TOTAL
-from orderbook.book.orders import Level
+from orderbook.book.orders import Level, pack_text
 from orderbook.book.state_hash import mix_fill, mix_integers, mix_text
 
 _PAIR_SEED = 1
 _INCREMENT_SEED = 3
-_BLOCK_SIZE: Final = 128
+_BLOCK_SIZE: Final = 40
 
 FillRow = tuple[Any, ...]  # (log index, ordinal, event)
 
@@ -28,7 +28,7 @@ class BookSide:
 
     __slots__ = (
         "accepted", "amended", "best", "cancelled", "code", "expired", "filled", "is_bid", "levels",
-        "open_orders", "pair", "rejected", "sign", "text", "volume",
+        "open_orders", "packed_name", "pair", "rejected", "sign", "text", "volume",
     )  # fmt: skip
 
     def __init__(self, pair: Pair, code: i64) -> None:
@@ -37,6 +37,7 @@ class BookSide:
         self.is_bid = code == BID
         self.sign: i64 = 1 if code == BID else -1
         self.text: i64 = pair.text
+        self.packed_name: Final[bytes] = pair.packed_name + bytes([code])  # the fields pair and side of an event
         self.levels: Final = PriceLevels(self.sign)
         self.best: Level | None = None  # of ``levels``
         self.open_orders: i64 = 0
@@ -62,8 +63,7 @@ class BookSide:
 
     def has_room(self, price: i64, quantity: i64, standing: i64) -> bool:
         """Return whether the total of a level fits into 63 bits after ``quantity`` replaces ``standing``."""
-        added: int = quantity
-        if self.volume + added <= MAX_LEVEL_TOTAL:
+        if self.volume < MAX_INTEGER:  # far from the limit
             return True
         level = self.levels.get(price)
         return level is None or level.total - standing <= MAX_LEVEL_TOTAL - quantity
@@ -93,13 +93,25 @@ class Pair:
     """
 
     __slots__ = (
-        "asks", "bids", "encoded_name", "fills", "is_halted", "lot", "max_price", "max_quantity", "min_price", "name",
-        "place", "text", "tick", "traded",
+        "asks",
+        "bids",
+        "fills",
+        "is_halted",
+        "lot",
+        "max_price",
+        "max_quantity",
+        "min_price",
+        "name",
+        "packed_name",
+        "place",
+        "text",
+        "tick",
+        "traded",
     )  # fmt: skip
 
     def __init__(self, name: str, place: i64, tick: str, lot: str, fills_kept: i64) -> None:
         self.name = name
-        self.encoded_name: Final = name.encode()
+        self.packed_name: Final = pack_text(name)
         self.place = place  # in the order of definition, from 0
         self.tick = tick
         self.lot = lot
@@ -108,9 +120,9 @@ class Pair:
         self.min_price: i64 = 1
         self.max_price: i64 = MAX_INTEGER
         self.is_halted = False
-        self.bids = BookSide(self, BID)
-        self.asks = BookSide(self, ASK)
-        self.fills = FillRing(fills_kept)
+        self.bids: Final = BookSide(self, BID)
+        self.asks: Final = BookSide(self, ASK)
+        self.fills: Final = FillRing(fills_kept)
         self.traded = 0  # total quantity of all fills; for metrics
 
     def count_trade(self, quantity: int) -> None:
@@ -125,91 +137,117 @@ class Pair:
 
 
 @final
-class PriceLevels:
-    """``sign`` is 1 if the highest price is the best (bids), and -1 if the lowest is (asks)."""
+@mypyc_attr(acyclic=True)
+class _Block:
+    """Adjacent levels, from the worst price to the best. A search reads only their ``ranks``, to save cache misses."""
 
-    __slots__ = ("blocks", "count", "sign")
+    __slots__ = ("levels", "ranks")
+
+    def __init__(self, levels: list[Level], ranks: vec[i64]) -> None:
+        self.levels: Final = levels
+        self.ranks = ranks
+
+    def place_of(self, rank: i64) -> i64:
+        """Return the position of the last level with at most this rank, or -1."""
+        ranks = self.ranks
+        place: i64 = len(self.levels) - 1  # loads the list while the search waits for the ranks
+        while place >= 0 and ranks[place] > rank:
+            place -= 1
+        return place
+
+
+@final
+class PriceLevels:
+    """The levels of one side, in blocks that are sorted by rank: ``sign * price``.
+
+    Most orders arrive and leave near the best price, at the end of the last block. Adding or removing a level moves
+    only the levels behind it in the same block.
+    """
+
+    __slots__ = ("_blocks", "_floors", "count", "sign")
 
     def __init__(self, sign: i64) -> None:
         self.sign = sign
         self.count: i64 = 0
-        self.blocks: list[list[Level]] = [[]]  # only the last block may be empty
+        self._blocks: Final = [_Block([], vec[i64]())]  # a block is empty only if there is no other
+        self._floors = vec[i64]()  # the lowest rank that belongs into each block after the first
 
     def __len__(self) -> int:
         return self.count
 
     def best(self) -> Level | None:
-        block = self.blocks[-1]
-        return block[-1] if block else None
+        return self._blocks[-1].levels[-1] if self.count else None
 
     def best_first(self) -> Iterator[Level]:
         """Iterate over the levels from the best price on. The levels must not change meanwhile."""
-        return chain.from_iterable(map(reversed, reversed(self.blocks)))
+        for block in reversed(self._blocks):
+            yield from reversed(block.levels)
 
     def get(self, price: i64) -> Level | None:
-        block = self.blocks[self._block_of(price)]
-        place = self._place_in(block, price)
-        if place < len(block):
-            level = block[place]
-            if level.price == price:
-                return level
-        return None
+        rank = self.sign * price
+        block = self._blocks[self._block_of(rank)]
+        place = block.place_of(rank)
+        return block.levels[place] if place >= 0 and block.ranks[place] == rank else None
 
     def get_or_add(self, price: i64) -> Level:
         """Return the level at a price. Add an empty one if there is none."""
-        number = self._block_of(price)
-        block = self.blocks[number]
-        place = self._place_in(block, price)
-        if place < len(block):
-            found = block[place]
-            if found.price == price:
-                return found
+        rank = self.sign * price
+        number = self._block_of(rank)
+        block = self._blocks[number]
+        place = block.place_of(rank)
+        if place >= 0 and block.ranks[place] == rank:
+            return block.levels[place]
         level = Level(price)
-        block.insert(place, level)
+        block.levels.insert(place + 1, level)
+        block.ranks = _insert(block.ranks, place + 1, rank)
         self.count += 1
-        if len(block) > _BLOCK_SIZE:
-            middle: i64 = _BLOCK_SIZE // 2
-            self.blocks.insert(number + 1, block[middle:])
-            del block[middle:]
+        if len(block.ranks) == _BLOCK_SIZE:
+            self._split(number)
         return level
 
     def drop(self, level: Level) -> None:
         """Remove a level."""
-        number = self._block_of(level.price)
-        block = self.blocks[number]
-        del block[self._place_in(block, level.price)]
+        rank = self.sign * level.price
+        number = self._block_of(rank)
+        block = self._blocks[number]
+        place = block.place_of(rank)
+        block.levels.pop(place)
+        block.ranks = pop(block.ranks, place)[0]
         self.count -= 1
-        if not block and len(self.blocks) > 1:
-            del self.blocks[number]
+        if not block.levels and self.count:
+            del self._blocks[number]
+            self._floors = pop(self._floors, max(number - 1, 0))[0]
 
-    def _block_of(self, price: i64) -> i64:
-        """Return the position of the block for a price: the last one that does not begin with a better price."""
-        blocks = self.blocks
-        rank = self.sign * price
+    def _block_of(self, rank: i64) -> i64:
+        """Return the position of the block for a rank."""
+        floors = self._floors
         low: i64 = 0
-        high: i64 = len(blocks) - 1
-        if high == 0 or self.sign * blocks[high][0].price <= rank:
-            return high
-        while low < high:
-            middle = (low + high + 1) >> 1
-            if self.sign * blocks[middle][0].price <= rank:
+        length: i64 = len(floors) + 1
+        while length > 1:  # this form of a binary search compiles without an unpredictable branch
+            half = length >> 1
+            middle = low + half
+            if floors[middle - 1] <= rank:
                 low = middle
-            else:
-                high = middle - 1
+            length -= half
         return low
 
-    def _place_in(self, block: list[Level], price: i64) -> i64:
-        """Return the position of a price in its block: the number of levels with a worse price."""
-        rank = self.sign * price
-        low: i64 = 0
-        high: i64 = len(block)
-        while low < high:
-            middle = (low + high) >> 1
-            if self.sign * block[middle].price < rank:
-                low = middle + 1
-            else:
-                high = middle
-        return low
+    def _split(self, number: i64) -> None:
+        block = self._blocks[number]
+        half: i64 = _BLOCK_SIZE // 2
+        self._blocks[number] = _Block(block.levels[:half], block.ranks[:half])
+        self._blocks.insert(number + 1, _Block(block.levels[half:], block.ranks[half:]))
+        self._floors = _insert(self._floors, number, block.ranks[half])
+
+
+def _insert(values: vec[i64], place: i64, value: i64) -> vec[i64]:
+    """Insert a value. As with ``append``, the result replaces ``values``."""
+    at: i64 = len(values)
+    values = append(values, value)
+    while at > place:
+        values[at] = values[at - 1]
+        at -= 1
+    values[place] = value
+    return values
 
 
 @final

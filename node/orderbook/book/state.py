@@ -15,7 +15,7 @@ from typing import Any, Final, final
 
 from mypy_extensions import i64
 
-from orderbook.book.command_reader import CommandReader
+from orderbook.book.command_reader import CommandReader, Name
 from orderbook.book.constants import (
     BOOK_FULL,
     EXPIRIES_PER_BATCH,
@@ -82,7 +82,7 @@ class Book:
         self.elapsed: i64 = 0  # elapsed time
         self.index: i64 = -1
         self.base: i64 = 0  # ordinal of the first event of this call within its entry
-        self.principal = ""
+        self.principal = self.commands.intern("")
         self.role: i64 = 0
         self.session: Session | None = None
         self.room: i64 = 0  # new resting orders are rejected when ``size`` reaches this
@@ -107,7 +107,7 @@ class Book:
 
     def act_for(self, principal: str, role: i64, session: i64, room: i64) -> None:
         """Set the sender of the following commands, and the memory up to which they may fill the book."""
-        self.principal = principal
+        self.principal = self.commands.intern(principal)
         self.role = role
         self.session = self._session_for(session)
         self.room = room
@@ -130,6 +130,11 @@ class Book:
             total = (total + mix_integers([order.number, order.kind, order.time_in_force])) & HASH_MASK
         total = (total + self.pending.mixed()) & HASH_MASK
         return total or 1
+
+    def pair_of(self, name: Name) -> Pair | None:
+        if name.pair is None:  # pairs are never removed
+            name.pair = self.pairs.get(name.text)
+        return name.pair
 
     # Orders
 
@@ -290,6 +295,15 @@ class Book:
         """Return the trader with this name. If it is unknown, return a new one without registering it."""
         trader = self.traders.get(name)
         return Trader(name) if trader is None else trader
+
+    def trader_of(self, name: Name) -> Trader:
+        """Like ``trader_named``, but usually without a lookup. An idle trader is reused, since it equals a new one."""
+        trader = name.trader
+        if trader is None:
+            trader = name.trader = self.trader_named(name.text)
+        elif not trader.is_registered:
+            trader = name.trader = self.traders.get(name.text, trader)
+        return trader
 
     def register(self, trader: Trader) -> None:
         trader.is_registered = True

@@ -19,13 +19,15 @@ from typing import Any, Final
 from mypy_extensions import i64
 
 from orderbook.book import constants as c
-from orderbook.book.administration import administer, is_name, is_pair_name
-from orderbook.book.command_reader import ABSENT, NO, YES, CommandReader
+from orderbook.book.administration import administer, is_pair_name
+from orderbook.book.command_reader import ABSENT, IS_COMPILED, NO, YES, CommandReader, Name
 from orderbook.book.mass_cancel import cancel_of_trader, continue_cancelling
 from orderbook.book.matching import cancel_resting, expire_due, fillable, leave, match, must_leave
 from orderbook.book.orders import LiveOrder
 from orderbook.book.pending_cancels import EVERY_PAIR
 from orderbook.book.state import Book
+
+_PREFETCHED: Final = 100  # commands whose orders are loaded together
 
 # By operation, the position of the field that a rejection repeats
 _TRADER_FIELDS: Final = {c.PLACE: 6, c.CANCEL: 3, c.AMEND: 4, c.CANCEL_ALL: 1}
@@ -52,6 +54,8 @@ def run_batch(
     command = book.commands
     command.load(body, count)
     for offset in range(count):
+        if IS_COMPILED and offset % _PREFETCHED == 0 and count - offset >= _PREFETCHED:
+            book.orders.prefetch(command.next_ids(_PREFETCHED, c.CANCEL))
         command.advance()
         book.events.offset = offset
         operation = command.field(0)
@@ -79,34 +83,37 @@ def _reject(book: Book, operation: i64, command: CommandReader, reason: i64) -> 
     number: i64 = 0
     if c.PLACE <= operation <= c.AMEND and command.field(1) > 0:
         number = command.field(1)
-    trader = command.text(_TRADER_FIELDS[operation]) if operation in _TRADER_FIELDS else None
-    if trader is None or book.role != c.ADMIN or not is_name(trader):
+    trader = command.name(_TRADER_FIELDS[operation]) if operation in _TRADER_FIELDS else None
+    if trader is None or book.role != c.ADMIN or not trader.is_valid_trader:
         trader = book.principal
     pair = command.text(_PAIR_FIELDS[operation]) if operation in _PAIR_FIELDS else None
     if pair is None or not is_pair_name(pair):
         pair = ""
-    book.events.write(c.REJECTED, number, reason, trader, pair, book.now)
+    book.events.write(c.REJECTED, number, reason, trader.text, pair, book.now)
 
 
 def place(book: Book, command: CommandReader) -> i64:
     """Validate a new order, match it, and add its remainder to the book."""
     if not 6 <= command.length <= 12:
         return c.MALFORMED
-    reason = _may_trade(book, command, 6)
+    name = command.name(6)
+    reason = _may_trade(book, name, command.field(6))
     if reason != c.OK:
         return reason
-    pair_name = command.text(2)
+    pair_name = command.name(2)
     if pair_name is None:
         return c.INVALID_PAIR
-    pair = book.pairs.get(pair_name)
+    pair = book.pair_of(pair_name)
     if pair is None:
         return c.UNKNOWN_PAIR
     code = command.field(3)
     if code != c.BID and code != c.ASK:
         return c.INVALID_SIDE
-    trader = book.trader_named(_trader_of(book, command.text(6)))
-    order = LiveOrder(pair.bids if code == c.BID else pair.asks, trader)
+    owner = name or book.principal
+    order = LiveOrder(pair.bids if code == c.BID else pair.asks, book.trader_of(owner))
     reason = _read_numbers(order, command)
+    if reason == c.OK and not owner.is_valid_trader:  # the principal's name can be invalid too
+        reason = c.INVALID_TRADER
     if reason == c.OK and command.length > 7:
         reason = _read_terms(order, command)
     if reason == c.OK:
@@ -122,20 +129,15 @@ def place(book: Book, command: CommandReader) -> i64:
     return reason
 
 
-def _may_trade(book: Book, command: CommandReader, position: i64) -> i64:
-    """Check that the principal may trade, and may act for the trader that the command names at ``position``."""
+def _may_trade(book: Book, trader: Name | None, field: i64) -> i64:
+    """Check that the principal may trade, and may act for the trader that the command names in ``field``."""
     if book.role != c.ADMIN and book.role != c.TRADER:
         return c.NOT_PERMITTED
-    if command.field(position) == ABSENT:
+    if field == ABSENT:
         return c.OK
-    trader = command.text(position)
-    if not is_name(trader):
+    if trader is None or not trader.is_valid_trader:
         return c.INVALID_TRADER
-    return c.OK if book.role == c.ADMIN or trader == book.principal else c.NOT_OWNER
-
-
-def _trader_of(book: Book, trader: str | None) -> str:
-    return book.principal if trader is None else trader
+    return c.OK if book.role == c.ADMIN or trader.text == book.principal.text else c.NOT_OWNER
 
 
 def _read_numbers(order: LiveOrder, command: CommandReader) -> i64:
@@ -147,8 +149,6 @@ def _read_numbers(order: LiveOrder, command: CommandReader) -> i64:
     order.quantity = order.open = command.field(5)
     if order.quantity < 1:
         return c.INVALID_QUANTITY
-    if not is_name(order.trader.name):  # the principal's name can be invalid too
-        return c.INVALID_TRADER
     return c.OK
 
 
@@ -228,19 +228,18 @@ def _resting(book: Book, number: i64) -> LiveOrder | None:
 
 def _check_liquidity(book: Book, order: LiveOrder, price: i64, wanted: i64) -> i64:
     """Check that a post-only order would not trade at ``price``, and that a fill-or-kill order would be filled."""
+    if not order.post_only and order.time_in_force != c.FOK:
+        return c.OK
     side = order.side.opposite()
     if not side.is_reached(price):
         return c.WOULD_NOT_FILL if order.time_in_force == c.FOK else c.OK
     if order.post_only:
         crosses = fillable(book, side, price, 1, order.trader, c.ALLOW)
         return c.WOULD_CROSS if crosses > 0 else -crosses
-    if order.time_in_force == c.FOK:
-        found = fillable(book, side, price, wanted, order.trader, order.self_trade)
-        if found < 0:
-            return -found
-        if found < wanted:
-            return c.WOULD_NOT_FILL
-    return c.OK
+    found = fillable(book, side, price, wanted, order.trader, order.self_trade)
+    if found < 0:
+        return -found
+    return c.WOULD_NOT_FILL if found < wanted else c.OK
 
 
 def _accept(book: Book, order: LiveOrder) -> None:
@@ -251,7 +250,9 @@ def _accept(book: Book, order: LiveOrder) -> None:
     order.side.accepted += 1
     book.count_command(order.trader)
     book.events.accepted(order)
-    book.events.reduce_resting(_execute(book, order))
+    resting = _execute(book, order)
+    if resting < order.quantity:
+        book.events.reduce_resting(resting)
 
 
 def _execute(book: Book, order: LiveOrder) -> i64:
@@ -315,7 +316,8 @@ def cancel(book: Book, command: CommandReader) -> i64:
     """Cancel an order or a part of it. A partial cancel reduces the total and keeps the priority."""
     if not 2 <= command.length <= 4:
         return c.MALFORMED
-    reason = _may_trade(book, command, 3)
+    name = command.name(3)
+    reason = _may_trade(book, name, command.field(3))
     if reason != c.OK:
         return reason
     number = command.field(1)
@@ -327,7 +329,7 @@ def cancel(book: Book, command: CommandReader) -> i64:
     order = _resting(book, number)
     if order is None:
         return c.UNKNOWN_ORDER
-    if not _owns(book, order, command.text(3)):
+    if not _owns(book, order, name):
         return c.NOT_OWNER
     if quantity >= order.open:
         cancel_resting(book, order, c.REQUESTED)
@@ -338,18 +340,19 @@ def cancel(book: Book, command: CommandReader) -> i64:
     return c.OK
 
 
-def _owns(book: Book, order: LiveOrder, trader: str | None) -> bool:
+def _owns(book: Book, order: LiveOrder, trader: Name | None) -> bool:
     """Return whether the command acts for the order's owner. An admin that names no trader always does."""
     if trader is None and book.role == c.ADMIN:
         return True
-    return _trader_of(book, trader) == order.trader.name
+    return (trader or book.principal).text == order.trader.name
 
 
 def amend(book: Book, command: CommandReader) -> i64:
     """Change the price or the total quantity. A new price or a larger quantity loses the priority."""
     if not 2 <= command.length <= 5:
         return c.MALFORMED
-    reason = _may_trade(book, command, 4)
+    name = command.name(4)
+    reason = _may_trade(book, name, command.field(4))
     if reason != c.OK:
         return reason
     number = command.field(1)
@@ -358,7 +361,7 @@ def amend(book: Book, command: CommandReader) -> i64:
     order = _resting(book, number)
     if order is None:
         return c.UNKNOWN_ORDER
-    if not _owns(book, order, command.text(4)):
+    if not _owns(book, order, name):
         return c.NOT_OWNER
     price = command.field_or(2, order.limit_price())
     quantity = command.field_or(3, order.quantity)
@@ -427,7 +430,8 @@ def cancel_all(book: Book, command: CommandReader) -> i64:
     """Cancel a trader's orders in one or all pairs, oldest first. See ``mass_cancel``."""
     if command.length > 3:
         return c.MALFORMED
-    reason = _may_trade(book, command, 1)
+    name = command.name(1)
+    reason = _may_trade(book, name, command.field(1))
     if reason != c.OK:
         return reason
     pair = command.text(2)
@@ -435,11 +439,11 @@ def cancel_all(book: Book, command: CommandReader) -> i64:
         return c.INVALID_PAIR
     if pair is not None and pair not in book.pairs:
         return c.UNKNOWN_PAIR
-    name = _trader_of(book, command.text(1))
+    owner = (name or book.principal).text
     number: i64 = 0
     more = False
-    trader = book.traders.get(name)
+    trader = book.traders.get(owner)
     if trader is not None:
         number, more = cancel_of_trader(book, trader, EVERY_PAIR if pair is None else pair)
-    book.events.write(c.CANCELLED_ALL, name, "" if pair is None else pair, number, more)
+    book.events.write(c.CANCELLED_ALL, owner, "" if pair is None else pair, number, more)
     return c.OK

@@ -60,7 +60,7 @@ def private(event: Event, principal: str) -> Event | None:
     if principal not in owners:
         return None
     if event[0] == c.FILL:
-        return (*event[:_BID_TRADER_AT], *(name if name == principal else "" for name in event[_BID_TRADER_AT:]))
+        return (*event[:_BID_TRADER_AT], *[name if name == principal else "" for name in event[_BID_TRADER_AT:]])
     return event
 
 

@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from orderbook.book.codec import holds_commands
 from orderbook.book.command_reader import CommandReader
 
 READER = CommandReader()  # shared, so that earlier bodies have filled its buffers and its cache
@@ -20,15 +21,21 @@ _usual = st.none() | st.booleans() | st.integers(0, 2**53 - 1) | _texts
 _any = _usual | st.integers(-(2**63), 2**64 - 1) | st.floats() | st.binary(max_size=3) | st.just([1])
 
 
+def value(position: int) -> int | str:
+    text = READER.text(position)
+    return READER.field(position) if text is None else text
+
+
 def commands(count: int) -> list[list[Any]]:
     found = []
     for _ in range(count):
         READER.advance()
-        found.append([(READER.field(at), READER.text(at)) for at in range(READER.length + 1)])
+        found.append([value(at) for at in range(READER.length + 1)])
     return found
 
 
 def scan_and_compare(body: bytes, count: int) -> bool:
+    assert not READER.is_plain(body, count) or holds_commands(body, count)
     if not READER.scan(body, count):
         return False
     scanned = commands(count)

@@ -12,6 +12,14 @@ from orderbook.book import _compiled
 
 BOOK = Path(_compiled.__file__).parent
 ASK = "import orderbook.book as book, orderbook.book.trading as e; print(book.FORM, e.__file__.endswith('.py'))"
+# The first function in the table of a librt module returns its ABI version.
+WITH_ANOTHER_ABI = """
+import ctypes as c, librt.{module}
+name, version = b"librt.{module}._C_API", c.CFUNCTYPE(c.c_int)(lambda: -1)
+table = (type(version) * 1)(version)
+c.pythonapi.PyCapsule_New.restype = c.py_object
+librt.{module}._C_API = c.pythonapi.PyCapsule_New(table, name, None)
+"""
 
 
 @pytest.fixture
@@ -51,6 +59,22 @@ def test_modules_compiled_from_other_sources_are_ignored_with_a_warning(copy: Pa
 def test_modules_compiled_from_these_sources_are_used(copy: Path) -> None:
     build(copy, _compiled.library_name(copy))
     assert "file too short" in ask(copy).stderr, "Python tries to load the empty library"
+
+
+def test_a_library_that_cannot_be_loaded_is_ignored_with_a_warning(copy: Path) -> None:
+    build(copy, _compiled.library_name(copy))
+    done = ask(copy)
+    assert done.stdout.split() == ["interpreted", "True"]
+    assert "cannot load the compiled engine" in done.stderr
+
+
+@pytest.mark.skipif(_compiled.FORM != "compiled", reason="needs the compiled engine")
+@pytest.mark.parametrize("module", ["strings", "vecs"])
+def test_the_sources_run_if_librt_has_another_abi(module: str) -> None:
+    command = [sys.executable, "-c", WITH_ANOTHER_ABI.format(module=module) + ASK]
+    done = subprocess.run(command, check=True, capture_output=True, text=True)
+    assert done.stdout.split() == ["interpreted", "True"]
+    assert "ABI version conflict" in done.stderr
 
 
 def test_an_option_selects_the_interpreted_form(copy: Path) -> None:

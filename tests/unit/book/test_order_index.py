@@ -3,6 +3,8 @@
 from random import Random
 
 import pytest
+from librt.vecs import vec
+from mypy_extensions import i64
 
 from orderbook.book.constants import MAX_INTEGER
 from orderbook.book.order_index import OrderIndex
@@ -44,3 +46,11 @@ def test_regular_ids_do_not_crowd_into_a_few_buckets(step: int) -> None:
     for order in orders(step):
         index.add(order)
     assert sum(order.index_next is None for order in index.by_arrival()) >= 256
+
+
+def test_prefetching_accepts_any_numbers_and_changes_nothing() -> None:
+    index, added = OrderIndex(), orders(1)
+    for order in added:
+        index.add(order)
+    index.prefetch(vec[i64]([*range(-5_000, 5_000), *(order.number for order in added)]))
+    assert index.by_arrival() == added
