@@ -90,7 +90,7 @@ def test_only_a_longer_log_of_the_own_id_proves_a_loss():
 
 
 def test_a_mark_is_proposed_after_the_interval_if_the_state_has_changed():
-    state, submit = SimpleNamespace(marks={1: 5}, index=9), Mock()
+    state, submit = SimpleNamespace(marks={1: 5}, index=9), Mock(side_effect=lambda *call: call[-1](None, None))
     logs = KnownLogs(alone.node(), lambda: state, 10.0, submit, {})
     for now, state.last_change_index, proposed in ((1, 5, 0), (2, 6, 1), (11.9, 6, 1), (12, 6, 2)):
         logs.tick(now)

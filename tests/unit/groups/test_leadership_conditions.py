@@ -8,7 +8,7 @@ import pytest
 from orderbook.groups.leadership import CommitNotifier, MemberReports
 from orderbook.raft import Entry, JointQuorum, Member
 from orderbook.sessions.envelope import EntryType
-from unit.groups.test_leadership import REQUEST, Scene
+from unit.groups.test_leadership import ENTRY, Scene
 from unit.groups.virtual_runtime import VirtualRuntime
 
 
@@ -32,13 +32,13 @@ def elect_again(scene):
 
 def test_a_leader_starts_each_term_before_it_accepts_requests(scene, monkeypatch):
     elect_again(scene)
-    assert scene.leadership.propose([REQUEST]) == "no_leader"
+    assert scene.leadership.propose([ENTRY]) == "no_leader"
     assert scene.leadership.log_time_ahead_ms() is None
     with monkeypatch.context() as patch:
         patch.setattr("orderbook.raft.RawNode.has_committed_in_term", False)
         assert not scene.leadership.committed()
     assert [scene.leadership.committed(), scene.leadership.committed()] == [True, False]
-    assert isinstance(scene.leadership.propose([REQUEST]), list)
+    assert isinstance(scene.leadership.propose([ENTRY]), list)
 
 
 def test_a_new_term_continues_from_the_elapsed_time_in_the_state(scene):
@@ -67,7 +67,7 @@ def test_housekeeping_that_a_failed_leader_transfer_blocked_is_repeated_before_r
     while scene.cluster[1].transferee:
         scene.cluster.tick(1)
         scene.cluster.stabilize()
-    assert scene.leadership.propose([REQUEST]) == "no_leader"
+    assert scene.leadership.propose([ENTRY]) == "no_leader"
     scene.tick()
     assert EntryType.TICK in scene.proposed()
 
@@ -78,9 +78,9 @@ def test_housekeeping_that_a_failed_leader_transfer_blocked_is_repeated_before_r
 def test_the_disk_is_checked_once_a_second(scene, health, reason):
     scene.disk.health = health
     scene.leadership.tick(0.99)
-    assert isinstance(scene.leadership.propose([REQUEST]), list)
+    assert isinstance(scene.leadership.propose([ENTRY]), list)
     scene.leadership.tick(1.0)
-    assert scene.leadership.propose([REQUEST]) == reason
+    assert scene.leadership.propose([ENTRY]) == reason
 
 
 @pytest.mark.parametrize(("starts", "longest"), [(True, 60), (False, 1)])

@@ -2,7 +2,7 @@
 
 import asyncio
 from types import SimpleNamespace
-from unittest.mock import Mock, call
+from unittest.mock import AsyncMock, Mock, call
 
 import pytest
 
@@ -37,6 +37,7 @@ class Scene:
         self.store.receive_snapshot.side_effect = lambda offer, offset, data: offset + len(data)
         options = ReplicaOptions(snapshot_entries=100, tail_entries=5, snapshot_chunk_bytes=4)
         self.owner = Mock(node=self.node, state=Mock(index=0, snapshot=lambda: [b"state"]), options=options)
+        self.owner.between_entries = AsyncMock()
         self.send = self.owner.transport.send
         self.snapshots = Snapshots(self.runtime, self.store, self.owner)
 
