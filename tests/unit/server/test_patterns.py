@@ -10,8 +10,8 @@ import pytest
 
 from orderbook.server.api import openapi, patterns
 from orderbook.server.api.order_stream_json import MalformedText, packed_request
+from orderbook.server.api.orders import NewOrder
 from orderbook.server.api.patterns import MEANINGS
-from orderbook.server.api.requests import NewOrder
 from orderbook.server.api.routes import ROUTES
 from orderbook.server.configuration import ConfigurationError, NodeConfiguration, load
 from unit.server.http_client import CheckedClient

@@ -2,18 +2,120 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Annotated, Any, Self
 
-from orderbook.book import EventKind, Expiries, Halt, HaltPair, Limits, Resume, ResumePair, view
-from orderbook.groups.settings import encode_changes
+from pydantic import Field, create_model, model_validator
+
+from orderbook.book import (
+    ChangePair,
+    Configure,
+    DefinePair,
+    EventKind,
+    Expiries,
+    Halt,
+    HaltPair,
+    Limits,
+    PairSpec,
+    Resume,
+    ResumePair,
+    view,
+)
+from orderbook.book.constants import MAX_FILLS_KEPT
+from orderbook.groups.settings import ALLOWED, encode_changes
+from orderbook.server.api import fields as f
 from orderbook.server.api.calls import INDEX_HEADER, Call, Response
 from orderbook.server.api.errors import ApiError
-from orderbook.server.api.fields import NoParameters
+from orderbook.server.api.fields import NoParameters, PairPath, Reading
 from orderbook.server.api.orders import executed
-from orderbook.server.api.requests import Configuration, ConfigurationReading, HaltOrders, NewPair, PairLimits, PairPath
 from orderbook.sessions.envelope import EntryType
 from orderbook.sessions.errors import RequestRejected
 from orderbook.sessions.state import Outcome
+
+
+class NewPair(f.Document):
+    """A new pair. A price of 1 is one `tick`, and a quantity of 1 is one `lot`. They can't be changed later."""
+
+    pair: f.PairName
+    tick: f.Decimal = "1"
+    lot: f.Decimal = "1"
+    fills_kept: Annotated[int, Field(ge=0, le=MAX_FILLS_KEPT)] = 1000
+    max_quantity: f.Quantity | None = None
+    min_price: f.Price | None = None
+    max_price: f.Price | None = None
+
+    def command(self) -> DefinePair:
+        return DefinePair(PairSpec(**self.model_dump()))
+
+
+class PairLimits(f.Document):
+    """New limits of a pair. Omitted limits stay as they are."""
+
+    model_config = f.some_of("max_quantity", "min_price", "max_price")
+
+    max_quantity: f.Quantity | None = None
+    min_price: f.Price | None = None
+    max_price: f.Price | None = None
+
+    @model_validator(mode="after")
+    def _changes(self) -> Self:
+        if self.max_quantity is None and self.min_price is None and self.max_price is None:
+            raise ValueError("expected at least one of max_quantity, min_price and max_price")
+        return self
+
+    def command(self, pair: str) -> ChangePair:
+        return ChangePair(pair, **self.model_dump())
+
+
+class HaltOrders(f.Document):
+    """With `cancel`, all resting orders are cancelled too."""
+
+    cancel: bool = False
+
+
+class TraderLimits(f.Document):
+    """Limits of one `trader`, or the default for traders without limits of their own.
+
+    Omitted limits stay as they are. If only `trader` is given, the default applies to this trader again.
+    """
+
+    max_open_orders: f.Limit | None = None
+    rate_commands: f.Limit | None = None
+    rate_window_ms: f.Window | None = None
+    trader: f.Name | None = None
+
+    def command(self) -> Configure:
+        return Configure(self.max_open_orders, self.rate_commands, self.rate_window_ms, self.trader or "")
+
+
+def _setting(low: int, high: int) -> Any:
+    return (Annotated[int, Field(ge=low, le=high)] | None, None)
+
+
+GroupSettings: Any = create_model(
+    "GroupSettings",
+    __base__=f.Document,
+    __doc__="Limits and lifetimes of the group's replicated state. Omitted settings stay as they are.",
+    **{name: _setting(low, high) for name, (low, high) in ALLOWED.items()},
+)
+
+
+class Configuration(f.Document):
+    """Changes of either `settings` or `limits`."""
+
+    model_config = f.one_of("settings", "limits")
+
+    settings: GroupSettings | None = None
+    limits: TraderLimits | None = None
+
+    @model_validator(mode="after")
+    def _changes(self) -> Self:
+        if (self.settings is None) == (self.limits is None):
+            raise ValueError("expected either settings or limits")
+        return self
+
+
+class ConfigurationReading(Reading):
+    trader: Annotated[f.Name | None, Field(description="return the limits of this trader, not the default ones")] = None
 
 
 async def define_pair(call: Call[NoParameters, NoParameters, NewPair]) -> Response:

@@ -23,8 +23,7 @@ from orderbook.groups.group import Consistency, Group, QueryResult
 from orderbook.network.admission import NameOwnership
 from orderbook.roles import Role
 from orderbook.server.api.errors import ApiError
-from orderbook.server.api.fields import NoParameters, Parameters
-from orderbook.server.api.requests import Reading
+from orderbook.server.api.fields import NoParameters, Parameters, Reading
 from orderbook.server.credentials import NOTHING_LOADED, CredentialReport
 from orderbook.sessions.envelope import EntryType, Request
 from orderbook.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, RequestRejected

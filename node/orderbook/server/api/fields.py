@@ -1,11 +1,17 @@
-"""The types of the values in requests and responses of /v1, in JSON and in URLs."""
+"""The types of the values in requests and responses of /v1, in JSON and in URLs.
+
+The models of bodies and parameters are made of these types. Each is next to its handler, and its docstring and
+descriptions appear in /openapi.json. The models reject invalid requests with status 400: missing fields, unknown keys,
+and values out of range. Rules that depend on the state of the book, or on several fields, are checked when the log
+entry is applied (status 422).
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Literal, Self
 
-from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, StringConstraints
+from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, StringConstraints, model_validator
 
 from orderbook.book.constants import FIRST_ASSIGNED_ID, MAX_EXPIRY, MAX_INTEGER, MAX_TRADER
 from orderbook.server.api import patterns
@@ -132,3 +138,36 @@ QuerySequence = Annotated[
     StringConstraints(pattern=patterns.SEQUENCE),
     Field(description="start after this sequence, index,ordinal"),
 ]
+_CONSISTENCY = "`strong` is linearizable on every node; `weak` returns this node's present state, which may be outdated"
+QueryConsistency = Annotated[ConsistencyName, Field(description=_CONSISTENCY)]
+
+
+class PairPath(Parameters):
+    base: Annotated[Asset, Field(description="base asset of the pair")]
+    quote: Annotated[Asset, Field(description="quote asset of the pair")]
+
+    @model_validator(mode="before")
+    @classmethod
+    def _parts(cls, values: dict[str, str]) -> dict[str, str]:
+        """Accept the quoted name ETH%2FUSDC, which is a single part of the path."""
+        base, slash, quote = values.get("pair", "").partition("/")
+        return {"base": base, "quote": quote} if slash else values
+
+    @property
+    def pair(self) -> str:
+        return f"{self.base}/{self.quote}"
+
+
+class Reading(Parameters):
+    """The consistency of a read."""
+
+    consistency: QueryConsistency = "strong"
+    min_index: Annotated[
+        QueryIndex | None, Field(description="with `weak`: wait until this node has applied this log index")
+    ] = None
+
+    @model_validator(mode="after")
+    def _min_index_is_for_weak(self) -> Self:
+        if self.min_index is not None and self.consistency != "weak":
+            raise ValueError("min_index requires consistency=weak")
+        return self

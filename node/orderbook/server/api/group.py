@@ -2,17 +2,52 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Annotated, Any
 
-from orderbook.book import Filled, OrderCount
+from pydantic import Field
+
+from orderbook.book import (
+    Filled,
+    OrderCount,
+)
 from orderbook.groups import administration
 from orderbook.groups.administration import GroupStatus, MemberStatus
 from orderbook.groups.group import Consistency
 from orderbook.network.admission import NameOwnership
 from orderbook.raft.types import Member
+from orderbook.server.api import fields as f
 from orderbook.server.api.calls import INDEX_HEADER, Call, Response
-from orderbook.server.api.fields import NoParameters
-from orderbook.server.api.requests import GroupReading, LeadershipTransfer, MemberIdentity, Membership, Recovery
+from orderbook.server.api.fields import NoParameters, Reading
+
+
+class LeadershipTransfer(f.Document):
+    to: Annotated[f.MemberName, Field(description="name of a voter")]
+
+
+class MemberIdentity(f.Document):
+    name: f.MemberName
+    id: f.MemberId
+
+
+class Membership(f.Document):
+    """The new voters and learners. `expected_configuration_index` is `configuration.index` from /v1/group."""
+
+    voters: Annotated[list[MemberIdentity], Field(min_length=1, max_length=99)]
+    learners: Annotated[list[MemberIdentity], Field(max_length=99, default_factory=list)]
+    expected_configuration_index: f.Index
+
+
+class Recovery(f.Document):
+    """The surviving member and the end of its log, as returned by /v1/group."""
+
+    name: f.MemberName
+    id: f.MemberId
+    last_term: Annotated[int, Field(ge=0)]
+    last_index: f.Index
+
+
+class GroupReading(Reading):
+    consistency: f.QueryConsistency = "weak"
 
 
 async def get_group(call: Call[NoParameters, GroupReading, None]) -> Response:

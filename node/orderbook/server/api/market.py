@@ -4,14 +4,30 @@ from __future__ import annotations
 
 from typing import Any
 
-from orderbook.book import Event, Limits, Pairs, TopOfBook, to_json
+from orderbook.book import (
+    Event,
+    Limits,
+    Pairs,
+    TopOfBook,
+    to_json,
+)
 from orderbook.book.events import public
 from orderbook.book.queries import KeptFills
 from orderbook.book.visibility import private
 from orderbook.roles import Role
+from orderbook.server.api import fields as f
 from orderbook.server.api.calls import INDEX_HEADER, Call, Principal, Response, unknown_pair
-from orderbook.server.api.fields import NoParameters
-from orderbook.server.api.requests import BookReading, FillsReading, PairPath, Reading
+from orderbook.server.api.fields import NoParameters, PairPath, Reading
+
+
+class BookReading(Reading):
+    depth: f.QueryDepth = 10
+
+
+class FillsReading(Reading):
+    pair: f.QueryPair | None = None
+    since: f.QuerySequence | None = None
+    limit: f.QueryLimit = 1000
 
 
 async def get_book(call: Call[PairPath, BookReading, None]) -> Response:

@@ -17,7 +17,7 @@ from orderbook.book.codec import encode_commands
 from orderbook.book.commands import AmendOrder
 from orderbook.server.api import fields as f
 from orderbook.server.api.errors import invalid_by
-from orderbook.server.api.requests import MAX_ORDERS, Amendment, NewOrder
+from orderbook.server.api.orders import MAX_ORDERS, Amendment, NewOrder
 from orderbook.server.api.responses import Event
 from orderbook.sessions.state import Outcome
 from orderbook.streams.connection import ClientConnection

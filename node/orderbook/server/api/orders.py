@@ -2,16 +2,113 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Annotated, Any, Self
 
-from orderbook.book import CancelAll, CancelOrder, EventKind, OrderById, Orders, to_json
+from pydantic import Field, model_validator
+
+from orderbook.book import (
+    AmendOrder,
+    CancelAll,
+    CancelOrder,
+    EventKind,
+    Order,
+    OrderById,
+    Orders,
+    OrderType,
+    PlaceOrder,
+    Side,
+    to_json,
+)
+from orderbook.book.commands import SelfTrade, TimeInForce
 from orderbook.book.constants import MAX_INTEGER
 from orderbook.book.queries import OrderView
 from orderbook.roles import Role
+from orderbook.server.api import fields as f
 from orderbook.server.api.calls import INDEX_HEADER, Call, Outcomes, Response, reason_of, rejection_of
 from orderbook.server.api.errors import ApiError
-from orderbook.server.api.fields import NoParameters
-from orderbook.server.api.requests import Amendment, CancelAllOf, CancelOf, NewOrder, OrderPath, OrdersReading, Reading
+from orderbook.server.api.fields import NoParameters, Reading
+
+MAX_ORDERS = 4096
+_SIDES = {side.name.lower(): side for side in Side}
+_TYPES = {type.name.lower(): type for type in OrderType}
+_TIMES_IN_FORCE = {time.name.lower(): time for time in TimeInForce}
+_SELF_TRADES = {mode.name.lower(): mode for mode in SelfTrade}
+
+
+class NewOrder(f.Document):
+    """An order to place. A market order has no `price`. Only admins can place orders for another `trader`."""
+
+    id: f.ClientOrderId | None = None
+    pair: f.PairName
+    side: f.SideName
+    price: f.Price | None = None
+    quantity: f.Quantity
+    trader: f.Name | None = None
+    type: f.TypeName = "limit"
+    time_in_force: f.TimeInForceName = "gtc"
+    expires: Annotated[f.Time | None, Field(description="required with `gtd`, not allowed otherwise")] = None
+    post_only: bool = False
+    self_trade: f.SelfTradeName = "allow"
+
+    def command(self) -> PlaceOrder:
+        return PlaceOrder(
+            Order(
+                self.id,
+                self.pair,
+                _SIDES[self.side],
+                self.price,
+                self.quantity,
+                self.trader or "",
+                _TYPES[self.type],
+                _TIMES_IN_FORCE[self.time_in_force],
+                self.expires,
+                self.post_only,
+                _SELF_TRADES[self.self_trade],
+            )
+        )
+
+
+NewOrders = Annotated[list[NewOrder], Field(min_length=1, max_length=MAX_ORDERS, fail_fast=True)]
+
+
+class Amendment(f.Document):
+    """A change of an order. `quantity` is the new total, including what is already filled."""
+
+    model_config = f.some_of("price", "quantity")
+
+    price: f.Price | None = None
+    quantity: f.Quantity | None = None
+    trader: f.Name | None = None
+
+    @model_validator(mode="after")
+    def _changes(self) -> Self:
+        if self.price is None and self.quantity is None:
+            raise ValueError("expected price, quantity or both")
+        return self
+
+    def command(self, id: int) -> AmendOrder:
+        return AmendOrder(id, self.price, self.quantity, self.trader or "")
+
+
+class OrderPath(f.Parameters):
+    id: f.PathId
+
+
+class OrdersReading(Reading):
+    trader: f.QueryTrader | None = None
+    pair: f.QueryPair | None = None
+    limit: f.QueryLimit = 1000
+    after: f.QueryCursor | None = None
+
+
+class CancelAllOf(f.Parameters):
+    trader: f.QueryTrader | None = None
+    pair: f.QueryPair | None = None
+
+
+class CancelOf(f.Parameters):
+    quantity: Annotated[f.QueryQuantity | None, Field(description="lots to cancel; by default the whole order")] = None
+    trader: f.QueryTrader | None = None
 
 
 async def place_orders(call: Call[NoParameters, NoParameters, NewOrder | list[NewOrder]]) -> Response:
