@@ -24,9 +24,8 @@ from orderbook.groups.options import ReplicaOptions
 from orderbook.network.http_server import HttpServer
 from orderbook.network.peers import Peers
 from orderbook.network.types import NetworkOptions
-from orderbook.server.api.access import OpenAccess
+from orderbook.server.api.access import HostNames, OpenAccess
 from orderbook.server.api.application import client_application
-from orderbook.server.api.host_names import HostNames
 from orderbook.state_machine import StateMachine
 from orderbook.storage import Disk, StoreOptions
 from orderbook.streams.feeds.publisher import Feeds

@@ -43,11 +43,15 @@ class ConnectionSlots(Generic[Connection]):
         self._unauthenticated.add(connection, holder)
         return evicted
 
-    def authenticate(self, connection: Connection, principal: str) -> None:
-        """Protect a connection from eviction if a slot is free. An empty ``principal`` may have all slots."""
+    def authenticate(self, connection: Connection, principal: str) -> bool:
+        """Protect a connection from eviction if a slot is free, and return whether it is protected.
+
+        An empty ``principal`` may have all slots.
+        """
         if connection in self._unauthenticated and self._authenticated.next_to_evict(principal) is None:
             self._unauthenticated.remove(connection)
             self._authenticated.add(connection, principal)
+        return connection in self._authenticated
 
     def release(self, connection: Connection) -> None:
         """Free the slot of a connection that has ended. Does nothing if it was evicted."""

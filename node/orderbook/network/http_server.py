@@ -114,7 +114,7 @@ class _Connection(web.RequestHandler):
     ``web.Server`` could create it too, but would only log a warning, and decompress, if aiohttp renamed an argument.
     """
 
-    __slots__ = ("_accepted", "_allowance")
+    __slots__ = ("_accepted", "_allowance", "_has_slot")
 
     def __init__(self, server: web.Server, accepted: Accepted, request_seconds: float) -> None:
         options: dict[str, Any] = {"access_log": None}  # aiohttp accepts None, but its type hints don't
@@ -126,11 +126,13 @@ class _Connection(web.RequestHandler):
             **options,
         )
         self._accepted = accepted
+        self._has_slot = False  # one of those for authenticated connections
         self._allowance: int | None = UNAUTHENTICATED_BYTES  # in bytes; None if the client is authenticated
 
     def authenticate(self, principal: str) -> None:
         self._allowance = None
-        self._accepted.authenticate(principal)
+        if not self._has_slot:
+            self._has_slot = self._accepted.authenticate(principal)
 
     def begin_request(self) -> None:
         if self._allowance is not None:

@@ -177,8 +177,8 @@ class Accepted:
             listener.seconds, self._fail, f"nothing received for {listener.seconds:g} s"
         )
 
-    def authenticate(self, principal: str) -> None:
-        self._listener.slots.authenticate(self, principal)
+    def authenticate(self, principal: str) -> bool:
+        return self._listener.slots.authenticate(self, principal)
 
     def release(self) -> None:
         self._listener.slots.release(self)

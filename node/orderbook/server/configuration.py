@@ -31,7 +31,7 @@ from orderbook import strict
 from orderbook.book.administration import is_pair_name
 from orderbook.network.addresses import is_address
 from orderbook.server.api import patterns
-from orderbook.server.api.host_names import HostNames, host_of
+from orderbook.server.api.access import HostNames, host_of
 from orderbook.server.api.websockets import MAX_STREAMS, MAX_STREAMS_PER_PRINCIPAL
 
 ENVIRONMENT_PREFIX = "ORDERBOOK_"

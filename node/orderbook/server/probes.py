@@ -25,8 +25,7 @@ from orderbook.groups.group import Group
 from orderbook.groups.replica import Phase
 from orderbook.network.peers import Peers
 from orderbook.runtime import Runtime
-from orderbook.server.api.access import Access
-from orderbook.server.api.host_names import HostNames
+from orderbook.server.api.access import Access, HostNames
 from orderbook.server.api.statistics import HttpStatistics
 from orderbook.server.credentials import CredentialWatcher
 from orderbook.server.loop_lag import LoopLag

@@ -16,10 +16,9 @@ from aiohttp.test_utils import make_mocked_request
 
 from orderbook.roles import Role
 from orderbook.runtime import Runtime
-from orderbook.server.api.access import KEY_DROPPED, Grant, OpenAccess, TokenAccess
+from orderbook.server.api.access import KEY_DROPPED, Grant, HostNames, OpenAccess, TokenAccess
 from orderbook.server.api.application import client_application
 from orderbook.server.api.errors import ApiError
-from orderbook.server.api.host_names import HostNames
 from orderbook.server.api.websockets import ClientSockets
 from orderbook.streams.feeds.frames import JSON_SUBPROTOCOL
 from orderbook.streams.feeds.publisher import Feeds

@@ -7,25 +7,28 @@ act in a user's name.
 ``OpenAccess`` makes every client an admin. It rejects requests that a browser sends for a page of another site,
 according to the headers Sec-Fetch-Site and Origin. Pages of the group's other nodes are allowed if they are configured.
 
-Both accept requests without a token only if the ``Host`` header has a known name (``host_names``).
+Both accept requests without a token only if the ``Host`` header has a known name (``HostNames``).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
+from functools import lru_cache
+from ipaddress import ip_address
 from typing import Literal, NamedTuple, Protocol
+from urllib.parse import urlsplit
 
 from aiohttp import hdrs, web
 
 from orderbook.network.http_server import mark_authenticated
 from orderbook.roles import Role
 from orderbook.server.api.errors import ApiError
-from orderbook.server.api.host_names import HostNames
 from orderbook.streams.feeds.frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL
 from orderbook.streams.orders.frames import SUBPROTOCOL
-from orderbook.tokens import Claims, Refusal, TokenKeys, TokenRefused
+from orderbook.tokens import Refusal, TokenKeys, TokenRefused
 
 BEARER_SUBPROTOCOL = "bearer."
+LOCAL_NAME = "localhost"
 ANONYMOUS = "anonymous"
 KEY_DROPPED = "token_key_dropped"
 _REALM = 'Bearer realm="orderbook"'
@@ -63,6 +66,55 @@ class Access(Protocol):
         ...
 
 
+class HostNames:
+    """The host names under which a node accepts requests without a token. ``names`` have no port, and any case.
+
+    This prevents DNS rebinding. A browser separates the pages of different sites by their names. An attacker can let
+    the name of a malicious page point to the address of a node; then the page can read the node's responses. The
+    ``Host`` header still contains the name of the page, which the node doesn't know.
+
+    IP addresses are always accepted, because a page with the node's address comes from the node. Requests without
+    ``Host`` are accepted too, because browsers always send it.
+    """
+
+    def __init__(self, names: Iterable[str] = ()) -> None:
+        self._names = frozenset(_plain(name) for name in (LOCAL_NAME, *names))
+        self._is_known = lru_cache(maxsize=64)(self._look_up)
+
+    def problem(self, host: str | None) -> str:
+        """Return why a request without a token must be rejected because of its ``Host``, or "" to accept it."""
+        if not host or self._is_known(host):
+            return ""
+        return (
+            f"unknown host {host[:253]!a}: without a token, this node accepts requests only under its IP address and "
+            "its configured names; add the name to host_names"
+        )
+
+    def _look_up(self, host: str) -> bool:
+        name = host_of(host)
+        return _is_address(name) or _plain(name) in self._names
+
+
+def host_of(authority: str) -> str:
+    """Return the host of ``host:port``, or "" if it is invalid."""
+    try:
+        return urlsplit(f"//{authority}").hostname or ""
+    except ValueError:
+        return ""
+
+
+def _plain(name: str) -> str:
+    return name.lower().removesuffix(".")
+
+
+def _is_address(host: str) -> bool:
+    try:
+        ip_address(host)
+    except ValueError:
+        return False
+    return True
+
+
 class OpenAccess:
     """Makes every client an admin.
 
@@ -74,18 +126,21 @@ class OpenAccess:
     def __init__(self, names: HostNames | None = None, pages: Collection[str] = ()) -> None:
         self._names = names if names is not None else HostNames()
         self._pages = frozenset(pages)
+        self._admin = Grant("admin", Role.ADMIN)
 
     def grant(self, request: web.Request) -> Grant:
-        if problem := self._names.problem(request.headers.get(hdrs.HOST)):
+        headers = request.headers
+        host = headers.get(hdrs.HOST)
+        if problem := self._names.problem(host):
             raise self.forbidden(problem)
-        if request.method not in _SAFE_METHODS or "Upgrade" in request.headers:
-            site = request.headers.get("Sec-Fetch-Site", "none")
-            origin = request.headers.get("Origin")
-            foreign = origin is not None and origin.partition("//")[2] != request.headers.get(hdrs.HOST)
+        if request.method not in _SAFE_METHODS or hdrs.UPGRADE in headers:
+            site = headers.get("Sec-Fetch-Site", "none")
+            origin = headers.get(hdrs.ORIGIN)
+            foreign = origin is not None and origin.partition("//")[2] != host
             if origin not in self._pages and (foreign or site not in ("none", "same-origin")):
                 raise self.forbidden("requests from pages of other sites are not allowed")
         mark_authenticated(request)
-        return Grant("admin", Role.ADMIN)
+        return self._admin
 
     def revocation_reason(self, grant: Grant) -> str:
         return ""
@@ -117,7 +172,7 @@ class TokenAccess:
         self._now = now
         self._anonymous = anonymous
         self._names = names if names is not None else HostNames()
-        self._verified: dict[str, Claims] = {}  # tokens with a valid signature of one of ``keys``
+        self._verified: dict[str, Grant] = {}  # tokens with a valid signature of one of ``keys``
 
     @property
     def keys(self) -> TokenKeys:
@@ -135,12 +190,12 @@ class TokenAccess:
                 if problem := self._names.problem(request.headers.get(hdrs.HOST)):
                     raise self.forbidden(problem)
                 return Grant(ANONYMOUS, Role.OBSERVER)
-            claims = self._claims(token)
+            grant = self._verify(token)
         except TokenRefused as refusal:
             self.refused[refusal.reason] += 1
             raise _unauthorized(refusal.reason, str(refusal)) from refusal
-        mark_authenticated(request, claims.subject)
-        return Grant(claims.subject, claims.role, claims.expires, claims.key)
+        mark_authenticated(request, grant.name)
+        return grant
 
     def revocation_reason(self, grant: Grant) -> str:
         if grant.expires is None:
@@ -153,27 +208,28 @@ class TokenAccess:
         challenge = {"WWW-Authenticate": f'{_REALM}, error="insufficient_scope"'}
         return ApiError(403, "forbidden", message, challenge, reason="not_permitted")
 
-    def _claims(self, token: str | None) -> Claims:
+    def _verify(self, token: str | None) -> Grant:
         """Verify a token, with a cache for the signature. Raises TokenRefused."""
         if token is None:
             raise TokenRefused(Refusal.MISSING, "this node requires a token: Authorization: Bearer <token>")
-        claims = self._verified.get(token)
-        if claims is not None and claims.expires > self._now():
-            return claims
+        grant = self._verified.get(token)
+        if grant is not None and grant.expires is not None and grant.expires > self._now():
+            return grant
         claims = self._keys.verify(token, self._audience, self._now())
         if len(self._verified) >= _MAX_CACHED_TOKENS:
             self._verified.clear()
-        self._verified[token] = claims
-        return claims
+        grant = self._verified[token] = Grant(claims.subject, claims.role, claims.expires, claims.key)
+        return grant
 
 
 def _token_of(request: web.Request) -> str | None:
     """Return the token of a request, or None if it has none. Raises ApiError and TokenRefused."""
-    headers = request.headers.getall("Authorization", [])
-    offered = [
-        part.strip() for text in request.headers.getall("Sec-WebSocket-Protocol", []) for part in text.split(",")
-    ]
-    bearers = [part.removeprefix(BEARER_SUBPROTOCOL) for part in offered if part.startswith(BEARER_SUBPROTOCOL)]
+    headers = request.headers.getall(hdrs.AUTHORIZATION, ())
+    offered: list[str] = []
+    bearers: list[str] = []
+    if protocols := request.headers.getall(hdrs.SEC_WEBSOCKET_PROTOCOL, ()):
+        offered = [part.strip() for part in ",".join(protocols).split(",")]
+        bearers = [part.removeprefix(BEARER_SUBPROTOCOL) for part in offered if part.startswith(BEARER_SUBPROTOCOL)]
     if len(headers) + len(bearers) > 1:
         raise ApiError(400, "invalid_request", "the request contains more than one token")
     if bearers:
