@@ -16,9 +16,6 @@ from pathlib import Path
 from typing import Any
 
 _DECIMAL = re.compile(r"-?([0-9]+(\.[0-9]*)?|\.[0-9]+)([eE][-+]?[0-9]{1,9})?")
-_NOT_PUNCTUATION = bytes(byte for byte in range(256) if byte not in b'"[{,')
-MAX_CONTAINERS = 8192  # twice as many as the largest batch of orders has
-MAX_VALUES = 65_536
 _LONGEST = 19  # digits of the largest 64-bit integer
 
 
@@ -29,40 +26,17 @@ class RepeatedKey(ValueError):
         super().__init__(f"the key {key[:80]!r} is repeated")
 
 
-class TooComplex(ValueError):
-    """The JSON document has more parts than any valid request."""
-
-    def __init__(self) -> None:
-        super().__init__(f"expected at most {MAX_CONTAINERS} objects and arrays, and at most {MAX_VALUES} values")
-
-
-def check_complexity(text: str | bytes) -> None:
-    """Raise TooComplex for JSON that would take much longer to validate than the largest valid request.
-
-    A megabyte has room for 340,000 empty objects. This function counts brackets and commas without parsing.
-    """
-    if len(text) <= MAX_CONTAINERS:
-        return
-    data = text.encode() if isinstance(text, str) else text
-    unescaped = data.replace(b"\\\\", b"").replace(b'\\"', b"")
-    punctuation = unescaped.translate(None, _NOT_PUNCTUATION).replace(b'""', b"")
-    outside_of_strings = b"".join(punctuation.split(b'"')[::2])
-    commas = outside_of_strings.count(b",")
-    if commas >= MAX_VALUES or len(outside_of_strings) - commas > MAX_CONTAINERS:
-        raise TooComplex
-
-
 def json_value(text: str) -> Any:
     """Parse a document like ``json.loads``. Raises RepeatedKey, and ValueError if it isn't valid JSON."""
     value = json.loads(text)
-    check_keys(text, len(value) if type(value) is dict else -1)
+    if type(value) is not dict or len(value) != text.count(":"):
+        reject_repeated_keys(text)
     return value
 
 
-def check_keys(text: str | bytes, count: int) -> None:
-    """Raise RepeatedKey if the JSON in ``text`` repeats a key. ``count`` is the number of keys that a parser found."""
-    if count != (text.count(":") if isinstance(text, str) else text.count(b":")):
-        json.loads(text, object_pairs_hook=_object)
+def reject_repeated_keys(text: str | bytes) -> None:
+    """Raise RepeatedKey if the JSON in ``text`` repeats a key. This is slow, so count the colons first."""
+    json.loads(text, object_pairs_hook=_object)
 
 
 def _object(pairs: list[tuple[str, Any]]) -> dict[str, Any]:

@@ -32,9 +32,8 @@ from orderbook.network.service_records import ServiceLookup
 from orderbook.network.types import NetworkOptions
 from orderbook.server import logs
 from orderbook.server.api.access import Access, OpenAccess, TokenAccess
-from orderbook.server.api.application import client_application
+from orderbook.server.api.application import HTTP_STATISTICS, client_application
 from orderbook.server.api.order_stream import ORDER_STREAM_STATISTICS
-from orderbook.server.api.statistics import HTTP_STATISTICS
 from orderbook.server.api.websockets import ClientSockets
 from orderbook.server.configuration import NodeConfiguration, StreamsSection
 from orderbook.server.credentials import CredentialError, CredentialFiles, Credentials, CredentialWatcher, load

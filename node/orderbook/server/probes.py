@@ -26,7 +26,7 @@ from orderbook.groups.replica import Phase
 from orderbook.network.peers import Peers
 from orderbook.runtime import Runtime
 from orderbook.server.api.access import Access, HostNames
-from orderbook.server.api.statistics import HttpStatistics
+from orderbook.server.api.application import HttpStatistics
 from orderbook.server.credentials import CredentialWatcher
 from orderbook.server.loop_lag import LoopLag
 from orderbook.server.metrics.exposition import Metrics, Scraper

@@ -18,8 +18,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from yarl import URL
 
-from orderbook.server.api.application import MAX_BODY_BYTES, client_application
-from orderbook.server.api.errors import errors_as_json
+from orderbook.server.api.application import MAX_BODY_BYTES, HttpStatistics, client_application, outer_middleware
 from orderbook.server.api.routes import ROUTES
 from unit.server.http_client import CheckedClient
 from unit.server.members import PAIR, Members
@@ -248,7 +247,7 @@ async def test_an_incomplete_request_does_not_block_others(http: CheckedClient) 
     writer.close()
 
 
-async def test_a_disconnecting_client_causes_no_error(caplog: pytest.LogCaptureFixture) -> None:
+async def test_a_disconnecting_client_causes_no_error(alone: Members, caplog: pytest.LogCaptureFixture) -> None:
     began, ended = asyncio.Event(), asyncio.Event()
 
     async def read(request: web.Request) -> web.Response:
@@ -258,7 +257,7 @@ async def test_a_disconnecting_client_causes_no_error(caplog: pytest.LogCaptureF
         finally:
             ended.set()
 
-    application = web.Application(middlewares=[errors_as_json])
+    application = web.Application(middlewares=[outer_middleware(alone.runtime, HttpStatistics())])
     application.router.add_post("/", read)
     runner = web.AppRunner(application)  # as in a node; aiohttp's test server would cancel the handler
     await runner.setup()

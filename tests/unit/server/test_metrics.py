@@ -14,9 +14,8 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from orderbook.groups.statistics import SECONDS_BUCKETS, Histogram
 from orderbook.network.peers import Peers
-from orderbook.server.api.application import client_application
+from orderbook.server.api.application import HTTP_STATISTICS, client_application
 from orderbook.server.api.order_stream import ORDER_STREAM_STATISTICS
-from orderbook.server.api.statistics import HTTP_STATISTICS
 from orderbook.server.metrics.exposition import FAMILIES, Metrics, Scraper
 from orderbook.server.probes import NodeHealth, probe_application
 from orderbook.storage import OBSTACLES

@@ -33,12 +33,16 @@ class World:
     def call_later(self, delay: float, callback: Callable[[], object]) -> None:
         self.timers.append((self.now + delay, callback))
 
-    def ask(self, principal: str, seconds: float, times: int = 1) -> None:
+    def ask(self, principal: str, seconds: float, times: int = 1, *, small: bool = False) -> None:
         async def request() -> None:
-            with self.turns.budget(principal):
-                await self.turns.turn(principal)
+            self.turns.enter(principal)
+            try:
+                if not (small and self.turns.start_at_once()):
+                    await self.turns.turn(principal)
                 self.order.append(principal)
                 self.now += seconds
+            finally:
+                self.turns.leave(principal)
 
         self.tasks += [asyncio.create_task(request()) for _ in range(times)]
 
@@ -105,3 +109,26 @@ async def test_cancelled_requests_get_no_turn(world: World) -> None:
     world.ask("alice", 0.0)
     await world.answered(1)
     assert world.order == ["alice"]
+
+
+async def test_small_commands_start_at_once_for_one_slice_in_each_turn_of_the_loop(world: World) -> None:
+    for _ in range(2):
+        world.order.clear()
+        world.ask("alice", 0.0003, 10, small=True)
+        await asyncio.sleep(0)
+        assert len(world.order) == 4
+        await world.answered(6)
+
+
+async def test_a_small_command_does_not_start_at_once_while_requests_wait(world: World) -> None:
+    world.ask("alice", 0.0001)
+    world.ask("mallory", 0.0001, small=True)
+    await world.answered(2)
+    assert world.order == ["alice", "mallory"]
+
+
+async def test_a_flood_of_small_commands_does_not_delay_another_principal(world: World) -> None:
+    world.ask("mallory", 0.0003, 400, small=True)
+    world.ask("alice", 0.0003, small=True)
+    await world.answered(401)
+    assert world.order.index("alice") <= 5

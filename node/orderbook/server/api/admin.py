@@ -121,7 +121,8 @@ class ConfigurationReading(Reading):
 async def define_pair(call: Call[NoParameters, NoParameters, NewPair]) -> Response:
     """Define a pair. Returns 200 if it exists already with the same tick and lot, otherwise 201."""
     outcomes = await call.run_one(call.body.command())
-    event = next(event for event, _ in outcomes.by_command[0] if event[0] == EventKind.PAIR_DEFINED)
+    event = outcomes.find(EventKind.PAIR_DEFINED)
+    assert event is not None  # the command was not rejected
     is_new = view(event)._asdict()["is_new"]
     return Response(executed(outcomes), 201 if is_new else 200, outcomes.headers)
 

@@ -1,35 +1,49 @@
 """The HTTP API for clients: the routes of /v1, the WebSockets, /openapi.json and the web page.
 
-The application authenticates a client and validates the path, the query and the body before it calls the handler of a
-route. Handlers receive typed values (``calls.Call``). ``errors`` converts all exceptions to responses.
+A request to /v1 takes these steps:
+
+1. ``outer_middleware`` measures its duration, converts exceptions to responses, and adds the headers of CORS.
+2. ``_dispatch`` authenticates the client (``access``), reads the body, and waits for a turn (``request_turns``).
+3. It validates the path, the query and the body, and passes them as a ``calls.Call`` to the handler of the route.
+4. It encodes the handler's response.
 """
 
 from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import Awaitable, Callable, Sequence
-from functools import cache, partial
-from typing import Any, TypeVar
+from collections import defaultdict
+from collections.abc import Callable, Collection, Sequence
+from functools import cache
+from typing import Any
 
-from aiohttp import web
+import msgspec
+from aiohttp import hdrs, web
+from aiohttp.typedefs import Handler, Middleware
 from multidict import MultiMapping
 from pydantic import BaseModel, TypeAdapter, ValidationError
 
 from orderbook.groups.group import Group
+from orderbook.groups.statistics import Histogram
 from orderbook.network.admission import NameOwnership
 from orderbook.runtime import Runtime
 from orderbook.server.api import openapi
-from orderbook.server.api.access import Access, Grant, OpenAccess
-from orderbook.server.api.calls import Call, Principal, Route, Security
-from orderbook.server.api.errors import ApiError, errors_as_json, invalid, invalid_by
+from orderbook.server.api.access import Access, OpenAccess
+from orderbook.server.api.calls import (
+    Call,
+    NodeParts,
+    Route,
+    TooComplex,
+    check_complexity,
+    check_keys,
+)
+from orderbook.server.api.errors import ApiError, error_response, invalid, invalid_by
 from orderbook.server.api.feeds import add_relay_route, add_stream_routes
-from orderbook.server.api.fields import NoParameters, Parameters, count_keys
+from orderbook.server.api.fields import NoParameters, Parameters
 from orderbook.server.api.order_stream import ORDER_STREAM_STATISTICS, order_stream
 from orderbook.server.api.request_turns import RequestTurns
 from orderbook.server.api.routes import ROUTES
-from orderbook.server.api.statistics import HTTP_STATISTICS, HttpStatistics
-from orderbook.server.api.web_page import add_page_routes, allow_pages_of
+from orderbook.server.api.web_page import add_page_routes
 from orderbook.server.api.websockets import MAX_QUEUED_BYTES, ClientSockets
 from orderbook.server.credentials import NOTHING_LOADED, CredentialReport
 from orderbook.sessions.idempotency_keys import MAX_KEY_BYTES, is_key
@@ -37,15 +51,36 @@ from orderbook.streams.feeds.publisher import Feeds
 from orderbook.streams.orders.drop_copy import DropCopy
 from orderbook.streams.orders.entry import OrderStreamStatistics
 from orderbook.streams.topics.broker import TopicBroker
-from orderbook.strict import RepeatedKey, TooComplex, check_complexity, check_keys
+from orderbook.strict import RepeatedKey
 from orderbook.tracing import TRACEPARENT, TRACESTATE, Context
 
 MAX_BODY_BYTES = 1 << 20
 BODY_SECONDS = 30.0
 IDEMPOTENCY_KEY = "Idempotency-Key"
+SMALL_REQUEST_BYTES = 512  # of URL and body: an order or a few
+NO_ROUTE = "none"
+_JSON = "application/json"
+_CORS_HEADERS = {
+    "Access-Control-Allow-Methods": "GET, POST, PUT, PATCH, DELETE",
+    "Access-Control-Allow-Headers": "Authorization, Content-Type, Idempotency-Key",
+    "Access-Control-Max-Age": "600",
+}
 _NO_PARAMETERS = NoParameters()
 
-ParametersType = TypeVar("ParametersType", bound=Parameters)
+
+class HttpStatistics:
+    """Histograms of the duration of requests in seconds, by route and status class (2 for 2xx).
+
+    The number of keys is limited: the route is a template such as ``/v1/orders/{id}``, or ``none`` for unknown paths.
+    WebSockets are not included, because they stay open.
+    """
+
+    def __init__(self) -> None:
+        self.seconds: defaultdict[tuple[str, int], Histogram] = defaultdict(Histogram)
+
+
+HTTP_STATISTICS = web.AppKey("HTTP_STATISTICS", HttpStatistics)
+"""The key of the statistics in the application that ``client_application`` returns."""
 
 
 def client_application(
@@ -72,13 +107,14 @@ def client_application(
     access = access if access is not None else OpenAccess()
     sockets = sockets if sockets is not None else ClientSockets(runtime, access)
     turns = RequestTurns(runtime)
-    statistics = HttpStatistics(runtime)
-    middlewares = [statistics.middleware(), allow_pages_of(page_nodes), errors_as_json]
+    node = NodeParts(access, turns, credentials, names)
+    statistics = HttpStatistics()
+    middlewares = [outer_middleware(runtime, statistics, page_nodes)]
     application = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=middlewares)
     application[HTTP_STATISTICS] = statistics
     order_streams = application[ORDER_STREAM_STATISTICS] = OrderStreamStatistics()
     for route in ROUTES:
-        serve = _dispatch(route, group, access, credentials, names, body_seconds, turns)
+        serve = _dispatch(route, group, node, body_seconds)
         for path in {route.path, route.path.replace("{base}/{quote}", "{pair:[^/]+%2F[^/]+}")}:
             application.router.add_route(route.method, path, serve)
     stream = order_stream(runtime, group, sockets, max_queued_bytes, drop_copy, order_streams, turns)
@@ -95,54 +131,80 @@ def client_application(
 
     async def describe(_request: web.Request) -> web.Response:
         # Generated at the first request, in a thread, so that it delays neither the node's start nor orders.
-        return web.Response(body=await asyncio.to_thread(description), content_type="application/json")
+        return web.Response(body=await asyncio.to_thread(description), content_type=_JSON)
 
     application.router.add_get("/openapi.json", describe, allow_head=False)
     add_page_routes(application, page_nodes)
     return application
 
 
-def _dispatch(
-    route: Route,
-    group: Group,
-    access: Access,
-    credentials: Callable[[], CredentialReport],
-    names: NameOwnership | None,
-    body_seconds: float,
-    turns: RequestTurns,
-) -> Callable[[web.Request], Awaitable[web.Response]]:
+def outer_middleware(runtime: Runtime, statistics: HttpStatistics, pages: Collection[str] = ()) -> Middleware:
+    """Return the middleware for all routes. It is a single one, because each ``await`` passes through all of them.
+
+    The headers of CORS tell a browser to permit requests from the origins ``pages``. They don't authenticate a client.
+    """
+
+    @web.middleware
+    async def respond(request: web.Request, handler: Handler) -> web.StreamResponse:
+        began = runtime.monotonic()
+        origin = request.headers.get(hdrs.ORIGIN, "")
+        is_from_page = origin in pages
+        if is_from_page and request.method == "OPTIONS" and hdrs.ACCESS_CONTROL_REQUEST_METHOD in request.headers:
+            handler = _preflight
+        try:
+            response = await handler(request)
+        except Exception as error:  # noqa: BLE001 - every error gets a response
+            response = error_response(request, error)
+        if is_from_page and not response.prepared:
+            response.headers.update({"Access-Control-Allow-Origin": origin, "Vary": "Origin"})
+        if (status_class := response.status // 100) > 1:
+            resource = request.match_info.route.resource
+            route = resource.canonical if resource is not None else NO_ROUTE
+            statistics.seconds[route, status_class].observe(runtime.monotonic() - began)
+        return response
+
+    return respond
+
+
+async def _preflight(_request: web.Request) -> web.Response:
+    return web.Response(status=204, headers=_CORS_HEADERS)
+
+
+def _dispatch(route: Route, group: Group, node: NodeParts, body_seconds: float) -> Handler:
     bodies = _BodyParser(route)
+    access, turns = node.access, node.turns
 
     async def serve(request: web.Request) -> web.Response:
         grant = access.grant(request)
         if grant.role < route.role:
             raise access.forbidden(f"this requires the role {route.role.name.lower()}, not {grant.role.name.lower()}")
-        with turns.budget(grant.name):
+        turns.enter(grant.name)
+        try:
             data = await _read_body(request, body_seconds)
-            await turns.turn(grant.name)
-            return await answer(request, grant, data)
-
-    async def answer(request: web.Request, grant: Grant, data: bytes) -> web.Response:
-        call = Call(
-            group,
-            Principal(grant.name, grant.role),
-            _idempotency_key(request) if route.keyed else None,
-            _parameters("path", route.path_model, request.match_info),
-            _parameters("query", route.query_model, request.query),
-            bodies.parse(request, data),
-            Security(access.mode, credentials()),
-            names,
-            _trace_context(request) if route.executes and group.tracer is not None else None,
-            partial(turns.turn, grant.name),
-        )
-        document, status, headers = await route.handler(call)
-        return web.json_response(document, status=status, headers=headers)
+            is_small = route.executes and len(request.raw_path) + len(data) <= SMALL_REQUEST_BYTES
+            if not (is_small and turns.start_at_once()):
+                await turns.turn(grant.name)
+            call = Call(
+                group,
+                node,
+                grant,
+                _idempotency_key(request) if route.keyed else None,
+                _parameters("path", route.path_model, request.match_info),
+                _parameters("query", route.query_model, request.query),
+                bodies.parse(request, data),
+                _trace_context(request) if route.executes and group.tracer is not None else None,
+            )
+            response = await route.handler(call)
+        finally:
+            turns.leave(grant.name)
+        body = msgspec.json.encode(response.document)
+        return web.Response(body=body, status=response.status, headers=response.headers, content_type=_JSON)
 
     return serve
 
 
-def _parameters(place: str, model: type[ParametersType], values: Any) -> ParametersType:
-    if not values and isinstance(_NO_PARAMETERS, model):
+def _parameters(place: str, model: type[Parameters], values: Any) -> Parameters:
+    if model is NoParameters and not values:
         return _NO_PARAMETERS
     if isinstance(values, MultiMapping) and len(values) != len(set(values)):
         repeated = sorted(name for name in set(values) if len(values.getall(name)) > 1)
@@ -175,14 +237,21 @@ def _trace_context(request: web.Request) -> Context | None:
 
 async def _read_body(request: web.Request, seconds: float) -> bytes:
     """Return the complete body. Raises ApiError after ``seconds``."""
-    if request.content.is_eof():  # the usual case, which needs no timer
-        return await request.read()
+    content = request.content
+    if content.is_eof() and content.total_bytes <= MAX_BODY_BYTES:  # the usual case, which needs no timer
+        return content.read_nowait()
     try:
         async with asyncio.timeout(seconds):
             return await request.read()
     except TimeoutError as error:
         message = f"not executed: the body did not arrive within {seconds:g} s"
         raise ApiError(408, "request_timeout", message) from error
+
+
+def _is_json(request: web.Request) -> bool:
+    if request.headers.get(hdrs.CONTENT_TYPE) == _JSON:
+        return True
+    return request.content_type == _JSON and (request.charset or "UTF-8").upper() == "UTF-8"
 
 
 class _BodyParser:
@@ -201,15 +270,15 @@ class _BodyParser:
             return None
         if not data and self._route.body_optional:
             data = b"{}"
-        elif request.content_type != "application/json" or (request.charset or "UTF-8").upper() != "UTF-8":
+        elif not _is_json(request):
             message = "expected Content-Type: application/json, in UTF-8"
             raise ApiError(415, "unsupported_media_type", message)
         is_list = self._many is not None and data.lstrip()[:1] == b"["
         adapter = self._many if is_list and self._many is not None else self._one
         try:
             check_complexity(data)
-            body = adapter.validate_json(data)
-            check_keys(data, count_keys(body if isinstance(body, list) else [body]))
+            body = adapter.validator.validate_json(data)
+            check_keys(data, body if is_list else (body,))
         except ValidationError as error:
             raise invalid_by("body", error) from error
         except (RepeatedKey, TooComplex) as error:

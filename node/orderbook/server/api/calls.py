@@ -1,19 +1,20 @@
 """The interface between the application and the handlers of /v1.
 
 A ``Route`` connects a path to a handler. The handler receives a ``Call``, which has validated parameters and methods to
-query the group and to execute commands. It returns an ``Response``, or raises ``ApiError`` or a ``GroupError``.
+query the group and to execute commands. It returns a ``Response``, or raises ``ApiError`` or a ``GroupError``.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from hashlib import blake2b
-from typing import Any, Generic, Literal, NamedTuple, TypeVar
+from typing import Any, Generic, TypeVar
 
 import msgpack
+from msgspec import Struct
 from pydantic import BaseModel
 
 from orderbook.book import EventKind, RejectReason, TopOfBook, to_json
@@ -22,18 +23,24 @@ from orderbook.book.visibility import MOST_NAMED
 from orderbook.groups.group import Consistency, Group, QueryResult
 from orderbook.network.admission import NameOwnership
 from orderbook.roles import Role
+from orderbook.server.api.access import Access, Grant
 from orderbook.server.api.errors import ApiError
 from orderbook.server.api.fields import NoParameters, Parameters, Reading
-from orderbook.server.credentials import NOTHING_LOADED, CredentialReport
+from orderbook.server.api.request_turns import RequestTurns
+from orderbook.server.credentials import CredentialReport
 from orderbook.sessions.envelope import EntryType, Request
 from orderbook.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, RequestRejected
 from orderbook.sessions.state import Outcome, Result
 from orderbook.state_machine import Event
+from orderbook.strict import reject_repeated_keys
 
 INDEX_HEADER = "Orderbook-Index"
 REPLAYED_HEADER = "Idempotent-Replayed"
 MAX_EVENTS = 10_000
 FEW_COMMANDS = 32  # the response to more takes long to create, so it waits for another turn
+_NOT_PUNCTUATION = bytes(byte for byte in range(256) if byte not in b'"[{,')
+MAX_CONTAINERS = 8192  # twice as many as the largest batch of orders has
+MAX_VALUES = 65_536
 _UNBOUNDED = (EventKind.FILL, EventKind.CANCELLED, EventKind.EXPIRED)  # a command can cause any number of these
 
 P = TypeVar("P", bound=Parameters)
@@ -41,28 +48,22 @@ Q = TypeVar("Q", bound=Parameters)
 B = TypeVar("B")
 
 
-class Principal(NamedTuple):
-    """The authenticated client. ``name`` is the trader that it acts as."""
+class NodeParts(Struct, frozen=True):
+    """The parts of this node, besides its group, that all requests share."""
 
-    name: str
-    role: Role
-
-
-class Security(NamedTuple):
-    """The authentication mode and the credentials of this node, for its status."""
-
-    auth: Literal["none", "tokens"] = "none"
-    credentials: CredentialReport = NOTHING_LOADED
+    access: Access
+    turns: RequestTurns
+    credentials: Callable[[], CredentialReport]
+    names: NameOwnership | None  # None if this node has no peers
 
 
-class Response(NamedTuple):
+class Response(Struct, frozen=True):
     document: Mapping[str, Any]
     status: int = 200
     headers: Mapping[str, str] = {}
 
 
-@dataclass(frozen=True, slots=True)
-class Outcomes:
+class Outcomes(Struct, frozen=True):
     """The results of a batch of commands: for each one, the events that the principal may see, with their sequences.
 
     ``index`` is the log index of the batch. ``omitted`` counts events that exceeded ``MAX_EVENTS``. ``replayed`` means
@@ -79,24 +80,28 @@ class Outcomes:
         headers = {INDEX_HEADER: str(self.index)}
         return {**headers, REPLAYED_HEADER: "true"} if self.replayed else headers
 
+    def find(self, kind: EventKind, command: int = 0) -> Event | None:
+        """Return a command's first event of this kind."""
+        for event, _ in self.by_command[command]:
+            if event[0] == kind:
+                return event
+        return None
+
     def documents(self, command: int = 0) -> list[dict[str, Any]]:
         return [to_json(event, sequence=sequence) for event, sequence in self.by_command[command]]
 
 
-@dataclass(frozen=True, slots=True)
-class Call(Generic[P, Q, B]):
+class Call(Struct, Generic[P, Q, B], frozen=True):
     """A validated request. ``P``, ``Q`` and ``B`` are the types of path, query and body."""
 
     group: Group
-    principal: Principal
+    node: NodeParts
+    principal: Grant
     key: str | None  # the Idempotency-Key
     path: P
     query: Q
     body: B
-    security: Security
-    names: NameOwnership | None = None  # None if this node has no peers
-    trace: dict[str, str] | None = None  # W3C Trace Context of the request
-    turn: Callable[[], Awaitable[None]] | None = None  # waits for the principal's next turn on the event loop
+    trace: dict[str, str] | None  # W3C Trace Context of the request
 
     # --- reading ------------------------------------------------------------------------------------------------------
 
@@ -131,8 +136,8 @@ class Call(Generic[P, Q, B]):
             entry_type = EntryType.KEYED_COMMANDS
             body = msgpack.packb([self.key, blake2b(body, digest_size=32).digest(), body])
         result = await self.submit(entry_type, body, len(commands))
-        if self.turn is not None and len(commands) > FEW_COMMANDS:
-            await self.turn()
+        if len(commands) > FEW_COMMANDS:
+            await self.node.turns.turn(self.principal.name)
         return self._outcomes(result, len(commands))
 
     async def run_one(self, command: Any) -> Outcomes:
@@ -163,7 +168,7 @@ class Call(Generic[P, Q, B]):
             else:
                 future.set_result(result)
 
-        replica.submit(*self.principal, Request(entry_type, body, count), done, self.trace)
+        replica.submit(self.principal.name, self.principal.role, Request(entry_type, body, count), done, self.trace)
         result = await future
         if result.outcome is not Outcome.OK:
             raise RequestRejected(result.outcome, result.detail)
@@ -172,7 +177,7 @@ class Call(Generic[P, Q, B]):
     def _outcomes(self, result: Result, count: int) -> Outcomes:
         by_command: list[list[tuple[Event, tuple[int, int]]]] = [[] for _ in range(count)]
         start = result.ordinal + result.start
-        visible = self.group.machine.visible(result.events, result.start, *self.principal)
+        visible = self.group.machine.visible(result.events, result.start, self.principal.name, self.principal.role)
         kept = omitted = 0
         for ordinal, event in enumerate(visible, start):
             if event is None or event[1] < 0:
@@ -193,8 +198,8 @@ def unknown_pair(pair: str, index: int) -> ApiError:
 
 def rejection_of(outcomes: Outcomes, command: int) -> Rejected | None:
     """Return the rejection of a command, or None if it was executed."""
-    events = (event for event, _ in outcomes.by_command[command])
-    return next((Rejected(*event) for event in events if event[0] == EventKind.REJECTED), None)
+    event = outcomes.find(EventKind.REJECTED, command)
+    return None if event is None else Rejected(*event)
 
 
 def reason_of(rejection: Rejected) -> str:
@@ -246,3 +251,38 @@ class Route:
         if self.missing:
             statuses.add(404)
         return tuple(sorted(statuses))
+
+
+# --- JSON from clients ------------------------------------------------------------------------------------------------
+
+
+class TooComplex(ValueError):
+    """The JSON document has more parts than any valid request."""
+
+    def __init__(self) -> None:
+        super().__init__(f"expected at most {MAX_CONTAINERS} objects and arrays, and at most {MAX_VALUES} values")
+
+
+def check_complexity(text: str | bytes) -> None:
+    """Raise TooComplex for JSON that would take much longer to validate than the largest valid request.
+
+    A megabyte has room for 340,000 empty objects. This function counts brackets and commas without parsing.
+    """
+    if len(text) <= MAX_CONTAINERS:
+        return
+    data = text.encode() if isinstance(text, str) else text
+    unescaped = data.replace(b"\\\\", b"").replace(b'\\"', b"")
+    punctuation = unescaped.translate(None, _NOT_PUNCTUATION).replace(b'""', b"")
+    outside_of_strings = b"".join(punctuation.split(b'"')[::2])
+    commas = outside_of_strings.count(b",")
+    if commas >= MAX_VALUES or len(outside_of_strings) - commas > MAX_CONTAINERS:
+        raise TooComplex
+
+
+def check_keys(text: str | bytes, documents: Iterable[BaseModel]) -> None:
+    """Raise RepeatedKey if ``text``, from which the documents were parsed, repeats a key. See ``strict``."""
+    colons = text.count(":") if isinstance(text, str) else text.count(b":")
+    for document in documents:
+        colons -= len(document.model_fields_set)
+    if colons:
+        reject_repeated_keys(text)

@@ -24,7 +24,7 @@ status  meaning
 from __future__ import annotations
 
 import logging
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from aiohttp import web
@@ -61,8 +61,6 @@ _HTTP_CODES = {
 _ENDS_CONNECTION = (401, 408)
 _KEPT_HEADERS = ("Allow", "Accept-Encoding")
 
-Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
-
 
 class ApiError(Exception):
     """An error response. ``more`` contains additional keys of the JSON object."""
@@ -78,6 +76,7 @@ class ApiError(Exception):
 
     def response(self) -> web.Response:
         document = {"error": {"code": self.code, "message": str(self), **self.more}}
+        # Not msgspec, which rejects lone surrogates. A message can quote them from the request.
         response = web.json_response(document, status=self.status, headers=self.headers)
         if self.status in _ENDS_CONNECTION:
             response.force_close()
@@ -167,32 +166,22 @@ def _of_http(error: web.HTTPException, request: web.Request) -> ApiError:
     return ApiError(error.status, code, message.get(error.status, error.reason), headers)
 
 
-@web.middleware
-async def errors_as_json(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Convert all exceptions to error responses. Unexpected ones are logged, and the response contains no details.
+def error_response(request: web.Request, error: Exception) -> web.Response:
+    """Convert an exception to a response. An unexpected one is logged, and the response contains no details.
 
     An exception and its stack frames form a reference cycle. A node collects cycles rarely (``gc_control``), so this
     breaks them.
     """
-    try:
-        return await handler(request)
-    except web.HTTPException as error:
-        if error.status < 400:
-            raise
-        answer = _of_http(error, request).response()
-        _forget_frames(error)
-        return answer
-    except Exception as error:
-        if isinstance(error, ConnectionError) and request.transport is None:
-            _forget_frames(error)
-            return invalid([("body", "the client has disconnected")]).response()  # never sent
-        known = error_of(error)
-        if known is None:
-            _logger.exception("%s %s failed", request.method, request.path)
-            known = ApiError(500, "internal", "internal error; see the log of this node")
-        answer = known.response()
-        _forget_frames(error)
-        return answer
+    known: ApiError | None
+    if isinstance(error, web.HTTPError):
+        known = _of_http(error, request)
+    elif isinstance(error, ConnectionError) and request.transport is None:
+        known = invalid([("body", "the client has disconnected")])  # never sent
+    elif (known := error_of(error)) is None:
+        _logger.error("%s %s failed", request.method, request.path, exc_info=error)
+        known = ApiError(500, "internal", "internal error; see the log of this node")
+    _forget_frames(error)
+    return known.response()
 
 
 def _forget_frames(error: BaseException) -> None:

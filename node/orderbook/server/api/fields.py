@@ -8,7 +8,6 @@ entry is applied (status 422).
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import Annotated, Any, Literal, Self
 
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, StringConstraints, model_validator
@@ -24,11 +23,6 @@ class Document(BaseModel):
     """A JSON object without additional keys. For integers it accepts no floats, strings or booleans."""
 
     model_config = ConfigDict(extra="forbid", frozen=True, strict=True)
-
-
-def count_keys(documents: Iterable[BaseModel]) -> int:
-    """Count the top-level keys of the JSON objects from which the documents were parsed."""
-    return sum([len(document.model_fields_set) for document in documents])
 
 
 def some_of(*names: str) -> ConfigDict:
@@ -56,12 +50,6 @@ class Parameters(BaseModel):
 
 class NoParameters(Parameters):
     pass
-
-
-def _encodable(text: str) -> str:
-    """Reject half of a surrogate pair, which can't be encoded."""
-    text.encode()
-    return text
 
 
 def _time(value: int) -> int:
@@ -97,7 +85,7 @@ Time = Annotated[
 ]
 Limit = Annotated[int, Field(ge=0, le=1_000_000_000, description="0 means no limit")]
 Window = Annotated[int, Field(ge=1, le=86_400_000, description="milliseconds")]
-Name = Annotated[str, StringConstraints(min_length=1, max_length=MAX_TRADER), AfterValidator(_encodable)]
+Name = Annotated[str, StringConstraints(min_length=1, max_length=MAX_TRADER)]  # also rejects lone surrogates
 MemberName = Annotated[str, StringConstraints(min_length=1, max_length=253)]
 Asset = Annotated[str, StringConstraints(pattern=patterns.ASSET)]
 PairName = Annotated[str, StringConstraints(pattern=patterns.PAIR)]

@@ -60,9 +60,9 @@ async def get_group(call: Call[NoParameters, GroupReading, None]) -> Response:
         await call.ask(OrderCount(), call.query)
     await call.group.between_entries()
     status = administration.status(call.group)
-    security = {"auth": call.security.auth, "credentials": call.security.credentials._asdict()}
+    security = {"auth": call.node.access.mode, "credentials": call.node.credentials()._asdict()}
     filled = {"book_filled": round(call.group.machine.query(Filled()), 3)}
-    names = _names(call.names) if call.names is not None else {"name_refused": "", "name_conflicts": []}
+    names = _names(call.node.names) if call.node.names is not None else {"name_refused": "", "name_conflicts": []}
     return Response(group_document(status) | filled | security | names, headers={INDEX_HEADER: str(status.applied)})
 
 

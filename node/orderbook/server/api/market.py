@@ -16,7 +16,8 @@ from orderbook.book.queries import KeptFills
 from orderbook.book.visibility import private
 from orderbook.roles import Role
 from orderbook.server.api import fields as f
-from orderbook.server.api.calls import INDEX_HEADER, Call, Principal, Response, unknown_pair
+from orderbook.server.api.access import Grant
+from orderbook.server.api.calls import INDEX_HEADER, Call, Response, unknown_pair
 from orderbook.server.api.fields import NoParameters, PairPath, Reading
 
 
@@ -62,7 +63,7 @@ def _at(index: int, **document: Any) -> Response:
     return Response({"index": index, **document}, headers={INDEX_HEADER: str(index)})
 
 
-def _fill(event: Event, sequence: tuple[int, int], principal: Principal) -> dict[str, Any]:
+def _fill(event: Event, sequence: tuple[int, int], principal: Grant) -> dict[str, Any]:
     """Return a fill as a document, without the trader names that the principal may not see."""
     seen: Event | None = event
     if principal.role != Role.ADMIN:

@@ -16,6 +16,7 @@ from orderbook.book import CancelAll, CancelOrder, to_json
 from orderbook.book.codec import encode_commands
 from orderbook.book.commands import AmendOrder
 from orderbook.server.api import fields as f
+from orderbook.server.api.calls import TooComplex, check_complexity, check_keys
 from orderbook.server.api.errors import invalid_by
 from orderbook.server.api.orders import MAX_ORDERS, Amendment, NewOrder
 from orderbook.server.api.responses import Event
@@ -23,7 +24,7 @@ from orderbook.sessions.state import Outcome
 from orderbook.streams.connection import ClientConnection
 from orderbook.streams.orders import frames
 from orderbook.streams.orders.frames import RequestKind, pack
-from orderbook.strict import RepeatedKey, TooComplex, check_complexity, check_keys
+from orderbook.strict import RepeatedKey
 
 Number = Annotated[int, Field(ge=0, le=(1 << 63) - 1)]
 _OrderId = Annotated[int, Field(ge=1, le=(1 << 63) - 1)]
@@ -179,7 +180,7 @@ def packed_request(text: str) -> bytes:
         check_complexity(text)
         request = _REQUESTS.validate_json(text)
         commands = request.commands if isinstance(request, Batch) else ()
-        check_keys(text, f.count_keys([request, *commands]))
+        check_keys(text, [request, *commands])
     except ValidationError as error:
         raise MalformedText(str(invalid_by("message", error))) from error
     except (RepeatedKey, TooComplex) as error:

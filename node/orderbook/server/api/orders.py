@@ -122,13 +122,13 @@ async def place_orders(call: Call[NoParameters, NoParameters, NewOrder | list[Ne
         document = {"index": outcomes.index, "results": results, "events_omitted": outcomes.omitted}
         return Response(document, headers=outcomes.headers)
     outcomes = await call.run_one(call.body.command())
-    accepted = next(event for event, _ in outcomes.by_command[0] if event[0] == EventKind.ACCEPTED)
-    return Response(executed(outcomes, order_id=accepted[2]), 201, outcomes.headers)
+    return Response(executed(outcomes, order_id=_order_id(outcomes, 0)), 201, outcomes.headers)
 
 
 async def cancel_all(call: Call[NoParameters, CancelAllOf, None]) -> Response:
     outcomes = await call.run_one(CancelAll(call.query.trader or "", call.query.pair))
-    done = next(event for event, _ in outcomes.by_command[0] if event[0] == EventKind.CANCELLED_ALL)
+    done = outcomes.find(EventKind.CANCELLED_ALL)
+    assert done is not None  # the command was not rejected
     result = to_json(done)
     return Response(executed(outcomes, orders=result["orders"], more=result["more"]), headers=outcomes.headers)
 
@@ -182,8 +182,12 @@ def _result(outcomes: Outcomes, number: int) -> dict[str, Any]:
     if rejection is not None:
         reason = reason_of(rejection)
         return {"outcome": "rejected", "order_id": rejection.order_id, "reason": reason, "events": events}
-    order_id = next((event[2] for event, _ in outcomes.by_command[number] if event[0] == EventKind.ACCEPTED), 0)
-    return {"outcome": "accepted", "order_id": order_id, "reason": None, "events": events}
+    return {"outcome": "accepted", "order_id": _order_id(outcomes, number), "reason": None, "events": events}
+
+
+def _order_id(outcomes: Outcomes, number: int) -> int:
+    accepted = outcomes.find(EventKind.ACCEPTED, number)
+    return 0 if accepted is None else accepted[2]
 
 
 def _require_trader(call: Call[Any, Any, Any]) -> None:

@@ -5,14 +5,16 @@ requests start in slices: in each turn of the loop as many as take ``SLICE_SECON
 principals. The next one always belongs to the principal whose requests have taken the least time. After a request that
 took longer than a slice, the next long one waits for the same time again.
 
+Waiting for a turn takes longer than starting a single order. So while no request waits, small commands start at once,
+for ``SLICE_SECONDS`` in each turn of the loop. They are not charged: the next reading of the clock may come after the
+work of other principals.
+
 The number of requests in progress is limited to ``MAX_REQUESTS``. A principal can have as many as are still free.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
-from contextlib import contextmanager
 from typing import NamedTuple
 
 from orderbook.groups.fair_queue import Account, Budgets, FairQueue
@@ -43,16 +45,28 @@ class RequestTurns:
         self._is_scheduled = False  # ``_next`` will be called in the next turn
         self._no_long_until = 0.0
         self._timer: Timer | None = None
+        self._at_once_until = 0.0  # 0 until the first small command in a turn of the loop
 
-    @contextmanager
-    def budget(self, principal: str) -> Iterator[None]:
-        """Count a request as long as it is in progress. Raises Unavailable(over_budget)."""
+    def enter(self, principal: str) -> None:
+        """Count a request as in progress until ``leave``. Raises Unavailable(over_budget)."""
         if not self._budgets.take(principal, 1):
             raise Unavailable("over_budget")
-        try:
-            yield
-        finally:
-            self._budgets.give_back(principal, 1)
+
+    def leave(self, principal: str) -> None:
+        self._budgets.give_back(principal, 1)
+
+    def start_at_once(self) -> bool:
+        """Return whether a small command may start now. If not, it must wait for a ``turn``."""
+        if self._queue:
+            return False
+        now = self._runtime.monotonic()
+        if not self._at_once_until:
+            self._at_once_until = now + SLICE_SECONDS
+            self._runtime.call_soon(self._renew_at_once)
+        return now < self._at_once_until
+
+    def _renew_at_once(self) -> None:
+        self._at_once_until = 0.0
 
     async def turn(self, principal: str) -> None:
         """Wait for a turn. The time until the caller's next ``await`` is charged to the principal."""

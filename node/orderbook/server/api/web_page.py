@@ -1,7 +1,7 @@
 """Serves the web page at ``/``: static files, which need no token. The page fetches all data through the API.
 
 ``/page/nodes.json`` contains the addresses of the group's nodes for browsers, if they are configured. The page uses
-another node when its own fails, so the nodes accept requests from each other's pages (``allow_pages_of``). The Content
+another node when its own fails, so the nodes accept requests from each other's pages (``application``). The Content
 Security Policy lets the page connect only to these nodes. It forbids inline scripts and styles, frames and forms.
 """
 
@@ -9,13 +9,12 @@ from __future__ import annotations
 
 import functools
 import gzip
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from hashlib import sha256
 from importlib import resources
 from typing import NamedTuple
 
 from aiohttp import ETag, web
-from aiohttp.typedefs import Handler, Middleware
 
 _TYPES = {
     ".css": "text/css",
@@ -24,11 +23,6 @@ _TYPES = {
     ".svg": "image/svg+xml",
 }
 INDEX = "index.html"
-_CORS_HEADERS = {
-    "Access-Control-Allow-Methods": "GET, POST, PUT, PATCH, DELETE",
-    "Access-Control-Allow-Headers": "Authorization, Content-Type, Idempotency-Key",
-    "Access-Control-Max-Age": "600",
-}
 
 
 class PageFile(NamedTuple):
@@ -110,25 +104,3 @@ def _answer(request: web.Request, file: PageFile, headers: Mapping[str, str]) ->
         response = web.Response(body=file.body, content_type=file.content_type, charset="utf-8", headers=headers)
     response.etag = file.tag
     return response
-
-
-def allow_pages_of(nodes: Collection[str]) -> Middleware:
-    """Return a middleware that lets pages from the origins ``nodes`` use this API (CORS).
-
-    It only tells the browser to permit such requests. Clients are authenticated as usual.
-    """
-
-    @web.middleware
-    async def allow(request: web.Request, handler: Handler) -> web.StreamResponse:
-        origin = request.headers.get("Origin")
-        if origin is None or origin not in nodes:
-            return await handler(request)
-        own = {"Access-Control-Allow-Origin": origin, "Vary": "Origin"}
-        if request.method == "OPTIONS" and "Access-Control-Request-Method" in request.headers:
-            return web.Response(status=204, headers={**_CORS_HEADERS, **own})
-        response = await handler(request)
-        if not response.prepared:
-            response.headers.update(own)
-        return response
-
-    return allow

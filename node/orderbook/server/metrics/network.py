@@ -8,7 +8,7 @@ from prometheus_client.core import Metric
 
 from orderbook.groups.statistics import SECONDS_BUCKETS
 from orderbook.network.peers import Peers
-from orderbook.server.api.statistics import HttpStatistics
+from orderbook.server.api.application import HttpStatistics
 from orderbook.server.metrics.families import Buckets, Family
 from orderbook.streams.feeds.frames import FeedKind
 from orderbook.streams.feeds.publisher import Feeds
@@ -106,7 +106,7 @@ def http_metrics(statistics: HttpStatistics) -> Metric:
     """Return the duration of requests by route and status class."""
     return HTTP.histograms(
         *(
-            (labels, Buckets(SECONDS_BUCKETS, histogram.counts, histogram.total))
-            for labels, histogram in statistics.seconds.items()
+            ((route, f"{status_class}xx"), Buckets(SECONDS_BUCKETS, histogram.counts, histogram.total))
+            for (route, status_class), histogram in statistics.seconds.items()
         )
     )
