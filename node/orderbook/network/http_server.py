@@ -24,9 +24,15 @@ import asyncio
 import logging
 import resource
 import ssl
+import time
+from collections.abc import Awaitable, Mapping
+from email.utils import formatdate
+from functools import lru_cache
+from http import HTTPStatus
 from typing import Any
 
-from aiohttp import hdrs, web
+from aiohttp import HttpVersion, HttpVersion11, hdrs, web
+from aiohttp.abc import AbstractStreamWriter
 from aiohttp.typedefs import Handler
 
 from orderbook.network.addresses import join_address
@@ -99,6 +105,59 @@ class HttpServer:
         await self._runner.cleanup()
 
 
+class JsonResponse(web.StreamResponse):
+    """A response whose ``body`` is encoded JSON.
+
+    ``web.Response`` takes much longer to write its head, because it supports cookies, chunks, compression and signals.
+    """
+
+    def __init__(self, body: bytes, status: int = 200, headers: Mapping[str, str] | None = None) -> None:
+        super().__init__(status=status, headers=headers)
+        self._json = body
+        self._stays_open = True
+
+    @property
+    def keep_alive(self) -> bool:
+        return self._stays_open
+
+    def force_close(self) -> None:
+        self._stays_open = False
+
+    async def prepare(self, request: web.BaseRequest) -> AbstractStreamWriter:
+        """Send the whole response. Raises ValueError if a header contains a control character."""
+        self._stays_open &= request.keep_alive
+        head = _start_of_head(request.version, self.status, int(time.time()), self._stays_open)
+        for name, value in self.headers.items():
+            if not value.isprintable():
+                raise ValueError(f"the header {name} contains a control character")
+            head += f"{name}: {value}\r\n"
+        data = f"{head}Content-Length: {len(self._json)}\r\n\r\n".encode()
+        if request.method != hdrs.METH_HEAD:
+            data += self._json
+        writer = request.writer
+        # Creating all responses of a turn first, and sending them then, takes less processor time than alternating.
+        await asyncio.sleep(0)
+        await writer.write_eof(data)
+        return writer
+
+    async def write_eof(self, data: bytes = b"") -> None:
+        """Do nothing, because ``prepare`` has sent the body."""
+
+
+@lru_cache(maxsize=32)
+def _start_of_head(version: HttpVersion, status: int, second: int, keep_alive: bool) -> str:
+    lines = [
+        f"HTTP/{version.major}.{version.minor} {status} {HTTPStatus(status).phrase}",
+        f"Date: {formatdate(second, usegmt=True)}",
+        "Content-Type: application/json; charset=utf-8",
+    ]
+    if not keep_alive:
+        lines.append("Connection: close")
+    elif version < HttpVersion11:
+        lines.append("Connection: keep-alive")
+    return "\r\n".join([*lines, ""])
+
+
 def mark_authenticated(request: web.BaseRequest, principal: str = "") -> None:
     """Lift the limits for unauthenticated clients from the connection of this request.
 
@@ -152,14 +211,14 @@ class _Connection(web.RequestHandler):
 
 
 @web.middleware
-async def _check_head(request: web.Request, handler: Handler) -> web.StreamResponse:
+def _check_head(request: web.Request, handler: Handler) -> Awaitable[web.StreamResponse]:
     if isinstance(request.protocol, _Connection):
         request.protocol.begin_request()
     if hdrs.CONTENT_ENCODING in request.headers:
         raise web.HTTPUnsupportedMediaType(
             reason="Content-Encoding is not supported", headers={hdrs.ACCEPT_ENCODING: "identity"}
         )
-    return await handler(request)
+    return handler(request)
 
 
 def _log_failure(address: str, detail: str) -> None:

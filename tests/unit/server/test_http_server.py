@@ -13,9 +13,16 @@ from urllib.parse import urlsplit
 import aiohttp
 import pytest
 import pytest_asyncio
+from aiohttp.test_utils import make_mocked_request
 
 from orderbook.network import http_server
-from orderbook.network.http_server import MIN_CONNECTIONS, RESERVED_DESCRIPTORS, HttpServer, room_for_connections
+from orderbook.network.http_server import (
+    MIN_CONNECTIONS,
+    RESERVED_DESCRIPTORS,
+    HttpServer,
+    JsonResponse,
+    room_for_connections,
+)
 from orderbook.server.api.application import MAX_BODY_BYTES, client_application
 from orderbook.streams.orders.frames import SUBPROTOCOL, OpenedReply, RequestKind, pack, unpack_replies
 from unit.server.members import SECONDS, Members
@@ -147,6 +154,31 @@ async def test_without_a_valid_token_a_large_body_is_not_read(guarded: HttpServe
                 await writer.drain()
     assert head.startswith(b"HTTP/1.1 401 ") and b"Connection: close" in head
     writer.close()
+
+
+@pytest.mark.parametrize(
+    ("version", "keep", "close"),
+    [(b"1.1", b"", b"Connection: close\r\n"), (b"1.0", b"Connection: keep-alive\r\n", b"")],
+)
+async def test_pipelined_requests_are_answered_in_order_until_one_ends_the_connection(
+    guarded: HttpServer, version: bytes, keep: bytes, close: bytes
+) -> None:
+    token = MINTER.token("trader", "alice").encode()
+    request = b" /v1/pairs HTTP/%s\r\nHost: localhost\r\nAuthorization: Bearer %s\r\n" % (version, token)
+    reader, writer = await connect(guarded)
+    writer.write(b"HEAD" + request + keep + b"\r\nGET" + request + close + b"\r\n")
+    first, second, body = (await ends(reader)).split(b"\r\n\r\n")
+    assert first.startswith(b"HTTP/%s 405 Method Not Allowed\r\n" % version) and keep in first
+    assert second.startswith(b"HTTP/%s 200 OK\r\nDate: " % version), "the response to HEAD has no body"
+    assert {b"Connection: close", b"Content-Length: %d" % len(body)} <= set(second.splitlines())
+    assert json.loads(body)["pairs"]
+    writer.close()
+
+
+async def test_the_value_of_a_header_cannot_add_another_header() -> None:
+    response = JsonResponse(b"{}", headers={"Retry-After": "1\r\nSet-Cookie: a=b"})
+    with pytest.raises(ValueError, match="control character"):
+        await response.prepare(make_mocked_request("GET", "/"))
 
 
 async def test_the_connection_is_closed_after_a_401(guarded: HttpServer) -> None:

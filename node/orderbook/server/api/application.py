@@ -26,6 +26,7 @@ from pydantic import BaseModel, TypeAdapter, ValidationError
 from orderbook.groups.group import Group
 from orderbook.groups.statistics import Histogram
 from orderbook.network.admission import NameOwnership
+from orderbook.network.http_server import JsonResponse
 from orderbook.runtime import Runtime
 from orderbook.server.api import openapi
 from orderbook.server.api.access import Access, OpenAccess
@@ -129,9 +130,9 @@ def client_application(
     def description() -> bytes:
         return json.dumps(openapi.document(ROUTES, [route.canonical for route in served])).encode()
 
-    async def describe(_request: web.Request) -> web.Response:
+    async def describe(_request: web.Request) -> JsonResponse:
         # Generated at the first request, in a thread, so that it delays neither the node's start nor orders.
-        return web.Response(body=await asyncio.to_thread(description), content_type=_JSON)
+        return JsonResponse(await asyncio.to_thread(description))
 
     application.router.add_get("/openapi.json", describe, allow_head=False)
     add_page_routes(application, page_nodes)
@@ -174,14 +175,15 @@ def _dispatch(route: Route, group: Group, node: NodeParts, body_seconds: float) 
     bodies = _BodyParser(route)
     access, turns = node.access, node.turns
 
-    async def serve(request: web.Request) -> web.Response:
+    async def serve(request: web.Request) -> JsonResponse:
         grant = access.grant(request)
         if grant.role < route.role:
             raise access.forbidden(f"this requires the role {route.role.name.lower()}, not {grant.role.name.lower()}")
         turns.enter(grant.name)
         try:
             data = await _read_body(request, body_seconds)
-            is_small = route.executes and len(request.raw_path) + len(data) <= SMALL_REQUEST_BYTES
+            url = request.raw_path
+            is_small = route.executes and len(url) + len(data) <= SMALL_REQUEST_BYTES
             if not (is_small and turns.start_at_once()):
                 await turns.turn(grant.name)
             call = Call(
@@ -190,15 +192,14 @@ def _dispatch(route: Route, group: Group, node: NodeParts, body_seconds: float) 
                 grant,
                 _idempotency_key(request) if route.keyed else None,
                 _parameters("path", route.path_model, request.match_info),
-                _parameters("query", route.query_model, request.query),
+                _parameters("query", route.query_model, request.query if "?" in url else {}),
                 bodies.parse(request, data),
                 _trace_context(request) if route.executes and group.tracer is not None else None,
             )
             response = await route.handler(call)
         finally:
             turns.leave(grant.name)
-        body = msgspec.json.encode(response.document)
-        return web.Response(body=body, status=response.status, headers=response.headers, content_type=_JSON)
+        return JsonResponse(msgspec.json.encode(response.document), response.status, response.headers)
 
     return serve
 

@@ -23,6 +23,7 @@ status  meaning
 
 from __future__ import annotations
 
+import json
 import logging
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -32,6 +33,7 @@ from pydantic import ValidationError
 
 from orderbook.groups.administration import NotLeading, NotTransferred, SnapshotFailed, UnknownMember
 from orderbook.groups.recovery import RecoveryRefused
+from orderbook.network.http_server import JsonResponse
 from orderbook.raft.errors import MembershipReason, MembershipRejected, TransferRejected
 from orderbook.server.api.patterns import message_of
 from orderbook.sessions.errors import NotBootstrapped, OutcomeUnknown, RequestRejected, Unavailable
@@ -74,10 +76,10 @@ class ApiError(Exception):
         self.headers = headers or {}
         self.more = more
 
-    def response(self) -> web.Response:
+    def response(self) -> JsonResponse:
         document = {"error": {"code": self.code, "message": str(self), **self.more}}
         # Not msgspec, which rejects lone surrogates. A message can quote them from the request.
-        response = web.json_response(document, status=self.status, headers=self.headers)
+        response = JsonResponse(json.dumps(document).encode(), self.status, self.headers)
         if self.status in _ENDS_CONNECTION:
             response.force_close()
         return response
@@ -166,7 +168,7 @@ def _of_http(error: web.HTTPException, request: web.Request) -> ApiError:
     return ApiError(error.status, code, message.get(error.status, error.reason), headers)
 
 
-def error_response(request: web.Request, error: Exception) -> web.Response:
+def error_response(request: web.Request, error: Exception) -> JsonResponse:
     """Convert an exception to a response. An unexpected one is logged, and the response contains no details.
 
     An exception and its stack frames form a reference cycle. A node collects cycles rarely (``gc_control``), so this

@@ -9,12 +9,15 @@ from __future__ import annotations
 
 import functools
 import gzip
+import json
 from collections.abc import Mapping, Sequence
 from hashlib import sha256
 from importlib import resources
 from typing import NamedTuple
 
 from aiohttp import ETag, web
+
+from orderbook.network.http_server import JsonResponse
 
 _TYPES = {
     ".css": "text/css",
@@ -60,8 +63,8 @@ def add_page_routes(application: web.Application, nodes: Sequence[str] = ()) -> 
             raise web.HTTPNotFound
         return _answer(request, found, headers)
 
-    async def list_nodes(_request: web.Request) -> web.Response:
-        return web.json_response({"nodes": list(nodes)}, headers=headers)
+    async def list_nodes(_request: web.Request) -> JsonResponse:
+        return JsonResponse(json.dumps({"nodes": list(nodes)}).encode(), headers=headers)
 
     application.router.add_get("/", index)
     application.router.add_get("/page/nodes.json", list_nodes)
