@@ -144,6 +144,15 @@ async def test_a_feed_can_start_with_the_oldest_event(site, http):
         assert (first["next"], second["index"]) == ([3, 0], 3)
 
 
+async def test_a_subscriber_stays_connected_without_answering_pings(site, http, monkeypatch):
+    """A subscriber that is behind would receive a ping only after all data that is queued for it."""
+    monkeypatch.setattr("aiohttp.web_ws.calculate_timeout_when", lambda now, *_: now)  # heartbeats expire at once
+    async with http.ws_connect(f"{site.url}/v1/streams/events", autoping=False) as socket:
+        for _ in range(10):
+            assert (await socket.receive(30)).type in (aiohttp.WSMsgType.TEXT, aiohttp.WSMsgType.PING)
+        assert site.node.feeds.subscribers()
+
+
 async def test_a_client_that_sends_messages_is_disconnected_with_a_reason(site, http):
     async with http.ws_connect(f"{site.url}/v1/streams/events") as socket:
         await text_frames(socket, 1)

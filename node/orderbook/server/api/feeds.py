@@ -85,8 +85,10 @@ def _route(
     kind: FeedKind, runtime: Runtime, feeds: Feeds, sockets: ClientSockets
 ) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
     async def serve(request: web.Request) -> web.StreamResponse:
+        # A ping would wait behind queued data, and its timeout would disconnect a subscriber that is catching up. TCP
+        # detects a lost subscriber instead, because MARK frames stay unacknowledged (``listener.UNREAD_SECONDS``).
         socket = web.WebSocketResponse(
-            protocols=(MSGPACK_SUBPROTOCOL, JSON_SUBPROTOCOL), max_msg_size=1024, heartbeat=5.0, compress=False
+            protocols=(MSGPACK_SUBPROTOCOL, JSON_SUBPROTOCOL), max_msg_size=1024, heartbeat=None, compress=False
         )
         try:
             grant = sockets.grant(request)

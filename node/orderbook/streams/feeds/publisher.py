@@ -16,7 +16,7 @@ Rules:
 5. A subscription without a sequence starts with the next event of the group. A node that is still catching up does not
    know this position, and rejects the subscription as unavailable.
 6. A subscriber that does not read falls behind. When the events that it needs are dropped, it is disconnected with the
-   reason ``slow_consumer``. A WebSocket ends earlier if the subscriber does not answer its pings.
+   reason ``slow_consumer``. A WebSocket ends earlier if the subscriber accepts no data (``network.listener``).
 7. Without subscribers, an applied entry costs one append to ``RecentEvents``.
 """
 
