@@ -263,3 +263,11 @@ def _listening(family: int, kind: int, address: tuple[Any, ...]) -> socket.socke
         listening.close()
         raise
     return listening
+
+
+def limit_unsent(transport: asyncio.BaseTransport | None, size: int) -> None:
+    """Let the kernel queue only about ``size`` unsent bytes instead of megabytes, so that a slow reader shows early."""
+    connection = transport.get_extra_info("socket") if transport is not None and not transport.is_closing() else None
+    if connection is not None and hasattr(socket, "TCP_NOTSENT_LOWAT"):
+        with suppress(OSError):  # the client may have disconnected
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, size)

@@ -26,6 +26,10 @@ Incarnation = Annotated[
     ),
 ]
 LogTime = Annotated[int, Field(description="log time in milliseconds since 1970")]
+Times = Annotated[
+    list[Annotated[list[int], _Place]],
+    Field(min_length=1, description="`[index, time_ms]` of each log entry that has events in this message"),
+]
 
 
 class FeedSubscribed(f.Document):
@@ -37,22 +41,30 @@ class FeedSubscribed(f.Document):
 
 
 class FeedFills(f.Document):
-    """Fills of one log entry. Only traders themselves and admins see the names of traders."""
+    """Fills of one or more log entries. `index` and `time_ms` are those of the first entry.
+
+    Only traders themselves and admins see the names of traders.
+    """
 
     type: Literal["events"]
     index: f.Index
     time_ms: LogTime
     next: Next
+    times: Times
     events: Annotated[list[EVENT_MODELS[EventKind.FILL]], Field(min_length=1)]  # type: ignore[valid-type]
 
 
 class FeedEvents(f.Document):
-    """The events of one log entry that the client may see. Long entries are split into several messages."""
+    """The events of one or more log entries that the client may see. An entry may continue in the next message.
+
+    `index` and `time_ms` are those of the first entry.
+    """
 
     type: Literal["events"]
     index: f.Index
     time_ms: LogTime
     next: Next
+    times: Times
     events: Annotated[list[Event], Field(min_length=1)]
 
 
@@ -60,6 +72,7 @@ class FeedBook(f.Document):
     """A snapshot of all price levels of a pair, best first, at the sequence `next` of `subscribed`.
 
     A feed without `from` starts with a snapshot of each pair. A feed with `from` contains only changes.
+    The snapshot of a very large book can be half a second old. The changes since then follow it.
     """
 
     type: Literal["book"]
@@ -84,6 +97,7 @@ class LevelChange(f.Document):
 class FeedLevels(f.Document):
     """The sum of the changes since the previous message, through the log entry `index`. Apply them exactly once.
 
+    A client that reads slowly gets fewer messages, which lead directly to the latest state of each level.
     To reconnect, pass `next` of the last message that you have applied as `from`.
     """
 

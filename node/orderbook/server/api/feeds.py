@@ -24,6 +24,7 @@ from aiohttp import web
 
 from orderbook.book import Order
 from orderbook.groups.frames import INCARNATION_BYTES
+from orderbook.network.listener import limit_unsent
 from orderbook.roles import Role
 from orderbook.runtime import Runtime
 from orderbook.server.api.access import Grant
@@ -122,6 +123,8 @@ async def _serve(
     connection = WebSocketConnection(request, socket, grant.name, grant.role)
     writing = runtime.spawn(connection.write(), f"write {wanted.kind} feed")
     subscription = None
+    if wanted.kind is FeedKind.BOOK:
+        limit_unsent(request.transport, feeds.options.book_ahead_bytes)
     try:
         with sockets.opened(connection, grant):
             await feeds.between_entries()

@@ -255,7 +255,11 @@ class Feed(Generic[T]):
         self._live = True
         self._conditions.check()
 
-    def _on_events(self, _address: str, index: int, time_ms: int, rows: list[Any], more: bool, *_later: Any) -> None:
+    def _on_events(self, _address: str, entries: list[Any], more: bool, *_later: Any) -> None:
+        for index, time_ms, rows in entries:
+            self._on_entry(index, time_ms, rows, more and index == entries[-1][0])
+
+    def _on_entry(self, index: int, time_ms: int, rows: list[Any], more: bool) -> None:
         for ordinal, event in rows:
             sequence = (index, ordinal)
             if self._is_new(sequence):

@@ -6,7 +6,8 @@ A frame is a msgpack array ``[kind, ...]``:
 kind        fields
 ==========  ======================================================================================================
 SUBSCRIBED  incarnation, index, ordinal: the feed starts at this sequence
-EVENTS      log index, log time in ms, [[ordinal, event], ...], whether more events of this entry may follow
+EVENTS      [[log index, log time in ms, [[ordinal, event], ...]], ...]: the events of one or more entries;
+            whether more events of the last entry may follow
 BOOK        pair, bids, asks: all price levels at the start, as [[price, quantity, orders], ...], best first
 LEVELS      log index, log time in ms, [[pair, side, price, quantity, orders], ...]: the sum of the changes to
             each price level, from the end of the previous frame through this index
@@ -30,6 +31,7 @@ from enum import IntEnum, StrEnum
 from typing import Any, NamedTuple
 
 import msgpack
+import msgspec
 
 from orderbook.book.commands import Side
 from orderbook.book.events import to_json
@@ -40,6 +42,8 @@ MSGPACK_SUBPROTOCOL = SUBPROTOCOL
 JSON_SUBPROTOCOL = "orderbook.v1.json"
 OLDEST = "oldest"  # requests all events that the node has, instead of a sequence
 _JSON = json.JSONEncoder(separators=(",", ":"), default=str)
+_PACKER = msgpack.Packer()
+_SIDE_NAMES = {side.value: side.name.lower() for side in Side}
 _MAX_NUMBER = (1 << 63) - 1
 
 
@@ -85,13 +89,14 @@ class FeedFrameKind(IntEnum):
 
 FIELDS: dict[int, tuple[type, ...]] = {
     FeedFrameKind.SUBSCRIBED: (bytes, int, int),
-    FeedFrameKind.EVENTS: (int, int, list, bool),
+    FeedFrameKind.EVENTS: (list, bool),
     FeedFrameKind.BOOK: (str, list, list),
     FeedFrameKind.LEVELS: (int, int, list),
     FeedFrameKind.MARK: (int,),
     FeedFrameKind.GAP: (int,),
     FeedFrameKind.RESET: (bytes, int),
 }
+_ENTRY_ROW = (int, int, list)
 _BOOK_ROW = (int, int, int)
 _LEVEL_ROW = (str, int, int, int, int)
 
@@ -101,8 +106,7 @@ class MalformedFeedFrame(ValueError):
 
 
 def pack_feed_frame(kind: FeedFrameKind, *fields: Any) -> bytes:
-    packed: bytes = msgpack.packb((int(kind), *fields))
-    return packed
+    return msgspec.msgpack.encode((int(kind), *fields))
 
 
 def unpack_feed_frame(data: bytes) -> list[Any] | None:
@@ -129,7 +133,7 @@ def unpack_feed_frame(data: bytes) -> list[Any] | None:
             expected = "an integer from 0 to 2^63-1" if allowed is int else f"of type {allowed.__name__}"
             raise MalformedFeedFrame(f"field {position} of {name} must be {expected}, not {shown(fields[position])}")
     if kind == FeedFrameKind.EVENTS:
-        _check_events(fields[2])
+        _check_entries(fields[0])
     elif kind == FeedFrameKind.LEVELS:
         _check_rows(name, fields[2], _LEVEL_ROW)
     elif kind == FeedFrameKind.BOOK:
@@ -144,9 +148,24 @@ def _is_valid(value: Any, allowed: type) -> bool:
     return type(value) is allowed
 
 
+def _check_entries(entries: list[Any]) -> None:
+    if not entries:
+        raise MalformedFeedFrame("EVENTS must have at least one row")
+    _check_rows("EVENTS", entries, _ENTRY_ROW)
+    before = -1
+    for index, time_ms, rows in entries:
+        if not (before < index <= _MAX_NUMBER and _is_valid(time_ms, int)):
+            raise MalformedFeedFrame(
+                f"a row of EVENTS must have a higher index than the last, and a time, both from 0 to 2^63-1: "
+                f"{index}, {time_ms}"
+            )
+        _check_events(rows)
+        before = index
+
+
 def _check_events(rows: list[Any]) -> None:
     if not rows:
-        raise MalformedFeedFrame("EVENTS must have at least one row")
+        raise MalformedFeedFrame("an entry of EVENTS must have at least one row")
     before = -1
     for row in rows:
         if type(row) is not list or len(row) != 2 or type(row[0]) is not int or type(row[1]) is not list:
@@ -165,31 +184,46 @@ def _check_rows(name: str, rows: list[Any], types: tuple[type, ...]) -> None:
             raise MalformedFeedFrame(f"a row of {name} must be [{expected}], not {shown(row)}")
 
 
-def encode_feed_frame(kind: FeedFrameKind, *fields: Any, text: bool, is_book: bool = True) -> bytes:
-    """Encode a frame as msgpack, or with ``text`` as a JSON object.
+def encode_event(sequence: tuple[int, int], event: tuple[Any, ...], text: bool, is_book: bool) -> msgspec.Raw:
+    """Encode an event for ``encode_events_frame``. In JSON, the events of an order book get field names."""
+    if not text:
+        return msgspec.Raw(_PACKER.pack((sequence[1], event)))
+    if is_book:
+        return msgspec.Raw(msgspec.json.encode(to_json(event, sequence=sequence)))
+    return msgspec.Raw(_JSON.encode({"sequence": sequence, "fields": event}))
 
-    In JSON, ``type`` is the kind, and ``next`` the sequence to resume from. If ``is_book``, the events are those of an
-    order book, and get field names.
+
+def encode_events_frame(entries: list[tuple[int, int, list[msgspec.Raw]]], next: tuple[int, int], text: bool) -> bytes:
+    """Encode EVENTS from (log index, log time, encoded events). ``next`` is the sequence to resume from."""
+    if not text:
+        return pack_feed_frame(FeedFrameKind.EVENTS, entries, next[1] > 0)
+    index, time_ms, _ = entries[0]
+    times = [entry[:2] for entry in entries]
+    events = [event for entry in entries for event in entry[2]]
+    return msgspec.json.encode(
+        {"type": "events", "index": index, "time_ms": time_ms, "next": next, "times": times, "events": events}
+    )
+
+
+def encode_feed_frame(kind: FeedFrameKind, *fields: Any, text: bool) -> bytes:
+    """Encode a frame other than EVENTS as msgpack, or with ``text`` as a JSON object.
+
+    In JSON, ``type`` is the kind, and ``next`` the sequence to resume from.
     """
-    return _JSON.encode(_document(kind, fields, is_book)).encode() if text else pack_feed_frame(kind, *fields)
+    return msgspec.json.encode(_document(kind, fields)) if text else pack_feed_frame(kind, *fields)
 
 
-def _document(kind: FeedFrameKind, fields: tuple[Any, ...], is_book: bool) -> dict[str, Any]:
+def _document(kind: FeedFrameKind, fields: tuple[Any, ...]) -> dict[str, Any]:
     document: dict[str, Any] = {"type": kind.name.lower()}
     if kind is FeedFrameKind.SUBSCRIBED:
         document |= {"incarnation": fields[0].hex(), "next": fields[1:3]}
-    elif kind is FeedFrameKind.EVENTS:
-        index, time_ms, rows, more = fields[:4]
-        after = [index, rows[-1][0] + 1] if more else [index + 1, 0]
-        document |= {"index": index, "time_ms": time_ms, "next": after}
-        document["events"] = [_event(event, (index, ordinal), is_book) for ordinal, event in rows]
     elif kind is FeedFrameKind.BOOK:
         document |= {"pair": fields[0], "bids": fields[1], "asks": fields[2]}
     elif kind is FeedFrameKind.LEVELS:
         index, time_ms, rows = fields[:3]
         document |= {"index": index, "time_ms": time_ms, "next": [index + 1, 0]}
         document["changes"] = [
-            {"pair": pair, "side": Side(side).name.lower(), "price": price, "quantity": quantity, "orders": orders}
+            {"pair": pair, "side": _SIDE_NAMES[side], "price": price, "quantity": quantity, "orders": orders}
             for pair, side, price, quantity, orders in rows
         ]
     elif kind is FeedFrameKind.MARK:
@@ -199,9 +233,3 @@ def _document(kind: FeedFrameKind, fields: tuple[Any, ...], is_book: bool) -> di
     else:
         document |= {"incarnation": fields[0].hex(), "first": [fields[1], 0]}
     return document
-
-
-def _event(event: tuple[Any, ...], sequence: tuple[int, int], is_book: bool) -> dict[str, Any]:
-    if is_book:
-        return to_json(event, sequence=sequence)
-    return {"sequence": sequence, "fields": event}

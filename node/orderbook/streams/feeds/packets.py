@@ -88,13 +88,17 @@ class PacketCache:
         view = excerpt.shared(view)
         packets = cached.packets.get(view)
         if packets is None:
-            packets = cached.packets[view] = list(self._pack(excerpt.frames(view), excerpt.next(view), view.text))
+            frames = excerpt.frames(view, self._packet_bytes // 2)
+            packets = cached.packets[view] = list(self._pack(frames, excerpt.end, view.text))
             self._grow(cached, _OVERHEAD_BYTES + 2 * sum(packet.size for packet in packets))  # frames and messages
-            while self._size > MAX_CACHED_BYTES:
-                oldest = next(iter(self._cached))
-                self._starts.remove(oldest)
-                self._size -= self._cached.pop(oldest).size
+            self._evict()
         return packets
+
+    def excerpt(self, start: EventSequence, last: int) -> Excerpt:
+        """Return the excerpt that ``packets`` would encode."""
+        cached = self._cached.get(start) or self._add(start, last)
+        self._evict()
+        return cached.excerpt
 
     def clear(self) -> None:
         self._cached.clear()
@@ -129,6 +133,12 @@ class PacketCache:
     def _grow(self, cached: _Cached, size: int) -> None:
         cached.size += size
         self._size += size
+
+    def _evict(self) -> None:
+        while self._size > MAX_CACHED_BYTES:
+            oldest = next(iter(self._cached))
+            self._starts.remove(oldest)
+            self._size -= self._cached.pop(oldest).size
 
     def _pack(self, frames: Iterable[Frame], end: EventSequence, text: bool) -> Iterator[Packet]:
         waiting: list[bytes] = []

@@ -7,7 +7,7 @@ the leader.
 Rules:
 
 1. New entries are published in rounds. After a round the feeds pause for several times its duration, so that orders
-   get most of the time. Under load a round therefore covers many entries, and costs one write for each subscriber.
+   get most of the time. Under load a round therefore covers many entries, and each subscriber gets them in one frame.
 2. A subscriber is *live* if it was sent everything up to the last round. Otherwise it is *behind*. Subscribers that are
    behind are served in time slices, and not faster than they read.
 3. Subscribers with the same view get the same bytes, whether they are live or behind (``packets``).
@@ -17,7 +17,8 @@ Rules:
    know this position, and rejects the subscription as unavailable.
 6. A subscriber that does not read falls behind. When the events that it needs are dropped, it is disconnected with the
    reason ``slow_consumer``. A WebSocket ends earlier if the subscriber accepts no data (``network.listener``).
-7. Without subscribers, an applied entry costs one append to ``RecentEvents``.
+7. A subscriber of the book gets one change for each level, however many rounds it has missed (``book_drafts``).
+8. Without subscribers, an applied entry costs one append to ``RecentEvents``.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from orderbook.book import Pairs, TopOfBook
+from orderbook.book import Pairs
 from orderbook.book.constants import FILL
 from orderbook.groups.group import Group
 from orderbook.groups.replica import Phase
@@ -33,13 +34,13 @@ from orderbook.groups.state import Applied, ReplicatedState
 from orderbook.roles import Role
 from orderbook.runtime import Runtime, Timer
 from orderbook.sessions.errors import Unavailable
+from orderbook.streams.feeds.book_drafts import BookDrafts, ChangesDraft, SnapshotDraft
 from orderbook.streams.feeds.frames import FeedFrameKind, FeedKind, FeedRequest, encode_feed_frame
 from orderbook.streams.feeds.packets import Packet, PacketCache, SubscriberConnection
 from orderbook.streams.feeds.recent_events import EVENT_BYTES, RecentEvents
 from orderbook.streams.feeds.view import ViewKey
 from orderbook.tracing import MalformedContext, Span, Tracer, context_of
 
-ALL_LEVELS = 1 << 31
 PAUSE_FACTOR = 6  # the pause after a round, as a multiple of its duration
 MAX_PAUSE_SECONDS = 0.08
 MANY_EVENTS = 2000  # a round with this many events is efficient already, so no pause follows it
@@ -56,6 +57,7 @@ class FeedOptions(NamedTuple):
     slice: float = 0.005  # time per loop iteration for serving subscribers that are behind
     live_slice: float = 0.05  # for a round; live subscribers that are not served in this time are behind
     ahead_bytes: int = 1 << 20  # a subscriber gets nothing more while so much is queued for it
+    book_ahead_bytes: int = 32 << 10  # the same for the book; changes that are not queued yet can be summed
     room_check_every: float = 0.02  # how often to check whether such a subscriber has read
 
 
@@ -100,6 +102,7 @@ class Subscription:
         self.key = key
         self.position = position
         self.view = key.shared()
+        self.draft: SnapshotDraft | ChangesDraft | None = None  # the next packet of a book feed
         self.frames = 0
 
 
@@ -113,6 +116,7 @@ class Feeds:
         self._runtime = runtime
         self._group = group
         self._packets = PacketCache(self.recent, self.options.ahead_bytes, self.is_book)
+        self._drafts = BookDrafts(self.recent, self._packets)
         self._state: ReplicatedState | None = None
         self._live_at = 0  # the last log index of the last round
         self._unsent = 0  # number of events after it
@@ -176,10 +180,11 @@ class Feeds:
             self._end_with_gap(subscription)
         else:
             self.statistics.resumes += request.start is not None
-            self._add(subscription)
-            self._send_frame(subscription, FeedFrameKind.SUBSCRIBED, incarnation, *position)
             if request.kind is FeedKind.BOOK and request.start is None:
-                self._send_snapshots(subscription)
+                subscription.draft = self._drafts.snapshot(subscription.view, self._group.machine.query)
+                subscription.position = subscription.draft.needs
+            self._add(subscription)
+            self._send_frame(subscription, FeedFrameKind.SUBSCRIBED, incarnation, *subscription.position)
         return subscription
 
     def unsubscribe(self, subscription: Subscription) -> None:
@@ -190,6 +195,7 @@ class Feeds:
             self._marking.cancel()
             self._marking = None
             self._packets.clear()
+            self._drafts.clear()
             for timer in (self._room_check, self._pause):
                 if timer is not None:
                     timer.cancel()
@@ -263,8 +269,11 @@ class Feeds:
             return  # no events are missing
         self.recent.restart(replica.state.index + 1)
         self._packets.clear()
+        self._drafts.clear()
         for subscription in self._subscriptions():
             self._fall_behind(subscription)
+            if isinstance(subscription.draft, ChangesDraft):
+                subscription.draft = None  # it may end after the new state
             if subscription.position < (self.recent.first, 0):
                 self._end_with_gap(subscription)
         self._live_at = self.recent.last
@@ -307,7 +316,7 @@ class Feeds:
             self._send_missing(subscription, until)
             if subscription in self._behind:
                 del self._behind[subscription]
-                is_live = subscription.position == (self._live_at + 1, 0)
+                is_live = subscription.position == (self._live_at + 1, 0) and subscription.draft is None
                 (self._live if is_live else self._behind)[subscription] = None
             if self._runtime.monotonic() > until:
                 self._schedule()
@@ -315,11 +324,28 @@ class Feeds:
 
     def _send_missing(self, subscription: Subscription, until: float) -> None:
         """Send a subscriber the events up to the last round. Stop at the time ``until``, or when it must read first."""
-        if subscription.position < (self.recent.first, 0):
+        needs = subscription.position if subscription.draft is None else subscription.draft.needs
+        if needs < (self.recent.first, 0):
             self.statistics.slow_consumers += 1
             self.unsubscribe(subscription)
             subscription.connection.close("slow_consumer")
-            return
+        elif subscription.key.kind is FeedKind.BOOK:
+            self._send_book(subscription, until)
+        else:
+            self._send_events(subscription, until)
+
+    def _send_book(self, subscription: Subscription, until: float) -> None:
+        while (subscription.draft or subscription.position[0] <= self._live_at) and self._has_room(subscription):
+            draft = subscription.draft or self._drafts.changes(subscription.view, subscription.position, self._live_at)
+            if draft.packet is None:
+                draft.step()
+            subscription.draft = draft if draft.packet is None else None
+            if draft.packet is not None and not self._send(subscription, draft.packet):
+                return
+            if self._runtime.monotonic() > until:
+                return
+
+    def _send_events(self, subscription: Subscription, until: float) -> None:
         while subscription.position[0] <= self._live_at and self._has_room(subscription):
             packets = self._packets.packets(subscription.view, subscription.position, self._live_at)
             for number, packet in enumerate(packets):
@@ -330,7 +356,8 @@ class Feeds:
 
     def _has_room(self, subscription: Subscription) -> bool:
         """Return whether a subscriber has read enough to get more. If not, check again later."""
-        if subscription.connection.queued_bytes <= self.options.ahead_bytes:
+        limit = self.options.book_ahead_bytes if subscription.key.kind is FeedKind.BOOK else self.options.ahead_bytes
+        if subscription.connection.queued_bytes <= limit:
             return True
         if self._room_check is None:
             self._room_check = self._runtime.call_later(self.options.room_check_every, self._check_room)
@@ -359,16 +386,6 @@ class Feeds:
         frame = encode_feed_frame(kind, *fields, text=text)
         return self._send(subscription, Packet([frame], subscription.position, text))
 
-    def _send_snapshots(self, subscription: Subscription) -> None:
-        """Send all price levels. This node has applied exactly the entries before the subscriber's position."""
-        machine = self._group.machine
-        for pair in [subscription.key.pair] if subscription.key.pair is not None else self._pairs():
-            levels = machine.query(TopOfBook(pair, ALL_LEVELS))
-            if levels is not None and not self._send_frame(
-                subscription, FeedFrameKind.BOOK, pair, levels.bids, levels.asks
-            ):
-                return
-
     def _end_with_gap(self, subscription: Subscription) -> None:
         self.statistics.gaps += 1
         self.unsubscribe(subscription)
@@ -395,6 +412,7 @@ class Feeds:
 
     def _mark(self) -> None:
         self._marking = self._runtime.call_later(self.options.mark_every, self._mark)
+        self._drafts.clear()  # limits the age of a shared snapshot
         now = self._runtime.monotonic()
         replica = self._group.replica
         if replica is not None and replica.leader:
@@ -405,8 +423,14 @@ class Feeds:
             self._mark_all()
 
     def _mark_all(self) -> None:
+        packets: dict[tuple[tuple[int, int], bool], Packet] = {}
         for subscription in self._subscriptions():
-            self._send_frame(subscription, FeedFrameKind.MARK, subscription.position[0])
+            if isinstance(subscription.draft, SnapshotDraft):
+                continue  # after a MARK, the client would resume without the snapshot
+            position, text = key = subscription.position, subscription.key.text
+            if key not in packets:
+                packets[key] = Packet([encode_feed_frame(FeedFrameKind.MARK, position[0], text=text)], position, text)
+            self._send(subscription, packets[key])
 
     def _pairs(self) -> Sequence[str]:
         return [pair.pair for pair in self._group.machine.query(Pairs())]

@@ -14,9 +14,12 @@ public.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from functools import cached_property
+from operator import itemgetter
 from typing import NamedTuple
+
+from msgspec import Raw
 
 from orderbook.book.constants import FILL
 from orderbook.book.events import VIEWS, public, traders_of
@@ -24,13 +27,14 @@ from orderbook.book.levels import level_changes
 from orderbook.book.visibility import private
 from orderbook.roles import Role
 from orderbook.state_machine import Event
-from orderbook.streams.feeds.frames import FeedFrameKind, FeedKind, encode_feed_frame
+from orderbook.streams.feeds.frames import FeedKind, encode_event, encode_events_frame
 from orderbook.streams.feeds.market_data import EventSequence
 from orderbook.streams.feeds.recent_events import AppliedEvents
 
-Rows = list[tuple[int, Event]]  # events with their ordinals
-RowsByIndex = dict[int, Rows]  # in the order of the log
-MAX_ROWS = 1000  # events in a frame; an entry with more needs several frames
+Rows = list[tuple[EventSequence, Event]]
+EncodedRows = dict[EventSequence, Raw]  # in the order of the log
+Changes = dict[tuple[str, int, int], tuple[int, int]]  # (pair, side, price): (quantity, orders)
+MAX_ROWS = 1000  # events in a frame
 
 _PAIR_POSITIONS = {kind: view._fields.index("pair") for kind, view in VIEWS.items() if "pair" in view._fields}
 
@@ -65,21 +69,22 @@ class Excerpt:
     """
 
     def __init__(self, entries: list[AppliedEvents], start: EventSequence, end: EventSequence, is_book: bool) -> None:
-        self._entries = entries
-        self._end = end
+        self.entries = entries
+        self.end = end
+        self._start = start
         self._is_book = is_book
         self._times = {entry.log_index: entry.time_ms for entry in entries}
-        self._rows: RowsByIndex = {entry.log_index: list(enumerate(entry.events)) for entry in entries}
-        if end[0] in self._rows:
-            del self._rows[end[0]][end[1] :]
-        if start[0] in self._rows:
-            del self._rows[start[0]][: start[1]]
-        self._anonymous_fills: dict[ViewKey, dict[int, list[Frame]]] = {}
+        self._anonymous_fills: dict[ViewKey, EncodedRows] = {}
 
-    def next(self, view: ViewKey) -> EventSequence:
-        """Return the sequence to resume from after the frames of a view."""
-        index, ordinal = self._end
-        return (index + 1, 0) if ordinal and view.kind is FeedKind.BOOK else self._end
+    @cached_property
+    def changes(self) -> Changes:
+        """The sum of the changes to each price level."""
+        changes: Changes = {}
+        for entry in self.entries:
+            for event in entry.events:
+                for change in level_changes(event):
+                    add_change(changes, change[:3], change.quantity, change.orders)
+        return changes
 
     def shared(self, view: ViewKey) -> ViewKey:
         """Return the view of an observer if it has the same frames here, and otherwise ``view``."""
@@ -87,70 +92,65 @@ class Excerpt:
             return view._replace(principal="", role=Role.OBSERVER)
         return view
 
-    def frames(self, view: ViewKey) -> Iterable[Frame]:
-        """Return the frames for a view. There are none if its subscribers may see nothing."""
-        if view.kind is FeedKind.BOOK:
-            return self._level_frames(view)
+    def frames(self, view: ViewKey, max_bytes: int) -> Iterator[Frame]:
+        """Yield the frames of a view. Each ends at ``MAX_ROWS``, or with the entry that reaches ``max_bytes``."""
+        by_index: dict[int, list[Raw]] = {}
+        rows, size, last = 0, 0, self._start
+        for sequence, event in self._encoded(view).items():
+            if rows and (rows == MAX_ROWS or (size >= max_bytes and sequence[0] > last[0])):
+                yield self._frame(by_index, last, sequence, view.text)
+                by_index, rows, size = {}, 0, 0
+            by_index.setdefault(sequence[0], []).append(event)
+            rows, size, last = rows + 1, size + len(event), sequence
+        if rows:
+            yield self._frame(by_index, last, self.end, view.text)
+
+    def _frame(
+        self, by_index: dict[int, list[Raw]], last: EventSequence, following: EventSequence, text: bool
+    ) -> Frame:
+        after = (last[0], last[1] + 1) if following[0] == last[0] else (last[0] + 1, 0)
+        entries = [(index, self._times[index], events) for index, events in by_index.items()]
+        return Frame(encode_events_frame(entries, after, text), after)
+
+    def _encoded(self, view: ViewKey) -> EncodedRows:
         if view.role != Role.TRADER:
-            by_index = self._encode(view, self._rows)
-        elif view.kind is FeedKind.FILLS:
-            by_index = self._fills_of_trader(view)
-        else:
-            by_index = self._encode(view, self._rows_of_trader(view.principal))
-        return [frame for frames in by_index.values() for frame in frames]
-
-    def _level_frames(self, view: ViewKey) -> list[Frame]:
-        changes = net_changes((event for entry in self._entries for event in entry.events), view.pair)
-        if not changes:
-            return []
-        index = max(self._rows)
-        data = encode_feed_frame(FeedFrameKind.LEVELS, index, self._times[index], changes, text=view.text)
-        return [Frame(data, (index + 1, 0))]
-
-    def _fills_of_trader(self, view: ViewKey) -> dict[int, list[Frame]]:
-        """Encode only the entries that concern the trader. For the others, use the frames of an observer."""
+            return self._encode(view, self._rows)
+        own = self._by_trader.get(view.principal, []) if view.principal else []
+        if view.kind is FeedKind.EVENTS:
+            return self._encode(view, sorted(own + self._by_trader.get("", []), key=itemgetter(0)))
         observer = view._replace(principal="", role=Role.OBSERVER)
         if observer not in self._anonymous_fills:
             self._anonymous_fills[observer] = self._encode(observer, self._rows)
-        own = {index: self._rows[index] for index in self._by_trader.get(view.principal, ())}
         return self._anonymous_fills[observer] | self._encode(view, own)
 
-    def _rows_of_trader(self, trader: str) -> RowsByIndex:
-        """Return the events of the trader's orders, and those for everyone."""
-        own, common = self._by_trader.get(trader, {}), self._by_trader.get("", {})
-        if not (own and common and trader):
-            return own or common
-        return {index: sorted(own.get(index, []) + common.get(index, [])) for index in sorted(own | common)}
+    @cached_property
+    def _rows(self) -> Rows:
+        rows: Rows = []
+        for index, _, events in self.entries:
+            first = self._start[1] if index == self._start[0] else 0
+            end = self.end[1] if index == self.end[0] else None
+            rows += [((index, ordinal), event) for ordinal, event in enumerate(events[first:end], first)]
+        return rows
 
     @cached_property
-    def _by_trader(self) -> dict[str, RowsByIndex]:
-        by_trader: dict[str, RowsByIndex] = {}
-        for index, rows in self._rows.items():
-            for row in rows:
-                for owner in traders_of(row[1]) or ("",):
-                    by_trader.setdefault(owner, {}).setdefault(index, []).append(row)
+    def _by_trader(self) -> dict[str, Rows]:
+        """The events of each trader's orders. Those for everyone have an empty key."""
+        by_trader: dict[str, Rows] = {}
+        for row in self._rows:
+            for owner in traders_of(row[1]) or ("",):
+                by_trader.setdefault(owner, []).append(row)
         return by_trader
 
-    def _encode(self, view: ViewKey, by_index: RowsByIndex) -> dict[int, list[Frame]]:
-        return {
-            index: list(self._event_frames(index, visible, view.text))
-            for index, rows in by_index.items()
-            if (visible := self._visible(view, rows))
-        }
-
-    def _event_frames(self, index: int, rows: Rows, text: bool) -> Iterator[Frame]:
-        for start in range(0, len(rows), MAX_ROWS):
-            part, more = rows[start : start + MAX_ROWS], start + MAX_ROWS < len(rows) or index == self._end[0]
-            fields = (index, self._times[index], part, more)
-            data = encode_feed_frame(FeedFrameKind.EVENTS, *fields, text=text, is_book=self._is_book)
-            yield Frame(data, (index, part[-1][0] + 1) if more else (index + 1, 0))
+    def _encode(self, view: ViewKey, rows: Rows) -> EncodedRows:
+        text, is_book = view.text, self._is_book
+        return {sequence: encode_event(sequence, event, text, is_book) for sequence, event in self._visible(view, rows)}
 
     def _visible(self, view: ViewKey, rows: Rows) -> Rows:
         kind, pair, principal, role, _ = view
         if kind is FeedKind.FILLS:
             rows = [row for row in rows if row[1][0] == FILL]
             if role != Role.ADMIN:
-                rows = [(ordinal, _fill_for(event, principal)) for ordinal, event in rows]
+                rows = [(sequence, _fill_for(event, principal)) for sequence, event in rows]
         elif role == Role.TRADER:
             rows = _filtered(rows, lambda event: private(event, principal))
         elif role != Role.ADMIN:
@@ -162,8 +162,8 @@ class Excerpt:
 
 def _filtered(rows: Rows, view: Callable[[Event], Event | None]) -> Rows:
     """Apply ``view`` to each event. Events for which it returns None are left out."""
-    viewed = ((ordinal, view(event)) for ordinal, event in rows)
-    return [(ordinal, event) for ordinal, event in viewed if event is not None]
+    viewed = ((sequence, view(event)) for sequence, event in rows)
+    return [(sequence, event) for sequence, event in viewed if event is not None]
 
 
 def _fill_for(event: Event, principal: str) -> Event:
@@ -177,16 +177,11 @@ def concerns(event: Event, pair: str) -> bool:
     return position is None or event[position] in (pair, "")
 
 
-def net_changes(events: Iterable[Event], pair: str | None) -> list[tuple[str, int, int, int, int]]:
-    """Return the sum of the changes to each price level, as (pair, side, price, quantity, orders).
-
-    Levels that end up unchanged are left out.
-    """
-    changes: dict[tuple[str, int, int], tuple[int, int]] = {}
-    for event in events:
-        for change in level_changes(event):
-            if pair is None or change.pair == pair:
-                key = change[:3]
-                quantity, orders = changes.get(key, (0, 0))
-                changes[key] = (quantity + change.quantity, orders + change.orders)
-    return [(*key, *change) for key, change in changes.items() if change != (0, 0)]
+def add_change(changes: Changes, level: tuple[str, int, int], quantity: int, orders: int) -> None:
+    """Add a change to a sum. A level that ends up unchanged is removed from it."""
+    before = changes.get(level, (0, 0))
+    total = (before[0] + quantity, before[1] + orders)
+    if total == (0, 0):
+        changes.pop(level, None)
+    else:
+        changes[level] = total

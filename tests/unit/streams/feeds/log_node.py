@@ -205,9 +205,10 @@ class Reader:
     def rows(self) -> list[tuple[tuple[int, int], tuple[Any, ...]]]:
         """Return all received events as (sequence, event)."""
         return [
-            ((frame[1], ordinal), tuple(event))
+            ((index, ordinal), tuple(event))
             for frame in self.frames(FeedFrameKind.EVENTS)
-            for ordinal, event in frame[3]
+            for index, _, rows in frame[1]
+            for ordinal, event in rows
         ]
 
     def kinds(self) -> list[str]:

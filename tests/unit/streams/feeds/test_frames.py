@@ -7,7 +7,7 @@ from orderbook.streams.feeds.frames import FIELDS, FeedFrameKind, MalformedFeedF
 
 SAMPLES = {
     FeedFrameKind.SUBSCRIBED: [b"i" * 16, 7, 3],
-    FeedFrameKind.EVENTS: [7, 1_000, [[0, [1, 0, "x"]], [4, [3, 1]]], False],
+    FeedFrameKind.EVENTS: [[[7, 1_000, [[0, [1, 0, "x"]], [4, [3, 1]]]], [9, 1_001, [[0, [1]]]]], False],
     FeedFrameKind.BOOK: ["ETH/USDC", [[10, 5, 1]], []],
     FeedFrameKind.LEVELS: [7, 1_000, [["ETH/USDC", 1, 10, -5, -1]]],
     FeedFrameKind.MARK: [8],
@@ -52,8 +52,17 @@ def test_the_error_names_the_kind_and_the_field(kind):
     ],
 )
 def test_malformed_rows_are_rejected(kind, rows):
+    fields = ([[1, 1, rows]], False) if kind is FeedFrameKind.EVENTS else (1, 1, rows)
     with pytest.raises(MalformedFeedFrame, match="row"):
-        unpack_feed_frame(pack_feed_frame(kind, 1, 1, rows, False))
+        unpack_feed_frame(pack_feed_frame(kind, *fields))
+
+
+@pytest.mark.parametrize(
+    "heads", [[], [[1]], [[-1, 1]], [[1, -1]], [[1 << 63, 1]], [[None, 1]], [[1, 1.5]], [[2, 1], [2, 1]]]
+)
+def test_entries_need_a_rising_index_and_a_time(heads):
+    with pytest.raises(MalformedFeedFrame, match="row"):
+        unpack_feed_frame(pack_feed_frame(FeedFrameKind.EVENTS, [[*head, [[0, [1]]]] for head in heads], False))
 
 
 def test_malformed_rows_of_a_book_are_rejected():

@@ -74,7 +74,7 @@ def test_only_the_newest_packets_are_cached(node, monkeypatch):
     assert late.rows() == live.rows() == logged(node, (2, 0))
 
 
-def test_entries_that_are_applied_during_a_pause_are_sent_in_one_packet(node, monkeypatch):
+def test_entries_that_are_applied_during_a_pause_are_sent_in_one_frame(node, monkeypatch):
     reader = node.listen()
     send_packet = reader.send_packet
 
@@ -89,9 +89,24 @@ def test_entries_that_are_applied_during_a_pause_are_sent_in_one_packet(node, mo
     joined = node.listen(FeedKind.BOOK, pair=PAIR)
     node.do(ask(11, 300))
     node.runtime.advance(0.1)
-    assert [len(packet.frames) for packet in reader.packets[1:]] == [1, 10]
+    assert [len(frame[1]) for frame in reader.frames(FeedFrameKind.EVENTS)] == [1, 10]
     assert reader.rows() == logged(node, (2, 0))
     assert [frame[3] for frame in joined.frames()[1:]] == [[[300, 100, 10]], [[PAIR, 2, 300, 10, 1]]]
+
+
+def test_a_frame_has_the_time_of_each_entry_and_can_end_within_the_last(node, monkeypatch):
+    monkeypatch.setattr("orderbook.streams.feeds.view.MAX_ROWS", 3)
+    for number in range(1, 5):
+        node.do(ask(number, 300), ask(10 + number, 300))
+    frames = [json.loads(data) for data in node.listen(start=(2, 0), text=True).data[1:]]
+    assert [(frame["index"], frame["time_ms"], frame["times"], frame["next"]) for frame in frames] == [
+        (2, 1_000_001, [[2, 1_000_001], [3, 1_000_002]], [3, 1]),
+        (3, 1_000_002, [[3, 1_000_002], [4, 1_000_003]], [5, 0]),
+        (5, 1_000_004, [[5, 1_000_004]], [6, 0]),
+    ]
+    packed = node.listen(start=(2, 0)).frames(FeedFrameKind.EVENTS)
+    assert [[entry[:2] for entry in frame[1]] for frame in packed] == [frame["times"] for frame in frames]
+    assert [frame[2] for frame in packed] == [True, False, False]
 
 
 def test_a_subscriber_of_the_book_that_is_behind_gets_the_sum_of_the_changes(node):
@@ -138,7 +153,7 @@ def test_a_feed_can_be_resumed_within_a_large_entry(node):
     reader = node.listen()
     node.do(*(ask(number, 300) for number in range(1, 2501)))
     frames = reader.frames(FeedFrameKind.EVENTS)
-    assert [(len(frame[3]), frame[4]) for frame in frames] == [(1000, True), (1000, True), (500, False)]
+    assert [(len(frame[1][0][2]), frame[2]) for frame in frames] == [(1000, True), (1000, True), (500, False)]
     assert reader.rows() == logged(node, (2, 0))
     text = [json.loads(data) for data in node.listen(start=(2, 0), text=True).data]
     assert [frame["next"] for frame in text] == [[2, 0], [2, 1000], [2, 2000], [3, 0]]

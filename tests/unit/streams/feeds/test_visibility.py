@@ -185,7 +185,8 @@ def next_of(connections: list[Reader]) -> tuple[int, int]:
     for connection in connections:
         for frame in connection.frames():
             if frame[0] == FeedFrameKind.EVENTS:
-                after = max(after, (frame[1], frame[3][-1][0] + 1))
+                index, _, rows = frame[1][-1]
+                after = max(after, (index, rows[-1][0] + 1))
             elif frame[0] == FeedFrameKind.MARK:
                 after = max(after, (frame[1], 0))
     return after
