@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, Final, final
 
+from librt.strings import BytesWriter, write_i64_be
 from librt.vecs import append, pop, vec
 from mypy_extensions import i64, mypyc_attr
 
@@ -182,6 +183,16 @@ class PriceLevels:
         """Iterate over the levels from the best price on. The levels must not change meanwhile."""
         for block in reversed(self._blocks):
             yield from reversed(block.levels)
+
+    def packed(self) -> bytes:
+        """Return a copy of the levels, best first, each as a ``queries.PACKED_LEVEL``."""
+        out = BytesWriter()
+        for block in reversed(self._blocks):
+            for level in reversed(block.levels):
+                write_i64_be(out, level.price)
+                write_i64_be(out, level.total)
+                write_i64_be(out, level.count)
+        return out.getvalue()
 
     def get(self, price: i64) -> Level | None:
         rank = self.sign * price

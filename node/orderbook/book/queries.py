@@ -1,8 +1,9 @@
-"""Queries of the book and their results. All results can be serialized as JSON."""
+"""Queries of the book and their results. All results except bytes can be serialized as JSON."""
 
 from __future__ import annotations
 
 from operator import itemgetter
+from struct import Struct
 from typing import Any, NamedTuple
 
 from orderbook.book import constants as c
@@ -11,6 +12,8 @@ from orderbook.book.events import Event, fill_of
 from orderbook.book.orders import LiveOrder
 from orderbook.book.pairs import BookSide, FillRing, Pair
 from orderbook.book.state import Book
+
+PACKED_LEVEL = Struct(">qqq")  # price, quantity, orders
 
 
 class TopOfBook(NamedTuple):
@@ -21,6 +24,15 @@ class TopOfBook(NamedTuple):
 
     pair: str
     depth: int = 1
+
+
+class PackedLevels(NamedTuple):
+    """Get (pair, bids, asks) for one or all pairs. A side is bytes: a ``PACKED_LEVEL`` for each level, best first.
+
+    For a deep book this is much faster than ``TopOfBook``, because it creates no objects for the levels.
+    """
+
+    pair: str | None = None
 
 
 class Fills(NamedTuple):
@@ -78,7 +90,9 @@ class Filled(NamedTuple):
     """Get the used fraction of the book's memory. At 1 or more, new resting orders are rejected."""
 
 
-Query = TopOfBook | Fills | KeptFills | OrderCount | Orders | OrderById | Pairs | Limits | Expiries | Filled
+Query = (
+    TopOfBook | PackedLevels | Fills | KeptFills | OrderCount | Orders | OrderById | Pairs | Limits | Expiries | Filled
+)
 
 
 class BookView(NamedTuple):
@@ -187,6 +201,9 @@ def answer(book: Book, query: Any) -> Any:
     """Answer a query. Raises ValueError if it is unknown or has an invalid value."""
     if isinstance(query, TopOfBook):
         return _top_of_book(book, query)
+    if isinstance(query, PackedLevels):
+        pairs = [pair for pair in book.pairs.values() if query.pair in (None, pair.name)]
+        return [(pair.name, pair.bids.levels.packed(), pair.asks.levels.packed()) for pair in pairs]
     if isinstance(query, Fills):
         return [fill_of(event, (index, ordinal)) for index, ordinal, event in _fills(book, query).fills]
     if isinstance(query, KeptFills):

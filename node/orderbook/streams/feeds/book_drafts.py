@@ -8,18 +8,18 @@ not cover yet.
 from __future__ import annotations
 
 from collections.abc import Callable, Generator
+from itertools import islice
 from typing import Any
 
 import msgspec
 
-from orderbook.book import Pairs, TopOfBook
+from orderbook.book.queries import PACKED_LEVEL, PackedLevels
 from orderbook.streams.feeds.frames import FeedFrameKind, encode_feed_frame
 from orderbook.streams.feeds.market_data import EventSequence
 from orderbook.streams.feeds.packets import Packet, PacketCache
 from orderbook.streams.feeds.recent_events import RecentEvents
 from orderbook.streams.feeds.view import Changes, ViewKey, add_change
 
-ALL_LEVELS = 1 << 31
 STEP_LEVELS = 5000  # encoded in one step; a sum of changes ends with the excerpt that reaches this number
 MANY_LEVELS = 10_000  # a snapshot with so many is used again even if the book has changed
 _MSGPACK_ARRAY = b"\xdd"  # followed by the length in four bytes
@@ -29,11 +29,10 @@ class SnapshotDraft:
     """All price levels before the sequence ``needs``. They are copied at once, so that they belong to one entry."""
 
     def __init__(self, query: Callable[[Any], Any], view: ViewKey, needs: EventSequence) -> None:
-        pairs = [view.pair] if view.pair is not None else [each.pair for each in query(Pairs())]
-        books = {pair: query(TopOfBook(pair, ALL_LEVELS)) for pair in pairs}
+        books = query(PackedLevels(view.pair))
         self._text = view.text
         self._steps = _encode_books(books, view.text)
-        self.levels = sum(len(book.bids) + len(book.asks) for book in books.values())
+        self.levels = sum(len(bids) + len(asks) for _, bids, asks in books) // PACKED_LEVEL.size
         self.needs = needs
         self.packet: Packet | None = None
 
@@ -44,21 +43,20 @@ class SnapshotDraft:
             self.packet = Packet(done.value, self.needs, self._text)
 
 
-def _encode_books(books: dict[str, Any], text: bool) -> Generator[None, None, list[bytes]]:
+def _encode_books(books: list[tuple[str, bytes, bytes]], text: bool) -> Generator[None, None, list[bytes]]:
     frames = []
-    for pair, book in books.items():
-        bids = yield from _encode_side(book.bids, text)
-        asks = yield from _encode_side(book.asks, text)
+    for pair, packed_bids, packed_asks in books:
+        bids = yield from _encode_side(packed_bids, text)
+        asks = yield from _encode_side(packed_asks, text)
         frames.append(encode_feed_frame(FeedFrameKind.BOOK, pair, bids, asks, text=text))
     return frames
 
 
-def _encode_side(levels: list[Any], text: bool) -> Generator[None, None, msgspec.Raw]:
-    """Encode levels as one array. Each step removes its levels from the list, because freeing them takes time too."""
-    count, parts = len(levels), []
-    while levels:
-        part = levels[:STEP_LEVELS]
-        del levels[:STEP_LEVELS]
+def _encode_side(packed: bytes, text: bool) -> Generator[None, None, msgspec.Raw]:
+    """Encode packed levels as one array. Yield after each step."""
+    levels, count = PACKED_LEVEL.iter_unpack(packed), len(packed) // PACKED_LEVEL.size
+    parts = []
+    while part := list(islice(levels, STEP_LEVELS)):
         parts.append(msgspec.json.encode(part)[1:-1] if text else b"".join(map(msgspec.msgpack.encode, part)))
         yield
     if text:
