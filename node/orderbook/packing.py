@@ -14,6 +14,8 @@ from __future__ import annotations
 
 from abc import ABCMeta
 from collections.abc import Iterator, Sequence
+from io import BytesIO
+from itertools import islice
 from reprlib import Repr
 from typing import Any, Final, NoReturn, overload
 
@@ -61,8 +63,8 @@ class PackedEvents(msgspec.Struct, Sequence[tuple[Any, ...]], metaclass=_Abstrac
     """Events that stay encoded until they are read. A state machine may return them instead of a list.
 
     ``data`` contains ``length`` msgpack arrays; in a filtered answer, nil replaces the hidden ones. The first
-    ``unrequested`` events have the offset -1. Each access except ``len`` decodes all events, so make a list of them to
-    read them more than once.
+    ``unrequested`` events have the offset -1. A slice decodes only its events. Every other access except ``len``
+    decodes all of them, so make a list to read them more than once.
     """
 
     data: bytes
@@ -84,7 +86,15 @@ class PackedEvents(msgspec.Struct, Sequence[tuple[Any, ...]], metaclass=_Abstrac
     @overload
     def __getitem__(self, index: slice) -> list[tuple[Any, ...]]: ...
     def __getitem__(self, index: int | slice) -> Any:
-        return list(self)[index]
+        if isinstance(index, int) or index.step is not None:
+            return list(self)[index]
+        start, stop, _ = index.indices(self.length)
+        if stop - start == self.length:
+            return list(self)
+        unpacker = msgpack.Unpacker(BytesIO(self.data), use_list=False)
+        for _ in range(start):
+            unpacker.skip()
+        return list(islice(unpacker, max(stop - start, 0)))
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, list | PackedEvents) and list(self) == list(other)

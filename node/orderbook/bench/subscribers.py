@@ -29,10 +29,8 @@ from orderbook.streams.websockets import WebSocketFeedSource
 
 PROBES = 4
 LINGER_SECONDS = 0.5  # the sinks stay for so long after the last order, while its events are sent
-PONG_SECONDS = 2.0  # shorter than the silence after which a node sends a ping
 CATCH_UP_SECONDS = 300.0
 SPARE_CONNECTIONS = 100  # for status requests
-_PONG = b"\x8a\x80\0\0\0\0"  # empty and masked; RFC 6455, section 5.5.3 allows it without a ping
 _DISCARDED = memoryview(bytearray(256 << 10))
 
 
@@ -54,7 +52,7 @@ class FeedLoad(NamedTuple):
 
 
 class Sink(asyncio.BufferedProtocol):
-    """A subscriber that only counts bytes. It does not see the node's pings, so it sends pongs regularly."""
+    """A subscriber that only counts bytes."""
 
     def __init__(self) -> None:
         self.bytes = 0
@@ -72,7 +70,6 @@ class Sink(asyncio.BufferedProtocol):
         await self._answered.wait()
         if not self._response.startswith(b"HTTP/1.1 101"):
             raise ConnectionError(f"the node rejected a subscriber: {self._response!r}")
-        self._pong()
 
     def close(self) -> None:
         self._transport.abort()
@@ -93,11 +90,6 @@ class Sink(asyncio.BufferedProtocol):
             self._response += _DISCARDED[:nbytes]
             if b"\r\n\r\n" in self._response:
                 self._answered.set()
-
-    def _pong(self) -> None:
-        if not self._transport.is_closing():
-            self._transport.write(_PONG)
-            asyncio.get_running_loop().call_later(PONG_SECONDS, self._pong)
 
 
 class Probe:

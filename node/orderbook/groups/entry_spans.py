@@ -10,7 +10,7 @@ orderbook.apply      all                   the replicated state starts to apply 
 ===================  ====================  =========================================================================
 
 ``propose`` is the parent of the others. The accepting member stores its context in the entry. Only entries with
-commands are traced, and only sampled ones carry a context. A traced batch has an entry of its own.
+commands are traced, and only sampled ones carry a context. A traced batch gets a separate entry.
 
 Entries that were in the log at the start of the process were traced before. They are applied again without a span.
 """

@@ -12,7 +12,7 @@ bytes  content
 rest   msgpack array of ``Proposal``; proposals and requests are arrays of their fields
 =====  ==============================================================================================
 
-Only small batches of commands are joined (``is_joinable``). Every other request has an entry of its own. The body of a
+Only small batches of commands are joined (``is_joinable``). Every other request gets a separate entry. The body of a
 request is encoded once, by the client, and only copied afterwards.
 
 Log time is used for dates, elapsed time for durations (see ``groups.state``).

@@ -126,7 +126,7 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
     # --- executing ----------------------------------------------------------------------------------------------------
 
     async def run(self, commands: Sequence[Any]) -> Outcomes:
-        """Execute commands as one log entry, with the Idempotency-Key of the request if it has one.
+        """Execute commands as one batch, with the Idempotency-Key of the request if it has one.
 
         Raises RequestRejected, Unavailable, OutcomeUnknown.
         """
@@ -151,7 +151,7 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
         return outcomes
 
     async def submit(self, entry_type: EntryType, body: bytes, count: int) -> Result:
-        """Append an entry to the log in the name of the principal, and wait until it is applied.
+        """Append a request to the log in the name of the principal, and wait until it is applied.
 
         Raises the errors of ``run``.
         """
@@ -220,7 +220,7 @@ class Route:
     """A route, with all that the application and /openapi.json need.
 
     ``responses`` are the models of successful responses by status. ``body_list`` is the type of a list of bodies, if
-    the route accepts one. ``executes`` means that the request becomes a log entry, and ``keyed`` that it accepts an
+    the route accepts one. ``executes`` means that the request enters the log, and ``keyed`` that it accepts an
     Idempotency-Key. ``missing`` describes the status 404 if the route can return it. ``errors`` are further statuses.
     """
 

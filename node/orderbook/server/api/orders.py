@@ -1,4 +1,4 @@
-"""Handlers for orders: place, cancel, amend and list them. Each request that changes the book is one log entry."""
+"""Handlers for orders: place, cancel, amend and list them."""
 
 from __future__ import annotations
 

@@ -73,7 +73,7 @@ class ChangesDraft:
         self._last = last
         self._changes: Changes = {}
         self._index = self._time_ms = 0  # of the last entry with events
-        self.needs = start
+        self.needs = (start[0], 0)
         self.packet: Packet | None = None
 
     def step(self) -> None:
@@ -83,7 +83,9 @@ class ChangesDraft:
                 add_change(self._changes, level, quantity, orders)
         if excerpt.entries:
             self._index, self._time_ms, _ = excerpt.entries[-1]
-        self.needs = max(excerpt.end, (self._index + 1, 0))
+        self.needs = excerpt.end
+        if self.needs[1]:
+            return  # a sum covers whole entries
         if self.needs[0] > self._last or len(self._changes) >= STEP_LEVELS:
             rows, text = [level + change for level, change in self._changes.items()], self._view.text
             frame = encode_feed_frame(FeedFrameKind.LEVELS, self._index, self._time_ms, rows, text=text)

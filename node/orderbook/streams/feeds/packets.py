@@ -109,7 +109,8 @@ class PacketCache:
         entries, end = self._select(start, last)
         cached = self._cached[start] = _Cached(Excerpt(entries, start, end, self._is_book))
         self._starts.add(start)
-        self._grow(cached, _OVERHEAD_BYTES + EVENT_BYTES * sum(len(entry.events) + 1 for entry in entries))
+        events = sum(min(len(entry.events), PART_EVENTS) + 1 for entry in entries)
+        self._grow(cached, _OVERHEAD_BYTES + EVENT_BYTES * events)
         return cached
 
     def _select(self, start: EventSequence, last: int) -> tuple[list[AppliedEvents], EventSequence]:

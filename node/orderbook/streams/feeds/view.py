@@ -63,10 +63,7 @@ class Frame(NamedTuple):
 
 
 class Excerpt:
-    """The events from the sequence ``start`` until before ``end``. Work that several views need is done once.
-
-    Changes of the book always cover whole entries, also if ``end`` is within the last one.
-    """
+    """The events from the sequence ``start`` until before ``end``. Work that several views need is done once."""
 
     def __init__(self, entries: list[AppliedEvents], start: EventSequence, end: EventSequence, is_book: bool) -> None:
         self.entries = entries
@@ -80,10 +77,9 @@ class Excerpt:
     def changes(self) -> Changes:
         """The sum of the changes to each price level."""
         changes: Changes = {}
-        for entry in self.entries:
-            for event in entry.events:
-                for change in level_changes(event):
-                    add_change(changes, change[:3], change.quantity, change.orders)
+        for _, event in self._rows:
+            for change in level_changes(event):
+                add_change(changes, change[:3], change.quantity, change.orders)
         return changes
 
     def shared(self, view: ViewKey) -> ViewKey:

@@ -126,3 +126,20 @@ def test_a_large_snapshot_is_shared_until_the_next_mark(node, monkeypatch):
     assert node.listen(FeedKind.BOOK).frames() == first.frames()
     node.runtime.advance(node.feeds.options.mark_every)
     assert node.listen(FeedKind.BOOK).frames()[1][3] == ASKS[1:]
+
+
+def test_a_large_entry_is_summed_in_several_steps_and_sent_whole(node, monkeypatch):
+    reader = node.listen(FeedKind.BOOK)
+    monkeypatch.setattr("orderbook.streams.feeds.packets.PART_EVENTS", 2)
+    monkeypatch.setattr(book_drafts, "STEP_LEVELS", 1)
+    step, sizes = book_drafts.ChangesDraft.step, []
+
+    def counted_step(draft):
+        step(draft)
+        sizes.append(len(draft._changes))
+
+    monkeypatch.setattr(book_drafts.ChangesDraft, "step", counted_step)
+    node.do(*(CancelOrder(number) for number in range(1, 6)))
+    finish(node)
+    assert sizes == [2, 4, 5]
+    assert changes(reader) == [[[300 + number, -10, -1] for number in range(1, 6)]]
