@@ -89,6 +89,27 @@ def test_a_pair_has_a_price_band_and_a_largest_quantity() -> None:
     assert market.buy(3, 100, at=None, kind="market") == ["accepted 3 rests 0", "fill 3x2 100@400"]
 
 
+@pytest.mark.parametrize(
+    ("quantity", "price", "reason"),
+    [
+        (10, 199, "price_out_of_band"),
+        (10, 200, None),
+        (10, 400, None),
+        (10, 401, "price_out_of_band"),
+        (100, 301, None),
+        (101, 301, "quantity_above_limit"),
+    ],
+)
+def test_the_limits_of_a_pair_are_inclusive_for_orders_and_amends(
+    quantity: int, price: int, reason: str | None
+) -> None:
+    market = Market(PairSpec(PAIR, max_quantity=100, min_price=200, max_price=400))
+    market.buy(1, 10, at=300)
+    (amended,) = market.amend(1, price=price, quantity=quantity)
+    assert amended.startswith(f"rejected 1 {reason}" if reason else f"amended 1 {quantity}@{price} ")
+    assert market.buy(2, quantity, at=price) == [f"rejected 2 {reason}" if reason else f"accepted 2 rests {quantity}"]
+
+
 def test_changed_limits_apply_to_later_orders() -> None:
     market = Market()
     market.buy(1, 100, at=300)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from ipaddress import IPv6Address
+
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -36,6 +38,15 @@ def test_all_addresses_of_a_hosts_network_count_as_one() -> None:
         assert admitted(slots, f"2001:db8::{number}:1", number) == [None]
     assert admitted(slots, "2001:db8:0:1::1", 4) == [None]
     assert admitted(slots, "2001:db8::ffff%eth0", 5) == [0]
+
+
+def test_exactly_the_first_64_bits_of_an_ipv6_address_identify_its_host() -> None:
+    first = IPv6Address("2001:db8::1")
+    for bit in range(128):
+        slots: ConnectionSlots[int] = ConnectionSlots(EACH, EACH)
+        admitted(slots, str(first), 1, 2, 3, 4)
+        other = str(IPv6Address(int(first) ^ (1 << bit)))
+        assert slots.admit(5, other) == (1 if bit < 64 else None), other
 
 
 def test_authenticated_connections_are_never_evicted() -> None:
