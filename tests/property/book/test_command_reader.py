@@ -71,6 +71,12 @@ def test_a_body_with_a_wrong_length_or_count_is_not_scanned(rows: list[Any]) -> 
     assert [count for count in range(300) if READER.scan(body, count)] == [len(rows)]
 
 
+def test_a_cached_name_is_read_correctly_after_the_table_of_names_was_cleared() -> None:
+    assert scan_and_compare(msgpack.packb([["alice", "bob"]]), 1)
+    READER.decode(msgpack.packb([[f"{number:2000}"] for number in range(2_000)]), 2_000)
+    assert scan_and_compare(msgpack.packb([["carol", "bob", "alice"]]), 1)
+
+
 def test_similar_names_are_not_confused_in_the_cache() -> None:
     names = [letter * length for letter in "a\0" for length in range(20)]
     names += [name for number in range(5_000) for name in (f"{number}", f"traders-{number}", f"{number}-traders")]

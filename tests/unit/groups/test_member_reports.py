@@ -179,6 +179,13 @@ def test_the_newest_checks_without_a_result_are_kept():
     assert reports.check_result(VOTERS) == CheckResult(5, 7)
 
 
+@pytest.mark.parametrize("newer", [0, KEPT_CHECKS - 1, KEPT_CHECKS])
+def test_a_check_gets_a_result_until_newer_checks_displace_it(newer):
+    index = 3 * KEPT_CHECKS
+    reports = reported(*((1, each, 7) for each in range(1, index + newer + 1)), (2, index, 7))
+    assert reports.check_result(VOTERS) == (CheckResult(index, 7) if newer < KEPT_CHECKS else None)
+
+
 # --- the machine's version --------------------------------------------------------------------------------------------
 
 SOAK = 1_000

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import msgpack
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -10,6 +11,7 @@ from orderbook.book import CancelAll, CancelOrder, Configure, HaltPair, ResumePa
 from orderbook.book import constants as c
 from orderbook.book.events import public, traders_of
 from orderbook.book.visibility import MOST_NAMED, private, visible
+from orderbook.packing import PackedEvents
 from orderbook.roles import Role
 from orderbook.streams.feeds.frames import FeedFrameKind, FeedKind
 from orderbook.streams.feeds.market_data import BookDelta, BookSnapshot, Depth
@@ -50,6 +52,16 @@ def test_an_answer_has_a_limited_number_of_fills_and_the_outcome_of_each_command
     assert seen[MOST_NAMED:-3] == [None] * 10
     assert seen[-3] is not None
     assert seen[-2:] == [cancelled, refused]
+
+
+@pytest.mark.parametrize("role", [Role.TRADER, Role.ADMIN])
+def test_events_beyond_the_limit_of_an_answer_name_other_traders_only_to_an_admin(role: Role):
+    fill = (c.FILL, 0, 1, 2, PAIR, 100, 1, c.BID, 1, 0, 5, "alice", "bob")
+    cancelled = (c.CANCELLED, 1, 9, PAIR, c.BID, 100, 5, 0, "bob", c.REQUESTED)
+    data = msgpack.packb(fill) * (MOST_NAMED + 3) + msgpack.packb(cancelled) * 2
+    seen = visible(PackedEvents(data, MOST_NAMED + 5, 0), 1, "alice", role)
+    shown, last = (fill, cancelled) if role is Role.ADMIN else ((*fill[:-1], ""), None)
+    assert list(seen)[MOST_NAMED - 1 :] == [shown, None, shown, None, last]
 
 
 def test_a_trader_sees_its_own_events_with_only_its_own_name(node):

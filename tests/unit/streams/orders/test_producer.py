@@ -9,6 +9,7 @@ import msgpack
 import pytest
 
 from orderbook.book import CancelOrder, Order, PlaceOrder, RejectReason, Side, encode_commands
+from orderbook.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
 from orderbook.sessions.errors import OutcomeUnknown
 from orderbook.streams.orders.client import BatchAnswer
 from orderbook.streams.orders.producer import BATCH_BYTES, BATCH_COMMANDS, OrderProducer
@@ -83,6 +84,19 @@ async def test_a_batch_is_limited_in_commands_and_bytes():
     producing.turn()
     assert sum(count for count, *_ in producing.session.batches) == 60
     assert all(len(body) <= BATCH_BYTES + 11_000 for _, body, _ in producing.session.batches)
+
+
+@pytest.mark.parametrize(("orders", "name_bytes"), [(MAX_COMMANDS + 1, 3), (1_100, 1_024), (140, 16_000)])
+async def test_a_burst_is_divided_into_batches_that_a_session_accepts(orders: int, name_bytes: int):
+    producing = Producing()
+    for number in range(orders):
+        producing.orders.send(bid(number + 1, trader="x" * name_bytes))
+    producing.turn()
+    counts, bodies, _ = zip(*producing.session.batches, strict=True)
+    assert max(counts) <= MAX_COMMANDS
+    assert max(map(len, bodies)) <= MAX_BODY_BYTES
+    assert min(counts[:-1]) > 1
+    assert [row[1] for body in bodies for row in msgpack.unpackb(body)] == list(range(1, orders + 1))
 
 
 async def test_an_outcome_contains_the_events_of_its_own_command():
