@@ -18,6 +18,7 @@ from orderbook.packing import unpack
 
 _CONTAINERS = bytes([*range(0x80, 0xA0), 0xDC, 0xDD, 0xDE, 0xDF])  # first bytes of arrays and maps
 _FEW_CONTAINERS = 16  # per command; such bytes also occur inside numbers and names
+_SCALARS = frozenset((int, str, bool, type(None)))
 _encode = msgspec.msgpack.Encoder().encode
 
 
@@ -29,6 +30,21 @@ def encode_commands(commands: Iterable[Command]) -> bytes:
 def pack(rows: Iterable[tuple[Any, ...]]) -> bytes:
     """Encode a batch of commands that are in their positional form."""
     return _encode(rows if type(rows) is list else list(rows))
+
+
+def pack_command(row: tuple[Any, ...]) -> bytes:
+    """Encode one command, so that ``holds_commands`` accepts every batch of such commands.
+
+    Raises ValueError if it is too large, and TypeError or OverflowError if a field can't be encoded.
+    """
+    if not _SCALARS.issuperset(map(type, row)):  # a quick test for the usual case
+        for field in row:
+            if isinstance(field, list | tuple | dict):
+                raise TypeError(f"a field of a command must be a number or a text, not a {type(field).__name__}")
+    packed: bytes = msgpack.packb(row)
+    if len(packed) > MAX_COMMAND_BYTES:
+        raise ValueError(f"a command can have at most {MAX_COMMAND_BYTES} bytes, not {len(packed)}")
+    return packed
 
 
 def holds_commands(body: bytes, count: int) -> bool:

@@ -104,7 +104,7 @@ async def test_a_rejection_is_an_outcome_with_its_reason(tmp_path):
         assert (orders.statistics.batches, orders.statistics.answered, orders.unanswered) == (2, 3, 0)
         with pytest.raises(OverflowError):
             orders.send(bid(3, 1 << 70))
-        with pytest.raises(ValueError, match="16384 bytes"):
+        with pytest.raises(ValueError, match="2048 bytes"):
             orders.send(bid(3, 300, trader="x" * 20_000))
 
 

@@ -15,6 +15,7 @@ import msgpack
 
 from orderbook.book import Command, Fill, Order, PlaceOrder, RejectReason, fill_of
 from orderbook.book import constants as c
+from orderbook.book.codec import pack_command
 from orderbook.runtime import Conditions, Runtime
 from orderbook.sessions.client import SessionClient
 from orderbook.sessions.errors import GroupError
@@ -25,7 +26,6 @@ from orderbook.tracing import Kind, Span, Tracer
 
 BATCH_COMMANDS = 1000
 BATCH_BYTES = 512 << 10
-MAX_COMMAND_BYTES = 16 << 10
 SESSION_TIMEOUT_MS = 30_000
 CLOSE_SECONDS = 2.0  # how long ``close`` waits for the group
 _PACKER = msgpack.Packer()
@@ -141,7 +141,8 @@ class OrderProducer:
         - RequestRejected if the group does not accept orders from this client,
         - OutcomeUnknown if the order may have been executed, because the session ended before an answer arrived.
 
-        This method itself raises OverflowError, TypeError or ValueError if a field of the order can't be encoded.
+        This method itself raises OverflowError, TypeError or ValueError if a field of the order can't be encoded, or
+        if the order has more than 2,048 bytes. Other orders are not affected.
         """
         future = self.execute(PlaceOrder(order))
         self._announce(order)
@@ -152,9 +153,7 @@ class OrderProducer:
 
         Returns and raises the same as ``send``.
         """
-        row = msgpack.packb(command.encoded())
-        if len(row) > MAX_COMMAND_BYTES:
-            raise ValueError(f"a command can have at most {MAX_COMMAND_BYTES} bytes, not {len(row)}")
+        row = pack_command(command.encoded())
         future: asyncio.Future[OrderOutcome] = asyncio.get_running_loop().create_future()
         self.statistics.sent += 1
         if self._tracer is not None and not self._pending:

@@ -12,7 +12,7 @@ from orderbook.book import CancelOrder, Order, PlaceOrder, RejectReason, Side, e
 from orderbook.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
 from orderbook.sessions.errors import OutcomeUnknown
 from orderbook.streams.orders.client import BatchAnswer
-from orderbook.streams.orders.producer import BATCH_BYTES, BATCH_COMMANDS, OrderProducer
+from orderbook.streams.orders.producer import BATCH_COMMANDS, OrderProducer
 from unit.book.market import Market
 from unit.groups.virtual_runtime import VirtualRuntime
 
@@ -21,6 +21,11 @@ PAIR = "ETH/USDC"
 
 def bid(id: int | None, price: int = 300, quantity: int = 10, trader: str = "bob") -> Order:
     return Order(id, PAIR, Side.BID, price, quantity, trader)
+
+
+def bid_of_size(size: int) -> Order:
+    others = len(msgpack.packb(PlaceOrder(bid(1, trader="x" * 1000)).encoded())) - 1000
+    return bid(1, trader="x" * (size - others))
 
 
 class SessionDouble:
@@ -79,14 +84,29 @@ async def test_a_batch_is_limited_in_commands_and_bytes():
     producing.turn()
     assert [count for count, *_ in producing.session.batches] == [BATCH_COMMANDS, 1]
     producing.session.batches.clear()
-    for number in range(60):
-        producing.orders.send(bid(number + 1, trader="x" * 10_000))
+    for _ in range(2 * 256 + 1):
+        producing.orders.send(bid_of_size(2048))
     producing.turn()
-    assert sum(count for count, *_ in producing.session.batches) == 60
-    assert all(len(body) <= BATCH_BYTES + 11_000 for _, body, _ in producing.session.batches)
+    assert [count for count, *_ in producing.session.batches] == [256, 256, 1]
 
 
-@pytest.mark.parametrize(("orders", "name_bytes"), [(MAX_COMMANDS + 1, 3), (1_100, 1_024), (140, 16_000)])
+@pytest.mark.parametrize(
+    ("order", "error"),
+    [(bid_of_size(2049), ValueError), (bid(1, price=[300]), TypeError), (bid(1, trader={"a": 1}), TypeError)],
+)
+async def test_a_command_for_which_a_node_would_reject_the_batch_fails_alone(order: Order, error: type[Exception]):
+    producing = Producing()
+    producing.orders.send(bid_of_size(2048))
+    with pytest.raises(error, match="a command"):
+        producing.orders.send(order)
+    producing.orders.send(bid(2, trader="\u0440" * 256))
+    producing.turn()
+    ((count, body, _),) = producing.session.batches
+    assert count == producing.orders.unanswered == 2
+    assert producing.session.market.machine.holds(body, count)
+
+
+@pytest.mark.parametrize(("orders", "name_bytes"), [(MAX_COMMANDS + 1, 3), (1_100, 1_024), (600, 2_000)])
 async def test_a_burst_is_divided_into_batches_that_a_session_accepts(orders: int, name_bytes: int):
     producing = Producing()
     for number in range(orders):
@@ -95,6 +115,7 @@ async def test_a_burst_is_divided_into_batches_that_a_session_accepts(orders: in
     counts, bodies, _ = zip(*producing.session.batches, strict=True)
     assert max(counts) <= MAX_COMMANDS
     assert max(map(len, bodies)) <= MAX_BODY_BYTES
+    assert all(map(producing.session.market.machine.holds, bodies, counts))
     assert min(counts[:-1]) > 1
     assert [row[1] for body in bodies for row in msgpack.unpackb(body)] == list(range(1, orders + 1))
 
@@ -168,7 +189,7 @@ async def test_a_command_that_cannot_be_encoded_does_not_affect_the_others():
         producing.orders.send(bid(1 << 70))
     with pytest.raises(TypeError):
         producing.orders.send(bid(object()))
-    with pytest.raises(ValueError, match="16384"):
+    with pytest.raises(ValueError, match="2048"):
         producing.orders.send(bid(1, trader="x" * 20_000))
     producing.orders.send(bid(1))
     producing.turn()
