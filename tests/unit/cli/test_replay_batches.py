@@ -2,13 +2,14 @@
 
 from typing import Any
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from orderbook.book import DefinePair, PairSpec
 from orderbook.book import constants as c
-from orderbook.book.codec import decode_commands
-from orderbook.cli.match.matcher import Line
+from orderbook.book.codec import decode_commands, holds_commands
+from orderbook.cli.match.matcher import InvalidLine, Line
 from orderbook.cli.replay.batches import NO_LINE, Batch, BatchLimits, divide
 from orderbook.sessions.envelope import MAX_BODY_BYTES
 
@@ -83,3 +84,16 @@ def test_very_long_text_is_shortened_and_still_too_long() -> None:
     [batch] = divide([place(1, trader="x" * 5_000_000)], [], BatchLimits(10))
     assert len(batch.body) < 2000
     assert len(rows([batch])[0][6]) > c.MAX_TRADER
+
+
+@pytest.mark.parametrize("pair", ["A/B", "\U0001f600" * 1000], ids=["trader", "pair and trader"])
+def test_a_node_accepts_the_batch_of_a_long_text_with_wide_characters(pair: str) -> None:
+    batches = list(divide([place(1, pair, trader="\U0001f600" * 1000)], None, BatchLimits(1)))
+    assert all(holds_commands(batch.body, 1) for batch in batches)
+    assert len(rows(batches)[-1][6]) > c.MAX_TRADER
+
+
+def test_a_line_that_no_node_would_accept_is_named() -> None:
+    name = "\U0001f600" * 256
+    with pytest.raises(InvalidLine, match="line 7: a command can have at most 2048 bytes"):
+        list(divide([place(7, name, trader=name)], None, BatchLimits(1)))

@@ -16,11 +16,13 @@ from typing import Any, NamedTuple
 import msgpack
 
 from orderbook.book import DefinePair, PairSpec
-from orderbook.cli.match.matcher import Line
+from orderbook.book.constants import MAX_COMMAND_BYTES, MAX_TRADER
+from orderbook.cli.match.matcher import InvalidLine, Line
 from orderbook.sessions.envelope import MAX_BODY_BYTES
 
 NO_LINE = 0
 _MAX_TEXT = 1000  # more than any field of the book allows
+_TOO_LONG = "?" * (MAX_TRADER + 1)
 _HEADER_BYTES = 16
 
 
@@ -50,7 +52,7 @@ class Batch(NamedTuple):
 
 
 def divide(lines: Iterable[Line], pairs: Iterable[PairSpec] | None, limits: BatchLimits) -> Iterator[Batch]:
-    """Yield the batches of a file. Raises InvalidLine if ``lines`` does."""
+    """Yield the batches of a file. Raises InvalidLine if ``lines`` does, or if a command is too large."""
     divider = _Divider(limits)
     known: set[str] | None = None if pairs is not None else set()
     for pair in pairs or ():
@@ -78,7 +80,7 @@ class _Divider:
         self._time_ms: int | None = None
 
     def add(self, number: int, time_ms: int | None, row: tuple[Any, ...]) -> Iterator[Batch]:
-        packed = self._packer.pack([_bounded(value) for value in row])
+        packed = self._pack(number, row)
         if self._is_full(len(packed)) or self._is_in_next_slice(time_ms):
             yield from self.end()
         if not self._rows:
@@ -94,6 +96,17 @@ class _Divider:
             self._first = batch.last + 1
             self._begin()
             yield batch
+
+    def _pack(self, number: int, row: tuple[Any, ...]) -> bytes:
+        """Encode a command within the size that a node accepts. A larger one could end the session."""
+        packed: bytes = self._packer.pack([_bounded(value) for value in row])
+        if len(packed) > MAX_COMMAND_BYTES:  # several long texts, or characters of several bytes
+            packed = self._packer.pack(
+                [_TOO_LONG if type(value) is str and len(value) > MAX_TRADER else value for value in row]
+            )
+        if len(packed) > MAX_COMMAND_BYTES:
+            raise InvalidLine(number, f"a command can have at most {MAX_COMMAND_BYTES} bytes")
+        return packed
 
     def _is_full(self, size: int) -> bool:
         return len(self._rows) >= self._limits.commands or self._bytes + size > MAX_BODY_BYTES
