@@ -7,7 +7,7 @@ The order book is one such machine; any ``StateMachine`` can be replicated.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from enum import Enum
 from typing import Any, NamedTuple
@@ -29,7 +29,7 @@ from orderbook.groups.state import Applied
 from orderbook.raft import Configuration, HardState, Member, encode_configuration
 from orderbook.runtime import Conditions, run_on
 from orderbook.sessions.client import SessionClient
-from orderbook.sessions.envelope import MAX_COMMANDS
+from orderbook.sessions.envelope import MAX_BODY_BYTES
 from orderbook.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, Unavailable
 from orderbook.sessions.state import Result
 from orderbook.state_machine import Event, StateMachine
@@ -302,15 +302,14 @@ class Group:
         """Execute commands in order, each exactly once. Return the events of each command.
 
         The commands are sent in batches. If several batches fail, the first error is raised when all have ended. Raises
-        RequestRejected, Unavailable, and OutcomeUnknown after ``timeout`` seconds without an answer.
+        RequestRejected, Unavailable, and OutcomeUnknown after ``timeout`` seconds without an answer. If a command is
+        too large for a log entry, it raises ValueError and executes nothing.
         """
         machine = self._member().state.machine
         if self._session is None:
             self._session = SessionClient(self._runtime, LocalTransport(self._member()))
-        size = min(BATCH_COMMANDS, MAX_COMMANDS)
-        batches = [commands[start : start + size] for start in range(0, len(commands), size)]
-        bodies = [machine.encode(batch) for batch in batches]
-        futures = [self._submit(self._session, len(batch), body) for batch, body in zip(batches, bodies, strict=True)]
+        batches = list(_batches(machine, commands, BATCH_COMMANDS))
+        futures = [self._submit(self._session, count, body) for count, body in batches]
         try:
             async with asyncio.timeout(timeout):
                 answers = await asyncio.gather(*futures, return_exceptions=True)
@@ -437,6 +436,19 @@ class Committed:
             self._timeout,
             f"index {index} to be applied",
         )
+
+
+def _batches(machine: StateMachine, commands: Sequence[Any], most: int) -> Iterator[tuple[int, bytes]]:
+    """Yield the count and the body of batches that have up to ``most`` commands and fit into a log entry."""
+    for start in range(0, len(commands), most):
+        batch = commands[start : start + most]
+        body = machine.encode(batch)
+        if len(body) <= MAX_BODY_BYTES:
+            yield len(batch), body
+        elif len(batch) > 1:
+            yield from _batches(machine, batch, len(batch) // 2)
+        else:
+            raise ValueError(f"a command can have at most {MAX_BODY_BYTES} bytes, not {len(body)}")
 
 
 def by_command(result: Result, count: int) -> list[list[Event]]:
