@@ -93,3 +93,27 @@ def test_accounts_without_waiting_work_are_removed(monkeypatch: pytest.MonkeyPat
         queue.put(str(number), (str(number), 1.0))
         served(queue, 1)
         assert len(queue._accounts) <= 11
+
+
+@pytest.mark.parametrize(("idle", "remembered"), [(1023, True), (1024, False)])
+def test_1024_idle_accounts_are_forgotten_and_those_with_work_remain(idle: int, remembered: bool) -> None:
+    queue = filled(busy=9.0)
+    busy = queue.next()
+    served(queue, 1)
+    for number in range(idle):
+        queue.put(str(number), (str(number), 1.0))
+        served(queue, 1)
+    queue.put("new", ("new", 1.0))
+    served(queue, 1)
+    queue.put("0", ("0", 1.0))
+    assert queue.next().used == (1.0 if remembered else 0.0)
+    queue.put("busy", ("last", 1.0))
+    assert busy.items[-1] == ("last", 1.0)
+
+
+def test_an_account_at_the_limit_of_work_in_progress_is_skipped_and_keeps_its_place() -> None:
+    queue = filled(alice=1.0)
+    queue.next().ahead = 2.0
+    assert [queue.has_account_below(ahead) for ahead in (2.0, 2.1)] == [False, True]
+    queue.put("bob", ("bob", 1.0))
+    assert [queue.take(ahead)[1][0] for ahead in (2.0, 2.1)] == ["bob", "alice"]

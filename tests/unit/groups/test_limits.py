@@ -86,3 +86,37 @@ def test_a_recovery_is_completed_unless_the_snapshot_contains_it(voters, missing
     identity = Identity("a", 9, bytes(16), encode_configuration(configuration([9])))
     snapshot = SnapshotInfo(50, 3, encode_configuration(configuration(voters)), 40, 100)
     assert [entry[:2] for entry in recovered_entries(b"group", identity, HardState(4), [], snapshot)] == missing
+
+
+@pytest.mark.parametrize(
+    ("name", "low", "high"),
+    [
+        ("max_sessions", 1, 10**6),
+        ("max_sessions_of_one", 1, 10**6),
+        ("max_kept_results", 1, 2**16),
+        ("max_kept_bytes", 2**16, 2**33),
+        ("max_kept_bytes_of_all", 0, 2**36),
+        ("min_session_timeout_ms", 100, 3_600_000),
+        ("max_session_timeout_ms", 1000, 86_400_000),
+        ("max_keys", 1, 10**7),
+        ("max_key_bytes", 0, 2**36),
+        ("key_lifetime_ms", 1000, 30 * 86_400_000),
+        ("version_soak_ms", 0, 30 * 86_400_000),
+        ("hold_machine_version", 0, 1),
+        ("max_machine_bytes", 0, 2**40),
+        ("member_memory", 2**26, 2**50),
+    ],
+)
+def test_each_setting_has_the_same_range_in_every_version(name, low, high):
+    for valid, invalid in ((low, low - 1), (high, high + 1)):
+        assert settings.encode_changes({name: valid})
+        with pytest.raises(ValueError, match=name):
+            settings.encode_changes({name: invalid})
+
+
+def test_a_read_ends_once_and_exactly_at_its_deadline():
+    reads, ended = Reads(Mock()), []
+    reads.add(1.0, ended.append)
+    for now, count in ((0.99, 0), (1.0, 1), (2.0, 1)):
+        reads.tick(now)
+        assert (len(ended), len(reads)) == (count, 1 - count)

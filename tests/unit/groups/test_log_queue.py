@@ -160,3 +160,17 @@ def test_a_leader_admits_nothing_while_a_commit_takes_half_of_the_timeout(scene:
     scene.apply(slow)
     scene.queue.tick(5.2)
     assert scene.taken() == ["bob"]
+
+
+def test_a_request_may_wait_for_exactly_half_of_its_timeout(scene: Scene) -> None:
+    waiting = scene.add("alice", began=1.0)
+    assert [scene.queue.tick(now) for now in (6.0, 6.01)] == [[], waiting]
+
+
+@pytest.mark.parametrize(("began", "admitted"), [(0.99, 10), (1.0, 50)])
+def test_a_principal_gets_a_fifth_for_one_second_after_another_one(scene: Scene, began: float, admitted: int) -> None:
+    scene.queue = LogQueue(scene, ReplicaOptions(most_ahead=49.5 * SECONDS), ME)
+    scene.add("alice")
+    scene.add("mallory")
+    scene.add("mallory", 60, began=began)
+    assert scene.taken().count("mallory") == admitted

@@ -51,3 +51,10 @@ def test_keys_and_digests_are_limited_in_bytes():
     assert log.keyed("\u00e9" * 128, 1, digest=bytes(64)).outcome is Outcome.OK
     assert log.keyed("\u00e9" * 128 + "k", 1).outcome is Outcome.MALFORMED
     assert log.keyed("k", 1, digest=bytes(65)).outcome is Outcome.MALFORMED
+
+
+def test_the_hashes_of_the_16_newest_checks_are_kept():
+    state = ReplicatedState(Counter())
+    log = LogWriter(state)
+    indexes = [log.by_admin(EntryType.CONSISTENCY_CHECK).log_index for _ in range(17)]
+    assert list(state.checks) == indexes[1:]

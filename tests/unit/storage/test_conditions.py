@@ -195,3 +195,23 @@ def test_a_snapshot_that_is_finished_late_does_not_displace_newer_ones(disk):
     for index in (8, 9, 7):
         member.snapshot(index)
     assert [info.index for info in member.store.snapshots()] == [8, 9]
+
+
+@pytest.mark.parametrize("seed", range(8))
+def test_released_ballast_does_not_return_after_a_power_cut(seed):
+    disk = FaultyDisk(Random(seed))
+    disk.make_directory(DIRECTORY)
+    ballast = Ballast(disk, DIRECTORY, SMALL)
+    ballast.restore(0)
+    disk.sync_directory(DIRECTORY)
+    ballast.for_segment(Mock(side_effect=[OSError(errno.ENOSPC, "full"), None]))
+    assert disk.crash().list_directory(DIRECTORY) == ["snapshot.ballast"]
+
+
+@pytest.mark.parametrize(("snapshot", "reserved"), [(0, 2048), (8192, 12288)])
+@pytest.mark.parametrize(("missing", "health"), [(0, "ok"), (1, "full")])
+def test_ballast_for_one_and_a_half_snapshots_must_leave_the_watermark_free(snapshot, reserved, missing, health):
+    disk = FaultyDisk(Random(1), capacity=4096 + reserved + 100 - missing)
+    disk.make_directory(DIRECTORY)
+    ballast = Ballast(disk, DIRECTORY, SMALL._replace(watermark_bytes=100))
+    assert ballast.restore(snapshot) == (99 + reserved if missing else 100, health)
