@@ -3,15 +3,19 @@
 import asyncio
 import errno
 import resource
+import socket as sockets
 import ssl
 from socket import IPPROTO_TCP, TCP_NODELAY
 from unittest.mock import AsyncMock, Mock
 
 import pytest
-from aiohttp import WSMsgType
+from aiohttp import WSMsgType, web
+from cryptography import x509
 
 from orderbook.network import http_server, messages
 from orderbook.network.addresses import AddressBook, Source
+from orderbook.network.admission import NameConflict, NameOwnership, Place
+from orderbook.network.certificates import new_authority
 from orderbook.network.connection import Connection, Connector, DialFailed
 from orderbook.network.listener import Listener
 from orderbook.network.messages import ControlKind, Hello, MalformedMessage, Reason
@@ -237,3 +241,49 @@ async def test_32_connections_are_accepted_at_once_and_have_ten_seconds_for_thei
     for seconds, ended in ((9.5, 0), (0.5, 32)):
         listener.runtime.advance(seconds)
         assert client.close.call_count == listener.on_failure.call_count == ended
+
+
+@pytest.mark.skipif(not hasattr(sockets, "TCP_USER_TIMEOUT"), reason="only Linux has this option")
+async def test_a_client_has_30_seconds_to_read(monkeypatch, loop):
+    client = Mock()
+    await listen(monkeypatch, Mock(accept=lambda: (client, ("x", 1))))
+    _, accept, listening = loop.add_reader.call_args.args
+    accept(listening)
+    client.setsockopt.assert_any_call(IPPROTO_TCP, sockets.TCP_USER_TIMEOUT, 30_000)
+
+
+@pytest.mark.parametrize("authenticated", [False, True])
+async def test_an_unauthenticated_client_may_send_1088_kibibytes_for_each_request(monkeypatch, authenticated):
+    accepted, parsed = Mock(), []
+    monkeypatch.setattr(web.RequestHandler, "data_received", lambda _, data: parsed.append(len(data)))
+    connection = http_server._Connection(Mock(), accepted, 30)
+    connection.data_received(bytes(1088 * KIB))
+    if authenticated:
+        connection.authenticate("alice")
+    connection.begin_request()
+    for size in (1088 * KIB, 1):
+        connection.data_received(bytes(size))
+    assert (sum(parsed), accepted.end.called) == (2 * 1088 * KIB + authenticated, not authenticated)
+
+
+def test_a_certificate_begins_five_minutes_early_and_has_a_name_of_up_to_64_characters():
+    issued = x509.load_pem_x509_certificate(new_authority("n" * 65, 1000, 50).certificate.encode())
+    assert (issued.not_valid_before_utc.timestamp(), issued.not_valid_after_utc.timestamp()) == (700, 1050)
+    assert issued.subject.rfc4514_string() == "CN=" + "n" * 64
+
+
+def test_the_64_newest_conflicts_are_reported_for_a_minute():
+    clock = VirtualRuntime()
+    names = NameOwnership(clock, 1.0, Mock(), Mock())
+    conflicts = tuple(NameConflict(f"{number:02}", Place("a:1", ""), Place("b:1", "")) for number in range(65))
+    for conflict in conflicts:
+        names.report(conflict)
+    assert [names.conflicts() for clock.now in (60, 60.1)] == [conflicts[1:], ()]
+
+
+@pytest.mark.parametrize(("last", "shared"), [("x:1", 512), ("x:10", 511)])
+def test_addresses_are_shared_up_to_128_kibibytes(last, shared):
+    book = AddressBook("a")
+    for number, address in enumerate(["x:1"] * 511 + [last]):
+        book.learn(f"{number:0245}", address, Source.STATIC)  # 256 bytes with the address and the framing
+    assert len(book.entries()) == shared

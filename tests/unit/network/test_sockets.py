@@ -11,6 +11,7 @@ def parts(frame: bytes) -> tuple[int, bool, bytes]:
     if size >= 126:
         length = 2 if size == 126 else 8
         size, at = int.from_bytes(frame[2 : 2 + length], "big"), 2 + length
+        assert size >= (126 if length == 2 else 65_536), "browsers reject a length that has a shorter form"
     key = frame[at : at + 4] if masked else bytes(4)
     body = frame[at + 4 * masked :]
     assert len(body) == size

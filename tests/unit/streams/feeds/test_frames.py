@@ -84,3 +84,10 @@ def test_arbitrary_bytes_are_decoded_or_malformed(data):
     except MalformedFeedFrame:
         return
     assert frame is None or frame[0] in list(FeedFrameKind)
+
+
+@pytest.mark.parametrize(("valid", "invalid"), [(0, -1), (2**63 - 1, 2**63)])
+def test_indexes_and_times_have_63_bits(valid, invalid):
+    assert unpack_feed_frame(pack_feed_frame(FeedFrameKind.EVENTS, [[valid, valid, [[0, [1]]]]], False))
+    with pytest.raises(MalformedFeedFrame):
+        unpack_feed_frame(pack_feed_frame(FeedFrameKind.MARK, invalid))

@@ -59,3 +59,10 @@ def test_arbitrary_bytes_are_decoded_or_malformed(data):
     except MalformedTopicFrame:
         return
     assert frame is None or frame[0] in list(TopicFrameKind)
+
+
+@pytest.mark.parametrize("fields", [(2**63, ""), (0, "\u00e9" * 128 + "x")], ids=["number", "name"])
+def test_the_next_larger_values_are_rejected(fields):
+    assert unpack_topic_frame(pack_topic_frame(TopicFrameKind.OFFER, 0, ""))
+    with pytest.raises(MalformedTopicFrame):
+        unpack_topic_frame(pack_topic_frame(TopicFrameKind.OFFER, *fields))
