@@ -276,3 +276,9 @@ def test_the_newest_creation_error_of_a_pod_is_used() -> None:
 def test_the_newest_warning_of_a_claim_is_used() -> None:
     events = [event("the second", "20"), event("the first", "10"), event("waits for a pod", "30", "Normal")]
     assert (last_warning(events), last_warning(events[2:])) == ("the second", "")
+
+
+def test_the_smallest_initial_size_is_one() -> None:
+    assert parse_identity(identity(key=b"k", initial_size=b"1")).initial_size == 1
+    with pytest.raises(InvalidObject, match="below 1"):
+        parse_identity(identity(key=b"k", initial_size=b"0"))
