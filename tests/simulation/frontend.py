@@ -39,7 +39,10 @@ def role_of(client: str) -> Role:
 class Frontend:
     """Serves the requests of simulated clients on a node."""
 
-    def __init__(self, runtime: Runtime, channel: FaultyChannel, group: Callable[[], Group | None]) -> None:
+    def __init__(
+        self, runtime: Runtime, channel: FaultyChannel, group: Callable[[], Group | None], is_busy: Callable[[], bool]
+    ) -> None:
+        self._is_busy = is_busy
         self._runtime = runtime
         self._channel = channel
         self._group = group
@@ -50,7 +53,7 @@ class Frontend:
 
     def _gather(self, client: str, frame: bytes) -> None:
         if not self._unread:
-            self._runtime.call_later(self._read_every, self._read_all)
+            self._runtime.call_later(self._read_every if self._is_busy() else 0.0, self._read_all)
         self._unread.append((client, frame))
 
     def _read_all(self) -> None:

@@ -77,6 +77,7 @@ class Node:
         self.damaged: int | None = None  # ``starts`` when the disk was damaged, until a later start succeeds
         self.trap: Callable[[Replica], bool] | None = None  # power is lost soon after this returns True
         self.disk = FaultyDisk(Random(f"{seed} disk {name}"))
+        self.is_busy = True  # it may read requests late, until the faults are removed
         self.copy: Copy | None = None
         self._random = Random(f"{seed} node {name}")
         self.environment = environment
@@ -126,7 +127,7 @@ class Node:
             channel = environment.peers.attach(self.name, runtime)
         else:
             channel = environment.sockets.attach(self.member_name, runtime).channel(GROUP, KEY)
-        Frontend(runtime, environment.clients.attach(self.name, runtime), lambda: self.group)
+        Frontend(runtime, environment.clients.attach(self.name, runtime), lambda: self.group, lambda: self.is_busy)
         setup = GroupSetup(
             runtime,
             self.disk,

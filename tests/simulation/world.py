@@ -354,6 +354,7 @@ class World:
             client.stop()
         for number, node in enumerate(self.nodes.values()):
             node.trap = None
+            node.is_busy = False
             disk = node.disk
             disk.clear()
             disk.crash_at = disk.fail_at = disk.fail_sync_at = None
@@ -365,7 +366,7 @@ class World:
             elif node.restart_at is None and number < self.shape.initial_size and not self.recovery.in_progress:
                 node.restart_at = self.scheduler.now
 
-    # --- final checks ---------- --------------------------------------------------------------------------------------
+    # --- final checks -------------------------------------------------------------------------------------------------
 
     def _is_healthy(self) -> bool:
         return self._healthy
