@@ -120,7 +120,7 @@ kind: image
 
 ## Regenerate both lock files from pyproject.toml (needs uv).
 lock:
-	uv pip compile pyproject.toml $(LOCK_OPTIONS) --extra operator --extra tracing --extra dev -o requirements-dev.lock
+	uv pip compile pyproject.toml $(LOCK_OPTIONS) --extra operator --extra tracing --extra parquet --extra dev -o requirements-dev.lock
 	uv pip compile pyproject.toml $(LOCK_OPTIONS) --extra operator --extra tracing -c requirements-dev.lock -o requirements.lock
 
 print-local-cluster:
