@@ -4,6 +4,7 @@ group              the API: execute, query, wait       administration    status,
 membership         a data directory and its member     bootstrap         how a group starts, and how nodes find one
 log_verification   outdated disks                      recovery          continuing after a lost majority
 identity           group id and incarnation            options           options of one member
+source             a start from another group's state  archive_state     what is replicated about archives
 
 replica            the event loop of a member          leadership        what only the leader does
 frames             messages between members            ticker            ticks, failure detector, apply lag

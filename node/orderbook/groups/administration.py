@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
+from orderbook.groups.archive_state import Origin, Promotion
 from orderbook.groups.group import Group
 from orderbook.groups.replica import Phase, Replica
 from orderbook.raft import Configuration, Member, NotLeader, RaftRole, RawNode
@@ -19,6 +20,7 @@ from orderbook.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknow
 from orderbook.storage import Health
 
 UNASSIGNED = "unassigned"  # the phase of a node without a group
+STANDBY = "standby"  # the phase of a node that follows the archive of another group
 
 
 class NotLeading(GroupError):
@@ -43,6 +45,10 @@ class NotTransferred(GroupError):
 
 class SnapshotFailed(GroupError):
     """The snapshot could not be written. The log was not changed."""
+
+
+class NotStandby(GroupError):
+    """The group can't be promoted, because it didn't start as a standby."""
 
 
 class MemberStatus(NamedTuple):
@@ -105,20 +111,7 @@ def status(group: Group) -> GroupStatus:
     unassigned_nodes = tuple(sorted(group.unassigned_nodes.values()))
     machine = group.machine
     if replica is None:
-        return GroupStatus(
-            name=identity.name,
-            id=identity.member_id,
-            phase=UNASSIGNED,
-            waits_for=group.waits_for,
-            online=False,
-            incarnation=identity.incarnation,
-            group_id=group.setup.group_id,
-            unassigned_nodes=unassigned_nodes,
-            signature=machine.signature,
-            version=machine.version,
-            version_supported=machine.version,
-            disk=group.disk,
-        )
+        return _status_without_group(group, unassigned_nodes)
     node, state = replica.node, replica.state
     return GroupStatus(
         name=identity.name,
@@ -151,6 +144,49 @@ def status(group: Group) -> GroupStatus:
         joint=bool(node.configuration.outgoing),
         members=_members(node),
     )
+
+
+def _status_without_group(group: Group, unassigned_nodes: tuple[Member, ...]) -> GroupStatus:
+    identity, machine, state = group.identity, group.machine, group.standby_state
+    found = GroupStatus(
+        name=identity.name,
+        id=identity.member_id,
+        phase=UNASSIGNED,
+        waits_for=group.waits_for,
+        online=False,
+        incarnation=identity.incarnation,
+        group_id=group.setup.group_id,
+        unassigned_nodes=unassigned_nodes,
+        signature=machine.signature,
+        version=machine.version,
+        version_supported=machine.version,
+        disk=group.disk,
+    )
+    if state is None:
+        return found
+    return found._replace(phase=STANDBY, applied=state.index, state_hash=state.state_hash, log_time_ms=state.now_ms)
+
+
+async def promote(group: Group, principal: str, source_index: int = 0, timeout: float = 10.0) -> Origin:
+    """Promote a standby, and return its origin when this node is a member of the new group.
+
+    Works on any node. ``source_index`` is the last known index of the followed group. Raises NotStandby,
+    NotBootstrapped and OutcomeUnknown.
+    """
+    source = group.setup.source
+    if source is not None and group.standby_state is not None:
+        source.promote(Promotion(principal, group.setup.runtime.wall_ms(), source_index))
+    elif group.replica is None:
+        raise NotBootstrapped(group.waits_for)
+
+    def has_state() -> bool:
+        return group.replica is not None and group.replica.state.index > 0
+
+    await _until(group, has_state, timeout, "all nodes of the standby to start the group")
+    origin = _serving(group).state.archive.origin
+    if origin is None or origin.promotion is None:
+        raise NotStandby("this group did not start as a standby")
+    return origin
 
 
 async def change_members(

@@ -20,6 +20,10 @@ the first group have lost their directories before the second list can be comple
 Two groups can start if there are more than ``initial_size`` empty nodes and a partition separates them. Therefore a
 node that was given the incarnation of its group never starts one. It also announces an empty list, so that no other
 node starts a group with it.
+
+A node with a ``Source`` announces an empty list, too, until it has a state and the origin of this state. Nodes may have
+read a growing archive at different times. Only those with the newest origin start the group, and the others join it.
+The origin is a part of the incarnation, so members of one incarnation never start with different states.
 """
 
 from __future__ import annotations
@@ -27,9 +31,11 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
+from orderbook.groups.archive_state import Origin, decode_record, encode_record
 from orderbook.groups.frames import NO_INCARNATION, Frame, FrameKind, pack_frame
 from orderbook.groups.identity import MAX_MEMBER_ID, first_incarnation
 from orderbook.groups.log_verification import KnownLog, known_log_from_wire, known_logs_from_wire
+from orderbook.groups.source import Source
 from orderbook.network.channel import Channel
 from orderbook.packing import shown
 from orderbook.raft import Member
@@ -50,6 +56,7 @@ class View(NamedTuple):
     sees: tuple[Member, ...]
     known_log: KnownLog | None = None  # the receiver's log, as far as the sender knows it
     logs_by_id: tuple[tuple[int, KnownLog], ...] = ()  # the same without a question, for each id of the receiver's name
+    origin: Origin | None = None  # of the state with which the sender would start a group
 
     def to_wire(self) -> list[Any]:
         return [
@@ -61,6 +68,7 @@ class View(NamedTuple):
             [list(member) for member in self.sees],
             list(self.known_log) if self.known_log is not None else None,
             [[id, *known] for id, known in self.logs_by_id],
+            *([encode_record(self.origin)] if self.origin is not None else []),
         ]
 
 
@@ -94,7 +102,9 @@ def view_from_wire(fields: list[Any]) -> View:
         raise ValueError("incarnation must have 16 bytes or none")
     own = _member([name, id])
     logs = known_logs_from_wire(fields[7]) if len(fields) > 7 else ()  # older versions send seven fields
-    return View(own, initial_size, incarnation, _members(first), _members(sees), known_log_from_wire(known_log), logs)
+    origin = decode_record(fields[8], Origin) if len(fields) > 8 and type(fields[8]) is bytes else None
+    known = known_log_from_wire(known_log)
+    return View(own, initial_size, incarnation, _members(first), _members(sees), known, logs, origin)
 
 
 def _members(rows: Any) -> tuple[Member, ...]:
@@ -130,10 +140,16 @@ def decide(group: bytes, own: View, others: Mapping[str, View], given: bytes = b
         return Wait(f"waiting for exactly {own.initial_size} members to start a group; found {len(seen)} ({names})")
     if len({member.name for member in seen}) != len(seen):
         return Wait(f"two members have the same name ({names})")
+    unlike = sorted(name for name, view in others.items() if (view.origin is None) != (own.origin is None))
+    if unlike:
+        return Wait(f"waiting for {', '.join(unlike)}: all nodes or none must have restored a state from an archive")
     differing = sorted(name for name, view in others.items() if view.sees != seen)
     if differing:
         return Wait(f"waiting until {', '.join(differing)} find the same members ({names})")
-    return Begin(first_incarnation(group, seen), seen)
+    origins = [view.origin for view in (own, *others.values()) if view.origin is not None]
+    if own.origin != max(origins, key=lambda origin: (origin.index, encode_record(origin)), default=None):
+        return Wait("waiting for the node with the newest restored state to start the group")
+    return Begin(first_incarnation(group, seen, own.origin), seen)
 
 
 class BootstrapProtocol:
@@ -153,20 +169,37 @@ class BootstrapProtocol:
         given: bytes,
         announce_every: float,
         joined: Callable[[bytes, tuple[Member, ...]], None],
+        source: Source | None = None,
     ) -> None:
-        self.waits_for = "waiting for other members"
+        self._source = source
         self._runtime = runtime
         self._channel = channel
         self._group = group
         self._given = given
         self._announce_every = announce_every
         self._joined = joined
-        self._own = View(member, initial_size, NO_INCARNATION, (), () if given else (member,))
+        self._own = View(member, initial_size, NO_INCARNATION, (), () if given or source else (member,))
         self._views: dict[str, View] = {}
-        self._decision: Begin | Join | Wait = Wait(self.waits_for)
+        self._decision: Begin | Join | Wait = Wait("waiting for other members")
         self._timer: Timer | None = None
 
+    @property
+    def source(self) -> Source | None:
+        """The source of the first state, until this node has found a group."""
+        return self._source if isinstance(self._decision, Wait) else None
+
+    @property
+    def waits_for(self) -> str:
+        """What prevents this node from taking part, as a sentence for users."""
+        if isinstance(self._decision, Join):
+            return f"waiting to be added to the group of incarnation {self._decision.incarnation.hex()}"
+        if isinstance(self._decision, Begin):
+            return "the group is being opened"
+        return self._source.waits_for if self._source and self._source.origin is None else self._decision.reason
+
     def start(self) -> None:
+        if self._source is not None:
+            self._source.start(self._update)
         self._timer = self._runtime.call_later(self._announce_every, self._announce_again)
         self._update()
 
@@ -182,6 +215,8 @@ class BootstrapProtocol:
             if view.member.name != peer:
                 raise ValueError(f"{peer} announces itself as {view.member.name!r}")
             self._views[peer] = view
+            if self._source is not None and view.origin is not None and view.origin.promotion is not None:
+                self._source.promote(view.origin.promotion)
             self._update()
         elif (
             isinstance(self._decision, Join)
@@ -191,7 +226,9 @@ class BootstrapProtocol:
             self._finish(frame.incarnation, ())
 
     def on_connected(self, peer: str) -> None:
-        self._announce(peer)
+        # With this outdated view, a peer that has restarted and restored a newer state could start a second group.
+        if self._source is None or self._timer is not None:
+            self._announce(peer)
 
     def on_disconnected(self, peer: str) -> None:
         self._views.pop(peer, None)
@@ -212,17 +249,21 @@ class BootstrapProtocol:
         if self._timer is None:
             return
         seen = tuple(sorted([self._own.member, *(view.member for view in self._views.values())]))
-        if seen != self._own.sees and not self._given:
-            self._own = self._own._replace(sees=seen)
+        origin = self._source.origin if self._source is not None else None
+        has_state = self._source is None or origin is not None
+        if seen != self._own.sees and not self._given and has_state:
+            self._own = self._own._replace(sees=seen, origin=origin)
             self._announce_to_all()
-        self._decision = decide(self._group, self._own, self._views, self._given)
+        decision = decide(self._group, self._own, self._views, self._given)
+        if isinstance(decision, Begin) and self._source is not None:
+            if any(view.incarnation for view in self._views.values()):
+                decision = Join(decision.incarnation)  # that group has started with an empty state
+            elif not has_state:
+                decision = Wait(self._source.waits_for)
+        self._decision = decision
         if isinstance(self._decision, Begin):
             self._announce_to_all()
             self._finish(self._decision.incarnation, self._decision.voters)
-        elif isinstance(self._decision, Join):
-            self.waits_for = f"waiting to be added to the group of incarnation {self._decision.incarnation.hex()}"
-        else:
-            self.waits_for = self._decision.reason
 
     def _finish(self, incarnation: bytes, voters: tuple[Member, ...]) -> None:
         if self._timer is not None:

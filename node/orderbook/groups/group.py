@@ -25,7 +25,8 @@ from orderbook.groups.recovery import (
     recovered_identity,
 )
 from orderbook.groups.replica import Phase, Replica
-from orderbook.groups.state import Applied
+from orderbook.groups.source import Source
+from orderbook.groups.state import Applied, ReplicatedState
 from orderbook.raft import Configuration, HardState, Member, encode_configuration
 from orderbook.runtime import Conditions, run_on
 from orderbook.sessions.client import SessionClient
@@ -33,7 +34,7 @@ from orderbook.sessions.envelope import MAX_BODY_BYTES
 from orderbook.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, Unavailable
 from orderbook.sessions.state import Result
 from orderbook.state_machine import Event, StateMachine
-from orderbook.storage import Health, Identity, StorageStatistics, add_ancestor, ancestors, set_aside
+from orderbook.storage import Health, Identity, StorageStatistics, Store, add_ancestor, ancestors, set_aside
 from orderbook.tracing import Tracer
 
 __all__ = ["Committed", "Consistency", "Group", "GroupSetup", "QueryResult", "When", "by_command"]
@@ -125,7 +126,7 @@ class Group:
         if membership is None or self._reentering:
             raise NotBootstrapped("the group is being opened")
         node, identity = replica.node, membership.identity
-        if is_repeated(identity, await self._ancestors(), survivor, last_term, last_index):
+        if is_repeated(identity, await self.ancestors(), survivor, last_term, last_index):
             return identity.incarnation
         own, end = Member(identity.name, identity.member_id), (node.last_term, node.last_index)
         check_request(own, survivor, end, (last_term, last_index), bool(node.leader))
@@ -158,7 +159,7 @@ class Group:
         except Unavailable as error:  # the group was closed meanwhile
             raise OutcomeUnknown("the member stopped while it wrote its new identity") from error
 
-    async def _ancestors(self) -> tuple[bytes, ...]:
+    async def ancestors(self) -> tuple[bytes, ...]:
         """Return the earlier incarnations of the data directory."""
         worker = self._runtime.worker("ancestors")
         try:
@@ -269,9 +270,31 @@ class Group:
         return self._present_membership().store.statistics
 
     @property
+    def store(self) -> Store:
+        return self._present_membership().store
+
+    @property
+    def source(self) -> Source | None:
+        """The source of the first state, while this node restores an archive or is a standby."""
+        return self._membership.source if self._membership is not None else None
+
+    @property
+    def standby_state(self) -> ReplicatedState | None:
+        """The state of the followed group, while this node is a standby that answers queries."""
+        source = self.source
+        return source.state if source is not None and source.is_standby else None
+
+    @property
+    def state(self) -> ReplicatedState | None:
+        """The state that queries read: that of the member or of the standby."""
+        replica = self.replica
+        return replica.state if replica is not None else self.standby_state
+
+    @property
     def machine(self) -> StateMachine:
         """The present state machine. It is another object after a snapshot was installed."""
-        return self.replica.state.machine if self.replica is not None else self.setup.machine
+        state = self.state
+        return state.machine if state is not None else self.setup.machine
 
     @property
     def tracer(self) -> Tracer | None:
@@ -287,9 +310,13 @@ class Group:
             raise NotBootstrapped("the group is being opened")
         return self._membership
 
+    def why_no_member(self) -> GroupError:
+        """Return the error for a request that needs a member, while ``replica`` is None."""
+        return NotBootstrapped(self.waits_for) if self.standby_state is None else Unavailable("standby")
+
     def _member(self) -> Replica:
         if self.replica is None:
-            raise NotBootstrapped(self.waits_for)
+            raise self.why_no_member()
         return self.replica
 
     # --- commands and queries -----------------------------------------------------------------------------------------
@@ -344,7 +371,11 @@ class Group:
         A strong query asks the leader for its commit index first. A weak query returns at once, or when this member has
         applied ``min_index``. Pass the index of your own write to read it. Raises Unavailable after ``timeout``
         seconds, and ValueError if the state machine doesn't know the query.
+
+        A standby answers every query like a weak one, but doesn't wait for ``min_index``.
         """
+        if self.setup.source is not None and (state := self.standby_state) is not None and state.index >= min_index:
+            return QueryResult(state.machine.query(query), state.index)
         replica = self._member()
         if consistency is Consistency.STRONG:
             await self._strong_read(replica, timeout)

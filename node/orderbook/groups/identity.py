@@ -8,6 +8,7 @@ from hmac import digest
 
 import msgpack
 
+from orderbook.groups.archive_state import Origin, encode_record
 from orderbook.raft.types import Member
 
 MAX_MEMBER_ID = (1 << 63) - 1
@@ -18,8 +19,10 @@ def group_id(key: bytes, signature: str) -> bytes:
     return digest(key, b"orderbook group " + signature.encode(), "sha256")[:16]
 
 
-def first_incarnation(group: bytes, members: Sequence[Member]) -> bytes:
-    """Return the 16 bytes that identify a new group with exactly these first members."""
+def first_incarnation(group: bytes, members: Sequence[Member], origin: Origin | None = None) -> bytes:
+    """Return the 16 bytes that identify a new group with exactly these first members, and this origin."""
+    if origin is not None:
+        group += encode_record(origin)
     return blake2b(
         msgpack.packb([group, [list(member) for member in sorted(members)]]), digest_size=16, person=b"incarnation"
     ).digest()

@@ -16,7 +16,7 @@ import msgpack
 
 from orderbook.groups.options import ReplicaOptions
 from orderbook.groups.settings import encode_changes
-from orderbook.groups.state import Applied, CheckResult, ReplicatedState
+from orderbook.groups.state import MAX_RECOVERY_NUMBER, Applied, CheckResult, ReplicatedState
 from orderbook.raft import (
     Entry,
     JointQuorum,
@@ -72,7 +72,7 @@ class Leadership:
         self._soft_state = node.soft_state
         self._store = store
         self._state = state
-        self._housekeeping = Housekeeping(state(), options.check_every)
+        self._housekeeping = Housekeeping(state(), options.check_every, node.id)
         self._next_disk_check = 0.0
         self._next_transfer = 0.0
         self._transfer_interval = DISK_CHECK_SECONDS
@@ -185,7 +185,7 @@ class Leadership:
 
     def restored(self) -> None:
         """Continue with a state that was restored from a snapshot."""
-        self._housekeeping = Housekeeping(self._state(), self._options.check_every)
+        self._housekeeping = Housekeeping(self._state(), self._options.check_every, self._node.id)
 
     def _propose_housekeeping(self) -> None:
         node, state, now = self._node, self._state(), self._runtime.monotonic()
@@ -214,7 +214,8 @@ class Housekeeping:
     the state machine, and the memory of the smallest member. An entry that was lost is proposed again.
     """
 
-    def __init__(self, state: ReplicatedState, check_every: int) -> None:
+    def __init__(self, state: ReplicatedState, check_every: int, member_id: int = 0) -> None:
+        self._recovery_number = member_id % MAX_RECOVERY_NUMBER + 1  # random, so two restores share no session ids
         self._state = state
         self._check_every = check_every
         self.term = 0  # the term for which entries are selected
@@ -252,6 +253,8 @@ class Housekeeping:
         entries: list[Request] = []
         if not self.initial_done:
             self.initial_done = True
+            if state.has_foreign_sessions:
+                entries.append(Request(EntryType.RESTORED, msgpack.packb(self._recovery_number)))
             initial = state.machine.initial_commands()
             entries += [Request(EntryType.PLAIN_COMMANDS, body, 1) for body in initial]
         starts_log_time = stamp_ms > 0 and not state.has_begun

@@ -19,6 +19,7 @@ from orderbook.groups.options import ReplicaOptions
 from orderbook.groups.recovery import recovered_entries
 from orderbook.groups.replica import Phase, Replica
 from orderbook.groups.snapshots import ContradictoryData, meta_of, restored_state
+from orderbook.groups.source import Source, adopt_first_snapshot, write_first_snapshot
 from orderbook.groups.state import ReplicatedState
 from orderbook.network.channel import Channel
 from orderbook.packing import check_decoder
@@ -35,7 +36,16 @@ from orderbook.raft import (
 from orderbook.runtime import Runtime, Timer, Worker, run_on
 from orderbook.sessions.errors import MalformedPeer
 from orderbook.state_machine import StateMachine
-from orderbook.storage import FileSystem, Identity, Recovered, Store, StoreOptions, ancestors, previous_incarnation
+from orderbook.storage import (
+    FileSystem,
+    Identity,
+    Recovered,
+    SnapshotInfo,
+    Store,
+    StoreOptions,
+    ancestors,
+    previous_incarnation,
+)
 from orderbook.tracing import Tracer
 
 # Constants for code that runs for each frame, because enum lookups are slow.
@@ -56,6 +66,7 @@ class GroupSetup(NamedTuple):
     store_options: StoreOptions
     on_failure: Callable[[BaseException], None]
     tracer: Tracer | None = None
+    source: Source | None = None  # of the first state; not used by a node that knows the incarnation of its group
 
 
 class Membership:
@@ -119,7 +130,7 @@ class Membership:
         if await membership._is_superseded():
             membership.superseded_by = setup.options.incarnation
             membership._ask_for_incarnations()
-        elif identity.incarnation:
+        elif identity.incarnation or recovered.snapshot is not None:
             await membership._start(recovered)
         else:
             left = await run_on(worker, lambda: previous_incarnation(setup.filesystem, setup.directory))
@@ -144,6 +155,10 @@ class Membership:
             )
         return self._bootstrap.waits_for if self._bootstrap is not None else "the group is being opened"
 
+    @property
+    def source(self) -> Source | None:
+        return self._bootstrap.source if self._bootstrap is not None else None
+
     async def close(self) -> None:
         """Stop sending and answering. The directory can be opened again when this returns."""
         if self._closed:
@@ -151,6 +166,8 @@ class Membership:
         self._closed = True
         if self._bootstrap is not None:
             self._bootstrap.stop()
+        if self._setup.source is not None:
+            self._setup.source.stop()
         if self._verification is not None:
             self._verification.stop()
         if self._announcing is not None:
@@ -178,11 +195,28 @@ class Membership:
             given,
             options.announce_every,
             self._found_group,
+            None if given else self._setup.source,
         )
         self._bootstrap.start()
 
     def _found_group(self, incarnation: bytes, voters: tuple[Member, ...]) -> None:
-        self._runtime.spawn(self._begin(incarnation, voters), "enter the group")
+        source = self._setup.source
+        if voters and source is not None and source.state is not None and source.origin is not None:
+            source.state.start_from(source.origin)
+            self._runtime.spawn(self._begin_with(source.state, voters), "start the group with a restored state")
+        else:
+            self._runtime.spawn(self._begin(incarnation, voters), "enter the group")
+        if source is not None:
+            source.stop()
+
+    async def _begin_with(self, state: ReplicatedState, voters: tuple[Member, ...]) -> None:
+        configuration = encode_configuration(Configuration(voters))
+        snapshot = await run_on(self._worker, lambda: write_first_snapshot(self.store, state, configuration))
+        if self._closed:
+            return
+        await self._start(Recovered(self.identity, (0, 0, 0), snapshot, [], None), state)
+        for peer in self._setup.channel.peers():
+            self._on_connected(peer)
 
     async def _begin(self, incarnation: bytes, voters: tuple[Member, ...]) -> None:
         configuration = encode_configuration(Configuration(voters))
@@ -195,16 +229,22 @@ class Membership:
         for peer in self._setup.channel.peers():
             self._on_connected(peer)
 
-    async def _start(self, recovered: Recovered) -> None:
-        machine = self._setup.machine
-        configuration, configuration_index = decode_configuration(self.identity.configuration), 0
-        snapshot = recovered.snapshot
+    async def _state_of(self, snapshot: SnapshotInfo | None, state: ReplicatedState | None) -> ReplicatedState:
+        """Read the snapshot unless its ``state`` is given. If it is the first one of a restore, complete the start."""
+        setup = self._setup
         if snapshot is None:
-            state = ReplicatedState(machine.fresh())
-        else:
-            state = await restored_state(self._worker, self.store, snapshot, machine)
-            configuration = decode_configuration(snapshot.configuration)
-            configuration_index = snapshot.configuration_index
+            return ReplicatedState(setup.machine.fresh())
+        state = state or await restored_state(self._worker, self.store, snapshot, setup.machine)
+        if not self.identity.incarnation:
+            own = self.identity._replace(configuration=encode_configuration(Configuration(())))
+            self.identity = await adopt_first_snapshot(self.store, setup.group_id, own, snapshot, state.archive.origin)
+        return state
+
+    async def _start(self, recovered: Recovered, state: ReplicatedState | None = None) -> None:
+        snapshot = recovered.snapshot
+        state = await self._state_of(snapshot, state)
+        configuration = decode_configuration((snapshot or self.identity).configuration)
+        configuration_index = snapshot.configuration_index if snapshot is not None else 0
         entries = [Entry(*entry) for entry in recovered.entries]
         hard_state = HardState(*recovered.hard_state)
         missing = recovered_entries(self._setup.group_id, self.identity, hard_state, entries, snapshot)

@@ -21,6 +21,8 @@ class ReplicaOptions(NamedTuple):
     snapshot_chunk_bytes: int = 256 << 10  # in one frame to another member; must be below the limit of the network
     tail_entries: int = 5_000  # entries before a snapshot that are kept for slow followers
     tail_bytes: int = 64 << 20  # and their size; the lower limit applies
+    unarchived_entries: int = 0  # entries after the position of the archive that are kept; 0 without an archive
+    unarchived_bytes: int = 0  # and their size; the lower limit applies
     check_every: int = 1_000  # entries between two consistency checks
     mark_every: float = 10.0  # interval at which a member logs how far its log reaches, if there are new entries
     clock_lead_ms: int = 500  # maximum distance of log time from the median of the voters' clocks

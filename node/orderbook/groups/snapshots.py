@@ -2,7 +2,8 @@
 
 A forked child writes a point-in-time copy of the state while the member keeps running. When the snapshot is durable,
 the log before it is removed, except for a tail for slow followers. After a snapshot transfer, the entries that follow
-the snapshot are kept until the receiver has caught up, but for at most two newer snapshots.
+the snapshot are kept until the receiver has caught up, but for at most two newer snapshots. Entries that are not
+archived yet are kept as well, up to a limit.
 
 To install a snapshot, the member reads the file on a worker thread. Then it builds the new state in slices, so that it
 can answer heartbeats meanwhile.
@@ -201,16 +202,21 @@ class Snapshots:
 
     def _compact_log(self, info: SnapshotInfo) -> None:
         node, options = self._owner.node, self._owner.options
-        tail = max(info.index - options.tail_entries, self._tail(info.index))
+        tail = self._tail(info.index, options.tail_entries, options.tail_bytes)
+        if options.unarchived_bytes:
+            archived = self._owner.state.archive.position.index - 1  # a restart drops the first entry of the log
+            tail = min(
+                tail, max(archived, self._tail(info.index, options.unarchived_entries, options.unarchived_bytes))
+            )
         keep_from = max(min(tail, self._needed_from(info.index)), 0)
         if keep_from >= node.first_index and not self._sender.is_sending():  # the receiver needs the log after it
             node.compact(keep_from, meta_of(info))
             self._store.compact(keep_from)
 
-    def _tail(self, newest: int) -> int:
-        """Return where the last ``tail_bytes`` of the log start."""
+    def _tail(self, newest: int, entries: int, size: int) -> int:
+        """Return the index after which at most ``entries`` entries of ``size`` bytes lead up to ``newest``."""
         node = self._owner.node
-        return node.tail(newest, self._owner.options.tail_bytes) if newest >= node.first_index else newest
+        return max(newest - entries, node.tail(newest, size)) if newest >= node.first_index else newest
 
     def _needed_from(self, newest: int) -> int:
         """Return the oldest snapshot after which a member still needs the log, or ``newest``."""

@@ -22,6 +22,7 @@ from typing import Any, NamedTuple
 import msgpack
 from msgspec import Struct
 
+from orderbook.groups.archive_state import NO_ARCHIVE, ArchiveState, Cut, Origin, Position, decode_record, encode_record
 from orderbook.groups.settings import Settings, changed, restored, shares
 from orderbook.packing import PackedEvents, shown, unpack
 from orderbook.roles import Role
@@ -82,6 +83,7 @@ class ReplicatedState:
         self.marks: dict[int, int] = {}  # member id -> index that its log has reached, see ``log_verification``
         self._last_skipped = self._before_skipped = 0  # see ``last_change_index``
         self.recovery_number = 0  # identifies the last recovery from a lost majority; 0 if there was none
+        self.archive = NO_ARCHIVE
         self.is_within_entry = False  # between ``begin`` and ``end``
         self._context = ApplyContext()
         self._entry = Applied(0, 0)
@@ -102,7 +104,8 @@ class ReplicatedState:
         return (self._contents_hash() + rest) & HASH_MASK
 
     def _contents_hash(self) -> int:
-        return (self.machine.state_hash + self.sessions.hash + self.keys.hash) & HASH_MASK
+        archive = 0 if self.archive is NO_ARCHIVE else mix(encode_record(self.archive))
+        return (self.machine.state_hash + self.sessions.hash + self.keys.hash + archive) & HASH_MASK
 
     @property
     def has_begun(self) -> bool:
@@ -111,7 +114,7 @@ class ReplicatedState:
 
     @property
     def last_change_index(self) -> int:
-        """The index of the last entry that is not a mark, a consistency check or the result of a check."""
+        """The index of the last entry that is not a mark, a consistency check, its result, or about the archive."""
         return self._before_skipped if self._last_skipped == self.index else self.index
 
     def _skip_as_change(self) -> None:
@@ -133,6 +136,18 @@ class ReplicatedState:
     def skip(self, index: int) -> None:
         """Advance over an entry of Raft itself: a no-op or a configuration."""
         self.index = index
+
+    def start_from(self, origin: Origin) -> None:
+        """Turn the state of another group into the first state of a new one. This change uses up one index."""
+        self.index += 1
+        self.archive = ArchiveState(origin=origin)
+        self.marks = {}
+        self.recovery_number = 0
+
+    @property
+    def has_foreign_sessions(self) -> bool:
+        """Whether sessions and keys are still those of the group from whose archive this one started."""
+        return self.archive.origin is not None and not self.recovery_number
 
     # --- the steps of an entry ----------------------------------------------------------------------------------------
 
@@ -331,6 +346,23 @@ class ReplicatedState:
         self.keys = IdempotencyKeys()
         return self._result()
 
+    def _restored(self, request: Request) -> Result:
+        return self._recovery(request) if self.has_foreign_sessions else self._result()
+
+    def _archive_progress(self, request: Request) -> Result:
+        self._skip_as_change()
+        try:
+            if request.type is EntryType.ARCHIVE_CUT:
+                archive = self.archive.with_cut(decode_record(request.body, Cut))
+            else:
+                archive = self.archive.with_position(decode_record(request.body, Position))
+        except ValueError:
+            return self._result(Outcome.MALFORMED)
+        if archive.last_cut >= self._context.index:
+            return self._result(Outcome.MALFORMED)
+        self.archive = archive
+        return self._result()
+
     def _set_log_time_back(self, request: Request) -> Result:
         """Set log time back. The result's ``detail`` is the correction in milliseconds, or 0 if none was needed."""
         if not self._stamp:
@@ -344,7 +376,7 @@ class ReplicatedState:
         """Yield the state in chunks of bounded size.
 
         The first byte is the type: ``g`` clocks and settings, ``s`` sessions, ``r`` kept results, ``k`` idempotency
-        keys, ``m`` the state machine.
+        keys, ``a`` the archive, ``m`` the state machine.
         """
         front = [SNAPSHOT_FORMAT, self.machine.signature, self.index, self.now_ms, self.elapsed_ms]
         yield b"g" + msgpack.packb(
@@ -360,6 +392,8 @@ class ReplicatedState:
         yield from _in_chunks(b"s", self.sessions.dump())
         yield from _in_chunks(b"r", self.sessions.dump_kept())
         yield from _in_chunks(b"k", self.keys.dump())
+        if self.archive is not NO_ARCHIVE:
+            yield b"a" + encode_record(self.archive)
         for chunk in self.machine.snapshot():
             yield b"m" + chunk
 
@@ -378,6 +412,7 @@ class ReplicatedState:
         written_hash = self._restore_front(next(stream, b""))
         self.sessions = Sessions()
         self.keys = IdempotencyKeys()
+        self.archive = NO_ARCHIVE
         pending: bytes | None = None
         for chunk in stream:
             if chunk[:1] == b"s":
@@ -386,6 +421,8 @@ class ReplicatedState:
                 self.sessions.load_kept(unpack(chunk[1:]))
             elif chunk[:1] == b"k":
                 self.keys.load(unpack(chunk[1:]))
+            elif chunk[:1] == b"a":
+                self.archive = decode_record(chunk[1:], ArchiveState)
             else:
                 pending = chunk
                 break
@@ -465,6 +502,9 @@ _FOR_ADMINS = {
     EntryType.SET_MACHINE_VERSION,
     EntryType.RECOVERY,
     EntryType.SET_LOG_TIME_BACK,
+    EntryType.ARCHIVE_CUT,
+    EntryType.ARCHIVED,
+    EntryType.RESTORED,
 }
 _HANDLERS: dict[int, Callable[[ReplicatedState, Request], Result]] = {
     EntryType.COMMANDS: ReplicatedState._commands,
@@ -481,4 +521,7 @@ _HANDLERS: dict[int, Callable[[ReplicatedState, Request], Result]] = {
     EntryType.RECOVERY: ReplicatedState._recovery,
     EntryType.SET_LOG_TIME_BACK: ReplicatedState._set_log_time_back,
     EntryType.MARK: ReplicatedState._mark,
+    EntryType.ARCHIVE_CUT: ReplicatedState._archive_progress,
+    EntryType.ARCHIVED: ReplicatedState._archive_progress,
+    EntryType.RESTORED: ReplicatedState._restored,
 }

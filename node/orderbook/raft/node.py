@@ -391,6 +391,18 @@ class RawNode:
         """Return the leader's progress for each other member. Empty on other nodes."""
         return self._roles.leader.status() if self._roles.leader else ()
 
+    def committed_entries(self, first: int, last: int) -> tuple[Entry, ...]:
+        """Return the entries ``first .. last``. Raises ValueError unless they are committed and not compacted."""
+        if first < self.first_index or last > self.commit:
+            raise ValueError(
+                f"the log has the committed entries {self.first_index}..{self.commit}, not {first}..{last}"
+            )
+        return self._state.log.entries(first, last)
+
+    def bytes_after(self, index: int) -> int:
+        """Return the size of the entries in the log after ``index``."""
+        return self._state.log.bytes_after(index)
+
     def tail(self, index: int, max_bytes: int) -> int:
         """Return the index to ``compact`` to, so that entries of at most ``max_bytes`` are kept up to ``index``."""
         return self._state.log.tail(index, max_bytes)

@@ -58,6 +58,9 @@ class EntryType(IntEnum):
     RECOVERY = 12  # ends all sessions and keys after a lost majority; body: msgpack int, the recovery number
     SET_LOG_TIME_BACK = 13  # sets log time to the time of this entry, even if it is earlier
     MARK = 14  # the log of the sender has reached an index; body: msgpack int
+    ARCHIVE_CUT = 15  # an object of the archive ends at a consistency check; body: ``groups.archive_state.Cut``
+    ARCHIVED = 16  # the archive is complete up to an index; body: ``groups.archive_state.Position``
+    RESTORED = 17  # like RECOVERY, in a group that started from an archive; only the first one has an effect
 
 
 COMMAND_TYPES = frozenset((EntryType.COMMANDS, EntryType.PLAIN_COMMANDS, EntryType.KEYED_COMMANDS))

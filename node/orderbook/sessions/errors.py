@@ -45,6 +45,7 @@ class Unavailable(GroupError):
         "verifying",
         "outdated",
         "restoring",
+        "standby",
         "quarantined",
         "halted",
         "stopped",

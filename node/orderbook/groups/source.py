@@ -1,0 +1,78 @@
+"""A new group that starts with the state of another group: a restore, or the promotion of a standby.
+
+Each node gets a state from its ``Source`` and announces the ``Origin`` of this state. The nodes with the newest origin
+start the group (``bootstrap.decide``). Each of them
+
+1. writes the state as a snapshot that contains the first configuration. The snapshot has the index after the origin;
+2. restarts its log after the snapshot, and writes the incarnation, which it derives from the snapshot.
+
+After a crash before the end of step 1, the node is still empty. After a later one, the next start repeats step 2.
+
+The other nodes join without a configuration. They vote, but can't become the leader before they have received the
+snapshot. The first request in the log is RESTORED, which ends the sessions of the other group.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Protocol
+
+from orderbook.groups.archive_state import Origin, Promotion
+from orderbook.groups.identity import first_incarnation
+from orderbook.groups.snapshots import ContradictoryData
+from orderbook.groups.state import ReplicatedState
+from orderbook.raft import decode_configuration
+from orderbook.storage import Identity, SnapshotInfo, Store
+
+FIRST_TERM = 1
+
+
+class Source(Protocol):
+    """Provides the first state of a group. ``archive.source`` implements it."""
+
+    state: ReplicatedState | None  # None until it is complete; a standby then keeps applying entries to it
+    origin: Origin | None  # set at most once; ``state`` doesn't change any more
+    is_standby: bool
+
+    @property
+    def waits_for(self) -> str:
+        """Why there is no origin yet, as a sentence for users."""
+        ...
+
+    def start(self, on_origin: Callable[[], None]) -> None: ...
+
+    def promote(self, promotion: Promotion) -> None:
+        """Make a standby stop following, and set its origin. Later calls have no effect."""
+        ...
+
+    def stop(self) -> None:
+        """Stop for good, and release the state."""
+        ...
+
+
+def write_first_snapshot(store: Store, state: ReplicatedState, configuration: bytes) -> SnapshotInfo:
+    """Do step 1 with a state that nothing else uses. Blocks."""
+    writer = store.snapshot_writer(state.index, FIRST_TERM, configuration, state.index)
+    for chunk in state.snapshot():
+        writer.write(chunk)
+    writer.commit()
+    return store.snapshot_committed(state.index)
+
+
+async def adopt_first_snapshot(
+    store: Store, group: bytes, identity: Identity, snapshot: SnapshotInfo, origin: Origin | None
+) -> Identity:
+    """Do step 2, and return the new identity when it is durable. Raises ContradictoryData.
+
+    ``identity`` must contain no voters. Members announce them, and a late node would adopt them with an empty state.
+    """
+    if origin is None or snapshot.index != origin.index + 1:
+        raise ContradictoryData(f"the snapshot {snapshot.name}", ValueError("the log belongs to no group"))
+    voters = decode_configuration(snapshot.configuration).voters
+    identity = identity._replace(incarnation=first_incarnation(group, voters, origin))
+    durable = asyncio.Event()
+    store.reset_to_snapshot(snapshot, (0, 0, 0), lambda: None)
+    store.change_identity(identity, (0, 0, 0), durable.set)
+    await durable.wait()
+    return identity
