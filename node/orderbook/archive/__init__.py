@@ -1,0 +1,19 @@
+"""The archive of a group in an object store: written while the group runs, and read by restores and standbys.
+
+objects   names and formats                        bucket         the interface of a store, and the errors
+catalog   what can be restored, gaps, retention    object_store   S3, GCS, Azure and files, through obstore
+target    an index or a time, as users write it
+writer    archives the log of a running group      reader         lists an archive, and replays it with proofs
+export    events and the audit trail               source         the first state of a restored group or a standby
+
+These rules make an archive exact, whichever members write it and whenever they fail:
+
+1. An object contains only committed history, and its name determines which. It is created atomically, and never
+   replaced. So two writers, or a late one, can only repeat each other.
+2. A log object ends at a consistency check and contains the state hash of the majority. A reader applies each object to
+   its end and compares the hash.
+3. Readers derive what can be restored from the names alone. There is no manifest that could disagree with the objects.
+4. The group advances its position only after the object exists, and members keep their logs from this position on.
+
+Only ``object_store`` does I/O of its own. The simulator runs all other modules.
+"""
