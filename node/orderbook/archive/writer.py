@@ -64,6 +64,15 @@ class ArchiveOptions(NamedTuple):
         return min(max(self.interval, 1.0), 10.0)
 
 
+class Lag(NamedTuple):
+    """What is not archived yet, from the view of one member."""
+
+    entries: int  # up to the last change
+    seconds: float  # age of the oldest change
+    keep_ratio: float  # used share of the limit for these entries
+    overflowed: bool  # the member lacks some of them
+
+
 def turn_of(own: str, voters: Sequence[str], leader: str | None, last_writer: str) -> int:
     """Return how many members try to write before this one. The leader is the last voter."""
     order = sorted(voters, key=lambda name: (name == leader, name != last_writer, name))
@@ -110,11 +119,16 @@ class Archiver:
                     await self._cut(replica)
                 await self._group.until(lambda: replica.state.archive.position.index >= changed, None, "the archive")
 
-    def lag_seconds(self, replica: Replica) -> float:
-        """Return the age of the oldest change that is not archived, or 0."""
-        archive, now_ms = replica.state.archive, self._runtime.wall_ms()
-        times = [time_ms for index, time_ms in self._changes if index > archive.position.index and time_ms]
-        return (now_ms - min([now_ms, *times[:1], *(cut.time_ms for cut in archive.cuts[:1])])) / 1000
+    def lag(self, replica: Replica) -> Lag:
+        archive, options, now_ms = replica.state.archive, replica.options, self._runtime.wall_ms()
+        archived = archive.position.index
+        times = [time_ms for index, time_ms in self._changes if index > archived and time_ms]
+        oldest_ms = min([now_ms, *times[:1], *(cut.time_ms for cut in archive.cuts[:1])])
+        entries = max(0, self._last_change(replica) - archived)
+        kept = replica.state.index - max(archived, replica.node.first_index - 1)
+        used = max(kept / options.unarchived_entries, replica.node.bytes_after(archived) / options.unarchived_bytes)
+        overflowed = archived > 0 and not has_log_after(replica, archived)
+        return Lag(entries, (now_ms - oldest_ms) / 1000, 1.0 if overflowed else min(used, 1.0), overflowed)
 
     # --- cutting ------------------------------------------------------------------------------------------------------
 

@@ -243,6 +243,10 @@ class ApiClient:
         body = {"name": name, "id": id, "last_term": last_term, "last_index": last_index}
         return await self.call("POST", "/v1/recovery", body=body, address=address)
 
+    async def promote(self, source_index: int | None = None) -> Document:
+        """Promote a standby; safe to repeat. ``source_index`` is the last known index of the followed group."""
+        return await self.call("POST", "/v1/group/promote", body={"source_index": source_index}, attempt_timeout=15.0)
+
     async def snapshot(self, address: str | None = None) -> Document:
         """Write a snapshot on the node at ``address``, or on any."""
         return await self.call("POST", "/v1/snapshot", address=address, attempt_timeout=60.0)

@@ -28,6 +28,7 @@ from pydantic import (
 )
 
 from orderbook import strict
+from orderbook.archive.target import parse_target
 from orderbook.book.administration import is_pair_name
 from orderbook.network.addresses import is_address
 from orderbook.server.api import patterns
@@ -194,6 +195,46 @@ class TracingSection(_Section):
     sample_ratio: Annotated[float, Field(ge=0, le=1)] = 0.01
 
 
+class ArchiveSection(_Section):
+    """The archive of this group; docs/backups.md describes the keys. Without ``url``, there is none.
+
+    ``hashes_file`` is for tests: the node appends index, log time and state hash of each entry to it, which is slow.
+    """
+
+    url: Annotated[str, Field(pattern=patterns.ARCHIVE)] | None = None
+    credentials: Path | None = None
+    interval: Annotated[float, Field(ge=0.05, le=3600)] = 5.0
+    snapshot_interval: Annotated[float, Field(gt=0, le=365 * 86_400)] = 3600.0
+    retention_days: Annotated[int, Field(ge=0, le=36_500)] = 0
+    retention_snapshots: Annotated[int, Field(ge=0)] = 0
+    keep_bytes: Annotated[int, Field(ge=64 << 10, le=64 << 30)] | None = None
+    hashes_file: Path | None = None
+
+
+class BootstrapSection(_Section):
+    """The first state of a new group: ``empty``, or from the archive at ``url``. A node with a group ignores it."""
+
+    mode: Literal["empty", "restore", "standby"] = "empty"
+    url: Annotated[str, Field(pattern=patterns.ARCHIVE)] | None = None
+    credentials: Path | None = None
+    until: str = ""
+    incarnation: Annotated[str, Field(pattern=patterns.INCARNATION)] = ""
+
+    @field_validator("until", mode="before")
+    @classmethod
+    def _target(cls, until: Any) -> str:
+        parse_target(str(until))  # TOML has types for numbers and times
+        return str(until)
+
+    @model_validator(mode="after")
+    def _complete(self) -> Self:
+        if (self.mode == "empty") != (self.url is None):
+            raise ValueError("bootstrap.url and bootstrap.mode = 'restore' or 'standby' must be set together")
+        if self.until and self.mode != "restore":
+            raise ValueError("bootstrap.until requires bootstrap.mode = 'restore'")
+        return self
+
+
 class NodeConfiguration(_Section):
     """All keys of a node.
 
@@ -227,6 +268,8 @@ class NodeConfiguration(_Section):
     auth: AuthSection = AuthSection()
     page: PageSection = PageSection()
     tracing: TracingSection = TracingSection()
+    archive: ArchiveSection = ArchiveSection()
+    bootstrap: BootstrapSection = BootstrapSection()
     log: Literal["auto", "human", "json"] = "auto"
 
     @field_validator("pairs", mode="after")
@@ -249,6 +292,12 @@ class NodeConfiguration(_Section):
                 f"listen on this machine only ({', '.join(LOOPBACK)}), or set auth.allow_plaintext = true if a proxy "
                 "terminates TLS"
             )
+        return self
+
+    @model_validator(mode="after")
+    def _archives_differ(self) -> Self:
+        if self.archive.url and self.archive.url.rstrip("/") == (self.bootstrap.url or "").rstrip("/"):
+            raise ValueError("archive.url must differ from bootstrap.url, which holds the archive of another group")
         return self
 
     @property

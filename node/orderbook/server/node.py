@@ -35,6 +35,7 @@ from orderbook.server.api.access import Access, OpenAccess, TokenAccess
 from orderbook.server.api.application import HTTP_STATISTICS, client_application
 from orderbook.server.api.order_stream import ORDER_STREAM_STATISTICS
 from orderbook.server.api.websockets import ClientSockets
+from orderbook.server.archiving import source_of, start_archiver, with_unarchived_log
 from orderbook.server.configuration import NodeConfiguration, StreamsSection
 from orderbook.server.credentials import CredentialError, CredentialFiles, Credentials, CredentialWatcher, load
 from orderbook.server.endpoints import Endpoints, write_endpoints
@@ -63,6 +64,7 @@ EXIT_DAMAGED = 4
 EXIT_NEWER_VERSION = 5
 EXIT_DISK = 6
 LEADER_TRANSFER_SECONDS = 2.0
+ARCHIVE_FLUSH_SECONDS = 2.0
 MAX_LOGGED_REFUSALS = 1024
 MAX_PROBE_CONNECTIONS = 64  # from kubelets and Prometheus
 
@@ -136,6 +138,7 @@ class Node:
             lookup = ServiceLookup(configuration.discovery.service, configuration.peer_port)
             self._peers.discovery.watch_service(lookup, configuration.discovery.refresh)
         group = self._health.group = await self._open_group(on_failure)
+        self._health.archiver = start_archiver(group, configuration.archive)
         self._state_logger = StateLogger(self._runtime, group)
         clients = await self._serve_clients(group)
         write_endpoints(configuration.data, Endpoints(self._peers.address, clients, probes))
@@ -155,10 +158,11 @@ class Node:
                 machine=machine,
                 group_id=id,
                 name=configuration.name,
-                options=_replica_options(configuration),
+                options=with_unarchived_log(_replica_options(configuration), configuration.archive),
                 store_options=StoreOptions(segment_bytes=configuration.storage.segment_bytes),
                 on_failure=on_failure,
                 tracer=self._tracing.tracer if self._tracing is not None else None,
+                source=source_of(self._runtime, machine, configuration.bootstrap),
             )
         )
 
@@ -179,6 +183,7 @@ class Node:
             credentials=lambda: self._credentials.current.report,
             names=self._peers.names,
             page_nodes=configuration.page.nodes,
+            archiver=self._health.archiver,
         )
         self._health.feeds = feeds
         self._health.http = application[HTTP_STATISTICS]
@@ -196,6 +201,9 @@ class Node:
         logger.info("stopping")
         self._health.draining = True
         group, feeds = self._health.group, self._health.feeds
+        if (archiver := self._health.archiver) is not None:
+            await archiver.flush(ARCHIVE_FLUSH_SECONDS)  # the whole group may be stopping
+            archiver.close()
         if group is not None:
             await group.resign(LEADER_TRANSFER_SECONDS)
         if feeds is not None:

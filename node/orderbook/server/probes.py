@@ -7,7 +7,8 @@
 /metrics   metrics for Prometheus
 =========  ======================================================================================
 
-Each check returns 200, or 503 with a reason. They work before the node belongs to a group.
+Each check returns 200, or 503 with a reason. They work before the node belongs to a group. A standby is ready when it
+answers queries.
 
 This port has no authentication. ``Scraper`` therefore limits the time that the node spends on scrapes.
 """
@@ -21,6 +22,7 @@ from typing import TYPE_CHECKING
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
+from orderbook.archive.writer import Archiver
 from orderbook.groups.group import Group
 from orderbook.groups.replica import Phase
 from orderbook.network.peers import Peers
@@ -48,6 +50,7 @@ class NodeHealth:
 
     name: str = ""
     group: Group | None = None
+    archiver: Archiver | None = None
     feeds: Feeds | None = None
     peers: Peers | None = None
     credentials: CredentialWatcher | None = None
@@ -117,7 +120,7 @@ def why_not_ready(health: NodeHealth) -> str:
     if health.peers is not None and health.peers.names.refusal:
         return f"name_taken: {health.peers.names.refusal}"
     if group.replica is None:
-        return f"unassigned: {group.waits_for}"
+        return f"unassigned: {group.waits_for}" if group.standby_state is None else ""
     if group.replica.phase is not Phase.MEMBER:
         return f"{group.replica.phase.value}: {group.waits_for}".removesuffix(": ")
     if not group.replica.leader:

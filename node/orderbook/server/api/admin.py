@@ -199,9 +199,9 @@ async def _run(call: Call[Any, Any, Any], command: Any) -> Response:
 
 def _configuration(call: Call[Any, Any, Any], trader: str | None, index: int) -> Response:
     """Return the configuration of this member's present state, which is at ``index`` or later."""
-    replica = call.group.replica
-    assert replica is not None  # it has just answered
-    limits = replica.state.machine.query(Limits(trader or ""))._asdict()
+    state = call.group.state
+    assert state is not None  # it has just answered
+    limits = state.machine.query(Limits(trader or ""))._asdict()
     del limits["halted"]
-    document = {"index": index, "settings": replica.state.settings._asdict(), "trader": trader, "limits": limits}
+    document = {"index": index, "settings": state.settings._asdict(), "trader": trader, "limits": limits}
     return Response(document, headers={INDEX_HEADER: str(index)})

@@ -23,6 +23,7 @@ from aiohttp.typedefs import Handler, Middleware
 from multidict import MultiMapping
 from pydantic import BaseModel, TypeAdapter, ValidationError
 
+from orderbook.archive.writer import Archiver
 from orderbook.groups.group import Group
 from orderbook.groups.statistics import Histogram
 from orderbook.network.admission import NameOwnership
@@ -30,6 +31,7 @@ from orderbook.network.http_server import JsonResponse
 from orderbook.runtime import Runtime
 from orderbook.server.api import openapi
 from orderbook.server.api.access import Access, OpenAccess
+from orderbook.server.api.archive import marked_on_standby
 from orderbook.server.api.calls import (
     Call,
     NodeParts,
@@ -97,6 +99,7 @@ def client_application(
     names: NameOwnership | None = None,
     body_seconds: float = BODY_SECONDS,
     page_nodes: Sequence[str] = (),
+    archiver: Archiver | None = None,
 ) -> web.Application:
     """Create the application. By default, every client is an admin, and the order stream is the only WebSocket.
 
@@ -108,13 +111,13 @@ def client_application(
     access = access if access is not None else OpenAccess()
     sockets = sockets if sockets is not None else ClientSockets(runtime, access)
     turns = RequestTurns(runtime)
-    node = NodeParts(access, turns, credentials, names)
+    node = NodeParts(access, turns, credentials, names, archiver)
     statistics = HttpStatistics()
     middlewares = [outer_middleware(runtime, statistics, page_nodes)]
     application = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=middlewares)
     application[HTTP_STATISTICS] = statistics
     order_streams = application[ORDER_STREAM_STATISTICS] = OrderStreamStatistics()
-    for route in ROUTES:
+    for route in ROUTES if group.setup.source is None else map(marked_on_standby, ROUTES):
         serve = _dispatch(route, group, node, body_seconds)
         for path in {route.path, route.path.replace("{base}/{quote}", "{pair:[^/]+%2F[^/]+}")}:
             application.router.add_route(route.method, path, serve)

@@ -17,6 +17,7 @@ import msgpack
 from msgspec import Struct
 from pydantic import BaseModel
 
+from orderbook.archive.writer import Archiver
 from orderbook.book import EventKind, RejectReason, TopOfBook, to_json
 from orderbook.book.events import Rejected
 from orderbook.book.visibility import MOST_NAMED
@@ -29,7 +30,7 @@ from orderbook.server.api.fields import NoParameters, Parameters, Reading
 from orderbook.server.api.request_turns import RequestTurns
 from orderbook.server.credentials import CredentialReport
 from orderbook.sessions.envelope import EntryType, Request
-from orderbook.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, RequestRejected
+from orderbook.sessions.errors import GroupError, OutcomeUnknown, RequestRejected
 from orderbook.sessions.state import Outcome, Result
 from orderbook.state_machine import Event
 from orderbook.strict import reject_repeated_keys
@@ -55,6 +56,7 @@ class NodeParts(Struct, frozen=True):
     turns: RequestTurns
     credentials: Callable[[], CredentialReport]
     names: NameOwnership | None  # None if this node has no peers
+    archiver: Archiver | None
 
 
 class Response(Struct, frozen=True):
@@ -157,7 +159,7 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
         """
         replica = self.group.replica
         if replica is None:
-            raise NotBootstrapped(self.group.waits_for)
+            raise self.group.why_no_member()
         future: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
 
         def done(result: Result | None, error: GroupError | None) -> None:

@@ -31,7 +31,7 @@ from typing import Any
 from aiohttp import web
 from pydantic import ValidationError
 
-from orderbook.groups.administration import NotLeading, NotTransferred, SnapshotFailed, UnknownMember
+from orderbook.groups.administration import NotLeading, NotStandby, NotTransferred, SnapshotFailed, UnknownMember
 from orderbook.groups.recovery import RecoveryRefused
 from orderbook.network.http_server import JsonResponse
 from orderbook.raft.errors import MembershipReason, MembershipRejected, TransferRejected
@@ -140,6 +140,8 @@ def error_of(error: Exception) -> ApiError | None:
         return ApiError(409, "not_transferred", str(error), leader=error.leader)
     if isinstance(error, RecoveryRefused):
         return ApiError(409, "recovery_refused", str(error))
+    if isinstance(error, NotStandby):
+        return ApiError(409, "not_standby", str(error))
     if isinstance(error, SnapshotFailed):
         return ApiError(500, "snapshot_failed", str(error))
     return None

@@ -16,6 +16,7 @@ from orderbook.groups.group import Consistency
 from orderbook.network.admission import NameOwnership
 from orderbook.raft.types import Member
 from orderbook.server.api import fields as f
+from orderbook.server.api.archive import archive_fields
 from orderbook.server.api.calls import INDEX_HEADER, Call, Response
 from orderbook.server.api.fields import NoParameters, Reading
 
@@ -63,7 +64,8 @@ async def get_group(call: Call[NoParameters, GroupReading, None]) -> Response:
     security = {"auth": call.node.access.mode, "credentials": call.node.credentials()._asdict()}
     filled = {"book_filled": round(call.group.machine.query(Filled()), 3)}
     names = _names(call.node.names) if call.node.names is not None else {"name_refused": "", "name_conflicts": []}
-    return Response(group_document(status) | filled | security | names, headers={INDEX_HEADER: str(status.applied)})
+    document = group_document(status) | filled | security | names | archive_fields(call.group, call.node.archiver)
+    return Response(document, headers={INDEX_HEADER: str(status.applied)})
 
 
 async def change_members(call: Call[NoParameters, NoParameters, Membership]) -> Response:

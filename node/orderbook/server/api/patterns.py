@@ -28,8 +28,10 @@ INCARNATION = r"^([0-9a-f]{32})?$"
 HOST_NAME = r"^[A-Za-z0-9_]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9_])?$"
 ORIGIN = r"^https?://([a-z0-9.-]+|\[[0-9a-f:]+\])(:[0-9]{1,5})?$"
 COLLECTOR = r"^https?://[^\s/?#@]+(/[^\s?#]*)?$"
+ARCHIVE = r"^((s3|gs|az)://[^\s/?#@]+(/[^\s?#]*)?|file:///[^?#]+)$"
 
 MEANINGS = {
+    ARCHIVE: "expected s3://bucket/path, gs://bucket/path, az://container/path or file:///path",
     ASSET: "expected an asset of 1 to 32 characters from A-Z a-z 0-9 . _ -",
     PAIR: "expected a pair BASE/QUOTE, each of 1 to 32 characters from A-Z a-z 0-9 . _ -",
     DECIMAL: "expected a decimal number such as 12.5",

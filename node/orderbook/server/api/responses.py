@@ -19,7 +19,7 @@ ERROR_CODES = (
     "body_too_large", "unsupported_media_type", "unknown_pair", "unknown_order", "unknown_member", "rejected",
     "key_reused", "not_leader", "membership_rejected", "transfer_rejected", "not_transferred",
     "recovery_refused", "snapshot_failed", "unavailable", "outcome_unknown", "upgrade_required", "internal",
-    "too_many_requests",
+    "too_many_requests", "not_standby",
 )  # fmt: skip
 
 
@@ -306,13 +306,79 @@ class LogTimeResponse(f.Document):
     first_expiry_ms: int | None
 
 
+class ArchiveProblem(f.Document):
+    """The last failure of this node with an archive."""
+
+    reason: Literal["unavailable", "denied", "foreign", "empty", "gap", "damaged", "unknown_version", "out_of_range"]
+    message: str
+
+
+class ArchiveGap(f.Document):
+    """Entries that the archive lacks, and the log time at which it continues."""
+
+    first: f.Index
+    last: f.Index
+    time_ms: int
+
+
+class GroupArchive(f.Document):
+    """The archive of this group. It is complete up to `index` and `time_ms`, except for its gaps."""
+
+    url: str
+    interval: float
+    index: f.Index
+    time_ms: int
+    snapshot_index: f.Index
+    lag_entries: int
+    lag_seconds: Annotated[float, Field(description="age of the oldest change that is not archived")]
+    writer: str | None
+    overflowed: Annotated[bool, Field(description="this member lacks entries that are not archived")]
+    gaps: int
+    last_gap: ArchiveGap | None
+    problem: ArchiveProblem | None
+
+
+class GroupBootstrap(f.Document):
+    """This node replays the archive of another group, which ends at `archive_index`. It has applied `index`."""
+
+    mode: Literal["restore", "standby"]
+    url: str
+    index: f.Index
+    time_ms: int
+    archive_index: f.Index
+    promoting: bool
+    problem: ArchiveProblem | None
+
+
+class GroupOrigin(f.Document):
+    """The state of another group from which this one started. It has none of that group's later entries."""
+
+    mode: Literal["restore", "standby"]
+    incarnation: str
+    index: f.Index
+    time_ms: int
+    state_hash: str
+    promoted_by: str | None
+    promoted_ms: int | None
+    lost_entries: Annotated[int | None, Field(description="a lower bound, or null if none is known")]
+
+
+class PromotionResponse(f.Document):
+    """The standby has become a group with this incarnation."""
+
+    incarnation: str
+    origin: GroupOrigin
+
+
 class GroupResponse(f.Document):
     """The status of this member. `state_hash` is the hash of the state at `index`, in hexadecimal."""
 
     index: f.Index
     name: str
     id: f.MemberId
-    phase: Literal["unassigned", "member", "verifying", "outdated", "restoring", "quarantined", "halted", "stopped"]
+    phase: Literal[
+        "unassigned", "standby", "member", "verifying", "outdated", "restoring", "quarantined", "halted", "stopped"
+    ]
     waits_for: Annotated[str, Field(description="why this node doesn't participate in a group yet")]
     online: bool
     incarnation: Annotated[str, Field(description="in hexadecimal; empty without a group")]
@@ -345,6 +411,9 @@ class GroupResponse(f.Document):
     credentials: GroupCredentials
     name_refused: Annotated[str, Field(description="why peers reject this node: another process uses its name")]
     name_conflicts: Annotated[list[NameConflict], Field(description="detected by this node in the last minute")]
+    archive: GroupArchive | None
+    bootstrap: GroupBootstrap | None
+    origin: GroupOrigin | None
 
 
 class MembershipResponse(f.Document):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from orderbook.roles import Role
-from orderbook.server.api import admin, fields, group, market, orders, responses
+from orderbook.server.api import admin, archive, fields, group, market, orders, responses
 from orderbook.server.api.calls import Route
 
 ROUTES: tuple[Route, ...] = (
@@ -238,6 +238,17 @@ ROUTES: tuple[Route, ...] = (
         role=Role.ADMIN,
         body=group.Recovery,
         errors=(409,),
+    ),
+    Route(
+        "POST",
+        "/v1/group/promote",
+        "Promote a standby: start a new incarnation from its state",
+        archive.promote,
+        {200: responses.PromotionResponse},
+        role=Role.ADMIN,
+        body=archive.Promotion,
+        body_optional=True,
+        errors=(409, 504),
     ),
     Route(
         "POST",

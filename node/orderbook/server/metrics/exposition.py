@@ -16,7 +16,8 @@ from prometheus_client.exposition import choose_encoder
 
 from orderbook.book import OrderBook
 from orderbook.runtime import Runtime, Worker, run_on
-from orderbook.server.metrics import book, group, network, process
+from orderbook.server.metrics import archive, book, group, network, process
+from orderbook.server.metrics.archive import archive_metrics
 from orderbook.server.metrics.book import book_metrics
 from orderbook.server.metrics.group import group_metrics, member_metrics
 from orderbook.server.metrics.network import feed_metrics, http_metrics, order_stream_metrics, peer_metrics
@@ -25,7 +26,7 @@ from orderbook.server.metrics.process import process_metrics
 if TYPE_CHECKING:
     from orderbook.server.probes import NodeHealth
 
-FAMILIES = (*process.FAMILIES, *group.FAMILIES, *book.FAMILIES, *network.FAMILIES)
+FAMILIES = (*process.FAMILIES, *group.FAMILIES, *book.FAMILIES, *network.FAMILIES, *archive.FAMILIES)
 """All metrics of a node, except ``process_*`` and ``python_*`` from Prometheus' client library."""
 
 MAX_SCRAPING_SHARE = 0.1  # of the node's time
@@ -62,6 +63,7 @@ class Metrics:
         yield from process_metrics(health)
         if health.group is not None:
             yield from group_metrics(health.group)
+            yield from archive_metrics(health.group, health.archiver, self._runtime.monotonic())
             if health.group.replica is not None:
                 yield from member_metrics(health.group, health.group.replica, self._runtime.monotonic())
                 machine = health.group.replica.state.machine

@@ -1,0 +1,60 @@
+"""Creates the parts of a node that use an archive. A node without them doesn't import obstore."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from orderbook.archive.bucket import Bucket
+from orderbook.archive.catalog import Retention
+from orderbook.archive.source import ArchiveSource
+from orderbook.archive.target import parse_target
+from orderbook.archive.writer import ArchiveOptions, Archiver
+from orderbook.groups.group import Group
+from orderbook.groups.options import ReplicaOptions
+from orderbook.groups.state import Applied
+from orderbook.runtime import Runtime
+from orderbook.server.configuration import ArchiveSection, BootstrapSection
+from orderbook.state_machine import StateMachine
+
+MAX_DEFAULT_KEEP_BYTES = 1 << 30
+ENTRY_BYTES = 512  # limits the number of small entries, whose objects in memory are larger than their payloads
+
+
+def with_unarchived_log(options: ReplicaOptions, archive: ArchiveSection) -> ReplicaOptions:
+    """Return options with which a member keeps the entries that are not archived yet."""
+    if archive.url is None:
+        return options
+    size = archive.keep_bytes or min(options.memory // 8, MAX_DEFAULT_KEEP_BYTES)
+    return options._replace(unarchived_bytes=size, unarchived_entries=size // ENTRY_BYTES)
+
+
+def start_archiver(group: Group, archive: ArchiveSection) -> Archiver | None:
+    if archive.url is None:
+        return None
+    if archive.hashes_file is not None:
+        _record_hashes(group, archive.hashes_file)
+    retention = Retention(archive.retention_days, archive.retention_snapshots)
+    options = ArchiveOptions(archive.interval, snapshot_interval=archive.snapshot_interval, retention=retention)
+    return Archiver(group, _bucket(archive.url, archive.credentials), options)
+
+
+def source_of(runtime: Runtime, machine: StateMachine, bootstrap: BootstrapSection) -> ArchiveSource | None:
+    if bootstrap.url is None:
+        return None
+    target = parse_target(bootstrap.until) if bootstrap.mode == "restore" else None
+    return ArchiveSource(runtime, _bucket(bootstrap.url, bootstrap.credentials), machine, target, bootstrap.incarnation)
+
+
+def _bucket(url: str, credentials: Path | None) -> Bucket:
+    from orderbook.archive.object_store import ObjectStoreBucket
+
+    return ObjectStoreBucket(url, credentials)
+
+
+def _record_hashes(group: Group, path: Path) -> None:
+    def record(applied: Applied) -> None:
+        assert group.state is not None  # it has just applied the entry
+        with path.open("a") as file:
+            file.write(f"{applied.log_index} {applied.now_ms} {group.state.state_hash:016x}\n")
+
+    group.on_applied.append(record)

@@ -1,0 +1,52 @@
+"""Metrics of the archive, and of a node that restores one or is a standby. They are absent on other nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from prometheus_client.core import Metric
+
+from orderbook.archive.bucket import Reason
+from orderbook.archive.source import ArchiveSource
+from orderbook.archive.writer import Archiver
+from orderbook.groups.group import Group
+from orderbook.server.metrics.families import Family
+
+INDEX = Family.gauge("orderbook_archive_index", "Index up to which the archive is complete, except for gaps.")
+LAG_ENTRIES = Family.gauge("orderbook_archive_lag_entries", "Entries up to the last change that are not archived.")
+LAG_SECONDS = Family.gauge("orderbook_archive_lag_seconds", "Age of the oldest change that is not archived.")
+INTERVAL = Family.gauge("orderbook_archive_interval_seconds", "Configured time between two objects.")
+GAPS = Family.gauge("orderbook_archive_gaps", "Gaps in the archive.")
+KEEP_RATIO = Family.gauge("orderbook_archive_keep_ratio", "Used share of the limit for entries that are not archived.")
+OBJECTS = Family.counter("orderbook_archive_objects", "Objects that this node has created.")
+WRITTEN = Family.counter("orderbook_archive_written_bytes", "Size of the objects that this node has created.")
+FAILURES = Family.counter("orderbook_archive_failures", "Failed attempts to write the archive.", "reason")
+STANDBY = Family.gauge("orderbook_bootstrap_standby", "1 on a standby, 0 during a restore.")
+REPLAYED = Family.gauge("orderbook_bootstrap_index", "Last entry that a standby or a restore has applied.")
+BEHIND = Family.gauge("orderbook_bootstrap_lag_entries", "Archived entries that are not applied yet.")
+STALE = Family.gauge("orderbook_bootstrap_stale_seconds", "Time since this node last reached the end of the archive.")
+
+FAMILIES = (
+    INDEX, LAG_ENTRIES, LAG_SECONDS, INTERVAL, GAPS, KEEP_RATIO, OBJECTS, WRITTEN, FAILURES,
+    STANDBY, REPLAYED, BEHIND, STALE,
+)  # fmt: skip
+
+
+def archive_metrics(group: Group, archiver: Archiver | None, now: float) -> Iterator[Metric]:
+    replica, source = group.replica, group.source
+    if archiver is not None and replica is not None:
+        position, lag = replica.state.archive.position, archiver.lag(replica)
+        yield INDEX.of(position.index)
+        yield LAG_ENTRIES.of(lag.entries)
+        yield LAG_SECONDS.of(lag.seconds)
+        yield INTERVAL.of(archiver.options.interval)
+        yield GAPS.of(position.gaps)
+        yield KEEP_RATIO.of(lag.keep_ratio)
+        yield OBJECTS.of(archiver.objects)
+        yield WRITTEN.of(archiver.written_bytes)
+        yield FAILURES.by(([reason.value], archiver.failures[reason]) for reason in Reason)
+    if isinstance(source, ArchiveSource):
+        yield STANDBY.of(source.is_standby)
+        yield REPLAYED.of(source.progress.index)
+        yield BEHIND.of(max(0, source.archive_index - source.progress.index))
+        yield STALE.of(now - source.caught_up_at)
