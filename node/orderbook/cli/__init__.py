@@ -38,6 +38,7 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
     "Administer a group": (
         ("admin", ("status", "members", "halt", "resume", "transfer", "snapshot", "recover", "set-log-time-back")),
         ("configuration", ("configuration",)),
+        ("archive.command", ("archive",)),
     ),
     "Test and measure": (("match.command", ("match",)), ("soak", ("soak",)), ("bench", ("bench",))),
     "Access": (("tokens", ("token", "keys")),),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import secrets
 import signal
 from collections.abc import Coroutine
@@ -16,6 +17,7 @@ from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.cli.connection import EXIT_REJECTED, EXIT_USAGE
 from orderbook.cli.output import make_output_optional
 from orderbook.client.api import ApiClient
+from orderbook.server.api import patterns
 from orderbook.server.local_group import LocalGroup, NodeDied, NodeProcess, last_lines
 from orderbook.sessions.errors import GroupError
 
@@ -41,6 +43,12 @@ def local(
     ] = 8443,
     auth: Annotated[str | None, typer.Option(metavar="none", help="Required: every client is an admin.")] = None,
     tls: Annotated[bool, typer.Option("--tls", help="Use TLS with generated certificates.")] = False,
+    archive: Annotated[
+        str | None, typer.Option(metavar="URL", help="Archive the log to s3://BUCKET/PATH or file:///PATH.")
+    ] = None,
+    standby: Annotated[
+        str | None, typer.Option(metavar="URL", help="Follow the archive of another group until a promotion.")
+    ] = None,
 ) -> None:
     """Run a group of nodes on this machine.
 
@@ -60,11 +68,19 @@ def local(
             err=True,
         )
         raise typer.Exit(EXIT_USAGE)
+    for url in (archive, standby):
+        if url is not None and not re.fullmatch(patterns.ARCHIVE, url):
+            raise typer.BadParameter(f"{patterns.MEANINGS[patterns.ARCHIVE]}, not {url!r}")
+    environment = {"ORDERBOOK_ARCHIVE__URL": archive} if archive else {}
+    if standby:
+        environment |= {"ORDERBOOK_BOOTSTRAP__MODE": "standby", "ORDERBOOK_BOOTSTRAP__URL": standby}
     make_output_optional()  # a closed pipe must not stop the group
-    raise typer.Exit(asyncio.run(_run(directory, nodes, pair or [], port, tls=tls)))
+    raise typer.Exit(asyncio.run(_run(directory, nodes, pair or [], port, environment, tls=tls)))
 
 
-async def _run(directory: Path, size: int, pairs: list[str], port: int, *, tls: bool) -> int:
+async def _run(
+    directory: Path, size: int, pairs: list[str], port: int, environment: dict[str, str], *, tls: bool
+) -> int:
     stop = asyncio.Event()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         asyncio.get_running_loop().add_signal_handler(number, stop.set)
@@ -72,7 +88,7 @@ async def _run(directory: Path, size: int, pairs: list[str], port: int, *, tls: 
     options = [part for pair in pairs for part in ("--pair", pair)]
     group = LocalGroup(runtime, directory, size, options, port, tls=tls)
     try:
-        await _until_stopped(group.start({"ORDERBOOK_KEY": _key(directory)}), stop)
+        await _until_stopped(group.start({"ORDERBOOK_KEY": _key(directory), **environment}), stop)
         if not stop.is_set():
             _print_nodes(group)
             await _until_stopped(_print_leader(runtime, group), stop)
@@ -113,7 +129,7 @@ async def _print_leader(runtime: AsyncioRuntime, group: LocalGroup) -> None:
         except GroupError as error:
             typer.echo(f"the group is not online yet: {error}", err=True)
             return
-        typer.echo(f"online, leader: {status['leader']}")
+        typer.echo("standby" if status["phase"] == "standby" else f"online, leader: {status['leader']}")
         typer.echo(f"web page: {group.addresses()[0]}/")
         typer.echo(f"export ORDERBOOK_NODES={','.join(group.addresses())}")
         if group.ca is not None:

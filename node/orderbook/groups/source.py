@@ -15,15 +15,16 @@ snapshot. The first request in the log is RESTORED, which ends the sessions of t
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Protocol
 
 from orderbook.groups.archive_state import Origin, Promotion
-from orderbook.groups.identity import first_incarnation
+from orderbook.groups.identity import MAX_MEMBER_ID, first_incarnation
 from orderbook.groups.snapshots import ContradictoryData
 from orderbook.groups.state import ReplicatedState
-from orderbook.raft import decode_configuration
-from orderbook.storage import Identity, SnapshotInfo, Store
+from orderbook.raft import Configuration, Member, decode_configuration, encode_configuration
+from orderbook.runtime import Runtime
+from orderbook.storage import FileSystem, Identity, SnapshotInfo, Store, StoreOptions
 
 FIRST_TERM = 1
 
@@ -76,3 +77,27 @@ async def adopt_first_snapshot(
     store.change_identity(identity, (0, 0, 0), durable.set)
     await durable.wait()
     return identity
+
+
+async def prepare_directories(
+    runtime: Runtime, filesystem: FileSystem, directories: Mapping[str, str], state: ReplicatedState, origin: Origin
+) -> None:
+    """Do step 1 for all members of a new group, before they run. ``directories`` are empty, by member name. Blocks."""
+    voters = tuple(Member(name, runtime.random.randrange(1, MAX_MEMBER_ID)) for name in sorted(directories))
+    state.start_from(origin)
+    worker = runtime.worker("log")
+    for name, id in voters:
+        store = Store.open(  # blocking calls raise their errors, so ``on_failure`` is never called
+            filesystem,
+            directories[name],
+            worker,
+            StoreOptions(),
+            monotonic=runtime.monotonic,
+            on_failure=lambda _: None,
+        )
+        store.identify(Identity(name, id, b"", b""))
+        write_first_snapshot(store, state, encode_configuration(Configuration(voters)))
+        closed = asyncio.Event()
+        store.close(closed.set)
+        await closed.wait()
+    worker.close()
