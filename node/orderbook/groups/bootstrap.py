@@ -56,7 +56,7 @@ class View(NamedTuple):
     sees: tuple[Member, ...]
     known_log: KnownLog | None = None  # the receiver's log, as far as the sender knows it
     logs_by_id: tuple[tuple[int, KnownLog], ...] = ()  # the same without a question, for each id of the receiver's name
-    origin: Origin | None = None  # of the state with which the sender would start a group
+    origin: Origin | None = None  # of the state with which the sender starts a group, or has started it
 
     def to_wire(self) -> list[Any]:
         return [
@@ -79,7 +79,10 @@ class Wait(NamedTuple):
 
 
 class Begin(NamedTuple):
-    """Take part in the group ``incarnation``, with ``voters`` as its first configuration."""
+    """Take part in the group ``incarnation``, with ``voters`` as its first configuration.
+
+    ``voters`` is empty if this node lacks the state with which the group has started. The leader then sends both.
+    """
 
     incarnation: bytes
     voters: tuple[Member, ...]
@@ -129,7 +132,7 @@ def decide(group: bytes, own: View, others: Mapping[str, View], given: bytes = b
     existing = [view for _, view in sorted(others.items()) if view.incarnation and given in (b"", view.incarnation)]
     for view in existing:
         if own.member in view.first_members:
-            return Begin(view.incarnation, tuple(sorted(view.first_members)))
+            return Begin(view.incarnation, tuple(sorted(view.first_members)) if view.origin == own.origin else ())
     if existing:
         return Join(existing[0].incarnation)
     seen = tuple(sorted([own.member, *(view.member for view in others.values())]))
@@ -254,13 +257,10 @@ class BootstrapProtocol:
         if seen != self._own.sees and not self._given and has_state:
             self._own = self._own._replace(sees=seen, origin=origin)
             self._announce_to_all()
-        decision = decide(self._group, self._own, self._views, self._given)
-        if isinstance(decision, Begin) and self._source is not None:
-            if any(view.incarnation for view in self._views.values()):
-                decision = Join(decision.incarnation)  # that group has started with an empty state
-            elif not has_state:
-                decision = Wait(self._source.waits_for)
-        self._decision = decision
+        if has_state or any(view.incarnation for view in self._views.values()):
+            self._decision = decide(self._group, self._own, self._views, self._given)
+        else:
+            self._decision = Wait("waiting for the first state")
         if isinstance(self._decision, Begin):
             self._announce_to_all()
             self._finish(self._decision.incarnation, self._decision.voters)

@@ -425,7 +425,15 @@ class Membership:
     def _own_view(self) -> View:
         member = Member(self.identity.name, self.identity.member_id)
         first = decode_configuration(self.identity.configuration).voters if self.identity.configuration else ()
-        return View(member, self._setup.options.initial_size, self.identity.incarnation, first, (member,))
+        view = View(member, self._setup.options.initial_size, self.identity.incarnation, first, (member,))
+        replica = self.replica
+        if (
+            replica
+            and (origin := replica.state.archive.origin)
+            and replica.node.configuration_index == origin.index + 1
+        ):
+            return view._replace(first_members=replica.node.configuration.voters, origin=origin)
+        return view
 
     def _on_connected(self, peer: str) -> None:
         if self._bootstrap is not None:

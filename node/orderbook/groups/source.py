@@ -66,7 +66,7 @@ async def adopt_first_snapshot(
 ) -> Identity:
     """Do step 2, and return the new identity when it is durable. Raises ContradictoryData.
 
-    ``identity`` must contain no voters. Members announce them, and a late node would adopt them with an empty state.
+    ``identity`` must contain no voters, because these would be the configuration of an empty state.
     """
     if origin is None or snapshot.index != origin.index + 1:
         raise ContradictoryData(f"the snapshot {snapshot.name}", ValueError("the log belongs to no group"))
