@@ -5,6 +5,8 @@
 --faults 0,4,7  inject only these faults of the seed's schedule
 --coverage      with --seeds: report the line and branch coverage of the product
 --seeds A-B     run many seeds on all cores, minimise the first failures, and print a summary
+
+From the seed 1000000000 on, groups write an archive (``archive_world``).
 """
 
 from __future__ import annotations
@@ -20,10 +22,11 @@ from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
 from typing import NamedTuple
 
+from simulation.archive_world import world_of
 from simulation.minimise import Minimised, minimised
 from simulation.reached import reached, table
 from simulation.schedule import draw_schedule
-from simulation.world import Report, World, draw_shape
+from simulation.world import Report, draw_shape
 
 SHOWN_LINES = 80
 PROGRESS_EVERY = 100  # seeds
@@ -38,7 +41,7 @@ class Outcome(NamedTuple):
 
 def try_seed(seed: int) -> Outcome:
     try:
-        return Outcome(seed, World(seed).run(), "")
+        return Outcome(seed, world_of(seed).run(), "")
     except Exception as error:  # noqa: BLE001 - any error is a failure of the seed
         return Outcome(seed, None, f"{type(error).__name__}: {error}")
 
@@ -50,7 +53,7 @@ def repeat_command(seed: int) -> str:
 def run_one(seed: int, numbers: list[int] | None, lines: int) -> int:
     schedule = draw_schedule(seed, draw_shape(seed).seconds)
     faults = schedule if numbers is None else [schedule[number] for number in numbers]
-    world = World(seed, faults)
+    world = world_of(seed, faults)
     try:
         report = world.run()
     except Exception as error:  # noqa: BLE001
@@ -176,6 +179,7 @@ def main() -> int:
     parser.add_argument("--processes", type=int, default=os.cpu_count() or 1)
     options = parser.parse_args()
     logging.getLogger("orderbook.network").setLevel(logging.ERROR)  # the faults cause many warnings
+    logging.getLogger("orderbook.archive").setLevel(logging.CRITICAL)
     if options.seeds is not None and options.coverage:
         return cover(*options.seeds, options.processes)
     if options.seeds is not None:

@@ -116,6 +116,8 @@ class Laws:
         self.events: Counter[str] = Counter()  # statistics: events of the order book
         self._contents: dict[tuple[int, int], Content] = {}
         self._hashes: dict[int, int] = {}
+        self._earlier_hashes: dict[bytes, dict[int, int]] = {}  # by incarnation
+        self._empty_hash = 0
         self._newest: Applied | None = None
         self._promises: dict[int, Promise] = {}
         self._ran: set[tuple[int, int]] = set()  # (member, number) of proposals that were applied
@@ -132,6 +134,8 @@ class Laws:
         self.incarnation = replica.identity.incarnation
         self._entries_seen(log.entries(log.first_index, log.last_index), log.term_at(log.first_index - 1))
         watched = WatchedReplica(name, replica)
+        if not replica.state.index:
+            self._empty_hash = replica.state.state_hash
         make_ready = node.ready
 
         def ready() -> Ready:
@@ -165,6 +169,7 @@ class Laws:
     def _start_incarnation(self, name: str, survivor: RawNode) -> None:
         """After a recovery, discard the entries that are missing or different in the survivor's log."""
         self.recovered_at = self._now()
+        self._earlier_hashes[self.incarnation] = dict(self._hashes)
         first, last = survivor.first_index, survivor.last_index - 2  # the recovery itself appended two
         kept = min(last, self.last_committed)
         for index in range(first, kept + 1):
@@ -393,6 +398,11 @@ class Laws:
             raise LawBroken(f"{watched.name} has state hash {own:x} at {index}; another had {known:x}")
 
     # --- used by the final checks -------------------------------------------------------------------------------------
+
+    def hash_at(self, incarnation: bytes, index: int) -> int:
+        """Return the state hash after ``index``. Raft's own entries don't change it."""
+        hashes = self._earlier_hashes.get(incarnation, self._hashes)
+        return next((hashes[known] for known in range(index, 0, -1) if known in hashes), self._empty_hash)
 
     def observed(self, index: int) -> Any:
         """Return the result of ``Observe`` after ``index``. Raft's own entries don't change it."""

@@ -9,8 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
+from simulation.archive_world import world_of
 from simulation.schedule import Fault, draw_schedule
-from simulation.world import World, draw_shape
+from simulation.world import draw_shape
 
 RUNS = 200
 
@@ -30,7 +31,7 @@ def minimised(seed: int, runs: int = RUNS) -> Minimised | None:
 
     def failure(numbers: list[int]) -> Exception | None:
         try:
-            World(seed, [schedule[number] for number in numbers]).run()
+            world_of(seed, [schedule[number] for number in numbers]).run()
         except Exception as error:  # noqa: BLE001 - any error is a failure of the seed
             return error
         return None

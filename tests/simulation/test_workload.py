@@ -38,6 +38,7 @@ def _wanted() -> set[object]:
     names = {name for name, each in vars(all_commands).items() if hasattr(each, "encoded")} - {"Command", "PlaceOrder"}
     modes = {(mode, Status.REFUSED if mode is WriteMode.REUSED_KEY else Status.ANSWERED) for mode in WriteMode}
     kept_out = {EntryType.RECOVERY, EntryType.SET_MACHINE_VERSION}  # these need other shapes
+    kept_out |= {EntryType.ARCHIVE_CUT, EntryType.ARCHIVED, EntryType.RESTORED}  # see test_archive
     entries = {entry.name.lower() for entry in set(EntryType) - kept_out}
     return names | _places() | _events() | {MalformedCommand.__name__} | entries | modes
 

@@ -1,0 +1,123 @@
+"""Worlds with an archive keep their laws, and the simulator finds the bugs that are planted in the archive."""
+
+from __future__ import annotations
+
+from collections import Counter
+from contextlib import suppress
+
+import pytest
+
+from orderbook.archive import reader, writer
+from orderbook.archive.bucket import ArchiveError
+from orderbook.archive.catalog import Catalog
+from orderbook.archive.objects import Branch, Log
+from orderbook.groups import bootstrap, membership
+from orderbook.groups.snapshots import Snapshots
+from orderbook.groups.state import ReplicatedState
+from simulation.archive_world import ARCHIVE_SEEDS, world_of
+
+Patch = pytest.MonkeyPatch
+HUNTED_SEEDS = 100
+
+
+@pytest.mark.parametrize("seed", ARCHIVE_SEEDS[:9])
+def test_a_restore_has_the_state_that_the_group_had(seed: int) -> None:
+    assert world_of(seed).run().counts["restores"]
+
+
+@pytest.mark.long
+@pytest.mark.timeout(3600)
+def test_many_worlds_have_gaps_and_competing_writers() -> None:
+    counts = sum((world_of(seed).run().counts for seed in ARCHIVE_SEEDS[:200]), Counter())
+    assert counts["gaps"] and counts["objects written twice"]
+
+
+def test_a_seed_repeats_its_run() -> None:
+    assert world_of(ARCHIVE_SEEDS[2]).run().digest == world_of(ARCHIVE_SEEDS[2]).run().digest
+
+
+def report_an_object_whose_write_failed(patch: Patch) -> None:
+    create = writer.Archiver._create
+
+    async def careless(self, name, contents):
+        with suppress(ArchiveError if isinstance(contents, Log) else ()):
+            return await create(self, name, contents)
+
+    patch.setattr(writer.Archiver, "_create", careless)
+
+
+def compact_entries_that_are_not_archived(patch: Patch) -> None:
+    patch.setattr(Snapshots, "_tail", lambda self, newest, entries, size: newest)
+
+
+def leave_a_gap_unrecorded(patch: Patch) -> None:
+    patch.setattr(writer, "_with_gaps", lambda position, catalog: position)
+
+
+def restore_to_the_end_of_the_object(patch: Patch) -> None:
+    apply = reader.Replay._apply
+    patch.setattr(reader.Replay, "_apply", lambda self, name, log, until: apply(self, name, log, name.last))
+
+
+def read_lost_entries_of_the_parent_incarnation(patch: Patch) -> None:
+    patch.setattr(reader, "lineage", lambda branches, own: {branch.incarnation: 1 << 63 for branch in branches})
+
+
+def expire_the_snapshot_that_the_log_needs(patch: Patch) -> None:
+    expired = Catalog.expired
+    patch.setattr(Catalog, "expired", lambda self, *arguments: (self.snapshots, expired(self, *arguments)[1]))
+
+
+def take_over_the_archive_of_another_group(patch: Patch) -> None:
+    patch.setattr(writer, "new_branch", lambda branches, own, archived, ancestors: Branch(own))
+
+
+def start_a_group_from_each_restored_state(patch: Patch) -> None:
+    decide = bootstrap.decide
+
+    def blind(group, own, others, given):
+        return decide(group, own, {name: view._replace(origin=own.origin) for name, view in others.items()}, given)
+
+    patch.setattr(bootstrap, "decide", blind)
+
+
+def keep_the_sessions_of_the_first_group(patch: Patch) -> None:
+    patch.setattr(ReplicatedState, "has_foreign_sessions", False)
+
+
+def ignore_the_snapshot_of_an_interrupted_restore(patch: Patch) -> None:
+    take = membership.Store.take_recovered
+
+    def forgetful(self):
+        found = take(self)
+        return found if found.identity and found.identity.incarnation else found._replace(snapshot=None)
+
+    patch.setattr(membership.Store, "take_recovered", forgetful)
+
+
+BUGS = {  # and the seed at which the search starts, to save time
+    report_an_object_whose_write_failed: 0,
+    compact_entries_that_are_not_archived: 0,
+    leave_a_gap_unrecorded: 0,
+    restore_to_the_end_of_the_object: 0,
+    read_lost_entries_of_the_parent_incarnation: 0,
+    expire_the_snapshot_that_the_log_needs: 0,
+    take_over_the_archive_of_another_group: 0,
+    start_a_group_from_each_restored_state: 0,
+    keep_the_sessions_of_the_first_group: 0,
+    ignore_the_snapshot_of_an_interrupted_restore: 0,
+}
+
+
+@pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.__name__)
+def test_the_simulator_finds(bug, monkeypatch: Patch) -> None:
+    bug(monkeypatch)
+    for seed in ARCHIVE_SEEDS[BUGS[bug] :][:HUNTED_SEEDS]:
+        try:
+            world_of(seed).run()
+        except Exception as error:  # noqa: BLE001 - any failure counts
+            print(f"found with seed {seed}: {error!r:.200}")
+            monkeypatch.undo()
+            world_of(seed).run()  # the failure must be caused by the bug
+            return
+    pytest.fail(f"not found within {HUNTED_SEEDS} seeds")
