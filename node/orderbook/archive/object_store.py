@@ -89,7 +89,8 @@ class ObjectStoreBucket:
         seconds = REQUEST_SECONDS + size / SLOWEST_BYTES_PER_SECOND
         try:
             async with asyncio.timeout(seconds):
-                self._store = self._store or await asyncio.to_thread(self._open)
+                if self._store is None:
+                    self._store = await asyncio.to_thread(self._open)
                 yield self._store
         except (exceptions.BaseError, OSError, ValueError) as error:
             self._store = None
@@ -116,7 +117,7 @@ class ObjectStoreBucket:
 
 def _sync(directory: Path, name: str) -> None:
     """Make a file and its directories durable, which obstore doesn't do."""
-    for path in (name, *Path(name).parents, ".."):
+    for path in (Path(name), *Path(name).parents, Path("..")):
         with suppress(PermissionError):  # the parent of the archive may be unreadable
             descriptor = os.open(directory / path, os.O_RDONLY)
             try:

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import re
 import struct
+import sys
 from typing import TypeVar
 from zlib import crc32
 
@@ -60,7 +61,7 @@ class LogName(Struct, frozen=True, order=True, gc=False):
     @classmethod
     def parse(cls, name: str) -> LogName | None:
         found = _LOG_NAME.fullmatch(name)
-        return cls(int(found[2]), int(found[3]), int(found[4]), found[1]) if found else None
+        return cls(int(found[2]), int(found[3]), int(found[4]), sys.intern(found[1])) if found else None
 
 
 class SnapshotName(Struct, frozen=True, order=True):

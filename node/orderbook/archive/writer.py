@@ -29,7 +29,7 @@ from orderbook.archive.catalog import Catalog, Retention, new_branch
 from orderbook.archive.objects import Log, LogName, Snapshot, SnapshotName, branch_name, encode
 from orderbook.archive.reader import read_branches, read_catalog, read_object
 from orderbook.backoff import Backoff
-from orderbook.groups.archive_state import MAX_CUTS, Cut, Position, encode_record
+from orderbook.groups.archive_state import MAX_CUTS, Cut, Gap, Position, encode_record
 from orderbook.groups.group import Group
 from orderbook.groups.replica import Replica
 from orderbook.groups.state import Applied
@@ -233,41 +233,36 @@ class Archiver:
                 return
 
     async def _start_chain(self, replica: Replica, position: Position, cuts: Sequence[Cut], is_stored: bool) -> None:
-        snapshot = None
-        if not has_log_after(replica, 0):
-            snapshot = next(
-                (each for each in self._group.store.snapshots() if has_log_after(replica, each.index)), None
-            )
-            if snapshot is None:
-                return  # one is being installed
-            if snapshot.index >= cuts[-1].index:
-                await self._cut_after_snapshot(replica)
-                return
+        """Write a snapshot and the log after it. ``is_stored``: the archive has the object at the position."""
+        usable = [each for each in self._group.store.snapshots() if has_log_after(replica, each.index)]
+        if not usable and not has_log_after(replica, 0):
+            return  # a snapshot is being installed
+        snapshot = None if has_log_after(replica, 0) else usable[0]
         base = snapshot.index if snapshot is not None else 0
+        if base >= cuts[-1].index:  # no check has confirmed the snapshot, and an idle leader proposes none
+            with suppress(TimeoutError):
+                await self._cut(replica)
+            return
         start = min(base, position.index) if is_stored and has_log_after(replica, position.index) else base
+        cuts = [cut for cut in cuts if cut.index > start]
         entries = replica.node.committed_entries(start + 1, cuts[-1].index)
         if snapshot is not None:
             await self._write_snapshot(replica, snapshot)
-        if is_stored and start > position.index:
+        end = position.index
+        if not is_stored:  # the position describes another place, or objects that were deleted
+            catalog = await read_catalog(self.bucket, replica.identity.incarnation.hex())
+            position, end = _with_gaps_of(position, catalog), catalog.end
+        if 0 < end < start:
             # The store accepts writes. If another member still has the entries, it can now avoid the gap.
             await asyncio.sleep(self.options.patience * len(replica.node.members))
+            position = _with_gap(position, Gap(end + 1, start, cuts[0].time_ms))
         position = replace(position, snapshot_index=base, snapshot_ms=cuts[-1].time_ms, log_bytes=0)
-        await self._write_logs(replica, position, entries, [cut for cut in cuts if cut.index > start], is_new=True)
-
-    async def _cut_after_snapshot(self, replica: Replica) -> None:
-        """Make a check confirm this member's snapshot. In an idle group, the leader has no reason for one."""
-        with suppress(TimeoutError):
-            await self._cut(replica)
+        await self._write_logs(replica, position, entries, cuts)
 
     async def _write_logs(
-        self,
-        replica: Replica,
-        position: Position,
-        entries: tuple[Entry, ...],
-        cuts: Sequence[Cut],
-        is_new: bool = False,
+        self, replica: Replica, position: Position, entries: tuple[Entry, ...], cuts: Sequence[Cut]
     ) -> None:
-        """Write ``entries`` as one object for each cut, and report each one. ``is_new``: they start a chain."""
+        """Write ``entries`` as one object for each cut, and report each one."""
         own = replica.identity.incarnation.hex()
         first = offset = entries[0].index
         for cut in cuts:
@@ -278,8 +273,6 @@ class Archiver:
             await self._create(name, log)
             size = position.log_bytes + sum(len(entry.payload) for entry in log.entries)
             position = replace(position, index=cut.index, time_ms=cut.time_ms, name=name, log_bytes=size)
-            if is_new and first == offset:
-                position = _with_gaps(position, await read_catalog(self.bucket, own))
             await _report(replica, position)
             first = cut.index + 1
 
@@ -314,13 +307,15 @@ class Archiver:
                 await self.bucket.delete([str(name) for name in names])
         if logs and position.gaps:
             position = replica.state.archive.position
-            await _report(replica, _with_gaps(position, await read_catalog(self.bucket, own)))
+            await _report(replica, _with_gaps_of(position, await read_catalog(self.bucket, own)))
 
     async def _write_snapshot(self, replica: Replica, info: SnapshotInfo) -> None:
         store = self._group.store
         try:
             chunks = await run_on(self._worker, lambda: list(store.read_snapshot(info)))
         except (OSError, StorageError) as error:
+            if replica.is_online:
+                replica.snapshots.take()  # an idle member would keep a damaged file for long
             raise ArchiveError(Reason.UNAVAILABLE, f"can't read this member's snapshot: {error}") from error
         await self._create(str(SnapshotName(info.index, replica.identity.incarnation.hex())), Snapshot(chunks))
 
@@ -346,7 +341,11 @@ def _turn(replica: Replica) -> int:
     return turn_of(replica.identity.name, voters, leader, replica.state.archive.position.writer)
 
 
-def _with_gaps(position: Position, catalog: Catalog) -> Position:
+def _with_gap(position: Position, gap: Gap) -> Position:
+    return replace(position, gaps=position.gaps + 1, last_gap=gap)
+
+
+def _with_gaps_of(position: Position, catalog: Catalog) -> Position:
     gaps = catalog.gaps
     return replace(position, gaps=len(gaps), last_gap=gaps[-1] if gaps else None)
 
