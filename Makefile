@@ -37,14 +37,16 @@ demo: build
 test: test-node test-cluster
 
 test-node: build
-	PYTHONHASHSEED=1 $(BIN)/pytest -n $(WORKERS) --dist worksteal --ignore tests/cluster tests
-	PYTHONHASHSEED=2 $(BIN)/pytest -n $(WORKERS) --dist worksteal -q $(DETERMINISTIC)
+	PYTHONHASHSEED=1 $(BIN)/pytest -n $(WORKERS) --dist worksteal -m "not long" --ignore tests/cluster tests
+	PYTHONHASHSEED=2 $(BIN)/pytest -n $(WORKERS) --dist worksteal -m "not long" -q $(DETERMINISTIC)
 
 test-cluster: build
 	$(BIN)/pytest -m "not long" tests/cluster $(CHART_TESTS)
 
 ## Run all cluster tests, including the slow variants of scaling, rolling updates and failures.
+## Before them, run the slow tests of the archive.
 test-long: build
+	$(BIN)/pytest -m long --ignore tests/cluster tests
 	$(BIN)/pytest tests/cluster
 
 ## Run property tests with random examples until one fails or MINUTES have passed. `make test` uses fixed examples.

@@ -253,7 +253,7 @@ async def test_a_standby_answers_reads_and_is_promoted(tmp_path: Path) -> None:
         index = (await first.api.place({**ORDER, "id": 1}))["index"]
         address = standby.api.addresses[0]
         await status_when(standby.api, lambda status: status["name"] == "node-1" and status["applied"] >= index)
-        async with first.http.get(f"{address}/v1/orders/1?trader=alice") as response:
+        async with first.http.get(f"{address}/v1/orders/1") as response:
             assert (response.status, response.headers["Orderbook-Standby"]) == (200, "true")
         async with first.http.post(f"{address}/v1/orders", json=ORDER) as response:
             assert (response.status, (await response.json())["error"]["reason"]) == (503, "standby")

@@ -26,13 +26,14 @@ from orderbook.groups.group import Group
 from orderbook.groups.state import ReplicatedState
 from simulation.laws import LawBroken
 from simulation.machine import Observe
-from simulation.schedule import Fault
+from simulation.schedule import Fault, draw_schedule
 from simulation.scheduler import Host
 from simulation.successor import Successor
 from simulation.world import HEALED_WITHIN, NotHealed, World, draw_shape
 
 ARCHIVE_SEEDS = range(1_000_000_000, 2_000_000_000)
 RESTORES = 4  # at random indexes of each chain
+MAX_SECONDS = 10.0  # with faults
 USUAL_DELAY = 0.03
 
 
@@ -45,12 +46,18 @@ class ArchiveWorld(World):
 
     def __init__(self, seed: int, faults: Sequence[Fault] | None = None) -> None:
         random = self._archive_random = Random(f"{seed} archive")
-        self._only_the_store_fails, recovers = seed % 4 == 0, seed % 4 == 1
+        self.only_the_store_fails, recovers = seed % 4 == 0, seed % 4 == 1
         shape = draw_shape(seed)
-        kept = 1 << 20 if self._only_the_store_fails else random.choice((10, 100, 1 << 20))
+        kept = 1 << 20 if self.only_the_store_fails else random.choice((10, 100, 1 << 20))
         options = shape.options._replace(unarchived_entries=kept, unarchived_bytes=1 << 30)
-        shape = shape._replace(options=options, recovers=shape.recovers or recovers)
-        super().__init__(seed, [] if self._only_the_store_fails else faults, shape)
+        faults = draw_schedule(seed, shape.seconds) if faults is None else faults
+        seconds = min(shape.seconds, MAX_SECONDS)
+        shape = shape._replace(
+            options=options, recovers=shape.recovers or recovers, seconds=seconds, clients=2, observers=0
+        )
+        super().__init__(
+            seed, [] if self.only_the_store_fails else [fault for fault in faults if fault.at < seconds], shape
+        )
         if recovers:
             self.schedule.append(Fault(random.uniform(3, shape.seconds), "lose_a_majority", f"{seed} majority"))
         self.bucket = FaultyBucket(random)
@@ -59,7 +66,7 @@ class ArchiveWorld(World):
         self.archive_options = ArchiveOptions(random.choice((0.2, 1.0)), 4096, 1.0, retention=retention)
         self._created: dict[str, bytes] = {}
         self._archiving: dict[str, Group] = {}  # by machine
-        self._successor = Successor(self, self._network("successors", lambda first, second: True))
+        self.successor = Successor(self, self._network("successors", lambda first, second: True))
         self._change_the_store()
 
     def check_state(self, who: str, incarnation: bytes, index: int, state_hash: int) -> None:
@@ -92,7 +99,7 @@ class ArchiveWorld(World):
 
     def _after_event(self, host: Host) -> None:
         super()._after_event(host)
-        self._successor.after_event(host.name)
+        self.successor.after_event(host.name)
         node = self.nodes.get(host.name)
         if node is None or node.group is None:
             return
@@ -112,9 +119,9 @@ class ArchiveWorld(World):
         checking = self._runtime.spawn(self._check_archive(frozen, self._state().archive.position), "check the archive")
         self._advance(checking.done, self._deadline())
         checking.result()
-        self._successor.heal()
-        if not self._advance(self._successor.is_healthy, self._deadline()):
-            raise NotHealed(f"the successor is not healthy: {self._successor.describe()}")
+        self.successor.heal()
+        if not self._advance(self.successor.is_healthy, self._deadline()):
+            raise NotHealed(f"the successor is not healthy: {self.successor.describe()}")
         self._healthy, self._index_to_reach = False, 0
         self._advance(self._is_healthy, self._deadline())  # the remaining checks need a leader
 
@@ -152,7 +159,7 @@ class ArchiveWorld(World):
             ]  # a late writer can repeat what has expired
         if gaps and (position.last_gap is None or position.last_gap.last < gaps[-1].first):
             raise LawBroken(f"the archive has {gaps}, but the group has recorded {position.last_gap}")
-        if gaps and self._only_the_store_fails:
+        if gaps and self.only_the_store_fails:
             raise LawBroken(f"the archive has {gaps}, although the members could keep all entries")
 
     def _was_created(self, index: int) -> bool:

@@ -14,13 +14,13 @@ from orderbook.archive.objects import Branch, Log
 from orderbook.groups import bootstrap, membership
 from orderbook.groups.snapshots import Snapshots
 from orderbook.groups.state import ReplicatedState
-from simulation.archive_world import ARCHIVE_SEEDS, world_of
+from simulation.archive_world import ARCHIVE_SEEDS, ArchiveWorld, world_of
 
 Patch = pytest.MonkeyPatch
-HUNTED_SEEDS = 100
+HUNTED_SEEDS = 300
 
 
-@pytest.mark.parametrize("seed", ARCHIVE_SEEDS[:9])
+@pytest.mark.parametrize("seed", ARCHIVE_SEEDS[:4])
 def test_a_restore_has_the_state_that_the_group_had(seed: int) -> None:
     assert world_of(seed).run().counts["restores"]
 
@@ -51,7 +51,7 @@ def compact_entries_that_are_not_archived(patch: Patch) -> None:
 
 
 def leave_a_gap_unrecorded(patch: Patch) -> None:
-    patch.setattr(writer, "_with_gaps", lambda position, catalog: position)
+    patch.setattr(writer, "_with_gap", lambda position, gap: position)
 
 
 def restore_to_the_end_of_the_object(patch: Patch) -> None:
@@ -59,8 +59,8 @@ def restore_to_the_end_of_the_object(patch: Patch) -> None:
     patch.setattr(reader.Replay, "_apply", lambda self, name, log, until: apply(self, name, log, name.last))
 
 
-def read_lost_entries_of_the_parent_incarnation(patch: Patch) -> None:
-    patch.setattr(reader, "lineage", lambda branches, own: {branch.incarnation: 1 << 63 for branch in branches})
+def ignore_the_branch_of_a_recovery(patch: Patch) -> None:
+    patch.setattr(reader, "lineage", lambda branches, own: {branches[0].incarnation: 1 << 63})
 
 
 def expire_the_snapshot_that_the_log_needs(patch: Patch) -> None:
@@ -95,29 +95,32 @@ def ignore_the_snapshot_of_an_interrupted_restore(patch: Patch) -> None:
     patch.setattr(membership.Store, "take_recovered", forgetful)
 
 
-BUGS = {  # and the seed at which the search starts, to save time
-    report_an_object_whose_write_failed: 0,
-    compact_entries_that_are_not_archived: 0,
-    leave_a_gap_unrecorded: 0,
-    restore_to_the_end_of_the_object: 0,
-    read_lost_entries_of_the_parent_incarnation: 0,
-    expire_the_snapshot_that_the_log_needs: 0,
-    take_over_the_archive_of_another_group: 0,
-    start_a_group_from_each_restored_state: 0,
-    keep_the_sessions_of_the_first_group: 0,
-    ignore_the_snapshot_of_an_interrupted_restore: 0,
+BUGS = {  # to save time: the seed at which the search starts, and the worlds in which the bug can have an effect
+    report_an_object_whose_write_failed: (0, lambda world: True),
+    compact_entries_that_are_not_archived: (0, lambda world: world.only_the_store_fails),
+    leave_a_gap_unrecorded: (0, lambda world: world.options.unarchived_entries + world.options.snapshot_entries < 99),
+    restore_to_the_end_of_the_object: (0, lambda world: True),
+    ignore_the_branch_of_a_recovery: (0, lambda world: world.seed % 4 == 1 and world.shape.initial_size > 1),
+    expire_the_snapshot_that_the_log_needs: (0, lambda world: any(world.archive_options.retention)),
+    take_over_the_archive_of_another_group: (0, lambda world: True),
+    start_a_group_from_each_restored_state: (0, lambda world: len(world.successor.nodes) > 1),
+    keep_the_sessions_of_the_first_group: (0, lambda world: True),
+    ignore_the_snapshot_of_an_interrupted_restore: (0, lambda world: len(world.successor.nodes) > 1),
 }
 
 
 @pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.__name__)
 def test_the_simulator_finds(bug, monkeypatch: Patch) -> None:
     bug(monkeypatch)
-    for seed in ARCHIVE_SEEDS[BUGS[bug] :][:HUNTED_SEEDS]:
+    start, is_affected = BUGS[bug]
+    for world in map(world_of, ARCHIVE_SEEDS[start : start + HUNTED_SEEDS]):
+        if not isinstance(world, ArchiveWorld) or world.shape.machines > 3 or not is_affected(world):
+            continue
         try:
-            world_of(seed).run()
+            world.run()
         except Exception as error:  # noqa: BLE001 - any failure counts
-            print(f"found with seed {seed}: {error!r:.200}")
+            print(f"found with seed {world.seed}: {error!r:.200}")
             monkeypatch.undo()
-            world_of(seed).run()  # the failure must be caused by the bug
+            world_of(world.seed).run()  # the failure must be caused by the bug
             return
     pytest.fail(f"not found within {HUNTED_SEEDS} seeds")

@@ -1,0 +1,91 @@
+"""What follows from the names in an archive, and what the group replicates about it."""
+
+import pytest
+
+from orderbook.archive.bucket import ArchiveError
+from orderbook.archive.catalog import DAY_MS, Catalog, Retention, lineage, new_branch
+from orderbook.archive.objects import Branch, LogName, SnapshotName
+from orderbook.archive.writer import turn_of
+from orderbook.groups.archive_state import MAX_CUTS, NO_ARCHIVE, Cut, Position
+
+
+def catalog_of(snapshots, *logs):
+    """The log time of an entry is its index in days."""
+    names = [LogName(last, first, last * DAY_MS, "a") for first, last in logs]
+    return Catalog("a", [SnapshotName(index, "a") for index in snapshots], names)
+
+
+@pytest.mark.parametrize(
+    ("catalog", "chains", "gaps"),
+    [
+        (catalog_of([], (1, 10), (11, 20)), [(0, 20)], []),
+        (catalog_of([15], (11, 20), (16, 20), (21, 30)), [(15, 30)], []),
+        (catalog_of([11], (1, 10), (12, 20)), [(0, 10), (11, 20)], [(11, 11)]),
+        (catalog_of([25], (1, 10), (21, 30)), [(0, 10), (25, 30)], [(11, 25)]),
+        (catalog_of([], (1, 10), (21, 30)), [(0, 10)], [(11, 30)]),
+        (catalog_of([25, 99], (5, 10), (21, 30)), [(25, 30)], []),
+    ],
+)
+def test_chains_and_gaps(catalog, chains, gaps):
+    assert [(chain.first, chain.last) for chain in catalog.chains] == chains
+    assert [(gap.first, gap.last) for gap in catalog.gaps] == gaps
+
+
+@pytest.mark.parametrize(("index", "reason"), [(4, "out_of_range"), (11, "gap"), (19, "gap"), (31, "out_of_range")])
+def test_an_index_outside_of_the_chains_is_rejected(index, reason):
+    with pytest.raises(ArchiveError) as refusal:
+        catalog_of([5, 20], (6, 10), (21, 30)).chain_of(index)
+    assert refusal.value.reason == reason
+
+
+@pytest.mark.parametrize(
+    ("retention", "archived", "first"),
+    [
+        (Retention(), 40, 0),
+        (Retention(snapshots=1), 40, 35),
+        (Retention(snapshots=1), 30, 30),
+        (Retention(snapshots=3), 40, 15),
+        (Retention(snapshots=9), 40, 0),
+        (Retention(days=10), 40, 30),
+        (Retention(days=11), 40, 15),
+        (Retention(days=11, snapshots=1), 40, 15),
+        (Retention(days=1, snapshots=3), 40, 15),
+        (Retention(days=99), 40, 0),
+    ],
+)
+def test_retention_keeps_one_chain_from_the_oldest_needed_snapshot(retention, archived, first):
+    catalog = catalog_of([15, 30, 35], (1, 10), (11, 20), (21, 30), (31, 40))
+    snapshots, logs = catalog.expired(retention, archived, 40 * DAY_MS)
+    rest = Catalog("a", set(catalog.snapshots) - set(snapshots), set(catalog.logs) - set(logs))
+    assert [(chain.first, chain.last) for chain in rest.chains] == [(first, 40)]
+
+
+def test_only_a_descendant_can_take_over_an_archive():
+    first, position = Branch("a"), LogName(20, 11, 0, "a")
+    assert new_branch([], "a", None, []) == first
+    assert new_branch([first], "b", position, []) == Branch("b", "a", 20)
+    assert new_branch([first], "b", None, ["a"]) == Branch("b")
+    with pytest.raises(ArchiveError, match="another group"):
+        new_branch([first], "x", LogName(20, 11, 0, "x"), ["y"])
+    with pytest.raises(ArchiveError, match="incarnation b owns the archive"):
+        new_branch([first, Branch("b", "a", 20)], "a", position, [])
+
+
+def test_a_history_includes_its_ancestors_up_to_the_shared_index():
+    branches = [Branch("a"), Branch("b", "a", 20), Branch("c", "a", 10), Branch("d", "b", 30)]
+    assert list(lineage(branches, "d").items())[1:] == [("b", 30), ("a", 20)]
+
+
+def test_the_last_writer_continues_unless_it_leads():
+    assert [turn_of(name, "abc", "a", "c") for name in "abcx"] == [2, 1, 0, 3]
+    assert [turn_of(name, "abc", "c", "c") for name in "abc"] == [0, 1, 2]
+
+
+def test_cuts_are_bounded_and_outdated_reports_have_no_effect():
+    archive = NO_ARCHIVE
+    for index in range(1, MAX_CUTS + 10):
+        archive = archive.with_cut(Cut(index, 0, 0))
+    assert (len(archive.cuts), archive.last_cut) == (MAX_CUTS, MAX_CUTS + 9)
+    archive = archive.with_position(Position(5))
+    assert archive.cuts[0].index == 6
+    assert archive.with_position(Position(4)) == archive.with_cut(Cut(7, 0, 0)) == archive
