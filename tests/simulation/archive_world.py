@@ -69,6 +69,23 @@ class ArchiveWorld(World):
         self.successor = Successor(self, self._network("successors", lambda first, second: True))
         self._change_the_store()
 
+    def restore_again(self, size: int, crash_in: int) -> Successor:
+        """After the run, start another successor, whose nodes all lose power in the same operation of their disks."""
+        self._runtime = self.process("restorer")
+        self.scheduler.after_event = lambda host: self.successor.after_event(host.name)
+        self.successor = Successor(self, self._network("successors", lambda first, second: True), size, crash_in)
+        try:
+            self._heal_the_successor()
+        finally:
+            for process in self._processes:
+                process.end()
+        return self.successor
+
+    def _heal_the_successor(self) -> None:
+        self.successor.heal()
+        if not self._advance(self.successor.is_healthy, self._deadline()):
+            raise NotHealed(f"the successor is not healthy: {self.successor.describe()}")
+
     def check_state(self, who: str, incarnation: bytes, index: int, state_hash: int) -> None:
         """Check that the group had this hash at this index."""
         if state_hash != (known := self.laws.hash_at(incarnation, index)):
@@ -119,9 +136,7 @@ class ArchiveWorld(World):
         checking = self._runtime.spawn(self._check_archive(frozen, self._state().archive.position), "check the archive")
         self._advance(checking.done, self._deadline())
         checking.result()
-        self.successor.heal()
-        if not self._advance(self.successor.is_healthy, self._deadline()):
-            raise NotHealed(f"the successor is not healthy: {self.successor.describe()}")
+        self._heal_the_successor()
         self._healthy, self._index_to_reach = False, 0
         self._advance(self._is_healthy, self._deadline())  # the remaining checks need a leader
 

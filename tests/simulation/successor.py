@@ -33,12 +33,17 @@ MAX_CRASHES = 3  # of each node
 
 
 class Successor:
-    def __init__(self, world: ArchiveWorld, network: FaultyNetwork) -> None:
+    """``size`` and ``crash_in`` replace the random size and crashes. Operations are counted from the origin on."""
+
+    def __init__(self, world: ArchiveWorld, network: FaultyNetwork, size: int = 0, crash_in: int | None = None) -> None:
+        self.crash_in = crash_in
         self.world = world
         self.network = network
         random = self.random = Random(f"{world.seed} successor")
         self.is_standby = random.random() < 0.6
-        self.nodes = {f"s{number}": SuccessorNode(f"s{number}", self) for number in range(random.choice((1, 3, 3)))}
+        self.nodes = {
+            f"s{number}": SuccessorNode(f"s{number}", self) for number in range(size or random.choice((1, 3, 3)))
+        }
         self._incarnations: set[bytes] = set()
         self._hashes: dict[int, int] = {}
         self._promote_at = random.uniform(0.5, 1.2) * world.shape.seconds
@@ -66,7 +71,11 @@ class Successor:
             self.world.check_state(name, bytes.fromhex(node.source._followed), state.index, state.state_hash)
             if self.world.scheduler.now >= self._promote_at and name == "s0":
                 node.source.promote(Promotion("admin", node.runtime.wall_ms(), 0))
-        if node.source.origin is not None and not node.is_doomed and self.random.random() < 0.3:
+        if (
+            node.source.origin is not None
+            and not node.is_doomed
+            and (self.crash_in is not None or self.random.random() < 0.3)
+        ):
             node.doom()
         if group.identity.incarnation:
             self._incarnations.add(group.identity.incarnation)
@@ -90,10 +99,11 @@ class SuccessorNode:
         self.group: Group | None = None
         self.archiver: Archiver | None = None
         self.is_doomed = False
+        self.crashed_as_member = False
         self._successor = successor
         self._random = Random(successor.random.getrandbits(64))
         self._disk = FaultyDisk(self._random)
-        self._crashes_left = self._random.randrange(MAX_CRASHES + 1)
+        self._crashes_left = self._random.randrange(MAX_CRASHES + 1) if successor.crash_in is None else 1
 
     def boot(self) -> None:
         successor, world = self._successor, self._successor.world
@@ -119,7 +129,9 @@ class SuccessorNode:
         self.is_doomed = True
         if self._crashes_left:
             self._crashes_left -= 1
-            if self._random.random() < 0.7:
+            if self._successor.crash_in is not None:
+                self._disk.crash_at = self._disk.operations + self._successor.crash_in
+            elif self._random.random() < 0.7:
                 self._disk.crash_at = self._disk.operations + int(60 ** self._random.random()) - 1
             else:
                 self.runtime.call_later(self._random.random(), self._crash, "at a random time")
@@ -128,6 +140,7 @@ class SuccessorNode:
         world = self._successor.world
         world.scheduler.note(self.name, f"loses power: {why}")
         world.happened["a successor loses power"] += 1
+        self.crashed_as_member = self.group is not None and self.group.replica is not None
         self.group, self.archiver, self.is_doomed = None, None, False
         self._successor.network.detach(self.name)
         self.runtime.end()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from contextlib import suppress
+from itertools import count
 
 import pytest
 
@@ -11,7 +12,7 @@ from orderbook.archive import reader, writer
 from orderbook.archive.bucket import ArchiveError
 from orderbook.archive.catalog import Catalog
 from orderbook.archive.objects import Branch, Log
-from orderbook.groups import bootstrap, membership
+from orderbook.groups import bootstrap
 from orderbook.groups.snapshots import Snapshots
 from orderbook.groups.state import ReplicatedState
 from simulation.archive_world import ARCHIVE_SEEDS, ArchiveWorld, world_of
@@ -20,7 +21,7 @@ Patch = pytest.MonkeyPatch
 HUNTED_SEEDS = 300
 
 
-@pytest.mark.parametrize("seed", ARCHIVE_SEEDS[:4])
+@pytest.mark.parametrize("seed", [ARCHIVE_SEEDS[number] for number in (1, 6, 16, 105)])
 def test_a_restore_has_the_state_that_the_group_had(seed: int) -> None:
     assert world_of(seed).run().counts["restores"]
 
@@ -32,8 +33,19 @@ def test_many_worlds_have_gaps_and_competing_writers() -> None:
     assert counts["gaps"] and counts["objects written twice"]
 
 
+@pytest.mark.parametrize("size", [1, 3])
+def test_a_restore_survives_a_power_failure_in_each_disk_operation(size: int) -> None:
+    world = ArchiveWorld(ARCHIVE_SEEDS[1])
+    world.run()
+    for operation in count():
+        successor = world.restore_again(size, crash_in=operation)
+        if any(node.crashed_as_member for node in successor.nodes.values()):
+            break
+    assert operation > 5
+
+
 def test_a_seed_repeats_its_run() -> None:
-    assert world_of(ARCHIVE_SEEDS[2]).run().digest == world_of(ARCHIVE_SEEDS[2]).run().digest
+    assert world_of(ARCHIVE_SEEDS[1]).run().digest == world_of(ARCHIVE_SEEDS[1]).run().digest
 
 
 def report_an_object_whose_write_failed(patch: Patch) -> None:
@@ -85,27 +97,16 @@ def keep_the_sessions_of_the_first_group(patch: Patch) -> None:
     patch.setattr(ReplicatedState, "has_foreign_sessions", False)
 
 
-def ignore_the_snapshot_of_an_interrupted_restore(patch: Patch) -> None:
-    take = membership.Store.take_recovered
-
-    def forgetful(self):
-        found = take(self)
-        return found if found.identity and found.identity.incarnation else found._replace(snapshot=None)
-
-    patch.setattr(membership.Store, "take_recovered", forgetful)
-
-
 BUGS = {  # to save time: the seed at which the search starts, and the worlds in which the bug can have an effect
-    report_an_object_whose_write_failed: (0, lambda world: True),
-    compact_entries_that_are_not_archived: (0, lambda world: world.only_the_store_fails),
-    leave_a_gap_unrecorded: (0, lambda world: world.options.unarchived_entries + world.options.snapshot_entries < 99),
+    report_an_object_whose_write_failed: (4, lambda world: True),
+    compact_entries_that_are_not_archived: (16, lambda world: world.only_the_store_fails),
+    leave_a_gap_unrecorded: (6, lambda world: world.options.unarchived_entries + world.options.snapshot_entries < 99),
     restore_to_the_end_of_the_object: (0, lambda world: True),
-    ignore_the_branch_of_a_recovery: (0, lambda world: world.seed % 4 == 1 and world.shape.initial_size > 1),
-    expire_the_snapshot_that_the_log_needs: (0, lambda world: any(world.archive_options.retention)),
+    ignore_the_branch_of_a_recovery: (105, lambda world: world.seed % 4 == 1 and world.shape.initial_size > 1),
+    expire_the_snapshot_that_the_log_needs: (16, lambda world: any(world.archive_options.retention)),
     take_over_the_archive_of_another_group: (0, lambda world: True),
-    start_a_group_from_each_restored_state: (0, lambda world: len(world.successor.nodes) > 1),
+    start_a_group_from_each_restored_state: (6, lambda world: len(world.successor.nodes) > 1),
     keep_the_sessions_of_the_first_group: (0, lambda world: True),
-    ignore_the_snapshot_of_an_interrupted_restore: (0, lambda world: len(world.successor.nodes) > 1),
 }
 
 

@@ -197,7 +197,7 @@ class BootstrapProtocol:
         if isinstance(self._decision, Join):
             return f"waiting to be added to the group of incarnation {self._decision.incarnation.hex()}"
         if isinstance(self._decision, Begin):
-            return "the group is being opened"
+            return "waiting for the disk to start the group"
         return self._source.waits_for if self._source and self._source.origin is None else self._decision.reason
 
     def start(self) -> None:

@@ -4,6 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from orderbook.groups.archive_state import Origin, Promotion
 from orderbook.groups.bootstrap import Begin, Join, View, Wait, decide, view_from_wire
 from orderbook.groups.identity import first_incarnation, group_id, recovered_incarnation
 from orderbook.groups.log_verification import KnownLog
@@ -15,6 +16,7 @@ B_ANEW = Member("b", 99)
 THREE = (A, B, C)
 SOME = b"i" * 16
 OTHER = b"o" * 16
+OLDER, NEWER = Origin(5, 50, 7, OTHER), Origin(9, 90, 3, OTHER, Promotion("root", 99, 0))
 
 
 def empty(member, *sees, initial_size=3):
@@ -106,6 +108,19 @@ def test_a_node_with_a_configured_incarnation_joins_only_this_group():
     assert decision(empty(D, A, D), begun(A), given=SOME) == Join(SOME)
 
 
+def test_only_nodes_with_the_newest_origin_start_a_group():
+    a, b, c = (empty(m, *THREE)._replace(origin=origin) for m, origin in ((A, NEWER), (B, NEWER), (C, OLDER)))
+    assert decision(a, b, c) == decision(b, a, c) == Begin(first_incarnation(GROUP, THREE, NEWER), THREE)
+    for own, *others in ((c, a, b), (empty(C, *THREE), a, b), (a, b, empty(C, *THREE))):
+        assert isinstance(decision(own, *others), Wait)
+
+
+def test_a_first_member_without_the_origin_gets_no_configuration():
+    started = begun(A)._replace(origin=NEWER)
+    voters = [decision(empty(C)._replace(origin=origin), started).voters for origin in (NEWER, OLDER, None)]
+    assert voters == [THREE, (), ()]
+
+
 # --- identities -------------------------------------------------------------------------------------------------------
 
 
@@ -145,6 +160,7 @@ VIEWS = st.builds(
     st.lists(MEMBERS, max_size=5).map(tuple),
     st.none() | st.builds(KnownLog, *[st.integers(0, 2**63 - 1)] * 3),
     st.lists(st.tuples(st.integers(1, 9), st.builds(KnownLog, *[st.integers(0, 9)] * 3)), max_size=2).map(tuple),
+    origin=st.sampled_from([None, OLDER, NEWER]),
 )
 
 
@@ -152,7 +168,7 @@ VIEWS = st.builds(
 def test_a_view_survives_encoding(view):
     assert view_from_wire(view.to_wire()) == view
     assert view_from_wire([*view.to_wire(), "of a later version"]) == view
-    assert view_from_wire(view.to_wire()[:7]) == view._replace(logs_by_id=())
+    assert view_from_wire(view.to_wire()[:7]) == view._replace(logs_by_id=(), origin=None)
 
 
 GOOD = begun(A)._replace(sees=THREE).to_wire()

@@ -12,6 +12,7 @@ from orderbook.book import OrderBook, TopOfBook
 from orderbook.groups.group import Group, GroupSetup
 from orderbook.groups.identity import group_id
 from orderbook.groups.options import ReplicaOptions
+from orderbook.groups.source import Source
 from orderbook.storage import Disk, StoreOptions
 
 PAIR = "ETH/USDC"
@@ -84,7 +85,7 @@ class Members:
             tick=tick, announce_every=0.02, snapshot_entries=200, tail_entries=20, check_every=25
         )
 
-    async def open(self, name: str, size: int) -> Group:
+    async def open(self, name: str, size: int, source: Source | None = None) -> Group:
         channel = self.channels[name] = LocalChannel(self._net, name)
         channel.connect()
         machine = OrderBook(self._pairs)
@@ -99,6 +100,7 @@ class Members:
             options=self._options._replace(initial_size=size),
             store_options=STORE,
             on_failure=self.failures.append,
+            source=source,
         )
         group = self.groups[name] = await Group.open(setup)
         return group

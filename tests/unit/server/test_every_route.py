@@ -2,13 +2,21 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
+from faults.bucket import FaultyBucket
+from orderbook.archive.source import ArchiveSource
+from orderbook.archive.writer import ArchiveOptions, Archiver
+from orderbook.groups.administration import promote
+from orderbook.groups.group import Group
+from orderbook.server.api.application import client_application
 from orderbook.server.api.routes import ROUTES
 from unit.server.http_client import CheckedClient
-from unit.server.members import PAIR, until
+from unit.server.members import PAIR, SECONDS, Members, until
 from unit.server.trio import Trio, identities
 
 
-async def test_every_successful_response_of_every_route(trio: Trio) -> None:
+async def test_every_successful_response_of_every_route(trio: Trio, tmp_path: Path) -> None:
     http: CheckedClient = trio.clients[trio.leader()]
     order = {"id": 1, "pair": PAIR, "side": "bid", "price": 5, "quantity": 9, "trader": "alice"}
     await http.call("POST", "/v1/orders", order, 201)
@@ -49,5 +57,25 @@ async def test_every_successful_response_of_every_route(trio: Trio) -> None:
     alone = (await http.call("GET", "/v1/group?consistency=strong")).document
     assert alone["incarnation"] == recovered["incarnation"] != left["incarnation"]
     good = {(route.method, route.path, status) for route in ROUTES for status in route.responses}
-    seen = http.seen | leading.seen
+    seen = http.seen | leading.seen | await promote_a_standby_of(survivor, tmp_path)
     assert good == {answer for answer in seen if answer[2] < 300}
+
+
+async def promote_a_standby_of(group: Group, root: Path) -> set[tuple[str, str, int]]:
+    bucket, members = FaultyBucket(), Members(root)
+    archiver = Archiver(group, bucket, ArchiveOptions())
+    await until(lambda: group.state.archive.position.index, "an archive")
+    archiver.close()
+    standby = await members.open("standby", 1, ArchiveSource(members.runtime, bucket, group.machine, None))
+    http = await CheckedClient.open(client_application(members.runtime, standby))
+    try:
+        await until(lambda: standby.standby_state, "the state of the standby")
+        for path in ("/v1/group", "/v1/configuration", f"/v1/book/{PAIR}", "/v1/fills", "/v1/pairs"):
+            await http.call("GET", path)
+        await promote(standby, "admin", timeout=SECONDS)  # the route would wait for less time
+        await http.call("POST", "/v1/group/promote")
+        await http.call("GET", "/v1/group")
+    finally:
+        await http.close()
+        await members.close()
+    return http.seen
