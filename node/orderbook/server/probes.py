@@ -50,7 +50,6 @@ class NodeHealth:
 
     name: str = ""
     group: Group | None = None
-    archiver: Archiver | None = None
     feeds: Feeds | None = None
     peers: Peers | None = None
     credentials: CredentialWatcher | None = None
@@ -60,6 +59,7 @@ class NodeHealth:
     tracing: NodeTracing | None = None
     refused_connections: dict[str, int] = field(default_factory=lambda: {"client_port": 0, "probe_port": 0})
     loop: LoopLag | None = None
+    archiver: Archiver | None = None
     draining: bool = False
 
 

@@ -14,6 +14,7 @@ MIB = 1 << 20
 PARTS = (
     "ClientSockets", "CredentialWatcher", "DropCopy", "Feeds", "Group", "HttpServer", "LoopLag", "OpenAccess", "Peers",
     "StateLogger", "TokenAccess", "TopicBroker", "client_application", "probe_application", "write_endpoints",
+    "start_archiver",
 )  # fmt: skip
 SETTINGS = {
     "name": "a",
@@ -52,6 +53,7 @@ def parts(monkeypatch):
     parts.Group.open = AsyncMock(return_value=parts.group)
     parts.HttpServer.return_value = parts.server
     parts.Peers.return_value.configure_mock(start=AsyncMock(), close=AsyncMock())
+    parts.start_archiver.return_value.flush = AsyncMock()
     return parts
 
 
