@@ -33,9 +33,9 @@ FAST = {
     "ORDERBOOK_ARCHIVE__INTERVAL": "0.2",
     "ORDERBOOK_ARCHIVE__SNAPSHOT_INTERVAL": "1",
     "ORDERBOOK_RAFT__SNAPSHOT_EVERY": "100",
-    "ORDERBOOK_RAFT__TAIL_ENTRIES": "0",
     "ORDERBOOK_STORAGE__SEGMENT_BYTES": str(1 << 20),
 }
+NO_TAIL = {"ORDERBOOK_RAFT__TAIL_ENTRIES": "0"}  # members keep entries only for the archive
 ORDER = {"pair": "ETH/USDC", "side": "bid", "price": 100, "quantity": 5, "trader": "alice"}
 OUTAGES = {  # by the text that the node reports
     "error sending request": stores.is_away,
@@ -196,7 +196,7 @@ async def test_the_writer_is_killed_between_two_requests(server: str, requests: 
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("server", ["seaweedfs", "moto"], indirect=True)
 async def test_the_store_is_away_for_minutes(server: str, tmp_path: Path) -> None:
-    async with archiving(tmp_path, server, ORDERBOOK_ARCHIVE__INTERVAL="2") as it:
+    async with archiving(tmp_path, server, ORDERBOOK_ARCHIVE__INTERVAL="2", **NO_TAIL) as it:
         it.proxy.fault = stores.is_away
         await under_load(it.running, lambda: asyncio.sleep(150), RATE)
         assert (await it.reports("unavailable"))["archive"]["lag_seconds"] >= 149
@@ -206,7 +206,7 @@ async def test_the_store_is_away_for_minutes(server: str, tmp_path: Path) -> Non
 
 @servers("moto", "seaweedfs")
 async def test_an_outage_beyond_the_limit_leaves_a_recorded_gap(server: str, tmp_path: Path) -> None:
-    async with archiving(tmp_path, server, 1, ORDERBOOK_ARCHIVE__KEEP_BYTES="65536") as it:
+    async with archiving(tmp_path, server, 1, ORDERBOOK_ARCHIVE__KEEP_BYTES="65536", **NO_TAIL) as it:
         it.proxy.fault = rejects(403, "AccessDenied")
         await it.running.api.place(ORDER)
         await it.reports("AccessDenied")

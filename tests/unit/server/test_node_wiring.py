@@ -129,6 +129,8 @@ async def test_a_node_drains_and_transfers_its_leadership_before_it_closes_its_p
     await node.stop()
     assert readiness == ["draining"]
     assert parts.mock_calls == [
+        call.start_archiver().flush(2.0),
+        call.start_archiver().close(),
         call.group.resign(2.0),
         call.Feeds().close(),
         call.ClientSockets().close(),
