@@ -7,8 +7,12 @@ a file for each variable, like a mounted Secret, and may have ``ca.crt``. It is 
 from __future__ import annotations
 
 import asyncio
+import atexit
 import os
 import re
+import sys
+import threading
+import time
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager, suppress
 from datetime import timedelta
@@ -24,6 +28,7 @@ from orderbook.archive.bucket import ArchiveError, Reason
 CA_FILE = "ca.crt"
 REQUEST_SECONDS = 20.0
 SLOWEST_BYTES_PER_SECOND = 1 << 20  # a large object gets more time
+EXIT_POLLS, EXIT_POLL_SECONDS = 100, 0.05
 PAGE = 1000  # names in one request
 _PREFIXES = {"s3": "AWS_", "gs": "GOOGLE_", "az": "AZURE_"}
 _DENIED = re.compile(r"401 Unauthorized|403 Forbidden")  # obstore reports them as generic errors for listings
@@ -124,3 +129,12 @@ def _sync(directory: Path, name: str) -> None:
                 os.fsync(descriptor)
             finally:
                 os.close(descriptor)
+
+
+@atexit.register
+def _wait_for_callbacks() -> None:
+    """Let obstore's threads deliver their results. One that runs Python code during the exit aborts the process."""
+    for _ in range(EXIT_POLLS):
+        time.sleep(EXIT_POLL_SECONDS)
+        if sys._current_frames().keys() <= {thread.ident for thread in threading.enumerate()}:
+            return
