@@ -28,6 +28,7 @@ from orderbook_operator.actions import (
     EvictPod,
     GrowClaim,
     LabelClaim,
+    Promote,
     RecordMembers,
     Recover,
     ReplaceSecret,
@@ -128,6 +129,8 @@ class Actor:
         elif isinstance(action, Recover):
             access, pod, address = _node(snapshot, action.survivor.name)
             await self._nodes.recover(access, pod, address, action.survivor, action.last_term, action.last_index)
+        elif isinstance(action, Promote):
+            await self._nodes.promote(*_node(snapshot, action.pod), action.source_index)
         else:
             await self._change_part(action, snapshot.observed.resource.namespace)
         return None

@@ -153,6 +153,14 @@ class Recover:
     last_index: int
 
 
+@dataclass(frozen=True)
+class Promote:
+    """Ask a node of a standby to start the group. ``source_index`` is the last index of the other group, if known."""
+
+    pod: str
+    source_index: int | None
+
+
 Action = (
     SetFinalizer
     | RecordMembers
@@ -170,9 +178,10 @@ Action = (
     | DefinePair
     | ChangePair
     | Recover
+    | Promote
 )
 
 # No later action depends on these. If one is rejected, for example because a port is in use, the plan continues.
 INDEPENDENT = (RecordMembers, ApplyObject, DeleteObject, LabelClaim, GrowClaim, DefinePair, ChangePair)
 
-DISRUPTIVE = (EvictPod, DeletePod, DeleteClaim, ChangeMembers, TransferLeadership, Recover)
+DISRUPTIVE = (EvictPod, DeletePod, DeleteClaim, ChangeMembers, TransferLeadership, Recover, Promote)

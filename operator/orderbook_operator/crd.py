@@ -34,6 +34,21 @@ _NAME = Rule(
     f"metadata.name must be at most {LONGEST_NAME} lower-case letters, digits and '-', starting with a letter and not"
     " ending with '-'",
 )
+# These rules read the status, so they belong to the whole resource.
+_HAS_STARTED = "(has(oldSelf.status) && has(oldSelf.status.incarnation))"
+_BOOTSTRAP = (
+    Rule(
+        f"{_HAS_STARTED} || has(self.spec.bootstrap) || !has(oldSelf.spec.bootstrap)",
+        "bootstrap cannot be removed before the restore or promotion is complete; the group would start empty",
+        path=".spec.bootstrap",
+    ),
+    Rule(
+        f"!{_HAS_STARTED} || !has(self.spec.bootstrap) || !has(self.spec.bootstrap.restore)"
+        " || !has(oldSelf.spec.bootstrap) || self.spec.bootstrap == oldSelf.spec.bootstrap",
+        "the restore is complete; to restore another state, create another group",
+        path=".spec.bootstrap",
+    ),
+)
 
 
 def crd() -> dict[str, Any]:
@@ -85,7 +100,7 @@ def schema() -> dict[str, Any]:
         "status": document["properties"]["status"],
     }
     document["required"] = ["spec"]
-    document[VALIDATIONS] = [_NAME.document()]
+    document[VALIDATIONS] = [rule.document() for rule in (_NAME, *_BOOTSTRAP)]
     return document
 
 

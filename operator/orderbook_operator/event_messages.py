@@ -67,6 +67,8 @@ def _disruptive(action: a.Action) -> EventMessage:
         case a.Recover(survivor, incarnation):
             message = f"recovered the group from {survivor}; incarnation {incarnation} has ended"
             return EventMessage("Warning", "Recovered", message)
+        case a.Promote():
+            return _normal("Promoting", "the standby stopped following the archive and starts a new incarnation")
     raise AssertionError(f"no Event for {action!r}")
 
 

@@ -28,15 +28,19 @@ from orderbook.runtime import Runtime
 from orderbook.sessions.errors import GroupError
 from orderbook_operator import credentials, names
 from orderbook_operator.observation import (
+    ArchiveProblem,
     LoadedCredentials,
     Member,
     NameConflict,
+    ObservedArchive,
     ObservedGroup,
     ObservedMember,
     ObservedNode,
     ObservedSecret,
+    Origin,
     PairDefinition,
     ProcessLocation,
+    Replay,
 )
 from orderbook_operator.resource import OrderBookGroup
 
@@ -45,6 +49,8 @@ Json = dict[str, Any]
 LOOK_SECONDS = 2.0
 ANSWER_BYTES = 1 << 20  # /v1/pairs has the largest answers: about 300 bytes for each of up to 1,024 pairs
 CHANGE_SECONDS = 15.0
+PROBLEM_CHARACTERS = 400  # an error of an object store may contain a whole page
+LAST_TIME_MS = 253_402_300_799_999  # the end of the year 9999
 TOKEN_KEPT_SECONDS = 120.0
 CERTIFICATE = "tls.crt"  # key in a Secret of type kubernetes.io/tls
 LIMITS = ("max_quantity", "min_price", "max_price")
@@ -218,6 +224,9 @@ class NodeClients:
         client = self._client(access, pod, address, CHANGE_SECONDS)
         await client.recover(client.address, survivor.name, str(survivor.id), last_term, last_index)
 
+    async def promote(self, access: NodeAccess, pod: str, address: str, source_index: int | None) -> None:
+        await self._client(access, pod, address, CHANGE_SECONDS).promote(source_index=source_index)
+
     # --- connections --------------------------------------------------------------------------------------------------
 
     def _client(self, access: NodeAccess, pod: str, address: str, seconds: float) -> ApiClient:
@@ -333,6 +342,7 @@ def parse_node(pod: str, document: Json) -> ObservedNode:
         credentials=LoadedCredentials(
             *(_field(loaded, of, str, "") if of in loaded else "" for of in ("certificate", "trust", "token_keys"))
         ),
+        replay=parse_replay(document["bootstrap"]) if document.get("bootstrap") else None,
     )
 
 
@@ -363,6 +373,8 @@ def parse_group(document: Json, pairs: tuple[PairDefinition, ...]) -> ObservedGr
         transferee=_field(document, "transferring_to", str, ""),
         version=_field(document, "version", int),
         pairs=pairs,
+        archive=parse_archive(document["archive"]) if document.get("archive") else None,
+        origin=parse_origin(document["origin"]) if document.get("origin") else None,
     )
 
 
@@ -377,6 +389,41 @@ def _member(document: Json) -> ObservedMember:
         caught_up=_field(document, "caught_up", bool, False),
         progress=_field(document, "progress", str, ""),
     )
+
+
+def parse_archive(document: Json) -> ObservedArchive:
+    gap = document["last_gap"]
+    return ObservedArchive(
+        url=_field(document, "url", str),
+        interval=float(document["interval"]),
+        index=_field(document, "index", int),
+        lag_seconds=float(document["lag_seconds"]),
+        overflowed=_field(document, "overflowed", bool),
+        gaps=_field(document, "gaps", int),
+        last_gap=(_field(gap, "first", int), _field(gap, "last", int)) if gap is not None else None,
+        problem=_problem(document["problem"]),
+    )
+
+
+def parse_origin(document: Json) -> Origin:
+    return Origin(
+        mode=_field(document, "mode", str),
+        incarnation=_field(document, "incarnation", str),
+        index=_field(document, "index", int),
+        time_ms=min(max(_field(document, "time_ms", int), 0), LAST_TIME_MS),
+        state_hash=_field(document, "state_hash", str),
+        lost_entries=_field(document, "lost_entries", int) if document["lost_entries"] is not None else None,
+    )
+
+
+def parse_replay(document: Json) -> Replay:
+    return Replay(_field(document, "url", str), _problem(document["problem"]))
+
+
+def _problem(document: Json | None) -> ArchiveProblem | None:
+    if document is None:
+        return None
+    return ArchiveProblem(_field(document, "reason", str), _field(document, "message", str)[:PROBLEM_CHARACTERS])
 
 
 def parse_pairs(document: Json) -> tuple[PairDefinition, ...]:

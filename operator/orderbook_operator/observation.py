@@ -158,6 +158,53 @@ class PairDefinition(NamedTuple):
     halted: bool = False
 
 
+class ArchiveProblem(NamedTuple):
+    """Why a node cannot write or read an archive. ``reason`` is one word, such as denied or gap."""
+
+    reason: str
+    message: str
+
+    def __str__(self) -> str:
+        return f"({self.reason}): {self.message}"
+
+
+class ObservedArchive(NamedTuple):
+    """The archive that a group writes.
+
+    index           the last archived entry, 0 if there is none
+    lag_seconds     age of the oldest change that is not archived
+    overflowed      the leader has dropped entries that are not archived
+    last_gap        first and last missing index of the newest gap
+    """
+
+    url: str
+    interval: float
+    index: int
+    lag_seconds: float = 0.0
+    overflowed: bool = False
+    gaps: int = 0
+    last_gap: tuple[int, int] | None = None
+    problem: ArchiveProblem | None = None
+
+
+class Origin(NamedTuple):
+    """The state of another group from which this one started. ``mode`` is restore or standby."""
+
+    mode: str
+    incarnation: str
+    index: int
+    time_ms: int
+    state_hash: str
+    lost_entries: int | None = None
+
+
+class Replay(NamedTuple):
+    """The archive that a node restores or follows."""
+
+    url: str
+    problem: ArchiveProblem | None = None
+
+
 @dataclass(frozen=True)
 class ObservedGroup:
     """The group according to its leader, confirmed by a quorum. Membership changes must be based on this answer."""
@@ -173,6 +220,8 @@ class ObservedGroup:
     transferee: str = ""
     version: int = 1
     pairs: tuple[PairDefinition, ...] = ()
+    archive: ObservedArchive | None = None
+    origin: Origin | None = None
 
     @property
     def voters(self) -> tuple[ObservedMember, ...]:
@@ -236,6 +285,7 @@ class ObservedNode:
     conflicts: tuple[NameConflict, ...] = ()
     disk: str = "ok"
     credentials: LoadedCredentials = LoadedCredentials()
+    replay: Replay | None = None
 
 
 @dataclass(frozen=True)
@@ -273,6 +323,7 @@ class Observation:
     may_upgrade             False while another group is updated because of a new version of the operator
     webhook_changes         fields that an admission webhook changes, by the uid of the object
     may_mount_certificate   whether pods may mount the Secret in ``tls.secret``
+    archive_secrets         the Secrets of ``Spec.archives`` that pods may mount
     """
 
     now: float
@@ -297,6 +348,7 @@ class Observation:
     webhook_changes: Mapping[str, frozenset[Difference]] = field(default_factory=dict)
     allowed: Allowed = field(default_factory=Allowed)
     may_mount_certificate: bool = False
+    archive_secrets: frozenset[str] = frozenset()
 
     @property
     def name(self) -> str:

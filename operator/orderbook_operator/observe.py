@@ -223,6 +223,7 @@ class Observer:
             errors=errors,
             allowed=self._allowed,
             may_mount_certificate=may_mount_certificate,
+            archive_secrets=await self._archive_secrets(resource),
         )
         return await self._with_nodes(Snapshot(observed, raw, own_certificates))
 
@@ -330,6 +331,11 @@ class Observer:
             parse_secret(secrets[name], ours=False).data.get(CERTIFICATE, b"") for name in mounted & secrets.keys()
         )
         return b"\n".join(sorted(shown)), wanted in secrets and _is_mountable(secrets[wanted])
+
+    async def _archive_secrets(self, resource: OrderBookGroup) -> frozenset[str]:
+        named = sorted({archive.secret for archive in resource.spec.archives.values()})
+        found = await asyncio.gather(*(self._cluster.get(SECRET, resource.namespace, name) for name in named))
+        return frozenset(secret["metadata"]["name"] for secret in found if secret is not None and _is_mountable(secret))
 
     async def _select(self, kind: Kind, resource: OrderBookGroup) -> list[Json]:
         return await self._cluster.select(kind, resource.namespace, names.selector(resource.name))

@@ -10,7 +10,7 @@ Invariants, tested with random observations and in a simulation that kills the o
    are a quorum (``policy.quorum``).
 2. A plan contains at most one disruptive action, as its last one. Then the group is observed again.
 3. Members, leadership and running pods are changed only with an answer of the leader that a quorum confirmed, and while
-   no other change is in progress.
+   no other change is in progress. Nodes that still replay an archive have no quorum (``policy.bootstrap``).
 4. No second group can form: the identity is created once, and never where a claim exists.
 5. Data is deleted only with consent: ``retention: Delete``, or the annotations ``replace-member`` and ``recover``.
 6. If the group matches its spec, the plan is empty.
@@ -31,6 +31,7 @@ The steps, in order of precedence:
     StatefulSet         size and template; if it changes, nothing disruptive follows
     broken pods         delete outdated pods that are not in use
     recovery            with consent
+    bootstrap           while nodes replay an archive: replace outdated pods, promote a standby
 
     With an answer of the leader and no change in progress, the first of these that has an action:
 
@@ -50,6 +51,7 @@ from orderbook_operator import credentials, manifests, names
 from orderbook_operator.actions import SetFinalizer
 from orderbook_operator.observation import Observation
 from orderbook_operator.policy import (
+    bootstrap,
     claims,
     identity,
     membership,
@@ -144,6 +146,8 @@ def _with_leader(observed: Observation, target: size.Size) -> Plan:
 
 
 def _without_leader(observed: Observation) -> Plan:
+    if bootstrap.is_replaying(observed):
+        return bootstrap.plan(observed)
     why = observed.leader_error or "no node answers"
     if observed.identity is not None and not observed.identity.incarnation:
         waiting = sorted(f"{pod}: {node.waits_for}" for pod, node in observed.nodes.items() if node.waits_for)

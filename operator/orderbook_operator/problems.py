@@ -13,7 +13,7 @@ from orderbook.storage import OBSTACLES
 from orderbook_operator import names
 from orderbook_operator.from_manifests import epoch
 from orderbook_operator.observation import Observation, ObservedClaim, ObservedPod
-from orderbook_operator.policy import rolling_update, template
+from orderbook_operator.policy import bootstrap, rolling_update, template
 from orderbook_operator.policy.decision import Reason, Wait
 from orderbook_operator.policy.quorum import down
 
@@ -38,7 +38,7 @@ def of_objects(observed: Observation) -> list[Wait]:
             found.append(Wait(Reason.POD_NOT_STARTING, _why_not_starting(pod)))
         elif name in unexplained:
             found.append(Wait(Reason.MEMBERS_DOWN, _why_down(observed, pod)))
-    if _is_starting(observed) and _is_overdue(observed):
+    if _is_starting(observed) and not bootstrap.is_replaying(observed) and _is_overdue(observed):
         found.append(
             Wait(Reason.MEMBERS_DOWN, f"the group has not started: {observed.leader_error or 'no node answers'}")
         )
@@ -78,7 +78,12 @@ def _expected(observed: Observation) -> list[str]:
 
 
 def _down(observed: Observation) -> set[str]:
-    """Return the members that are down. Without the leader's answer this is not known."""
+    """Return the members that are down. Without the leader's answer this is not known.
+
+    While nodes replay an archive, which may take any time, only those that do not answer are down.
+    """
+    if bootstrap.is_replaying(observed):
+        return {pod.name for pod in observed.pods if pod.name not in observed.nodes and not pod.ready}
     return {member.name for member in down(observed, observed.group)} if observed.group is not None else set()
 
 

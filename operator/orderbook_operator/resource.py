@@ -18,9 +18,13 @@ from orderbook_operator.spec import Spec, Storage
 LONGEST_NAME = 40  # names of pods and Services are longer, and label values have at most 63 characters
 NAME_PATTERN = "^[a-z]([-a-z0-9]*[a-z0-9])?$"  # also the rule for names of Services
 
-ConditionType = Literal["Ready", "Quorate", "Progressing", "Degraded", "Paused"]
+ConditionType = Literal[
+    "Ready", "Quorate", "Progressing", "Degraded", "Paused", "Archiving", "ArchiveGap", "Restored", "Promoted"
+]
 ConditionStatus = Literal["True", "False", "Unknown"]
-Phase = Literal["Bootstrapping", "Ready", "Updating", "Degraded", "Unavailable", "Paused", "Deleting"]
+Phase = Literal[
+    "Bootstrapping", "Restoring", "Standby", "Ready", "Updating", "Degraded", "Unavailable", "Paused", "Deleting"
+]
 Role = Literal["leader", "voter", "learner", "outgoing"]
 Lag = Literal["none", "catching_up", "stuck"]
 
@@ -49,6 +53,10 @@ class Condition(Model):
 
     observed_generation: Annotated[int, Field(ge=0)] | None = None
     """Generation of the spec for which the condition was determined."""
+
+    @classmethod
+    def undated(cls, type: ConditionType, status: ConditionStatus, reason: str, message: str) -> Self:
+        return cls(type=type, status=status, reason=reason, message=message, last_transition_time="")
 
 
 class MemberStatus(Model):
@@ -83,7 +91,8 @@ class Status(Model):
     """Summary of the conditions in one word."""
 
     conditions: Annotated[tuple[Condition, ...], Field(max_length=16), ListMap("type")] = ()
-    """The conditions Ready, Quorate, Progressing, Degraded and Paused."""
+    """The conditions Ready, Quorate, Progressing, Degraded and Paused. With spec.archive also Archiving and
+    ArchiveGap, and with spec.bootstrap Restored or Promoted."""
 
     leader: Annotated[str, Field(max_length=63)] | None = None
     """Name of the leader. Absent if there is none."""

@@ -11,6 +11,7 @@ from typing import Annotated, Literal
 
 from pydantic import Field
 
+from orderbook_operator.archive_settings import Archive, ArchiveLocation, Bootstrap
 from orderbook_operator.model import ATOMIC_LIST, Checked, ListMap, Model, Rule
 from orderbook_operator.pod_settings import (
     RESERVED_ANNOTATIONS,
@@ -394,6 +395,14 @@ def _has_memory(spec: Spec) -> bool:
     return limit is None or kept is None or kept.number * 2 <= limit.number
 
 
+def _has_own_archive(spec: Spec) -> bool:
+    return spec.archive is None or spec.bootstrap is None or spec.archive.url != spec.bootstrap.source.url
+
+
+def _may_reach_store(spec: Spec) -> bool:
+    return not spec.archives or not spec.network_policy.enabled or spec.network_policy.egress_to != ()
+
+
 class Spec(Model):
     """The desired state of the group."""
 
@@ -426,6 +435,13 @@ class Spec(Model):
 
     storage: Storage = Storage()
     """Volumes of the members."""
+
+    archive: Archive | None = None
+    """Continuous backup of the log and of snapshots to object storage. A change starts a rolling update."""
+
+    bootstrap: Bootstrap | None = None
+    """Archive from which a new group starts; by default it starts empty. It can be removed once the group has
+    started."""
 
     raft: Raft = Raft()
     """Timing and snapshots of the Raft consensus."""
@@ -491,4 +507,30 @@ class Spec(Model):
             _has_memory,
             ".streams.retention.memory",
         ),
+        Rule(
+            "!has(self.archive) || !has(self.bootstrap)"
+            " || ((!has(self.bootstrap.restore) || self.bootstrap.restore.url != self.archive.url)"
+            " && (!has(self.bootstrap.standby) || self.bootstrap.standby.url != self.archive.url))",
+            "archive.url must differ from the URL in bootstrap, because each group writes its own archive",
+            _has_own_archive,
+            ".archive.url",
+        ),
+        Rule(
+            "!(has(self.archive) || has(self.bootstrap)) || !self.networkPolicy.enabled"
+            " || !has(self.networkPolicy.egressTo) || size(self.networkPolicy.egressTo) > 0",
+            "networkPolicy.egressTo must include the object store of the archive",
+            _may_reach_store,
+            ".networkPolicy.egressTo",
+        ),
+        Rule(
+            "has(oldSelf.bootstrap) || !has(self.bootstrap)",
+            "bootstrap cannot be added to an existing group; create another group instead",
+            path=".bootstrap",
+        ),
     )
+
+    @property
+    def archives(self) -> dict[str, ArchiveLocation]:
+        """The archives that the group uses, by the field that names them: archive or bootstrap."""
+        source = self.bootstrap.source if self.bootstrap is not None else None
+        return {field: one for field, one in (("archive", self.archive), ("bootstrap", source)) if one is not None}

@@ -8,6 +8,8 @@ Degraded       something needs attention; the message explains what is wrong and
 Paused         ``spec.paused`` is set: the operator does not change pods, members and pairs
 =============  =======================================================================================================
 
+A standby is Ready if all its nodes follow the archive, and it is not Quorate. ``archive_status`` has more conditions.
+
 The status contains no values that change all the time, such as log indexes. Without a leader, members, pairs and
 version keep their last known values.
 """
@@ -18,16 +20,15 @@ from collections.abc import Iterable
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
-from orderbook_operator import names, problems
+from orderbook_operator import archive_status, names, problems
 from orderbook_operator.actions import ApplyObject
 from orderbook_operator.event_messages import EventMessage, event_of_action
 from orderbook_operator.observation import Manifest, Observation, ObservedGroup, ObservedMember
+from orderbook_operator.policy import bootstrap
 from orderbook_operator.policy.decision import Plan, Reason, Wait
 from orderbook_operator.policy.quorum import up
 from orderbook_operator.resource import (
     Condition,
-    ConditionStatus,
-    ConditionType,
     Lag,
     MemberStatus,
     Phase,
@@ -51,11 +52,17 @@ PROBLEM_REASONS = (
     Reason.MEMBER_PINNED,
     Reason.REPLACEMENT_REFUSED,
     Reason.RECOVERY_REFUSED,
+    Reason.RESTORE_REFUSED,
+    Reason.ARCHIVE_UNREADABLE,
     Reason.NO_LEADER,
     Reason.QUORUM_AT_RISK,
     Reason.ACTION_REFUSED,
 )
+_WARNINGS = (("Degraded", "True"), ("Quorate", "False"), ("ArchiveGap", "True"))
+_WARNING_REASONS = (Reason.ARCHIVE_BEHIND.value, Reason.BOOTSTRAP_IGNORED.value)
 MAX_MESSAGES = 8  # in the message of a condition
+
+_condition = Condition.undated
 
 
 class Report(NamedTuple):
@@ -103,6 +110,7 @@ def _conditions(observed: Observation, plan: Plan) -> tuple[Condition, ...]:
         _progressing(observed, plan),
         _degraded(observed, plan),
         _paused(observed),
+        *archive_status.conditions(observed),
     )
 
 
@@ -110,6 +118,12 @@ def _is_ready(observed: Observation, plan: Plan) -> Condition:
     wanted, count = observed.resource.spec.replicas, _ready(observed)
     if observed.resource.is_being_deleted:
         return _condition("Ready", "False", "Deleting", "the group is being deleted")
+    if (standby := bootstrap.standby(observed)) is not None:
+        missing = bootstrap.missing(observed)
+        message = f"{count} of {count + len(missing)} nodes follow the archive"
+        if standby.promote or missing:
+            return _condition("Ready", "False", "Promoting" if standby.promote else "MembersMissing", message)
+        return _condition("Ready", "True", "Standby", message)
     group = observed.group
     voters = sum(member.role == "voter" for member in group.members) if group is not None else 0
     if count == voters == wanted:
@@ -124,6 +138,8 @@ def _is_ready(observed: Observation, plan: Plan) -> Condition:
 def _quorate(observed: Observation) -> Condition:
     if observed.group is not None:
         return _condition("Quorate", "True", "LeaderConfirmed", "a quorum confirmed the leader")
+    if bootstrap.standby(observed) is not None:
+        return _condition("Quorate", "False", "Standby", "a standby accepts no orders until it is promoted")
     reason = "Bootstrapping" if _is_bootstrapping(observed) else "NoLeader"
     return _condition("Quorate", "False", reason, observed.leader_error or "no node answers")
 
@@ -153,6 +169,7 @@ def _degraded(observed: Observation, plan: Plan) -> Condition:
         *problems.of_nodes(observed),
         *(wait for wait in plan.waits if wait.reason in PROBLEM_REASONS),
         *problems.of_objects(observed),
+        *archive_status.problems(observed),
     ]
     if found:
         return _condition("Degraded", "True", found[0].reason.value, _join(found))
@@ -173,10 +190,6 @@ def _join(waits: Iterable[Wait]) -> str:
     return "; ".join(list(dict.fromkeys(wait.message for wait in waits))[:MAX_MESSAGES])
 
 
-def _condition(type: ConditionType, status: ConditionStatus, reason: str, message: str) -> Condition:
-    return Condition(type=type, status=status, reason=reason, message=message, last_transition_time="")
-
-
 def _dated(observed: Observation, before: Status, found: Condition) -> Condition:
     known = before.condition(found.type)
     at = datetime.fromtimestamp(observed.now, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
@@ -189,9 +202,11 @@ def _dated(observed: Observation, before: Status, found: Condition) -> Condition
 def _event(now: Condition, before: Condition | None) -> EventMessage | None:
     if before is not None and (before.status, before.reason) == (now.status, now.reason):
         return None
-    if before is None and now.status == "False":
+    if now.type == "Quorate" and before is not None and {before.reason, now.reason} == {"Bootstrapping", "Standby"}:
+        return None
+    if before is None and now.status == "False" and now.reason not in _WARNING_REASONS:
         return None  # a new group is expected not to be ready
-    bad = (now.type == "Degraded" and now.status == "True") or (now.type == "Quorate" and now.status == "False")
+    bad = (now.type, now.status) in _WARNINGS or now.reason in _WARNING_REASONS
     negation = {"True": "", "False": "Not", "Unknown": "Unknown"}[now.status]
     message = f"{now.reason}: {now.message}" if now.message else now.reason
     return EventMessage("Warning" if bad else "Normal", f"{negation}{now.type}", message)
@@ -206,6 +221,8 @@ def _phase(observed: Observation, conditions: tuple[Condition, ...]) -> Phase:
         return "Deleting"
     if observed.resource.spec.paused:
         return "Paused"
+    if bootstrap.is_replaying(observed):
+        return "Degraded" if "Degraded" in holds else "Standby" if "Ready" in holds else "Restoring"
     if "Quorate" not in holds:
         return "Bootstrapping" if _is_bootstrapping(observed) else "Unavailable"
     if "Degraded" in holds:
@@ -215,7 +232,7 @@ def _phase(observed: Observation, conditions: tuple[Condition, ...]) -> Phase:
 
 def _ready(observed: Observation) -> int:
     if observed.group is None:
-        return 0
+        return len(bootstrap.following(observed))
     return sum(member.role == "voter" for member in up(observed, observed.group))
 
 

@@ -277,6 +277,160 @@ spec:
                   reason: FieldValueForbidden
                   rule: has(self.storageClass) == has(oldSelf.storageClass) && (!has(self.storageClass) || self.storageClass
                     == oldSelf.storageClass)
+              archive:
+                description: Continuous backup of the log and of snapshots to object storage. A change starts a rolling update.
+                type: object
+                properties:
+                  url:
+                    description: Bucket and prefix of the archive, such as s3://backups/eth. An archive belongs to one group.
+                    type: string
+                    maxLength: 512
+                    x-kubernetes-validations:
+                    - message: must be an s3://, gs:// or az:// URL without a final '/', such as s3://backups/eth
+                      rule: self.matches('^(s3|gs|az):/(/[A-Za-z0-9_][-A-Za-z0-9._=]*)+$')
+                  secret:
+                    description: Name of a Secret with the variables of the store, such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
+                      AWS_REGION and AWS_ENDPOINT_URL, and optionally ca.crt. It must have the label orderbook.dev/mountable=true.
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - message: 'must be an object name: at most 253 lower-case letters, digits, ''-'' and ''.'''
+                      rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                  interval:
+                    description: Time after which new entries are archived. Entries that are not archived yet are lost with
+                      the last volume.
+                    type: string
+                    default: 5s
+                    maxLength: 16
+                    x-kubernetes-validations:
+                    - message: must be a duration from 1s to 1h, such as 100ms, 2s or 1m30s
+                      rule: self.matches('^([0-9]{1,6}(ms|s|m|h)){1,4}$') && duration(self) >= duration('1s') && duration(self)
+                        <= duration('1h')
+                  snapshotInterval:
+                    description: Time between two snapshots in the archive. A restore replays the entries after the nearest
+                      one.
+                    type: string
+                    default: 1h
+                    maxLength: 16
+                    x-kubernetes-validations:
+                    - message: must be a duration from 10s to 24h, such as 100ms, 2s or 1m30s
+                      rule: self.matches('^([0-9]{1,6}(ms|s|m|h)){1,4}$') && duration(self) >= duration('10s') && duration(self)
+                        <= duration('24h')
+                  retention:
+                    description: How much is kept. An object is deleted when neither limit needs it. By default everything
+                      is kept.
+                    type: object
+                    default:
+                      days: 0
+                      snapshots: 0
+                    properties:
+                      days:
+                        description: Number of past days to which the group can be restored.
+                        type: integer
+                        format: int32
+                        default: 0
+                        maximum: 36500
+                        minimum: 0
+                      snapshots:
+                        description: Number of snapshots that are kept, with all entries after them.
+                        type: integer
+                        format: int32
+                        default: 0
+                        maximum: 100000
+                        minimum: 0
+                required:
+                - url
+                - secret
+              bootstrap:
+                description: Archive from which a new group starts; by default it starts empty. It can be removed once the
+                  group has started.
+                type: object
+                properties:
+                  restore:
+                    description: Start with a state from the archive of another group.
+                    type: object
+                    properties:
+                      url:
+                        description: Bucket and prefix of the archive, such as s3://backups/eth. An archive belongs to one
+                          group.
+                        type: string
+                        maxLength: 512
+                        x-kubernetes-validations:
+                        - message: must be an s3://, gs:// or az:// URL without a final '/', such as s3://backups/eth
+                          rule: self.matches('^(s3|gs|az):/(/[A-Za-z0-9_][-A-Za-z0-9._=]*)+$')
+                      secret:
+                        description: Name of a Secret with the variables of the store, such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
+                          AWS_REGION and AWS_ENDPOINT_URL, and optionally ca.crt. It must have the label orderbook.dev/mountable=true.
+                        type: string
+                        maxLength: 253
+                        x-kubernetes-validations:
+                        - message: 'must be an object name: at most 253 lower-case letters, digits, ''-'' and ''.'''
+                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                      until:
+                        description: 'Last entry to restore: its index, or a time such as 2026-03-17T09:30:00Z. By default
+                          the end of the archive.'
+                        type: string
+                        maxLength: 32
+                        x-kubernetes-validations:
+                        - message: must be a log index or a time with its zone, in quotes, such as '18250' or '2026-03-17T09:30:00Z'
+                          rule: self.matches('^([1-9][0-9]{0,17}|[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,3})?(Z|[-+][0-9]{2}:[0-9]{2}))$')
+                      incarnation:
+                        description: History to restore if the archived group was recovered from a lost majority. By default
+                          the newest one.
+                        type: string
+                        maxLength: 32
+                        x-kubernetes-validations:
+                        - message: 'must be an incarnation: 32 hexadecimal digits'
+                          rule: self.matches('^[0-9a-f]{32}$')
+                    required:
+                    - url
+                    - secret
+                  standby:
+                    description: Follow the archive of another group and answer reads, but accept no orders until the promotion.
+                    type: object
+                    properties:
+                      url:
+                        description: Bucket and prefix of the archive, such as s3://backups/eth. An archive belongs to one
+                          group.
+                        type: string
+                        maxLength: 512
+                        x-kubernetes-validations:
+                        - message: must be an s3://, gs:// or az:// URL without a final '/', such as s3://backups/eth
+                          rule: self.matches('^(s3|gs|az):/(/[A-Za-z0-9_][-A-Za-z0-9._=]*)+$')
+                      secret:
+                        description: Name of a Secret with the variables of the store, such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
+                          AWS_REGION and AWS_ENDPOINT_URL, and optionally ca.crt. It must have the label orderbook.dev/mountable=true.
+                        type: string
+                        maxLength: 253
+                        x-kubernetes-validations:
+                        - message: 'must be an object name: at most 253 lower-case letters, digits, ''-'' and ''.'''
+                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                      promote:
+                        description: Whether to stop following and to accept orders. Stop the other group first. It cannot
+                          be undone.
+                        type: boolean
+                        default: false
+                      sourceIndex:
+                        description: Last index of the other group, if it is known. The promotion then reports the number
+                          of lost entries.
+                        type: integer
+                        format: int64
+                        maximum: 9007199254740991
+                        minimum: 1
+                    required:
+                    - url
+                    - secret
+                    x-kubernetes-validations:
+                    - fieldPath: .promote
+                      message: a promotion cannot be undone; create another standby instead
+                      reason: FieldValueForbidden
+                      rule: self.promote || !oldSelf.promote
+                x-kubernetes-validations:
+                - message: bootstrap must have either restore or standby
+                  rule: has(self.restore) != has(self.standby)
+                - message: restore and standby cannot be exchanged; to promote a standby, set standby.promote
+                  reason: FieldValueForbidden
+                  rule: has(self.standby) == has(oldSelf.standby)
               raft:
                 description: Timing and snapshots of the Raft consensus.
                 type: object
@@ -2156,6 +2310,18 @@ spec:
                 || !(isQuantity(string(self.resources.limits.memory)) && isQuantity(string(self.streams.retention.memory)))
                 || quantity(string(self.resources.limits.memory)).sub(quantity(string(self.streams.retention.memory))).compareTo(quantity(string(self.streams.retention.memory)))
                 >= 0'
+            - fieldPath: .archive.url
+              message: archive.url must differ from the URL in bootstrap, because each group writes its own archive
+              rule: '!has(self.archive) || !has(self.bootstrap) || ((!has(self.bootstrap.restore) || self.bootstrap.restore.url
+                != self.archive.url) && (!has(self.bootstrap.standby) || self.bootstrap.standby.url != self.archive.url))'
+            - fieldPath: .networkPolicy.egressTo
+              message: networkPolicy.egressTo must include the object store of the archive
+              rule: '!(has(self.archive) || has(self.bootstrap)) || !self.networkPolicy.enabled || !has(self.networkPolicy.egressTo)
+                || size(self.networkPolicy.egressTo) > 0'
+            - fieldPath: .bootstrap
+              message: bootstrap cannot be added to an existing group; create another group instead
+              reason: FieldValueForbidden
+              rule: has(oldSelf.bootstrap) || !has(self.bootstrap)
           status:
             description: The observed state of the group.
             type: object
@@ -2170,6 +2336,8 @@ spec:
                 type: string
                 enum:
                 - Bootstrapping
+                - Restoring
+                - Standby
                 - Ready
                 - Updating
                 - Degraded
@@ -2177,7 +2345,8 @@ spec:
                 - Paused
                 - Deleting
               conditions:
-                description: The conditions Ready, Quorate, Progressing, Degraded and Paused.
+                description: The conditions Ready, Quorate, Progressing, Degraded and Paused. With spec.archive also Archiving
+                  and ArchiveGap, and with spec.bootstrap Restored or Promoted.
                 type: array
                 items:
                   description: A condition of the group, in the usual form of Kubernetes.
@@ -2192,6 +2361,10 @@ spec:
                       - Progressing
                       - Degraded
                       - Paused
+                      - Archiving
+                      - ArchiveGap
+                      - Restored
+                      - Promoted
                     status:
                       description: True, False or Unknown.
                       type: string
@@ -2324,3 +2497,12 @@ spec:
         - rule: size(self.metadata.name) <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
           message: metadata.name must be at most 40 lower-case letters, digits and '-', starting with a letter and not ending
             with '-'
+        - rule: (has(oldSelf.status) && has(oldSelf.status.incarnation)) || has(self.spec.bootstrap) || !has(oldSelf.spec.bootstrap)
+          message: bootstrap cannot be removed before the restore or promotion is complete; the group would start empty
+          fieldPath: .spec.bootstrap
+          reason: FieldValueForbidden
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.incarnation)) || !has(self.spec.bootstrap) || !has(self.spec.bootstrap.restore)
+            || !has(oldSelf.spec.bootstrap) || self.spec.bootstrap == oldSelf.spec.bootstrap'
+          message: the restore is complete; to restore another state, create another group
+          fieldPath: .spec.bootstrap
+          reason: FieldValueForbidden

@@ -26,12 +26,14 @@ DATA = "/data"
 IDENTITY = "/etc/orderbook/identity"
 CREDENTIALS = "/etc/orderbook/credentials"
 OWN_CERTIFICATE = "/etc/orderbook/client-certificate"  # the user's certificate for clients
+STORES = "/etc/orderbook/stores"  # a directory with the credentials for each of ``Spec.archives``
 
 # The parts of the spec that affect the pod template.
 POD_FIELDS = (
     "image", "image_pull_policy", "image_pull_secrets", "raft", "streams", "auth", "tls", "resources", "scheduling",
-    "pod",
+    "pod", "archive", "bootstrap",
 )  # fmt: skip
+_PROMOTION = {"bootstrap": {"standby": {"promote", "source_index"}}}  # does not affect it
 
 _TICK = Duration("50ms")
 
@@ -51,7 +53,7 @@ def template_hash(group: OrderBookGroup, image: str) -> str:
 def requested_hash(group: OrderBookGroup) -> str:
     """Return the hash of the user's settings, in 16 hex digits. It does not depend on defaults or on the version of the
     operator."""
-    asked = group.spec.model_dump(mode="json", include=set(POD_FIELDS), exclude_defaults=True)
+    asked = group.spec.model_dump(mode="json", include=set(POD_FIELDS), exclude=_PROMOTION, exclude_defaults=True)
     return _hash({**asked, **_restart(group)})
 
 
@@ -151,13 +153,17 @@ def _secrets(group: OrderBookGroup) -> list[tuple[str, str, str]]:
         ("identity", IDENTITY, names.identity_secret(group.name)),
         ("credentials", CREDENTIALS, names.credentials_secret(group.name)),
         *([(names.CERTIFICATE_VOLUME, OWN_CERTIFICATE, own)] if own is not None else []),
+        *((name, f"{STORES}/{name}", archive.secret) for name, archive in group.spec.archives.items()),
     ]
 
 
 def _volumes(group: OrderBookGroup) -> list[dict[str, Any]]:
-    """Return the volumes. Pods start only when the Secrets exist. The files are not world-readable."""
+    """Return the volumes. The files are not world-readable.
+
+    Pods start only when the Secrets exist, except those of archives: orders must not depend on the archive.
+    """
     return [
-        {"name": name, "secret": {"secretName": secret, "optional": False, "defaultMode": 0o440}}
+        {"name": name, "secret": {"secretName": secret, "optional": name in group.spec.archives, "defaultMode": 0o440}}
         for name, _, secret in _secrets(group)
     ]
 
@@ -190,6 +196,8 @@ def _environment(group: OrderBookGroup) -> list[dict[str, Any]]:
         "LOG": "json",
         **_tls(group),
         **_auth(group),
+        **_archive(group),
+        **_bootstrap(group),
     }
     pod_name = {"name": "ORDERBOOK_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}
     machine = {"name": "ORDERBOOK_MACHINE", "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}}
@@ -222,6 +230,31 @@ def _auth(group: OrderBookGroup) -> dict[str, str]:
         "AUTH__ANONYMOUS": group.spec.auth.anonymous,
         **({} if group.spec.tls.auto else {"AUTH__ALLOW_PLAINTEXT": "true"}),
     }
+
+
+def _archive(group: OrderBookGroup) -> dict[str, str]:
+    archive = group.spec.archive
+    if archive is None:
+        return {}
+    return {
+        "ARCHIVE__URL": archive.url,
+        "ARCHIVE__CREDENTIALS": f"{STORES}/archive",
+        "ARCHIVE__INTERVAL": f"{archive.interval.seconds:g}",
+        "ARCHIVE__SNAPSHOT_INTERVAL": f"{archive.snapshot_interval.seconds:g}",
+        "ARCHIVE__RETENTION_DAYS": str(archive.retention.days),
+        "ARCHIVE__RETENTION_SNAPSHOTS": str(archive.retention.snapshots),
+    }
+
+
+def _bootstrap(group: OrderBookGroup) -> dict[str, str]:
+    """Return the source of the first state. Nodes ignore it once the group exists, so a promotion changes no pod."""
+    bootstrap = group.spec.bootstrap
+    if bootstrap is None:
+        return {}
+    restore = bootstrap.restore
+    target = {"UNTIL": restore.until, "INCARNATION": restore.incarnation} if restore is not None else {}
+    values = {"MODE": bootstrap.mode, "URL": bootstrap.source.url, "CREDENTIALS": f"{STORES}/bootstrap", **target}
+    return {f"BOOTSTRAP__{key}": value for key, value in values.items() if value is not None}
 
 
 def _own_environment(group: OrderBookGroup) -> list[dict[str, Any]]:

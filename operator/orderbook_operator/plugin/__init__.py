@@ -27,7 +27,12 @@ from orderbook.cli.program import Command, build
 
 # heading of --help -> (module, its commands)
 _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
-    "Observe a group": (("status", ("status",)), ("top", ("top",)), ("diagnose", ("diagnose",))),
+    "Observe a group": (
+        ("status", ("status",)),
+        ("top", ("top",)),
+        ("archive", ("archive",)),
+        ("diagnose", ("diagnose",)),
+    ),
     "Trade": (("client_commands", ("place", "cancel", "amend", "orders")),),
     "Market data": (("client_commands", ("book", "fills", "pairs", "watch")),),
     "Administer a group": (

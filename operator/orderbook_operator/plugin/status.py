@@ -157,7 +157,7 @@ def _print(view: GroupView, rows: list[MemberRow], leader: Json | None) -> None:
 
 # --- what is shown ----------------------------------------------------------------------------------------------------
 
-_GOOD = {"Ready": "True", "Quorate": "True", "Progressing": "False", "Degraded": "False", "Paused": "False"}
+_NORMALLY_FALSE = ("Progressing", "Degraded", "Paused", "ArchiveGap")
 
 
 class MemberRow(NamedTuple):
@@ -242,7 +242,7 @@ def summary_line(resource: OrderBookGroup, leader: Json | None) -> str:
 
 
 def is_bad(condition: Condition) -> bool:
-    return condition.status != _GOOD[condition.type]
+    return condition.status != ("False" if condition.type in _NORMALLY_FALSE else "True")
 
 
 def is_ready(resource: OrderBookGroup) -> bool:

@@ -30,6 +30,13 @@ class Reason(Enum):
     MEMBERS_CATCH_UP = "MembersCatchUp"
     ROTATING_CREDENTIALS = "RotatingCredentials"
     QUORUM_AT_RISK = "QuorumAtRisk"
+    # Archives
+    RESTORING = "Restoring"
+    PROMOTING = "Promoting"
+    RESTORE_REFUSED = "RestoreRefused"
+    ARCHIVE_UNREADABLE = "ArchiveUnreadable"
+    ARCHIVE_BEHIND = "ArchiveBehind"
+    BOOTSTRAP_IGNORED = "BootstrapIgnored"
     # Rolling updates
     ROLLING_UPDATE = "RollingUpdate"
     UPDATE_ROLLED_BACK = "UpdateRolledBack"

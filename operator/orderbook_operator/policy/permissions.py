@@ -25,11 +25,10 @@ def for_pods(observed: Observation) -> Plan:
     result = NOTHING
     secret = observed.resource.spec.tls.secret
     if secret is not None and not observed.may_mount_certificate:
-        command = f"kubectl label secret {secret} -n {observed.resource.namespace} {names.MOUNTABLE}=true"
-        message = (
-            f"tls.secret: the Secret {secret} does not exist, or groups may not use it; to allow it, run {command}"
-        )
-        result += wait(Reason.NOT_ALLOWED, message)
+        result += _not_mountable(observed, "tls.secret", secret)
+    for field, archive in observed.resource.spec.archives.items():
+        if archive.secret not in observed.archive_secrets:
+            result += _not_mountable(observed, field, archive.secret)
     for one in observed.allowed.refused_for_pods(observed.resource.spec, observed.default_image):
         result += _refused(one.field, one.value, one.list_name)
     return result
@@ -47,6 +46,12 @@ def may_create_pods(observed: Observation) -> bool:
     """Return whether a StatefulSet may be created now."""
     is_taken = any(key.kind not in _NOT_USED_BY_PODS for key in observed.foreign)
     return not is_taken and not for_pods(observed)
+
+
+def _not_mountable(observed: Observation, field: str, secret: str) -> Plan:
+    command = f"kubectl label secret {secret} -n {observed.resource.namespace} {names.MOUNTABLE}=true"
+    message = f"{field}: the Secret {secret} does not exist, or groups may not use it; to allow it, run {command}"
+    return wait(Reason.NOT_ALLOWED, message)
 
 
 def _refused(field: str, value: str, list_name: str) -> Plan:

@@ -29,7 +29,7 @@ from orderbook_operator.policy import recovery
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
 from orderbook_operator.policy.quorum import down, holds_only_copy, is_up, may_disrupt, up
 
-_REASON = "its pod template is outdated"
+REASON = "its pod template is outdated"
 
 
 def outdated(observed: Observation) -> tuple[ObservedPod, ...]:
@@ -48,7 +48,7 @@ def delete_broken_pods(observed: Observation) -> Plan:
     """Delete an outdated pod that is not in use (step 1)."""
     for pod in outdated(observed):
         if (not pod.running or is_dispensable(observed, pod)) and not holds_only_copy(observed, pod.name):
-            return do(DeletePod(pod.name, pod.uid, _REASON, pod.resource_version))
+            return do(DeletePod(pod.name, pod.uid, REASON, pod.resource_version))
     return NOTHING
 
 
@@ -88,7 +88,7 @@ def step(observed: Observation, old: Iterable[ObservedPod]) -> Plan:
     members = {member.name: member for member in group.members}
     for pod in pods:
         if pod.name not in members or not (pod.running or holds_only_copy(observed, pod.name)):
-            return do(DeletePod(pod.name, pod.uid, _REASON, pod.resource_version))
+            return do(DeletePod(pod.name, pod.uid, REASON, pod.resource_version))
     first = min(pods, key=lambda pod: _turn(observed, group, members[pod.name]))
     others = [member.name for member in down(observed, group) if member.name != first.name]
     if others:
@@ -96,12 +96,12 @@ def step(observed: Observation, old: Iterable[ObservedPod]) -> Plan:
         return wait(Reason.ROLLING_UPDATE, message)
     unstable = [pod for pod in observed.pods if pod not in pods and seconds_until_stable(observed, pod) > 0]
     if unstable:
-        return _await_stable(observed, first, max(unstable, key=lambda pod: pod.ready_changed))
+        return await_stable(observed, first, max(unstable, key=lambda pod: pod.ready_changed))
     if not may_disrupt(observed, first.name):
         message = f"cannot replace {first.name}: the other members that are up are not a quorum"
         return wait(Reason.QUORUM_AT_RISK, message)
     if first.name != group.leader.name:
-        return do(EvictPod(first.name, first.uid, _REASON))
+        return do(EvictPod(first.name, first.uid, REASON))
     return _replace_leader(observed, group, first, {pod.name for pod in pods})
 
 
@@ -110,7 +110,7 @@ def seconds_until_stable(observed: Observation, pod: ObservedPod) -> float:
     return pod.ready_changed + observed.resource.spec.min_ready.seconds - observed.now
 
 
-def _await_stable(observed: Observation, first: ObservedPod, pod: ObservedPod) -> Plan:
+def await_stable(observed: Observation, first: ObservedPod, pod: ObservedPod) -> Plan:
     """Wait for ``minReady``. If a pod keeps losing its readiness, report it as a problem."""
     spec = observed.resource.spec
     is_late = observed.now - pod.created > spec.progress_deadline.seconds + spec.min_ready.seconds
@@ -129,7 +129,7 @@ def _replace_leader(observed: Observation, group: ObservedGroup, pod: ObservedPo
     if len(group.voters) == 1:
         if observed.resource.spec.replicas > 1:
             return NOTHING
-        return do(EvictPod(pod.name, pod.uid, _REASON))
+        return do(EvictPod(pod.name, pod.uid, REASON))
     updated = [member for member in up(observed, group) if member.role == "voter" and member.name not in old]
     if not updated:
         return wait(Reason.ROLLING_UPDATE, f"{pod.name} is the leader, and no updated member can take over yet")

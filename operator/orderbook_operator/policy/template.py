@@ -20,6 +20,7 @@ has another one             that one, as stored in its ControllerRevision, until
                               operator changed, it updates one group at a time. Changes by a user do not wait.
                             - Without a leader, if a pod is not running or cannot be in use
                               (``rolling_update.is_dispensable``).
+                            - While nodes replay an archive, when the first pod may be replaced (``bootstrap``).
 =========================== ========================================================================================
 """
 
@@ -31,7 +32,7 @@ from dataclasses import dataclass
 from orderbook_operator import names
 from orderbook_operator.from_manifests import epoch
 from orderbook_operator.observation import Manifest, Observation, ObservedPod, ObservedRevision
-from orderbook_operator.policy import identity, permissions, recovery, rolling_update
+from orderbook_operator.policy import bootstrap, identity, permissions, recovery, rolling_update
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason, wait
 from orderbook_operator.policy.quorum import down
 
@@ -140,6 +141,8 @@ def _is_proven(observed: Observation) -> bool:
     unsure = observed.pods if len(observed.pods) == 1 else tuple(pod for pod in observed.pods if pod.restarts)
     if not is_done or any(rolling_update.seconds_until_stable(observed, pod) > 0 for pod in unsure):
         return False
+    if bootstrap.standby(observed) is not None:
+        return not bootstrap.missing(observed)
     return group is not None and group.settled and not down(observed, group)
 
 
@@ -147,18 +150,19 @@ def _why_not_yet(observed: Observation, *, is_upgrade: bool) -> Plan | None:
     """Return why the rendered template has to wait, or None if it can be applied."""
     if recovery.sole_survivor(observed) is not None:
         return NOTHING
-    if observed.group is None:
+    is_replaying = bootstrap.is_replaying(observed)
+    if observed.group is None and not is_replaying:
         if (
             any(not pod.running or rolling_update.is_dispensable(observed, pod) for pod in observed.pods)
             or not observed.pods
         ):
             return None
         return wait(Reason.NO_LEADER, f"the update waits for a leader: {observed.leader_error or 'no answer'}")
-    if not identity.is_confirmed(observed):
+    if not is_replaying and not identity.is_confirmed(observed):
         return NOTHING
     if is_upgrade and not observed.may_upgrade:
         return wait(Reason.UPGRADE_QUEUED, "waiting until the operator has updated another group")
-    first = rolling_update.may_begin(observed)
+    first = bootstrap.replace_pod(observed, observed.pods) if is_replaying else rolling_update.may_begin(observed)
     return None if first.actions else first
 
 
