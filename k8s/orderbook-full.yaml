@@ -27,6 +27,22 @@ spec:
     storageClass: standard        # default: that of the cluster; immutable
     retention: Retain             # default; Delete deletes claims that are no longer used
 
+  archive:                        # default: none
+    url: s3://backups/eth-full    # or gs://, az://
+    secret: object-store          # Secret with the variables of the store; it needs the label orderbook.dev/mountable=true
+    interval: 5s                  # default
+    snapshotInterval: 1h          # default
+    retention:                    # default: keep everything; an object is deleted when neither limit needs it
+      days: 30
+      snapshots: 3
+
+  bootstrap:                      # default: start empty; only for a new group
+    restore:                      # or standby; see orderbook-standby.yaml
+      url: s3://backups/eth
+      secret: object-store
+      until: "2026-03-17T09:30:00Z"                   # or an index in quotes; default: the end of the archive
+      incarnation: 5f0c1d6e8a2b4c7d9e3f0a1b2c3d4e5f   # default: the newest
+
   raft:
     heartbeat: 100ms              # default
     electionTimeout: 500ms        # default; at least 5 heartbeats

@@ -41,7 +41,7 @@ async def test_an_invalid_spec_is_rejected_on_creation(dry_runs: Groups, refusal
 
 @pytest.mark.parametrize("refusal", [r for r in refusals() if r.is_change], ids=lambda refusal: refusal.name)
 async def test_an_invalid_change_is_rejected(groups: Groups, refusal: Refusal) -> None:
-    created = await groups.create("eth", LEGAL)
+    created = await groups.create("eth", refusal.before)
     with pytest.raises(ApiException) as refused:
         await groups.change("eth", refusal.change)
     assert refused.value.status == 422
@@ -111,7 +111,9 @@ async def test_a_name_that_is_valid_for_pods_is_accepted(dry_runs: Groups, name:
     assert (await dry_runs.create(name, LEGAL, dry_run=True))["metadata"]["name"] == name
 
 
-@pytest.mark.parametrize("sample", ["orderbook.yaml", "orderbook-full.yaml"])
+@pytest.mark.parametrize(
+    "sample", ["orderbook.yaml", "orderbook-full.yaml", "orderbook-archive.yaml", "orderbook-standby.yaml"]
+)
 async def test_a_sample_is_read_back_as_it_was_written(groups: Groups, sample: str) -> None:
     """The API server and the models have the same defaults, and no field is dropped."""
     raw = yaml.safe_load((SAMPLES / sample).read_text())
@@ -122,6 +124,17 @@ async def test_a_sample_is_read_back_as_it_was_written(groups: Groups, sample: s
     assert read.spec == OrderBookGroup.from_object(raw, strict=True).spec
     assert read.metadata.generation == 1
     assert read.status == Status()
+
+
+async def test_the_archive_of_a_complete_restore_can_only_be_removed(groups: Groups) -> None:
+    await groups.create("eth", {"bootstrap": {"restore": {"url": "s3://backups/eth", "secret": "object-store"}}})
+    await groups.change("eth", {"bootstrap": {"restore": {"until": "7"}}})
+    await groups.set_status("eth", {"incarnation": "ab" * 16})
+    await groups.scale("eth", 5)
+    with pytest.raises(ApiException) as refused:
+        await groups.change("eth", {"bootstrap": {"restore": {"until": "8"}}})
+    assert "the restore is complete" in error_message(refused.value)
+    await groups.change("eth", {"bootstrap": None})
 
 
 async def test_a_group_scales_to_odd_numbers_only(groups: Groups) -> None:

@@ -73,6 +73,10 @@ def _disrupt(world: World, action: a.Action) -> None:
             group.transfer(to, world.alive(group))
         case a.Recover(survivor, incarnation, last_term, last_index):
             _recover(world, survivor, incarnation, (last_term, last_index))
+        case a.Promote():
+            if not all(world.is_standby(pod) for pod in world.pods.values()):
+                raise Refused("a promotion needs all nodes")
+            world.promoted = True
         case _:
             raise AssertionError(f"unknown action {action!r}")
 

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 from orderbook_operator import names
 from orderbook_operator.credentials import read
 from orderbook_operator.from_manifests import is_owned, parse_stateful_set
 from orderbook_operator.observation import (
+    ArchiveProblem,
     Identity,
     LoadedCredentials,
     Member,
@@ -19,10 +21,12 @@ from orderbook_operator.observation import (
     ObservedPod,
     ObservedRevision,
     ObservedSecret,
+    Origin,
+    Replay,
 )
 from orderbook_operator.resource import OrderBookGroup
 from simulation_operator.raft_model import SimulatedGroup
-from simulation_operator.world import NAME, NAMESPACE, STATEFUL_SET, Claim, Pod, World
+from simulation_operator.world import ARCHIVE_SECRET, NAME, NAMESPACE, STATEFUL_SET, Claim, Pod, World
 
 
 def resource(world: World) -> OrderBookGroup:
@@ -68,6 +72,7 @@ def observe(world: World) -> Observation:
         group=_group(world, group) if group is not None and answering else None,
         leader_error="" if answering else "no leader",
         operator_namespace="orderbook-system",
+        archive_secrets=frozenset({ARCHIVE_SECRET}),
     )
 
 
@@ -138,6 +143,11 @@ def _nodes(world: World) -> dict[str, ObservedNode]:
         found[member.name] = ObservedNode(
             member.name, member, phase, disk.incarnation, last_term=term, last_index=index, credentials=loaded
         )
+        if world.is_replaying(pod := world.pods[member.name]):
+            replay = Replay(pod.source, None if pod.source in world.archives else ArchiveProblem("empty", "no objects"))
+            found[pod.name] = replace(
+                found[pod.name], phase="standby" if world.is_standby(pod) else phase, replay=replay
+            )
     return found
 
 
@@ -166,4 +176,5 @@ def _group(world: World, group: SimulatedGroup) -> ObservedGroup:
         unassigned_nodes=tuple(world.unassigned_nodes()),
         transferee=group.transferee.name if group.transferee is not None else "",
         pairs=tuple(world.pairs.values()),
+        origin=Origin("standby" if world.promoted else "restore", "ab", 70, 0, "00ff") if world.origin else None,
     )

@@ -6,20 +6,23 @@ import random
 
 import pytest
 
+from simulation_operator.archive_scenarios import ARCHIVE_SCENARIOS
 from simulation_operator.observe import observe
 from simulation_operator.operator_model import Operator, comparable_state
 from simulation_operator.scenarios import BAD, LAST, SCENARIOS, SECOND, THIRD, converged_world, serves
 from simulation_operator.world import World
 
+ALL = SCENARIOS | ARCHIVE_SCENARIOS
+
 
 def run_scenario(name: str, kill_after: int | None = None) -> Operator:
-    make_world, run = SCENARIOS[name]
+    make_world, run = ALL[name]
     operator = Operator(make_world(), kill_after)
     run(operator)
     return operator
 
 
-@pytest.mark.parametrize("name", [name for name in SCENARIOS if name != "scale repeatedly, claims deleted"])
+@pytest.mark.parametrize("name", [name for name in ALL if name != "scale repeatedly, claims deleted"])
 def test_a_crash_after_any_action_does_not_change_the_result(name):
     undisturbed = run_scenario(name)
     expected = comparable_state(undisturbed.world)

@@ -27,6 +27,7 @@ NAME, NAMESPACE = "eth", "trading"
 STATEFUL_SET = ObjectKey("apps/v1", "StatefulSet", NAME)
 BUDGET = ObjectKey("policy/v1", "PodDisruptionBudget", NAME)
 SECONDS_A_TICK = 5.0
+ARCHIVE_SECRET = "object-store"  # the only Secret of the user that pods may mount
 
 
 @dataclass
@@ -46,6 +47,10 @@ class Pod:
     restarts: int = 0
     terminating: bool = False
     configured_incarnation: str = ""  # the incarnation in the identity Secret when the process started
+    mode: str = ""  # restore or standby, the URL of the archive, and the ticks for which the node has replayed it
+    source: str = ""
+    replayed: int = 0
+    has_replayed: bool = False
 
 
 @dataclass
@@ -96,6 +101,9 @@ class World:
     unresponsive_images: set[str] = field(default_factory=set)  # they run, but don't respond
     crashing_images: set[str] = field(default_factory=set)  # they become ready, and crash soon after
     machines: dict[str, str] = field(default_factory=lambda: {f"worker-{i}": "up" for i in range(3)})
+    archives: dict[str, int] = field(default_factory=dict)  # ticks that a replay takes, by URL
+    promoted: bool = False
+    origin: str = ""  # the URL from which the group started
     pinned: bool = False
     mirror: str = ""  # a webhook adds this prefix to the images of a StatefulSet
     seen_generation: int = 0
@@ -179,7 +187,16 @@ class World:
         group = self.group()
         return group is not None and group.serves(self.alive(group))
 
+    def is_replaying(self, pod: Pod) -> bool:
+        is_new = bool(pod.mode) and not pod.configured_incarnation
+        return is_new and any(node.name == pod.name for node in self.unassigned_nodes())
+
+    def is_standby(self, pod: Pod) -> bool:
+        return pod.mode == "standby" and pod.has_replayed and self.is_replaying(pod)
+
     def is_ready(self, pod: Pod) -> bool:
+        if self.is_standby(pod):
+            return True
         group, disk = self.group(), self.disk(pod)
         if group is None or disk is None or not pod.running or pod.terminating or not self.machine_is_up(pod.node):
             return False
@@ -233,7 +250,10 @@ class World:
         template = revision.template
         image = template["spec"]["containers"][0]["image"]
         annotation = template["metadata"]["annotations"][names.TEMPLATE]
-        self.pods[name] = Pod(name, self.uid(), ordinal, revision.name, annotation, image, self.now, self.number())
+        pod = Pod(name, self.uid(), ordinal, revision.name, annotation, image, self.now, self.number())
+        variables = {one["name"]: one.get("value") for one in template["spec"]["containers"][0]["env"]}
+        pod.mode, pod.source = (variables.get(f"ORDERBOOK_BOOTSTRAP__{key}", "") for key in ("MODE", "URL"))
+        self.pods[name] = pod
 
     def _run_kubelets(self) -> None:
         for pod in list(self.pods.values()):
@@ -270,6 +290,9 @@ class World:
             claim = self.claims.get(pod.ordinal)
             if pod.running and claim is not None and claim.disk is None:
                 claim.disk = Disk(self.number())
+            if pod.source in self.archives and self.is_replaying(pod):
+                pod.replayed += 1
+                pod.has_replayed = pod.replayed >= self.archives[pod.source]
         self._bootstrap()
         for group in self.groups.values():
             group.tick(self.alive(group))
@@ -281,8 +304,12 @@ class World:
         identity = self.secrets.get(names.identity_secret(NAME))
         if identity is None or any(disk.incarnation for disk in processes.values()):
             return
+        pods = [self.pods[member.name] for member in processes]
+        if any(pod.mode and not (pod.has_replayed and (pod.mode == "restore" or self.promoted)) for pod in pods):
+            return
         size = int(identity.data[names.IDENTITY_INITIAL_SIZE])
         if len(processes) == size and not any(self.pods[member.name].configured_incarnation for member in processes):
+            [self.origin] = {pod.source for pod in pods}
             incarnation = f"{self.number():032x}"
             self.groups[incarnation] = SimulatedGroup(incarnation, "", tuple(sorted(processes)))
             for disk in processes.values():

@@ -25,16 +25,17 @@ REPLICAS = "replicas must be 1, 3, 5 or 7; an even number tolerates no more fail
 
 
 class Refusal(NamedTuple):
-    """An invalid spec: a merge patch for the valid one. ``is_change`` means that only the change is invalid."""
+    """An invalid spec: a merge patch for ``before``. ``is_change`` means that only the change is invalid."""
 
     name: str
     change: dict[str, Any]
     says: str
     is_change: bool = False
+    before: dict[str, Any] = LEGAL
 
     @property
     def spec(self) -> dict[str, Any]:
-        return merged(LEGAL, self.change)
+        return merged(self.before, self.change)
 
 
 class Bound(NamedTuple):
@@ -66,6 +67,7 @@ def refusals() -> Iterator[Refusal]:
     yield from _network()
     yield from _pods()
     yield from _changes()
+    yield from _archives()
 
 
 def _pair(**change: Any) -> dict[str, Any]:
@@ -254,6 +256,34 @@ def _changes() -> Iterator[Refusal]:
         yield Refusal(f"a storage class changed to {name}", {"storage": {"storageClass": name}}, says, True)
     says = "auto is immutable, because members with and without TLS cannot connect; create another group instead"
     yield Refusal("TLS switched off", {"tls": {"auto": False}}, says, True)
+
+
+def _archives() -> Iterator[Refusal]:
+    store = {"url": "s3://backups/eth", "secret": "object-store"}
+    for url in ("file:///data", "s3://", "s3://backups/eth/", "s3://a/$(B)", "s3://key:secret@a", "s3://a/../b"):
+        yield Refusal(
+            f"an archive at {url}", {"archive": {**store, "url": url}}, "must be an s3://, gs:// or az:// URL"
+        )
+    for field, value, says in (
+        ("until", "2026-03-17T09:30:00", "must be a log index or a time with its zone"),
+        ("incarnation", "ab", "must be an incarnation"),
+    ):
+        yield Refusal(f"an archive restored with {value}", {"bootstrap": {"restore": {**store, field: value}}}, says)
+    for modes in ({}, {"restore": store, "standby": store}):
+        yield Refusal(f"{len(modes)} archives to start from", {"bootstrap": modes}, "either restore or standby")
+    for mode in ("restore", "standby"):
+        both = {"archive": store, "bootstrap": {mode: store}}
+        yield Refusal(f"a {mode} that writes the archive it reads", both, "archive.url must differ")
+    closed = {"archive": store, "networkPolicy": {"egressTo": []}}
+    yield Refusal("an archive without egress", closed, "egressTo must include the object store")
+    yield Refusal("an archive restored in place", {"bootstrap": {"restore": store}}, "bootstrap cannot be added", True)
+    standby = merged(LEGAL, {"bootstrap": {"standby": {**store, "promote": True}}})
+    for name, change, says in (
+        ("followed again", {"standby": {"promote": None}}, "a promotion cannot be undone"),
+        ("restored by a standby", {"standby": None, "restore": store}, "restore and standby cannot be exchanged"),
+        ("taken from a standby", None, "the group would start empty"),
+    ):
+        yield Refusal(f"an archive {name}", {"bootstrap": change}, says, True, standby)
 
 
 def bounds() -> Iterator[Bound]:

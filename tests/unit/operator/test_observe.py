@@ -236,6 +236,14 @@ async def test_the_certificates_of_the_user_are_those_that_pods_mount(world: Wor
     assert not (await observer.observe(raw_group(tls={"secret": "btc-authority"}))).observed.may_mount_certificate
 
 
+async def test_the_secrets_of_archives_must_be_labelled(world: World, observer: Observer) -> None:
+    world.put_secret("writer", {}, labels={names.MOUNTABLE: "true"})
+    world.put_secret("reader", {}, labels={})
+    source = {"restore": {"url": "s3://old", "secret": "reader"}}
+    snapshot = await observer.observe(raw_group(archive={"url": "s3://new", "secret": "writer"}, bootstrap=source))
+    assert snapshot.observed.archive_secrets == {"writer"}
+
+
 async def test_errors_of_missing_pods_and_volumes_are_read_from_events(world: World, observer: Observer) -> None:
     def add_event(name: str, uid: str, message: str) -> None:
         about = {"type": "Warning", "involvedObject": {"uid": uid}, "message": message}

@@ -33,7 +33,7 @@ def test_all_commands_exist() -> None:
     assert set(COMMANDS) == {
         *("status", "top", "place", "cancel", "amend", "orders", "book", "fills", "pairs", "watch", "transfer-leader"),
         *("snapshot", "halt", "resume", "set-log-time-back", "configuration"),
-        *("token", "connect", "diagnose", "smoke-test"),
+        *("token", "connect", "archive", "diagnose", "smoke-test"),
     }
 
 

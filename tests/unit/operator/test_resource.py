@@ -214,7 +214,9 @@ def test_two_members_can_have_the_same_name() -> None:
         Status(members=(member("eth-1", "18"), member("eth-1", "18")))
 
 
-@pytest.mark.parametrize("sample", ["orderbook.yaml", "orderbook-full.yaml"])
+@pytest.mark.parametrize(
+    "sample", ["orderbook.yaml", "orderbook-full.yaml", "orderbook-archive.yaml", "orderbook-standby.yaml"]
+)
 def test_the_examples_are_valid(sample: str) -> None:
     raw = yaml.safe_load((SAMPLES / sample).read_text())
     raw["metadata"]["namespace"] = "trading"

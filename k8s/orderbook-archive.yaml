@@ -1,0 +1,12 @@
+# A group that archives its log to object storage. docs/operations.md explains the Secret, restores and standbys.
+apiVersion: orderbook.dev/v1alpha1
+kind: OrderBookGroup
+metadata:
+  name: eth
+spec:
+  pairs:
+  - {base: ETH, quote: USDC, tickSize: "0.01", lotSize: "0.001"}
+  archive:
+    url: s3://backups/eth
+    secret: object-store
+    retention: {days: 30}
