@@ -46,7 +46,7 @@ def why_behind(archive: ObservedArchive) -> str:
     has_never_worked = archive.index == 0 and archive.problem is not None
     if not (is_late or has_never_worked or archive.overflowed):
         return ""
-    cause = f"cannot write {archive.url} {archive.problem}" if archive.problem else f"{archive.url} is behind the log"
+    cause = f"cannot write the archive {archive.problem}" if archive.problem else f"{archive.url} is behind the log"
     gap = "; entries were dropped, so the archive will have a gap" if archive.overflowed else ""
     return f"{cause}{gap} (runbook OrderBookArchiveBehind)"
 
@@ -67,7 +67,7 @@ def describe_origin(origin: Origin) -> str:
     )
     if origin.mode != "standby":
         return start
-    lost = "unknown" if origin.lost_entries is None else origin.lost_entries
+    lost = "unknown" if origin.lost_entries is None else f"at least {origin.lost_entries}"
     return f"{start}; later entries of the other group are lost (number: {lost})"
 
 

@@ -168,7 +168,8 @@ class ArchiveProblem(NamedTuple):
         return f"({self.reason}): {self.message}"
 
 
-class ObservedArchive(NamedTuple):
+@dataclass(frozen=True)
+class ObservedArchive:
     """The archive that a group writes.
 
     index           the last archived entry, 0 if there is none
@@ -187,7 +188,8 @@ class ObservedArchive(NamedTuple):
     problem: ArchiveProblem | None = None
 
 
-class Origin(NamedTuple):
+@dataclass(frozen=True)
+class Origin:
     """The state of another group from which this one started. ``mode`` is restore or standby."""
 
     mode: str

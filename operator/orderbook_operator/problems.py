@@ -18,6 +18,7 @@ from orderbook_operator.policy.decision import Reason, Wait
 from orderbook_operator.policy.quorum import down
 
 _STARTING = ("", "ContainerCreating", "PodInitializing", "Pending")
+JOINING_SECONDS = 30.0  # after a restore or promotion; the age of the pods says nothing then
 
 
 def of_nodes(observed: Observation) -> list[Wait]:
@@ -29,7 +30,7 @@ def of_objects(observed: Observation) -> list[Wait]:
     """Return problems of disks, claims and pods."""
     found = [*_full_disks(observed), *_pending_claims(observed)]
     explained = {name for name in starting(observed) if _is_replaced_or_new(observed, name)}
-    unexplained = _down(observed) - explained
+    unexplained = set() if _has_just_left_archive(observed) else _down(observed) - explained
     for name in _expected(observed):
         pod = observed.pod(name)
         if pod is None:
@@ -63,6 +64,15 @@ def _is_replaced_or_new(observed: Observation, name: str) -> bool:
     members = observed.group.members if observed.group is not None else observed.resource.status.members
     is_new = all(member.name != name or member.role == "learner" for member in members)
     return is_new or bool(rolling_update.outdated(observed)) or template.is_being_verified(observed)
+
+
+def _has_just_left_archive(observed: Observation) -> bool:
+    """Return whether the nodes of a restore or a promotion may still be joining their first leader."""
+    status = observed.resource.status
+    done = status.condition("Restored") or status.condition("Promoted")
+    if done is None or observed.group is None or observed.group.origin is None:
+        return False
+    return done.status != "True" or observed.now - epoch(done.last_transition_time) <= JOINING_SECONDS
 
 
 def _is_starting(observed: Observation) -> bool:

@@ -105,7 +105,7 @@ def _problems(observed: Observation) -> Plan:
         if node.replay is None or (problem := node.replay.problem) is None:
             continue
         if problem.reason in _STORE_FAILURES:
-            result += wait(Reason.ARCHIVE_UNREADABLE, f"cannot read {node.replay.url} {problem}")
+            result += wait(Reason.ARCHIVE_UNREADABLE, f"cannot read the archive {problem}")
         else:
             result += wait(Reason.RESTORE_REFUSED, f"cannot restore from {node.replay.url} {problem}")
     return result

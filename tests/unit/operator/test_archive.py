@@ -22,7 +22,7 @@ from simulation_operator.observe import observe, resource
 from simulation_operator.operator_model import Operator
 from simulation_operator.scenarios import SECOND, new_world
 from simulation_operator.world import STATEFUL_SET
-from unit.operator.observed_groups import changed, converged, group, no_leader, observation, pod, spec
+from unit.operator.observed_groups import changed, converged, down, group, no_leader, observation, pod, spec
 
 OWN = {**SOURCE, "url": "s3://backups/eth"}
 DENIED = {"reason": "denied", "message": "403"}
@@ -120,7 +120,7 @@ def test_a_gap_is_reported_once_and_stays_during_an_election():
     [
         ("restore", None, "Restored", "state hash 00ff"),
         ("standby", None, "Promoted", "(number: unknown)"),
-        ("standby", 0, "Promoted", "(number: 0)"),
+        ("standby", 4, "Promoted", "(number: at least 4)"),
     ],
 )
 def test_the_start_from_an_archive_is_reported_with_index_time_and_hash(mode, lost, reason, end):
@@ -130,6 +130,13 @@ def test_the_start_from_an_archive_is_reported_with_index_time_and_hash(mode, lo
     assert "index 70 of incarnation ab, log time 1970-01-01T00:00:01.007Z, state hash 00ff" in message
     assert message.endswith(end)
     assert conditions(no_leader(reported(observed)))[reason] == "True Completed"
+
+
+def test_members_have_time_to_join_after_a_promotion():
+    origin = group(origin=Origin("standby", "ab", 70, 0, "00ff"))
+    observed = changed(converged(), spec(bootstrap=Bootstrap(standby=SOURCE)), origin, reported, down(2))
+    assert conditions(replace(observed, now=observed.now + 30))["Degraded"] == "False Healthy"
+    assert conditions(replace(observed, now=observed.now + 31))["Degraded"] == "True MembersDown"
 
 
 def test_a_restore_onto_the_data_of_an_earlier_group_is_reported_as_ignored():
