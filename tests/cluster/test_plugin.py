@@ -6,7 +6,6 @@ import asyncio
 import base64
 import json
 import os
-import sys
 import tarfile
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -18,15 +17,15 @@ import yaml
 from kubernetes.aio import client
 
 from cluster.api import SECONDS
-from cluster.commands import CommandResult, attempt, run
+from cluster.commands import attempt, run
 from cluster.group_under_test import LONG, GroupUnderTest
 from cluster.operator_release import RELEASE, OperatorRelease
+from cluster.plugin_commands import PATH, answer, plugin
 from orderbook_operator import names
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 module_loop = {"scope": "module", "loop_scope": "session"}
 
-PATH = {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
 PAIR = "ETH/USDC"
 
 
@@ -37,19 +36,6 @@ async def group(operator: OperatorRelease) -> AsyncIterator[GroupUnderTest]:
     await made.ready(3)
     yield made
     await made.delete()
-
-
-async def plugin(group: GroupUnderTest, command: str, *arguments: str, **extra: str) -> CommandResult:
-    """Run ``kubectl orderbook COMMAND GROUP ...``."""
-    options = (f"--namespace={group.namespace}", *arguments)
-    return await attempt("kubectl", "orderbook", command, group.name, *options, extra={**PATH, **extra}, seconds=LONG)
-
-
-async def answer(group: GroupUnderTest, command: str, *arguments: str, **extra: str) -> Any:
-    """Run a command that must succeed, and return its JSON output."""
-    ended = await plugin(group, command, "--json", *arguments, **extra)
-    assert ended.code == 0, ended.out + ended.errors
-    return json.loads(ended.out)
 
 
 async def test_status_shows_members_roles_lag_and_zones(group: GroupUnderTest) -> None:

@@ -19,6 +19,7 @@ from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 from yarl import URL
 
+from orderbook.network.addresses import join_address
 from process.processes import SECONDS, free_ports
 
 BUCKET = "backups"
@@ -31,28 +32,30 @@ Fault = Callable[[web.BaseRequest, Forward], Awaitable[web.Response]]
 
 
 @contextmanager
-def s3_server(kind: str, directory: Path) -> Iterator[str]:
+def s3_server(kind: str, directory: Path, host: str = "127.0.0.1") -> Iterator[str]:
     """Run "seaweedfs" or "moto" with the bucket ``BUCKET``, and yield its address. Only the first checks signatures."""
     for attempt in range(_ATTEMPTS):
         port, data = free_ports(8), directory / str(attempt)
         data.mkdir()
-        words = _seaweedfs(data, port) if kind == "seaweedfs" else [str(_BIN / "moto_server"), "-p", str(port)]
+        address = f"http://{join_address(host, port)}"
+        moto = [str(_BIN / "moto_server"), "-H", host, "-p", str(port)]
+        words = _seaweedfs(data, host, port) if kind == "seaweedfs" else moto
         with (data / "log").open("wb") as log, subprocess.Popen(words, stdout=log, stderr=log, cwd=data) as process:
             try:
-                if _until_writable(process, f"http://127.0.0.1:{port}"):
-                    yield f"http://127.0.0.1:{port}"
+                if _until_writable(process, address):
+                    yield address
                     return
             finally:
                 process.kill()
     raise AssertionError(f"{kind} did not start: {(data / 'log').read_text()[-2000:]}")
 
 
-def _seaweedfs(data: Path, port: int) -> list[str]:
+def _seaweedfs(data: Path, host: str, port: int) -> list[str]:
     identity = {"name": KEY_ID, "credentials": [{"accessKey": KEY_ID, "secretKey": SECRET}], "actions": ["Admin"]}
     (data / "s3.json").write_text(json.dumps({"identities": [identity]}))
     ports = [f"{part}.port{kind}" for part in ("s3", "master", "volume", "filer") for kind in ("", ".grpc")]
     return [
-        *(str(_BIN / "weed"), "server", "-s3", "-ip=127.0.0.1", f"-dir={data}", f"-s3.config={data}/s3.json"),
+        *(str(_BIN / "weed"), "server", "-s3", f"-ip={host}", f"-dir={data}", f"-s3.config={data}/s3.json"),
         *("-s3.port.iceberg=0", "-s3.port.lance=0", "-master.telemetry=false", "-master.peers=none"),
         *("-master.volumeSizeLimitMB=256", "-volume.max=64", "-volume.minFreeSpace=0"),
         *(f"-{name}={number}" for number, name in enumerate(ports, port)),

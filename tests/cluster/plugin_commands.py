@@ -1,0 +1,27 @@
+"""Run commands of ``kubectl orderbook`` for a group."""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+from pathlib import Path
+from typing import Any
+
+from cluster.commands import CommandResult, attempt
+from cluster.group_under_test import LONG, GroupUnderTest
+
+PATH = {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
+
+
+async def plugin(group: GroupUnderTest, command: str, *arguments: str, **extra: str) -> CommandResult:
+    """Run ``kubectl orderbook COMMAND GROUP ...``."""
+    options = (f"--namespace={group.namespace}", *arguments)
+    return await attempt("kubectl", "orderbook", command, group.name, *options, extra={**PATH, **extra}, seconds=LONG)
+
+
+async def answer(group: GroupUnderTest, command: str, *arguments: str, **extra: str) -> Any:
+    """Run a command that must succeed, and return its JSON output."""
+    ended = await plugin(group, command, "--json", *arguments, **extra)
+    assert ended.code == 0, ended.out + ended.errors
+    return json.loads(ended.out)
