@@ -23,6 +23,7 @@ from orderbook_dashboards.queries import (
     slope,
     total,
 )
+from orderbook_dashboards.replication_archive import archive
 from orderbook_dashboards.replication_peers import peers, processes
 
 GIB = 1 << 30
@@ -51,6 +52,7 @@ def replication() -> dashboard.Dashboard:
             Row("Consistency", _consistency()),
             Row("Connections between members", peers()),
             Row("Processes", processes()),
+            Row("Archive", archive()),
         ],
     )
 

@@ -378,4 +378,47 @@ OPERATORS = (
     Case("OrderBookGroupNotReady", "for 1,800 seconds", {_LOOP % "seconds_not_ready": "1800x5"}, "2m"),
 )
 
-CASES = (*REPLICATION, *DISK, *CLIENTS, *SERVICE_LEVELS, *OPERATORS)
+
+def _archive(lag: int = 0, kept: float = 0.0) -> dict[str, str]:
+    """Return series for a member with this lag in seconds, and for one that is cut off and reports none."""
+    metrics = ("raft_has_leader", "archive_interval_seconds", "archive_lag_seconds", "archive_keep_ratio")
+    return {
+        f'orderbook_{metric}{{{GROUP}, pod="eth-{ordinal}"}}': f"{value}x10"
+        for ordinal, values in enumerate(((1, 5, lag, kept), (0, 5, 0, 0)))
+        for metric, value in zip(metrics, values, strict=True)
+    }
+
+
+def _replay(standby: int, stale: int = 0) -> dict[str, str]:
+    return {
+        f'up{{job="orderbook", {POD}}}': "1x10",
+        f"orderbook_bootstrap_standby{{{POD}}}": f"{standby}x10",
+        f"orderbook_bootstrap_stale_seconds{{{POD}}}": f"{stale}x10",
+    }
+
+
+_BEHIND, _GAP, _STANDBY = "OrderBookArchiveBehind", "OrderBookArchiveGap", "OrderBookStandbyBehind"
+_GAPS = f"orderbook_archive_gaps{{{POD}}}"
+
+ARCHIVES = (
+    Case("OrderBookNoQuorum", "it is a standby", _replay(1), "5m"),
+    Case("OrderBookNoQuorum", "it is being restored", _replay(0), "5m"),
+    Case(
+        "OrderBookNoQuorum",
+        "a node replays beside one member",
+        _members(1, gone=2) | _replay(0),
+        "5m",
+        (_group("OrderBookNoQuorum", "critical"),),
+    ),
+    Case(_BEHIND, "by 41 s", _archive(41), "5m", (_group(_BEHIND),)),
+    Case(_BEHIND, "by 40 s and half of the space", _archive(40, 0.5), "5m"),
+    Case(_BEHIND, "by more than half of the space", _archive(kept=0.51), "5m", (_group(_BEHIND, "critical"),)),
+    Case(_GAP, "a second one", {_GAPS: "1 1 2x70"}, "5m", (_group(_GAP),)),
+    Case(_GAP, "over an hour ago", {_GAPS: "1 1 2x70"}, "65m"),
+    Case(_GAP, "retention removed one", {_GAPS: "2 2 1x10"}, "5m"),
+    Case(_STANDBY, "by 61 s", _replay(1, 61), "6m", (_pod(_STANDBY),)),
+    Case(_STANDBY, "by 60 s", _replay(1, 60), "6m"),
+    Case(_STANDBY, "it is a long restore", _replay(0, 900), "6m"),
+)
+
+CASES = (*REPLICATION, *DISK, *ARCHIVES, *CLIENTS, *SERVICE_LEVELS, *OPERATORS)

@@ -1,4 +1,4 @@
-"""Three real nodes under load, an operator's metrics endpoint, and a Prometheus that scrapes them.
+"""Three real nodes under load, a standby, an operator's metrics endpoint, and a Prometheus that scrapes them.
 
 To give the panels data, the scenario kills and restarts the leader, writes snapshots, and sends valid and invalid HTTP
 requests.
@@ -39,8 +39,11 @@ async def scraped_group(directory: Path) -> AsyncIterator[Prometheus]:
     metrics = _operator()
     options = [part for pair in PAIRS for part in ("--pair", pair)]
     group = LocalGroup(runtime, directory / "group", 3, options, free_ports(3), tls=True)
+    standby, archive = LocalGroup(runtime, directory / "standby", 1), (directory / "archive").as_uri()
     try:
-        await group.start({"ORDERBOOK_KEY": KEY, "ORDERBOOK_RAFT__CHECK_EVERY": "50"})
+        await group.start(
+            {"ORDERBOOK_KEY": KEY, "ORDERBOOK_RAFT__CHECK_EVERY": "50", "ORDERBOOK_ARCHIVE__URL": archive}
+        )
         async with (
             group.http_session() as http,
             TestServer(application(OperatorHealth(), metrics)) as operator,
@@ -50,19 +53,28 @@ async def scraped_group(directory: Path) -> AsyncIterator[Prometheus]:
             at_operator = Target(
                 f"{operator.host}:{operator.port}", _labels("orderbook-operator", "system", "operator-0")
             )
-            prometheus.scrape([at_operator, *map(_target, group.nodes)])
-            await _run_scenario(prometheus, group, http, runtime, at_operator)
+            source = {"ORDERBOOK_BOOTSTRAP__MODE": "standby", "ORDERBOOK_BOOTSTRAP__URL": archive}
+            await standby.start({"ORDERBOOK_KEY": KEY, **source})
+            others = [at_operator, _target(standby.nodes[0], "spare")]
+            prometheus.scrape([*others, *map(_target, group.nodes)])
+            await _run_scenario(prometheus, group, http, runtime, others)
+            await _until(prometheus, "orderbook_bootstrap_index > 0")
             metrics.acted(EvictPod("btc-1", "uid", "rolling update"), Outcome.DONE)
             await _until(prometheus, "increase(orderbook_operator_actions_total[10s]) > 0")
             async with asyncio.timeout(SECONDS):
-                await prometheus.fix_time_when("count(min_over_time(up[2s]) == 1) == 4")
+                await prometheus.fix_time_when("count(min_over_time(up[2s]) == 1) == 5")
             yield prometheus
     finally:
+        await end_group(standby)
         await end_group(group)
 
 
 async def _run_scenario(
-    prometheus: Prometheus, group: LocalGroup, http: aiohttp.ClientSession, runtime: AsyncioRuntime, at_operator: Target
+    prometheus: Prometheus,
+    group: LocalGroup,
+    http: aiohttp.ClientSession,
+    runtime: AsyncioRuntime,
+    others: list[Target],
 ) -> None:
     """Generate load, snapshots, a failover and rejections."""
     api = ApiClient(runtime, http, group.addresses(), patience=SECONDS)
@@ -86,8 +98,10 @@ async def _run_scenario(
         await _until(prometheus, 'count(up{job="orderbook"} == 0) == 1')
         await group.start_node(leader)
         await until_online(http, group)
-        prometheus.scrape([at_operator, *map(_target, group.nodes)])
-        await _until(prometheus, 'count(up{job="orderbook"} == 1) == 3 and count(orderbook_ready == 1) == 3')
+        prometheus.scrape([*others, *map(_target, group.nodes)])
+        await _until(
+            prometheus, 'count(up{job="orderbook"} == 1) == 4 and count(orderbook_ready{namespace="trading"} == 1) == 3'
+        )
         await _until(prometheus, "count(changes(orderbook_fills_total[10s]) > 2) == 6")
         await _until(prometheus, 'min(orderbook_consistency_check_results_total{agreed="true"}) >= 1')
         await _cause_rejections(prometheus, http, group.addresses()[0])
@@ -108,10 +122,10 @@ async def _cause_rejections(prometheus: Prometheus, http: aiohttp.ClientSession,
             await asyncio.sleep(0.25)
 
 
-def _target(node: NodeProcess) -> Target:
+def _target(node: NodeProcess, namespace: str = "trading") -> Target:
     listens = node.endpoints()
     assert listens is not None
-    return Target(urlsplit(listens.probes).netloc, {**_labels("orderbook", "trading", node.name), "group": "eth"})
+    return Target(urlsplit(listens.probes).netloc, {**_labels("orderbook", namespace, node.name), "group": "eth"})
 
 
 def _labels(job: str, namespace: str, pod: str) -> dict[str, str]:

@@ -20,6 +20,7 @@ groups:
 
 - name: orderbook-replication
   rules:
+  # A standby, and a group that is being restored, have no members yet.
   - alert: OrderBookNoQuorum
     expr: |
       (
@@ -30,6 +31,7 @@ groups:
         max by (namespace, group) (orderbook_raft_voters)
         or count by (namespace, group) (up{job="orderbook"})
       ) / 2) + 1
+      unless on (namespace, group) (orderbook_bootstrap_standby unless on (namespace, group) orderbook_raft_voters)
     for: 1m
     labels: {severity: critical}
     annotations:
@@ -153,6 +155,45 @@ groups:
       summary: "{{ $labels.pod }} of {{ $labels.namespace }}/{{ $labels.group }} failed to write or transfer a snapshot."
       description: Without snapshots the log grows, and members that are far behind cannot catch up.
       runbook_url: docs/runbooks.md#orderbooksnapshotfailing
+
+- name: orderbook-archive
+  rules:
+  # A member without a leader sees neither new entries nor the progress of the archive.
+  - alert: OrderBookArchiveBehind
+    expr: |
+      min by (namespace, group) (orderbook_archive_lag_seconds and orderbook_raft_has_leader == 1)
+      > 2 * max by (namespace, group) (orderbook_archive_interval_seconds) + 30
+    for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: The archive of {{ $labels.namespace }}/{{ $labels.group }} is behind.
+      description: The orders of the last {{ $value | humanizeDuration }} exist only on the volumes of the group.
+      runbook_url: docs/runbooks.md#orderbookarchivebehind
+  - alert: OrderBookArchiveBehind
+    expr: min by (namespace, group) (orderbook_archive_keep_ratio and orderbook_raft_has_leader == 1) > 0.5
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: The archive of {{ $labels.namespace }}/{{ $labels.group }} is about to get a gap.
+      description: Unarchived entries use {{ $value | humanizePercentage }} of their space. At 100 % they are dropped.
+      runbook_url: docs/runbooks.md#orderbookarchivebehind
+  - alert: OrderBookArchiveGap
+    expr: |
+      max by (namespace, group) (orderbook_archive_gaps)
+      > min_over_time((max by (namespace, group) (orderbook_archive_gaps))[1h:5s])
+    labels: {severity: warning}
+    annotations:
+      summary: The archive of {{ $labels.namespace }}/{{ $labels.group }} has a new gap.
+      description: Some entries were dropped before they were archived. States before and after them can be restored.
+      runbook_url: docs/runbooks.md#orderbookarchivegap
+  - alert: OrderBookStandbyBehind
+    expr: max by (namespace, group, pod) (orderbook_bootstrap_stale_seconds and orderbook_bootstrap_standby == 1) > 60
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: The standby {{ $labels.pod }} of {{ $labels.namespace }}/{{ $labels.group }} does not keep up with the archive.
+      description: It last had all archived entries {{ $value | humanizeDuration }} ago. Its reads are outdated.
+      runbook_url: docs/runbooks.md#orderbookstandbybehind
 
 - name: orderbook-clients
   rules:
