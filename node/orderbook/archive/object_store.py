@@ -31,6 +31,10 @@ SLOWEST_BYTES_PER_SECOND = 1 << 20  # a large object gets more time
 EXIT_POLLS, EXIT_POLL_SECONDS = 100, 0.05
 PAGE = 1000  # names in one request
 _PREFIXES = {"s3": "AWS_", "gs": "GOOGLE_", "az": "AZURE_"}
+_INVALID_REQUEST = (
+    "can't build a request; check that the endpoint starts with https:// or http://, and that no variable of the store"
+    " contains a line break"
+)
 _DENIED = re.compile(r"401 Unauthorized|403 Forbidden")  # obstore reports them as generic errors for listings
 _SECRETS = re.compile(r"\?\S+|<(CanonicalRequest|StringToSign|Token-).*")  # a query or an echo can contain a token
 
@@ -97,9 +101,13 @@ class ObjectStoreBucket:
                 if self._store is None:
                     self._store = await asyncio.to_thread(self._open)
                 yield self._store
-        except (exceptions.BaseError, OSError, ValueError) as error:
+        except ArchiveError:
+            raise
+        except Exception as error:  # the errors of obstore have no common base, and an uncaught one ends the node
             self._store = None
             text = " ".join(str(error).partition("Debug source:")[0].split()) or f"no answer within {seconds:.0f} s"
+            if type(error).__name__ == "RustPanic":  # it can't be imported, and its message has no cause
+                text = _INVALID_REQUEST
             denied = isinstance(error, exceptions.PermissionDeniedError | exceptions.UnauthenticatedError)
             reason = Reason.DENIED if denied or _DENIED.search(text) else Reason.UNAVAILABLE
             raise ArchiveError(reason, f"{self.url}: {_SECRETS.sub('', text)[:600]}") from error

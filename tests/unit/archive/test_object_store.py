@@ -1,0 +1,30 @@
+"""Mistakes in the credentials. obstore rejects them before it sends a request."""
+
+from pathlib import Path
+
+import pytest
+
+from orderbook.archive.bucket import ArchiveError
+from orderbook.archive.object_store import ObjectStoreBucket
+
+USUAL = {"AWS_ENDPOINT_URL": "http://127.0.0.1:1", "AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret"}
+
+
+async def failure(url: str, directory: Path, variables: dict[str, str]) -> str:
+    for name, value in variables.items():
+        (directory / name).write_text(value)
+    with pytest.raises(ArchiveError) as caught:
+        await ObjectStoreBucket(url, directory).create("name", b"")
+    return str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("mistake", "advice"),
+    [
+        ({"AWS_ENDPOINT_URL": "minio:9000"}, "starts with https://"),
+        ({"AWS_SESSION_TOKEN": "two\nlines"}, "line break"),
+        ({"AWS_CONDITIONAL_PUT": "disabled"}, "conditional put is disabled"),
+    ],
+)
+async def test_a_mistake_raises_no_error_that_would_end_the_node(mistake, advice, tmp_path):
+    assert advice in await failure("s3://backups/eth", tmp_path, USUAL | mistake)
