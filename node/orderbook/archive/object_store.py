@@ -36,7 +36,11 @@ _INVALID_REQUEST = (
     " contains a line break"
 )
 _DENIED = re.compile(r"401 Unauthorized|403 Forbidden")  # obstore reports them as generic errors for listings
-_SECRETS = re.compile(r"\?\S+|<(CanonicalRequest|StringToSign|Token-).*")  # a query or an echo can contain a token
+_SECRETS = re.compile(
+    r"\?\S+"  # a query can contain a token
+    r"|<(CanonicalRequest|StringToSign|Token-).*"  # S3 repeats the request
+    r"|(?<=service account file) from .*"  # a key that was given instead of its path
+)
 
 
 class ObjectStoreBucket:

@@ -28,3 +28,13 @@ async def failure(url: str, directory: Path, variables: dict[str, str]) -> str:
 )
 async def test_a_mistake_raises_no_error_that_would_end_the_node(mistake, advice, tmp_path):
     assert advice in await failure("s3://backups/eth", tmp_path, USUAL | mistake)
+
+
+@pytest.mark.parametrize("name", ["GOOGLE_SERVICE_ACCOUNT", "GOOGLE_APPLICATION_CREDENTIALS"])
+@pytest.mark.parametrize("is_file", [True, False])
+async def test_a_key_that_was_given_instead_of_its_path_is_not_shown(name, is_file, tmp_path, monkeypatch):
+    key = '{\n  "private_key": "the secret"\n}\n'
+    if not is_file:
+        monkeypatch.setenv(name, key)
+    message = await failure("gs://backups/eth", tmp_path, {name: key} if is_file else {})
+    assert "service account file" in message and "the secret" not in message
