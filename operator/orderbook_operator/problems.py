@@ -201,8 +201,10 @@ def _name_conflicts(observed: Observation) -> list[Wait]:
 def _wrong_group_keys(observed: Observation) -> Iterator[Wait]:
     """Yield nodes that started with another group key, before the identity Secret was restored from a backup."""
     identity, secret = observed.identity, names.identity_secret(observed.name)
+    if identity is None or observed.resource.is_being_deleted:  # a deletion does not read the key
+        return
     for name, node in sorted(observed.nodes.items()):
-        if identity is None or not node.group_id:
+        if not node.group_id:
             continue
         if node.group_id == group_id(identity.key.strip(), node.machine).hex():
             continue

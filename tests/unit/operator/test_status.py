@@ -11,6 +11,7 @@ import pytest
 from orderbook.groups.identity import group_id
 from orderbook_operator import problems, status
 from orderbook_operator.actions import EvictPod
+from orderbook_operator.from_manifests import parse_identity
 from orderbook_operator.observation import Member, NameConflict, Observation, ObservedNode, ProcessLocation
 from orderbook_operator.plan import Plan, plan
 from orderbook_operator.policy.decision import Reason, Wait
@@ -374,6 +375,16 @@ def test_a_node_with_another_group_key_is_reported(incarnation: str, step: str) 
     [degraded] = [one for one in conditions if one["type"] == "Degraded"]
     assert degraded["reason"] == "GroupKeyDiffers"
     assert degraded["message"].startswith("eth-2 uses another group key") and step in degraded["message"]
+
+
+def test_group_keys_are_not_compared_while_the_group_is_deleted() -> None:
+    identity = converged().identity
+    assert identity is not None
+    node = ObservedNode("eth-0", Member("eth-0", 1), "member", "ab" * 16, group_id(identity.key, "book").hex(), "book")
+    unread = parse_identity({"metadata": {"uid": identity.uid, "resourceVersion": "1"}}, whole=False)
+    deleted = metadata(deletion_timestamp="2026-03-17T09:30:00Z")
+    report = reported(changed(converged(), deleted, observation(nodes={"eth-0": node}, identity=unread)))
+    assert conditions(report)["Degraded"] == ("False", "Healthy")
 
 
 @pytest.mark.parametrize("kept_is_the_pod", [True, False])
