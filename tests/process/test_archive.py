@@ -223,6 +223,22 @@ async def test_an_outage_beyond_the_limit_leaves_a_recorded_gap(server: str, tmp
         assert f"orderbook_archive_gaps {len(catalog.gaps)}.0" in await probe(it.running, "/metrics")
 
 
+async def test_an_idle_group_writes_to_a_changed_url(tmp_path: Path) -> None:
+    old, new = (tmp_path / "old").as_uri(), (tmp_path / "new").as_uri()
+    async with running_group(tmp_path / "group", environment=FAST | {"ORDERBOOK_ARCHIVE__URL": old}) as running:
+        await archived(running.api)
+        for node in running.group.nodes:
+            await running.group.kill(node)
+            last = (await running.api.group(consistency="strong"))["index"]
+            await running.group.start(FAST | {"ORDERBOOK_ARCHIVE__URL": new})
+            await running.settled()
+            await status_when(running.api, lambda status, last=last: status["archive"]["index"] > last)
+        bucket = ObjectStoreBucket(new)
+        replay = Replay(running.runtime, bucket, OrderBook())
+        await replay.restore(await read_catalog(bucket), Target())
+        assert replay.state.index > last
+
+
 async def probe(running: Running, path: str) -> str:
     async with running.http.get(running.group.nodes[0].endpoints().probes + path) as response:
         return await response.text()

@@ -145,6 +145,7 @@ class Archiver:
         return max(replica.state.last_change_index, noted)
 
     async def _cut_regularly(self) -> None:
+        await self._cut_after_start()
         due_at = 0.0
         while True:
             await asyncio.sleep(POLL_SECONDS)
@@ -158,14 +159,28 @@ class Archiver:
                     await self._cut(replica)
                     due_at = now + self.options.interval
 
-    async def _cut(self, replica: Replica) -> None:
+    async def _cut_after_start(self) -> None:
+        """Request one object, because the URL may have changed. An idle group would leave the new place empty."""
+        while True:
+            await asyncio.sleep(POLL_SECONDS)
+            replica = self._group.replica
+            if replica is not None and replica.is_online:
+                with suppress(GroupError, TimeoutError):
+                    if not replica.state.archive.last_cut or await self._cut(replica):
+                        return
+                await asyncio.sleep(self.options.patience)
+
+    async def _cut(self, replica: Replica) -> bool:
+        """Propose a check and its cut. Return False if the check has no usable result."""
         index = await _propose(replica, _CHECK)
         async with asyncio.timeout(CHECK_SECONDS):
             while (result := replica.state.check_result) is None or result.check_index < index:  # noqa: ASYNC110
                 await asyncio.sleep(POLL_SECONDS)  # a condition of the group would be evaluated in every turn
         time_ms = dict(self._checks).get(result.check_index)
-        if result.hash is not None and time_ms is not None:
-            await _propose(replica, EntryType.ARCHIVE_CUT, Cut(result.check_index, time_ms, result.hash))
+        if result.hash is None or time_ms is None:
+            return False
+        await _propose(replica, EntryType.ARCHIVE_CUT, Cut(result.check_index, time_ms, result.hash))
+        return True
 
     # --- writing ------------------------------------------------------------------------------------------------------
 
