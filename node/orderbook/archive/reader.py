@@ -76,7 +76,7 @@ async def read_catalog(bucket: Bucket, incarnation: str = "") -> Catalog:
     logs: list[LogName] = []
     snapshots: list[SnapshotName] = []
     for each, last in history.items():
-        # A new chain is written in the opposite order, so its log is never listed without its snapshot.
+        # A writer creates the snapshot of a chain first. List it last, so that no log is found without it.
         logs += [log for log in await read_log_names(bucket, each) if log.last <= last]
         found = map(SnapshotName.parse, await bucket.names(f"{each}/snapshots"))
         snapshots += [snapshot for snapshot in found if snapshot is not None and snapshot.index <= last]

@@ -93,7 +93,7 @@ class Archiver:
         self._runtime = runtime = group.setup.runtime
         self._worker = runtime.worker("archive")
         self._checks: deque[tuple[int, int]] = deque(maxlen=MAX_CUTS)  # index and log time
-        self._changes: deque[tuple[int, int]] = deque(maxlen=MAX_CUTS)  # the same of the first change after each check
+        self._changes: deque[tuple[int, int]] = deque(maxlen=MAX_CUTS)  # likewise, the first change after each check
         self._has_changed = False  # since the last check
         group.on_applied.append(self._applied)
         self._tasks = [
@@ -315,7 +315,7 @@ class Archiver:
         catalog = await read_catalog(self.bucket, own)
         now_ms = min(position.time_ms, self._runtime.wall_ms())  # one clock that is ahead must not delete anything
         snapshots, logs = catalog.expired(self.options.retention, position.index, now_ms)
-        # An interruption leaves no gap, because first the points from which a replay can start are deleted.
+        # Delete the starting points of a replay first, so that an interrupted deletion leaves no gap.
         first_logs, later_logs = [log for log in logs if log.first == 1], [log for log in logs if log.first > 1]
         for names in (first_logs, snapshots, later_logs):
             if names:
