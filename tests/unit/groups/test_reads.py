@@ -67,6 +67,29 @@ def test_each_read_waits_for_its_own_index(scene):
     assert len(scene.reads) == 1
 
 
+@pytest.mark.parametrize("indexes", [(1, 2, 3), (3, 2, 1), (2, 1, 2)])
+def test_an_answered_read_does_not_drop_a_read_of_the_next_index(scene, indexes):
+    reads = dict(enumerate(indexes, start=1))
+    for number, index in reads.items():
+        scene.add(number)
+        scene.reads.start_round()
+        scene.reads.confirmed(number, index, applied=0)
+    for applied in (1, 2, 3):
+        scene.reads.applied(applied)
+        assert scene.ended == {number: "read" for number, index in reads.items() if index <= applied}
+
+
+def test_the_reads_of_several_failed_rounds_are_all_repeated(scene):
+    for number in (1, 2):
+        scene.add(number)
+        scene.reads.start_round()
+        scene.reads.failed(number)
+    scene.reads.tick(0.1)
+    scene.reads.start_round()
+    scene.reads.confirmed(3, index=1, applied=1)
+    assert scene.ended == {1: "read", 2: "read"}
+
+
 def test_a_failed_round_is_repeated_until_the_deadline(scene):
     scene.add("a", deadline=1.0)
     for number in range(1, 5):
@@ -134,6 +157,17 @@ def test_deadline_and_stop_end_reads_in_every_state(scene, bring):
     assert scene.ended == {"early": "deadline", "late": "quarantined"}
     assert len(scene.reads) == 0
     scene.reads.confirmed(1, index=1, applied=9)
+
+
+@pytest.mark.parametrize("bring", [in_gathering, in_a_round, in_a_failed_round, confirmed_and_not_applied])
+def test_an_expired_read_does_not_drop_a_read_that_expires_just_after_it(scene, bring):
+    scene.add("early", deadline=1.0)
+    scene.add("late", deadline=1.001)
+    bring(scene)
+    scene.reads.tick(1.0)
+    scene.reads.start_round()
+    scene.reads.confirmed(scene.asked[-1], index=9, applied=9)
+    assert scene.ended == {"early": "deadline", "late": "read"}
 
 
 def test_a_callback_can_start_another_read(scene):
