@@ -1,4 +1,4 @@
-"""An object store in memory whose requests are slow, fail, or are executed without an answer."""
+"""An object store in memory. Its requests are slow, fail, or are executed without an answer."""
 
 from __future__ import annotations
 

@@ -12,8 +12,8 @@ These rules make an archive exact, whichever members write it and whenever they 
    replaced. So two writers, or a late one, can only repeat each other.
 2. A log object ends at a consistency check and contains the state hash of the majority. A reader applies each object to
    its end and compares the hash.
-3. Readers derive what can be restored from the names alone. There is no manifest that could disagree with the objects.
+3. Readers derive what can be restored from the names alone. A manifest could disagree with the objects.
 4. The group advances its position only after the object exists, and members keep their logs from this position on.
 
-Only ``object_store`` does I/O of its own. The simulator runs all other modules.
+Only ``object_store`` does I/O. The simulator runs all other modules.
 """

@@ -100,7 +100,7 @@ async def index_of(bucket: Bucket, catalog: Catalog, target: Target) -> int:
 
 
 async def _last_until(bucket: Bucket, chain: Chain, time_ms: int) -> int:
-    """Return the last entry of a chain whose log time is known and not after ``time_ms``, or 0."""
+    """Return the last entry of a chain with a known log time up to ``time_ms``, or 0."""
     for place, name in reversed(list(enumerate(chain.logs))):
         if name.time_ms <= time_ms:
             return name.last

@@ -11,7 +11,7 @@ _MILLISECOND = timedelta(milliseconds=1)
 
 
 class Target(Struct, frozen=True):
-    """An index, or the last entry whose log time is not after ``time_ms``. Without both: the end of the archive."""
+    """An index, or the last entry with a log time up to ``time_ms``. Without both: the end of the archive."""
 
     index: int | None = None
     time_ms: int | None = None

@@ -12,7 +12,10 @@ The duration of a request is estimated from its size and from earlier requests o
 applied, the principal is charged for the real duration.
 
 Requests of a principal that follow each other in the queue leave it as one proposal (see ``sessions.envelope``). From
-then on they cost as much as a single request, until they are applied. No request waits for others to join it.
+then on they cost as much as a single request, until they are applied.
+
+Each append costs all members as much as dozens of requests. So a busy leader gathers small requests until the next
+entry is applied (group commit). It doesn't if requests arrive one by one, or if commits are slow.
 """
 
 from __future__ import annotations
@@ -33,6 +36,8 @@ from orderbook.sessions.state import Result
 REQUEST_BYTES = 1000  # the overhead of a request costs as much as this many bytes of orders
 JOINED_BYTES = 256 * REQUEST_BYTES  # maximum size of the requests that share a proposal or an entry
 JOINED_SECONDS = 0.002  # maximum expected time to apply the requests that share a proposal
+BUSY_BYTES = 4 * REQUEST_BYTES  # small requests of this size at once make the leader busy until its next tick
+GATHERED_BYTES = 32 * REQUEST_BYTES  # so much is appended without waiting for more
 FIRST_PACE = 1e-7  # seconds per byte, for a principal without applied entries
 SHARE = 0.2  # of the limit, for one of several principals
 SHARED_SECONDS = 1.0  # how long the share applies after a request of another principal
@@ -96,6 +101,8 @@ class LogQueue:
         self._shared_until = 0.0
         self._is_shared = False
         self._is_congested = False
+        self._is_busy = False
+        self._to_gather = 0  # bytes that the leader still waits for
 
     def add(self, queued: Accepted | Pending) -> None:
         principal = queued.principal
@@ -104,11 +111,12 @@ class LogQueue:
                 self._shared_until = queued.began + SHARED_SECONDS
             self._last_principal = principal
         self._is_shared = queued.began < self._shared_until
+        self._to_gather = self._to_gather - queued.size if queued.is_joinable else 0
         self._waiting.put(principal, queued)
 
     def has_turn(self) -> bool:
         """Return whether the next request can be let through."""
-        if not self._waiting:
+        if self._to_gather > 0 or not self._waiting:
             return False
         if self._leads and (self._is_congested or self._ahead >= self._most_ahead + self._latency):
             return False
@@ -119,7 +127,7 @@ class LogQueue:
 
     def take(self) -> list[Pending]:
         """Remove what can be let through. The proposals are in progress until ``over`` is called."""
-        taken = []
+        taken, size = [], 0
         while self.has_turn():
             account, first = self._waiting.take(self._limit_of_one())
             pending = self._join(first, account) if isinstance(first, Accepted) else first
@@ -130,6 +138,10 @@ class LogQueue:
             expected = self._monotonic() + self._ahead
             self._in_progress[pending.origin, pending.number] = _InProgress(account, pending.size, seconds, expected)
             taken.append(pending)
+            size += pending.size if pending.is_joinable else 0
+        self._is_busy = self._is_busy or size >= BUSY_BYTES
+        if size and self._is_busy and self._leads and self._latency < self._most_ahead:
+            self._to_gather = GATHERED_BYTES
         return taken
 
     def _join(self, first: Accepted, account: Account[Accepted | Pending]) -> Pending:
@@ -152,6 +164,7 @@ class LogQueue:
         ended = self._in_progress.pop((origin, number), None)
         if ended is None:
             return
+        self._to_gather = 0
         account = ended.account
         self._ahead = self._ahead - ended.seconds if self._in_progress else 0.0
         account.ahead = account.ahead - ended.seconds if self._in_progress else 0.0
@@ -167,6 +180,7 @@ class LogQueue:
         While a commit takes that long, the leader lets nothing through. Further entries would time out in the log,
         their clients would repeat them, and the log would grow faster than it is committed.
         """
+        self._is_busy, self._to_gather = False, 0
         before = now - self._longest_wait
         oldest = next(iter(self._in_progress.values()), None)
         self._is_congested = oldest is not None and oldest.expected < before

@@ -48,6 +48,7 @@ PeerSocket = DialledSocket | AcceptedSocket
 SMALL_BYTES = 64 << 10
 _TEXT, _BINARY = 0x81, 0x82  # a whole message in a single frame
 _SHORT, _MEDIUM, _LONG = Struct(">BB"), Struct(">BBH"), Struct(">BBQ")
+_from_bytes = int.from_bytes  # looking up a class method creates an object each time
 WebSocket = ClientWebSocketResponse[Any] | web.WebSocketResponse[Any]
 
 
@@ -79,6 +80,6 @@ def websocket_frame(message: bytes, *, masked: bool, text: bool = False) -> byte
         head = _LONG.pack(kind, 127 | masked << 7, size)
     if not masked:
         return head + message
-    key = getrandbits(32).to_bytes(4, "big")
-    mask = int.from_bytes((key * (size // 4 + 1))[:size], "big")
-    return b"".join((head, key, (int.from_bytes(message, "big") ^ mask).to_bytes(size, "big")))
+    key = getrandbits(32).to_bytes(4)
+    mask = _from_bytes((key * (size // 4 + 1))[:size])
+    return head + key + (_from_bytes(message) ^ mask).to_bytes(size)

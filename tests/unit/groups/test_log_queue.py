@@ -174,3 +174,44 @@ def test_a_principal_gets_a_fifth_for_one_second_after_another_one(scene: Scene,
     scene.add("mallory")
     scene.add("mallory", 60, began=began)
     assert scene.taken().count("mallory") == admitted
+
+
+def add_small(scene: Scene, times: int) -> None:
+    for _ in range(times):
+        scene.queue.add(Pending("alice", REQUEST_BYTES, 0.0, True, ME, next(scene.numbers), b"", deque()))
+
+
+@pytest.mark.parametrize(("at_once", "leads", "waits"), [(3, True, False), (4, True, True), (4, False, False)])
+def test_only_a_busy_leader_gathers_requests(scene: Scene, at_once: int, leads: bool, waits: bool) -> None:
+    scene.queue.follow(leads=leads)
+    add_small(scene, at_once)
+    assert len(scene.taken()) == at_once
+    add_small(scene, 1)
+    assert scene.queue.has_turn() is not waits
+
+
+@pytest.mark.parametrize("event", ["an applied entry", "a tick", "enough requests", "a large request", "a new leader"])
+def test_gathering_ends_with(scene: Scene, event: str) -> None:
+    add_small(scene, 4)
+    scene.taken()
+    add_small(scene, 31)
+    assert not scene.queue.has_turn()
+    {
+        "an applied entry": lambda: scene.apply(scene.last[0]),
+        "a tick": lambda: scene.queue.tick(0.0),
+        "enough requests": lambda: add_small(scene, 1),
+        "a large request": lambda: scene.add("alice"),
+        "a new leader": lambda: scene.queue.follow(leads=False),
+    }[event]()
+    assert scene.queue.has_turn()
+
+
+def test_a_leader_with_slow_commits_does_not_gather_requests(scene: Scene) -> None:
+    (slow,) = scene.add("alice")
+    scene.taken()
+    scene.advance(1.0)
+    scene.apply(slow)
+    add_small(scene, 4)
+    scene.taken()
+    add_small(scene, 1)
+    assert scene.queue.has_turn()
