@@ -1,8 +1,8 @@
 """The WebSocket route of the order stream, /v1/streams/orders. Each request gets exactly one reply.
 
-The subprotocol ``orderbook.v1.msgpack`` selects the binary frames of ``streams.orders``. The subprotocol
-``orderbook.v1.json``, or none, selects the JSON messages of ``order_stream_json``. If a client offers both, the first
-one applies.
+The subprotocols ``orderbook.v1.msgpack`` and ``orderbook.v2.msgpack`` select the binary frames of ``streams.orders``.
+The subprotocol ``orderbook.v1.json``, or none, selects the JSON messages of ``order_stream_json``. If a client offers
+several, the first one applies.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from orderbook.server.api.websockets import ClientSockets, WebSocketConnection
 from orderbook.streams.feeds.frames import JSON_SUBPROTOCOL
 from orderbook.streams.orders.drop_copy import DropCopy
 from orderbook.streams.orders.entry import OrderEntry, OrderStreamStatistics
-from orderbook.streams.orders.frames import MAX_REQUEST_BYTES, SUBPROTOCOL
+from orderbook.streams.orders.frames import JOINING_SUBPROTOCOL, MAX_REQUEST_BYTES, SUBPROTOCOL
 
 BYTES_A_TURN = 16_000
 TEXT_MESSAGE_BYTES = 500  # the overhead of a message takes as long as this many bytes
@@ -45,16 +45,20 @@ def order_stream(
     async def serve(request: web.Request) -> web.StreamResponse:
         grant = sockets.grant(request)
         socket = web.WebSocketResponse(
-            protocols=(SUBPROTOCOL, JSON_SUBPROTOCOL), max_msg_size=MAX_REQUEST_BYTES, heartbeat=5.0, compress=False
+            protocols=(JOINING_SUBPROTOCOL, SUBPROTOCOL, JSON_SUBPROTOCOL),
+            max_msg_size=MAX_REQUEST_BYTES,
+            heartbeat=5.0,
+            compress=False,
         )
         if not socket.can_prepare(request):
             raise ApiError(426, "upgrade_required", "this route requires a WebSocket", {"Upgrade": "websocket"})
         await socket.prepare(request)
-        is_text = socket.ws_protocol != SUBPROTOCOL
+        joins_replies = socket.ws_protocol == JOINING_SUBPROTOCOL
+        is_text = not joins_replies and socket.ws_protocol != SUBPROTOCOL
         connection = WebSocketConnection(request, socket, grant.name, grant.role, max_queued_bytes, text=is_text)
         as_json = JsonOrders(connection) if is_text else None
         client = as_json if as_json is not None else connection
-        on_frame = OrderEntry(group, client, statistics).on_message
+        on_frame = OrderEntry(group, client, statistics, joins_replies=joins_replies).on_message
         copied = drop_copy.attach(client, on_frame) if drop_copy is not None else None
         if copied is not None:
             on_frame = copied.on_message

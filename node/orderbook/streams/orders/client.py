@@ -26,6 +26,7 @@ from orderbook.sessions.client import Answered, Opened
 from orderbook.sessions.errors import GroupError, OutcomeUnknown, RequestRejected, Unavailable
 from orderbook.sessions.state import Outcome
 from orderbook.streams.orders.frames import (
+    JOINING_SUBPROTOCOL,
     SUBPROTOCOL,
     AnswerReply,
     DoneReply,
@@ -151,7 +152,7 @@ class OrderStream:
             try:
                 async with self._http.ws_connect(
                     f"{address}/v1/streams/orders",
-                    protocols=(SUBPROTOCOL,),
+                    protocols=(JOINING_SUBPROTOCOL, SUBPROTOCOL),
                     **self._credentials.request_options(),
                     max_msg_size=64 << 20,
                     heartbeat=5.0,
