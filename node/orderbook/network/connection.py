@@ -230,7 +230,11 @@ class Connection:
         """Return the next message, or None when the connection has ended."""
         if self.reason is not None:
             return None
-        message = await self._socket.receive()
+        try:
+            message = await self._socket.receive()
+        except ConnectionError as error:  # aiohttp could not answer a WebSocket ping
+            self.end(Reason.LOST, str(error))
+            return None
         self._silent = 0
         self._received.set()
         if message.type is WSMsgType.BINARY:

@@ -90,7 +90,10 @@ class WebSocketFeedConnection:
         self._socket = socket
 
     async def receive(self) -> bytes | None:
-        message = await self._socket.receive()
+        try:
+            message = await self._socket.receive()
+        except ConnectionError:  # aiohttp could not answer a ping
+            return None
         if message.type is aiohttp.WSMsgType.BINARY:
             data: bytes = message.data
             return data
