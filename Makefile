@@ -120,10 +120,12 @@ kind: image
 	kind load docker-image --name orderbook $(IMAGE)
 	$(MAKE) install-operator
 
-## Regenerate both lock files from pyproject.toml (needs uv).
+## Regenerate the lock files from pyproject.toml (needs uv).
 lock:
 	uv pip compile pyproject.toml $(LOCK_OPTIONS) --extra operator --extra tracing --extra parquet --extra dev -o requirements-dev.lock
 	uv pip compile pyproject.toml $(LOCK_OPTIONS) --extra operator --extra tracing -c requirements-dev.lock -o requirements.lock
+	$(PYTHON) -c 'import sys, tomllib; print(*tomllib.load(sys.stdin.buffer)["build-system"]["requires"], sep="\n")' < pyproject.toml \
+	  | uv pip compile - $(LOCK_OPTIONS) -c requirements-dev.lock -o requirements-build.lock
 
 print-local-cluster:
 	@echo $(LOCAL_CLUSTER)
