@@ -16,7 +16,12 @@ PAIR = "ETH/USDC"
 NAMES = ("ada", "bea", "cyd")
 KEY = b"the key of the tests"
 OPTIONS = ReplicaOptions(tick=0.02, announce_every=0.02, snapshot_entries=200, tail_entries=20)
-STORE = StoreOptions(segment_bytes=1 << 20, watermark_bytes=1 << 20, ballast_snapshot_bytes=1 << 20)
+STORE = StoreOptions(
+    segment_bytes=1 << 20,
+    watermark_bytes=1 << 20,
+    ballast_snapshot_bytes=1 << 20,
+    stall_seconds=3600.0,  # a slow write must not cause a leader transfer
+)
 SECONDS = 30.0
 
 

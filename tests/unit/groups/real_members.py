@@ -12,6 +12,7 @@ from orderbook.book import OrderBook
 from orderbook.groups.group import Group, GroupSetup
 from orderbook.groups.identity import group_id
 from orderbook.groups.options import ReplicaOptions
+from orderbook.groups.state import ReplicatedState
 from orderbook.network.peers import Peers
 from orderbook.storage import Disk, StoreOptions
 from unit.network.members import QUICK
@@ -26,7 +27,12 @@ OPTIONS = ReplicaOptions(
     check_every=25,
     mark_every=0.1,
 )
-STORE = StoreOptions(segment_bytes=1 << 20, watermark_bytes=1 << 20, ballast_snapshot_bytes=1 << 20)
+STORE = StoreOptions(
+    segment_bytes=1 << 20,
+    watermark_bytes=1 << 20,
+    ballast_snapshot_bytes=1 << 20,
+    stall_seconds=3600.0,  # a slow write must not cause a leader transfer
+)
 SECONDS = 30.0  # limit for operations that normally take a moment
 
 
@@ -102,6 +108,12 @@ class RealMembers:
 
     async def equal(self) -> None:
         """Wait until all members have applied the same entries, and compare their state hashes."""
-        states = [group.replica.state for group in self.groups.values() if group.replica is not None]
-        await until(lambda: len({state.index for state in states}) == 1, "all members have applied the same entries")
-        assert len({state.state_hash for state in states}) == 1
+
+        def states() -> list[ReplicatedState]:  # a snapshot can replace a state during the wait
+            return [group.replica.state for group in self.groups.values() if group.replica is not None]
+
+        def at_one_index() -> bool:
+            return len({state.index for state in states()}) == 1 and not any(one.is_within_entry for one in states())
+
+        await until(at_one_index, "all members have applied the same entries")
+        assert len({state.state_hash for state in states()}) == 1

@@ -17,7 +17,12 @@ from orderbook.storage import Disk, StoreOptions
 
 PAIR = "ETH/USDC"
 SECONDS = 60.0  # timeout for operations that normally take a moment
-STORE = StoreOptions(segment_bytes=1 << 20, watermark_bytes=1 << 20, ballast_snapshot_bytes=1 << 20)
+STORE = StoreOptions(
+    segment_bytes=1 << 20,
+    watermark_bytes=1 << 20,
+    ballast_snapshot_bytes=1 << 20,
+    stall_seconds=3600.0,  # a slow write must not cause a leader transfer
+)
 
 
 class LocalChannel:
@@ -106,12 +111,20 @@ class Members:
         return group
 
     async def begin(self, *names: str) -> None:
-        """Start a group of these members, and wait until all are online and have the pairs."""
+        """Start a group of these members, and wait until all are online, have the pairs and are idle."""
         for name in names:
             await self.open(name, len(names))
         for group in self.groups.values():
             await group.when(SECONDS).online()
             await group.until(lambda group=group: self._knows_pairs(group), SECONDS, "the pairs to be defined")
+        await until(lambda: all(map(self._is_idle, self.groups.values())), "the first marks to be applied")
+
+    def _is_idle(self, group: Group) -> bool:
+        """Each member proposes a mark at its first tick online, which would add an entry during a test."""
+        replica = group.replica
+        assert replica is not None
+        state, node = replica.state, replica.node
+        return len(state.marks) == len(self.groups) and state.index == node.stable_index == node.last_index
 
     def _knows_pairs(self, group: Group) -> bool:
         return all(group.machine.query(TopOfBook(pair)) is not None for pair in self._pairs)
