@@ -280,7 +280,8 @@ async def test_an_expired_token_leaves_the_outcome_of_an_earlier_attempt_unknown
     await nodes(node)
     async with aiohttp.ClientSession() as http:
         credentials = ClientCredentials(token_file=file)
-        client = ApiClient(AsyncioRuntime(failed), http, [node.url], credentials, patience=0.1)
+        addresses = [node.url] * 2  # each gets an attempt, even if the first one takes all the patience
+        client = ApiClient(AsyncioRuntime(failed), http, addresses, credentials, patience=0.1)
         with pytest.raises(OutcomeUnknown):
             await client.place({"pair": "A/B"})
         assert len(node.got) > 1

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import time
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from orderbook.book import Order, PlaceOrder, Side
-from orderbook.groups.administration import transfer_leadership
+from orderbook.groups.administration import NotTransferred, transfer_leadership
 from orderbook.groups.replica import Phase
 from orderbook.groups.ticker import ApplyLag
 from orderbook.raft import RawNode
@@ -78,7 +79,8 @@ async def test_a_member_is_online_only_while_every_condition_holds(tmp_path: Pat
     await members.online()
     replica = members.a_follower().replica
     assert replica is not None
-    await until(lambda: replica.is_online, "the member has applied all entries")
+    await until(lambda: replica.is_online and replica.state.index == replica.node.known_commit, "it has applied all")
+    replica._apply_lag.tick(0, follows=False)  # after a slow start, it would already be allowed to lag
     conditions: list[tuple[object, str, object, str]] = [
         (replica, "phase", Phase.RESTORING, "restoring"),
         (replica.node._state, "leader", 0, "no_leader"),
@@ -138,8 +140,9 @@ async def test_a_member_with_a_slow_disk_is_online_under_load(tmp_path: Path, mo
     members = RealMembers(tmp_path, options=real_members.OPTIONS._replace(snapshot_entries=100_000))
     await members.start("a", "b", "c")
     await members.online()
-    if members.leader() is members.groups["c"]:
-        await transfer_leadership(members.groups["c"], "a")
+    while members.leader() is members.groups["c"]:
+        with suppress(NotTransferred):  # a write took longer than an election timeout
+            await transfer_leadership(members.groups["c"], "a")
     leader, ids, ended = members.leader(), iter(range(1, 1_000_000)), asyncio.Event()
 
     async def load() -> None:

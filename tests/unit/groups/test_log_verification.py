@@ -71,6 +71,9 @@ async def test_a_member_with_an_old_disk_is_replaced(members):
     await copy_of(members, name)
     await place(members.leader(), 1, 2, 3)
     old_id = members.groups[name].identity.member_id
+    leader = members.leader().replica
+    placed_at = leader.state.index
+    await until(lambda: leader.known_logs.of(Member(name, old_id)).match >= placed_at, "it has acknowledged the orders")
     await members.close(name)
     restore(members, name)
     restored = await members.open(name)
@@ -91,7 +94,7 @@ async def test_without_the_leader_the_group_waits_for_the_member_with_the_missin
     await place(leader, 1)
     id = members.groups[restored_name].identity.member_id
     marks = members.groups[lags].replica.state.marks
-    placed_at = leader.replica.state.index
+    placed_at = leader.replica.state.last_change_index  # only a change causes another mark
     await until(lambda: marks.get(id, 0) >= placed_at, "the member that will lag has the other's log position")
     await members.close(lags)
     await place(leader, *range(2, 12))
@@ -129,6 +132,8 @@ async def test_a_member_that_starts_alone_waits_and_can_be_recovered(members):
     await members.start("a", "b", "c")
     await members.online()
     await place(members.leader(), 1)
+    placed_at, node = members.leader().replica.state.index, members.groups["a"].replica.node
+    await until(lambda: node.stable_index >= placed_at, "the order is on the disk of the later survivor")
     for name in ("a", "b", "c"):
         await members.close(name)
     alone = await members.open("a")

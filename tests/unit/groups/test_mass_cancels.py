@@ -35,7 +35,8 @@ async def test_the_leader_continues_until_all_orders_are_cancelled(members):
     )
     done = (await leader.execute(CancelAll("alice")))[-1]
     assert done == (EventKind.CANCELLED_ALL, 0, "alice", "", CANCELS_PER_BATCH, True)
-    await until(lambda: follower.machine.query(OrderCount()) == 0, "the last order is cancelled")
+    await until(lambda: count in cancelled, "the last order is cancelled")
+    assert follower.machine.query(OrderCount()) == 0
     assert cancelled == list(range(1, count + 1))
     assert len(parts) >= 3 and EntryType.TICK in parts
     assert (await leader.query(OrderCount(), Consistency.STRONG)).value == 0

@@ -232,7 +232,7 @@ async def test_a_member_that_waits_for_a_snapshot_is_not_online(members):
     assert error.reason == "not_online"
     held.let_through()
     await behind.execute(order(1001))
-    assert behind.is_online
+    await behind.when(SECONDS).online()  # it may be applying a later mark
     assert (await leader.query(OrderCount())).value == 500
 
 

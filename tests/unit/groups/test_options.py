@@ -78,7 +78,7 @@ async def test_the_size_of_the_log_triggers_snapshots(members: RealMembers, repl
     group = members.groups["a"]
     for id in range(1, 100):
         await group.execute(order(id))
-    await until(lambda: replica.node.first_index > 1, "the log is compacted")
+    await until(lambda: replica.node.first_index > 1 and not replica.snapshots._taking, "the log is compacted")
     assert group.storage.snapshot_index > replica.node.first_index
     kept = replica.node._state.log.entries(replica.node.first_index, group.storage.snapshot_index)
     assert 500 < sum(len(entry.payload) for entry in kept) <= 1_000

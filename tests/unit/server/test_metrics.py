@@ -149,8 +149,11 @@ async def test_http_requests_are_measured_by_route_and_status_class(alone: Membe
     await http.close()
 
 
-async def test_durations_are_histograms(node: Any, http: CheckedClient) -> None:
-    before = await node()
+async def test_durations_are_histograms(node: Any, http: CheckedClient, alone: Members) -> None:
+    replica = alone.groups["a"].replica
+    assert replica is not None
+    before, scraped_at = await node(), alone.runtime.monotonic()
+    await until(lambda: replica.statistics.ticked_at > scraped_at, "a tick, which measures the lag of the loop")
     await http.call("POST", "/v1/orders", {"pair": PAIR, "side": "bid", "price": 1, "quantity": 1}, 201)
     scraped = await node()
     for name in ("append_seconds", "apply_seconds", "fsync_seconds", "order_seconds", "loop_lag_seconds"):

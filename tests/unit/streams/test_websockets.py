@@ -108,8 +108,9 @@ async def test_browsers_get_json(site, http, protocols):
         (first,) = await text_frames(socket, 1)
         assert first == {"type": "subscribed", "incarnation": INCARNATION.hex(), "next": [2, 0]}
         site.node.do(ask(1, 300), bid(2, 300, 4))
-        frames = await text_frames(socket, 2)
-        fills = next(frame for frame in frames if frame["type"] == "events")["events"]
+        while (frame := await socket.receive_json())["type"] != "events":
+            assert frame["type"] == "mark"
+        fills = frame["events"]
         assert fills[0] | {"time_ms": 0} == {
             "event": "fill", "sequence": [2, 2], "bid_order_id": 2, "ask_order_id": 1, "pair": PAIR, "price": 300,
             "quantity": 4, "taker_side": "bid", "bid_open": 0, "ask_open": 6, "time_ms": 0, "bid_trader": "bob",

@@ -57,7 +57,6 @@ def does_not_reply(_number):
 async def start(monkeypatch):
     monkeypatch.setattr(client, "CHECK_SECONDS", 0.01)
     monkeypatch.setattr(client, "UNAVAILABLE_SECONDS", 0.02)
-    monkeypatch.setattr(client, "REPLY_TIMEOUT_SECONDS", 0.05)
     failures, started, http = [], [], aiohttp.ClientSession()
     runtime = AsyncioRuntime(failures.append)
 
@@ -115,11 +114,13 @@ async def test_the_stream_leaves_a_node_that_is_unavailable(start):
     assert other.requests == 1
 
 
-async def test_the_stream_leaves_a_node_that_does_not_reply(start):
+async def test_the_stream_leaves_a_node_that_does_not_reply(start, monkeypatch):
     node, other = Node(does_not_reply), Node(answers)
     stream = await start(node, other)
-    errors = await ask_until_answered(stream)
-    assert isinstance(errors[0], OutcomeUnknown)
+    with monkeypatch.context() as patch:  # the other node gets the usual time
+        patch.setattr(client, "REPLY_TIMEOUT_SECONDS", 0.05)
+        assert isinstance(await ask(stream), OutcomeUnknown)
+    await ask_until_answered(stream)
     assert other.requests == 1
 
 
@@ -132,8 +133,7 @@ async def test_the_outcome_of_waiting_requests_is_unknown_when_the_connection_en
     assert isinstance(await ended, OutcomeUnknown)
 
 
-async def test_one_frame_answers_several_requests(start, monkeypatch):
-    monkeypatch.setattr(client, "REPLY_TIMEOUT_SECONDS", 60.0)
+async def test_one_frame_answers_several_requests(start):
     several = join_replies([answers(3), is_unavailable(2), answers(1)])
     stream = await start(Node(lambda number: several if number == 3 else None))
     first, second, third = await asyncio.gather(ask(stream), ask(stream), ask(stream))
