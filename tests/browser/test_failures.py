@@ -37,7 +37,7 @@ def is_leader(name: str) -> str:
 async def leader_after(exchange: Exchange, before: str) -> str:
     leader = before
     while leader == before:
-        leader = (await exchange.running.api.group(consistency="strong"))["leader"]
+        leader = (await exchange.running.leader()).name
     return leader
 
 

@@ -52,7 +52,11 @@ class Running(NamedTuple):
 
     async def settled(self) -> list[dict[str, Any]]:
         """Wait until all nodes are online with the same applied index, and return their statuses."""
-        return await until_applied(self.http, self.group)
+        while True:
+            statuses = await until_applied(self.http, self.group)
+            if all(status["online"] for status in statuses):  # nodes that have applied nothing also have one index
+                return statuses
+            await asyncio.sleep(0.02)
 
     async def agreed(self) -> list[dict[str, Any]]:
         """Like ``settled``, but also assert that the state hashes are equal."""

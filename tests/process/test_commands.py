@@ -197,9 +197,13 @@ async def line_with(process: asyncio.subprocess.Process, word: bytes) -> None:
 async def test_administration_commands(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path, pairs=["A/B"]) as running:
         shell = Shell(running.nodes)
-        status = await shell.answered("status")
+        while (shown := await shell("status", "--json", code=None)).exit_code:
+            await running.settled()  # a new member is offline while it applies the first marks
+        status = json.loads(shown.stdout)
         assert [one["name"] for one in status] == ["node-1", "node-2", "node-3"]
-        members = (await shell.answered("members"))["configuration"]["members"]
+        members: list[dict[str, Any]] = []
+        while not members or any(member["lag"] for member in members):  # until these marks are on all disks
+            members = (await shell.answered("members"))["configuration"]["members"]
         assert [(member["name"], member["role"], member["lag"]) for member in members] == [
             (f"node-{number}", "voter", 0) for number in (1, 2, 3)
         ]

@@ -43,7 +43,9 @@ async def test_the_group_restarts_with_its_data(tmp_path: Path) -> None:
     async with local(directory) as (nodes, ended):
         orders = await command("orders", "--trader", "bob", "--json", "--node", nodes)
         assert [order["id"] for order in json.loads(orders.out)["orders"]] == [7]
-        status = await command("status", "--json", "--node", nodes)
+        async with asyncio.timeout(SECONDS):
+            while (status := await command("status", "--json", "--node", nodes)).code == 1:
+                pass  # the read above needed only two of the nodes
         assert status.code == 0 and "auth is none" in status.err
         assert [node["name"] for node in json.loads(status.out)] == ["node-1", "node-2", "node-3"]
     assert ended[0].code == 0
