@@ -16,6 +16,7 @@ from cluster.figures import Figures
 from cluster.group_under_test import LONG, GroupUnderTest, is_up, message, one_per_node, reason
 from cluster.operator_release import OperatorRelease
 from cluster.soak import under_load
+from orderbook_operator import names
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1200)]
 DOWN = ("MembersDown", "MemberPinned")  # MemberPinned if volumes are local to a cluster node
@@ -58,12 +59,12 @@ async def test_the_process_of_each_pod_is_killed_once(
 
 # Places cancel-on-disconnect orders and keeps the session open.
 SESSION = """
-import asyncio, os
+import asyncio, os, sys
 from orderbook import Network, Order, Side
 
 async def main():
-    nodes, ca, token = (os.environ[f"ORDERBOOK_{name}"] for name in ("NODES", "CA", "TOKEN_FILE"))
-    client = await Network.connect(nodes.split(","), token_file=token, ca=ca)
+    ca, token = os.environ["ORDERBOOK_CA"], os.environ["ORDERBOOK_TOKEN_FILE"]
+    client = await Network.connect(sys.argv[1:], token_file=token, ca=ca)
     orders = client.streams.produce(Order, cancel_on_disconnect=True, session_timeout_ms=10_000)
     for id in range(1, 21):
         await orders.send(Order(id, "ETH/USDC", Side.BID, 100, 1, "sleeper"))
@@ -77,7 +78,10 @@ asyncio.run(main())
 async def test_all_members_are_suspended_for_longer_than_a_session_lasts(
     group: GroupUnderTest, privileged: str
 ) -> None:
-    client = ClientPod(group, "sleeper", ["python3", "-c", SESSION])
+    # The client Service gets its endpoints back seconds after the group resumes, which would count against the session.
+    domain = names.service_host(names.peer_service(group.name), group.namespace)
+    nodes = [f"https://{pod}.{domain}:{names.CLIENT_PORT}" for pod in await group.pods()]
+    client = ClientPod(group, "sleeper", ["python3", "-c", SESSION, *nodes])
     await client.start()
     try:
         await eventually(lambda: _has_logged(client, "placed"), "the orders are placed", LONG)

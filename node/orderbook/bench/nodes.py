@@ -34,7 +34,7 @@ _METRICS = {
 
 
 async def until_online(http: aiohttp.ClientSession, group: LocalGroup) -> list[dict[str, Any]]:
-    """Wait until all nodes are online and agree on the leader. Return their statuses.
+    """Wait until all nodes answer and agree on the leader. Return their statuses.
 
     Raises NodeDied if a node has exited without being killed.
     """

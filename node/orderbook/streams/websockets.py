@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from collections.abc import Sequence
 from contextlib import suppress
@@ -12,6 +13,7 @@ from orderbook.client_credentials import ANONYMOUS, ClientCredentials
 from orderbook.streams.feeds.frames import MSGPACK_SUBPROTOCOL, OLDEST, FeedRequest
 from orderbook.streams.feeds.market_data import SubscriptionRejected
 
+HANDSHAKE_SECONDS = 5.0  # a suspended node, or a machine without power, doesn't reject a connection
 FINAL_STATUSES = (400, 401, 403, 404)  # a retry gets the same answer, except that a token can be renewed
 
 
@@ -36,15 +38,16 @@ class WebSocketConnector:
         Raises ConnectionError if the node can't serve it now, and SubscriptionRejected if it never will.
         """
         try:
-            socket = await self._http.ws_connect(
-                f"{address}{path}",
-                params=query,
-                protocols=(MSGPACK_SUBPROTOCOL,),
-                **self._credentials.request_options(),
-                max_msg_size=64 << 20,
-                heartbeat=5.0,
-                compress=0,
-            )
+            async with asyncio.timeout(HANDSHAKE_SECONDS):
+                socket = await self._http.ws_connect(
+                    f"{address}{path}",
+                    params=query,
+                    protocols=(MSGPACK_SUBPROTOCOL,),
+                    **self._credentials.request_options(),
+                    max_msg_size=64 << 20,
+                    heartbeat=5.0,
+                    compress=0,
+                )
         except aiohttp.WSServerHandshakeError as error:
             if error.status in FINAL_STATUSES:
                 code, message = await self._reason(address, path, query, error.status)

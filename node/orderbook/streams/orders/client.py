@@ -38,6 +38,7 @@ from orderbook.streams.orders.frames import (
     pack,
     unpack_replies,
 )
+from orderbook.streams.websockets import HANDSHAKE_SECONDS
 from orderbook.tracing import Context
 
 UNAVAILABLE_SECONDS = 1.0  # leave a node that has only replied with Unavailable for so long
@@ -150,14 +151,16 @@ class OrderStream:
             address = self._addresses[turn % len(self._addresses)]
             turn += 1
             try:
-                async with self._http.ws_connect(
-                    f"{address}/v1/streams/orders",
-                    protocols=(JOINING_SUBPROTOCOL, SUBPROTOCOL),
-                    **self._credentials.request_options(),
-                    max_msg_size=64 << 20,
-                    heartbeat=5.0,
-                    compress=0,
-                ) as socket:
+                async with asyncio.timeout(HANDSHAKE_SECONDS):
+                    socket = await self._http.ws_connect(
+                        f"{address}/v1/streams/orders",
+                        protocols=(JOINING_SUBPROTOCOL, SUBPROTOCOL),
+                        **self._credentials.request_options(),
+                        max_msg_size=64 << 20,
+                        heartbeat=5.0,
+                        compress=0,
+                    )
+                async with socket:
                     backoff.reset()
                     self.address = address
                     self._failed_attempts = 0
