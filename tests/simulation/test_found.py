@@ -165,3 +165,8 @@ def test_a_version_waits_for_the_outgoing_voters_of_a_joint_configuration(seed):
 def test_a_leader_on_a_slow_network_does_not_append_faster_than_it_commits():
     """Requests timed out in the log and were repeated. The log grew, and in the end every request timed out."""
     World(70121, []).run()
+
+
+def test_a_dial_that_ends_during_its_handshake_does_not_block_later_connections():
+    """It stayed registered as the dial in progress, so both peers refused all further ones as duplicates."""
+    World(73829).run()

@@ -406,7 +406,7 @@ class World:
         if not self._advance(answered, self.scheduler.now + 15):
             raise NotHealed(f"the last requests have no answer: {self._describe()}")
         self._healthy, self._index_to_reach = False, 0
-        if not self._advance(self._is_healthy, self.scheduler.now + 15):
+        if not self._advance(self._is_healthy, self.scheduler.now + HEALED_WITHIN):
             raise NotHealed(f"not healthy after the last requests: {self._describe()}")
 
     def _consumers_catch_up(self) -> None:

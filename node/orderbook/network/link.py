@@ -182,7 +182,7 @@ class Link:
     async def _introduce_itself(self) -> None:
         self.connection.send_packed_control(self._own_packed)
         await self._receive_hello()
-        await self._owner.wait_for_previous(self)
+        await self._wait_for_previous()
         self._end_if(self._owner.before_proving(self))
         self.connection.send_control(ControlKind.PROVE, self._owner.last_connection(self.name), self._announce())
         fields, _ = await self._expect(ControlKind.ACCEPT)
@@ -195,9 +195,14 @@ class Link:
         fields, _ = await self._expect(ControlKind.PROVE)
         last, openings = messages.prove_from(fields)
         self._add(openings)
-        await self._owner.wait_for_previous(self)
+        await self._wait_for_previous()
         self._admit(last)
         self.connection.send_control(ControlKind.ACCEPT, self._announce())
+
+    async def _wait_for_previous(self) -> None:
+        await self._owner.wait_for_previous(self)
+        if self.connection.reason is not None:
+            raise _Ended  # the owner has already cleaned up; it would never release a link that registers now
 
     async def _receive_hello(self) -> None:
         fields, self._peer_packed = await self._expect(ControlKind.HELLO)
