@@ -30,7 +30,7 @@ from orderbook.server.local_group import LocalGroup
 
 # Orders for streams are generated in advance. These rates, in orders per second, convert --seconds into their number.
 BATCH_RATE = 150_000
-SINGLE_RATE = 25_000
+SINGLE_RATE = 15_000
 ONE_AT_A_TIME_RATE = 1000
 
 Result = dict[str, Any]
@@ -84,7 +84,7 @@ class Workload(NamedTuple):
 # --- commands ---------------------------------------------------------------------------------------------------------
 
 
-def overview(seconds: Seconds = 8.0, directory: Directory = None, tls: Tls = False, as_json: AsJson = False) -> None:
+def overview(seconds: Seconds = 5.0, directory: Directory = None, tls: Tls = False, as_json: AsJson = False) -> None:
     """Run batches, single, http and feed with typical loads (the default).
 
     Each load runs in a new group of three nodes, and prints one line.
