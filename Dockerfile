@@ -18,6 +18,8 @@ RUN python3 -m venv /opt/build \
 COPY pyproject.toml hatch_build.py README.md LICENSE ./
 COPY node node
 COPY operator operator
+# npm takes long to install. It is not needed if `make build` has already downloaded the page's chart library.
+RUN python3 hatch_build.py --charts || (apt-get update && apt-get install -y --no-install-recommends npm)
 RUN PATH=/opt/build/bin:$PATH /opt/build/bin/python hatch_build.py --require \
  && /opt/build/bin/pip wheel --no-cache-dir --no-deps --no-build-isolation --wheel-dir /wheels . \
  && /opt/orderbook/bin/pip install --no-cache-dir --no-deps /wheels/*.whl \

@@ -93,6 +93,7 @@ bench: build
 	$(BIN)/orderbook bench
 
 ## Compile the matching engine in place if a C compiler is available. Otherwise it runs as plain Python.
+## Download the web page's chart library if npm is available. Otherwise the page has no candles.
 build: $(VENV)/installed
 	$(BIN)/python hatch_build.py
 

@@ -1,9 +1,15 @@
-"""Compile the hot modules of ``orderbook.book`` with mypyc. This file is a build hook of hatchling and a script.
+"""Create the files of the package that are not in the repository. This file is a build hook of hatchling and a script.
 
-    python hatch_build.py [--require]
+    python hatch_build.py [--require | --charts]
 
-The library is placed next to the sources. Its name contains their digest, so an outdated library is never imported.
-Without a C compiler the sources are interpreted, which is many times slower. ``--require`` makes that an error.
+mypyc compiles the hot modules of ``orderbook.book``. The library is placed next to the sources. Its name contains their
+digest, so an outdated library is never imported. Without a C compiler the sources are interpreted, which is many times
+slower.
+
+npm downloads the chart library of the web page from the registry that it is configured for. The files must have the
+hashes in ``CHARTS_FILES``. Without npm the page has no candles.
+
+``--require`` makes a missing part an error. ``--charts`` only downloads the chart library, and fails if it cannot.
 """
 
 from __future__ import annotations
@@ -13,7 +19,9 @@ import shutil
 import subprocess
 import sys
 import sysconfig
+import tarfile
 import tempfile
+from hashlib import sha256
 from importlib.machinery import EXTENSION_SUFFIXES
 from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
@@ -34,18 +42,36 @@ C_OPTIONS = (
     "--param=max-inline-insns-auto=120",  # mypyc's error handling makes even small functions look large to gcc
     "--param=inline-unit-growth=100",
 )
+PAGE = ROOT / "node" / "orderbook" / "server" / "page"
+CHARTS_PACKAGE = "lightweight-charts@5.4.0"
+CHARTS_FILES = {  # name in PAGE: path in the npm package, SHA-256
+    "lightweight-charts.js": (
+        "package/dist/lightweight-charts.standalone.production.mjs",
+        "9f4e1436c3cc7b52f3b06c3b76cea81682788be0772068b569463d823da6893f",
+    ),
+    "lightweight-charts-license.txt": (
+        "package/LICENSE",
+        "70c9d5382506dd184465425c08a99ad9bd6d9ac1313c252968ba0b585e5ef823",
+    ),
+}
+
+
+class NotDownloaded(Exception):
+    """npm is missing or has failed, or the package has unexpected contents."""
 
 
 class NotCompiled(Exception):
     """The compiler is missing or has failed."""
 
 
-class CompileHook(BuildHookInterface):  # type: ignore[misc, type-arg, unused-ignore]
-    """Compiles the modules and adds them to a regular or editable wheel."""
+class BuildHook(BuildHookInterface):  # type: ignore[misc, type-arg, unused-ignore]
+    """Adds the chart library and the compiled modules to a regular or editable wheel."""
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         if self.target_name != "wheel":
             return
+        if provide_charts():
+            build_data["artifacts"] += [f"/{(PAGE / name).relative_to(ROOT).as_posix()}" for name in CHARTS_FILES]
         try:
             compile_in_place()
         except NotCompiled as problem:
@@ -54,6 +80,40 @@ class CompileHook(BuildHookInterface):  # type: ignore[misc, type-arg, unused-ig
         build_data["pure_python"] = False
         build_data["infer_tag"] = True
         build_data["artifacts"].append(f"/{SOURCES.relative_to(ROOT).as_posix()}/*{SUFFIX}")
+
+
+def provide_charts() -> bool:
+    """Download the chart library if it is missing or outdated. Return whether it is in place, or print why not."""
+    try:
+        if not all((PAGE / name).exists() and _is_pinned(name, (PAGE / name).read_bytes()) for name in CHARTS_FILES):
+            for name, content in _download_charts().items():
+                (PAGE / name).write_bytes(content)
+    except NotDownloaded as problem:
+        print(f"{CHARTS_PACKAGE} is missing, so the web page will have no candles: {problem}", file=sys.stderr)
+        return False
+    return True
+
+
+def _download_charts() -> dict[str, bytes]:
+    """Return the verified files of the chart library by name. No code of the package runs. Raises NotDownloaded."""
+    if shutil.which("npm") is None:
+        raise NotDownloaded("npm is not on the PATH")
+    with tempfile.TemporaryDirectory() as scratch:
+        command = ["npm", "pack", "--ignore-scripts", "--no-update-notifier", CHARTS_PACKAGE]
+        done = subprocess.run(command, check=False, cwd=scratch, capture_output=True, text=True)
+        if done.returncode:
+            raise NotDownloaded(f"npm failed:\n{done.stderr}")
+        [archive] = Path(scratch).glob("*.tgz")
+        with tarfile.open(archive) as package:
+            packed = {member.name: file.read() for member in package if (file := package.extractfile(member))}
+    for name, (path, digest) in CHARTS_FILES.items():
+        if not _is_pinned(name, packed.get(path, b"")):
+            raise NotDownloaded(f"the package has no {path} with the SHA-256 hash {digest}")
+    return {name: packed[path] for name, (path, _) in CHARTS_FILES.items()}
+
+
+def _is_pinned(name: str, content: bytes) -> bool:
+    return sha256(content).hexdigest() == CHARTS_FILES[name][1]
 
 
 def notify(problem: NotCompiled) -> None:
@@ -123,9 +183,13 @@ def main(arguments: list[str]) -> int:
     if arguments[:1] == ["--into"]:
         _compile(*arguments[1:])
         return 0
-    if arguments not in ([], ["--require"]):
+    if arguments not in ([], ["--require"], ["--charts"]):
         print(__doc__, file=sys.stderr)
         return 2
+    if not provide_charts() and arguments:
+        return 1
+    if arguments == ["--charts"]:
+        return 0
     try:
         print("compiled" if compile_in_place() else "compiled already", SOURCES.relative_to(ROOT))
     except NotCompiled as problem:
