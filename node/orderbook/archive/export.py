@@ -99,6 +99,8 @@ def _changes(applied: Applied | None, results: list[Result]) -> Iterator[tuple[s
         yield principal, "log_time_set_back", {"by_ms": results[0].detail}
     elif applied.type == EntryType.RECOVERY:
         yield principal, "recovered", {}
+    elif applied.type == EntryType.TICK and principal:
+        yield principal, "members_change_requested", {}
 
 
 def _incidents(

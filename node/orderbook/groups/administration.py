@@ -190,20 +190,29 @@ async def promote(group: Group, principal: str, source_index: int = 0, timeout: 
 
 
 async def change_members(
-    group: Group, voters: Sequence[Member], learners: Sequence[Member], expected_index: int, timeout: float = 10.0
+    group: Group,
+    voters: Sequence[Member],
+    learners: Sequence[Member],
+    expected_index: int,
+    timeout: float = 10.0,
+    *,
+    principal: str = "",
 ) -> int:
     """Change the members of the group, and return the index of the new configuration when it is committed.
 
     ``expected_index`` is the ``configuration_index`` on which the caller based the change. New members must be
     unassigned nodes that are connected to the leader. A wrong id would otherwise block the group if its vote is needed.
+    ``principal`` is the caller's name for the audit trail.
+
     Raises NotLeading, UnknownMember, Unavailable, OutcomeUnknown and MembershipRejected.
     """
     replica = _serving(group)
     node = replica.node
     if replica.leads:
         _check_known(group, node.configuration, [*voters, *learners])
+    context = replica.leadership.audit_entry(principal) if principal else b""
     try:
-        index = node.propose_membership(voters, learners, expected_index)
+        index = node.propose_membership(voters, learners, expected_index, context)
     except NotLeader as error:
         raise NotLeading(_name_of(replica, error.leader)) from error
     term = node.term

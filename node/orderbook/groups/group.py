@@ -103,12 +103,13 @@ class Group:
 
     # --- recovery from a lost majority --------------------------------------------------------------------------------
 
-    async def recover(self, survivor: Member, last_term: int, last_index: int) -> bytes:
+    async def recover(self, survivor: Member, last_term: int, last_index: int, principal: str = "") -> bytes:
         """Recover from a lost majority, with this member as the only voter. Return the new incarnation.
 
         The module ``recovery`` describes the procedure. A request can be repeated, during the recovery or later, and
         returns the same incarnation. Raises RecoveryRefused and NotBootstrapped. If the member is stopped meanwhile,
-        raises Unavailable if nothing has changed yet, and OutcomeUnknown otherwise.
+        raises Unavailable if nothing has changed yet, and OutcomeUnknown otherwise. ``principal`` is the caller's name
+        for the audit trail.
         """
         request = (survivor, last_term, last_index)
         if self._recovering not in (None, request):
@@ -117,11 +118,11 @@ class Group:
         async with self._recovery_lock:  # a repeated request finds the recovery completed
             self._recovering = request
             try:
-                return await self._recover(*request)
+                return await self._recover(*request, principal)
             finally:
                 self._recovering = None
 
-    async def _recover(self, survivor: Member, last_term: int, last_index: int) -> bytes:
+    async def _recover(self, survivor: Member, last_term: int, last_index: int, principal: str) -> bytes:
         membership, replica = self._membership, self._member()
         if membership is None or self._reentering:
             raise NotBootstrapped("the group is being opened")
@@ -143,7 +144,7 @@ class Group:
         if self._closed:
             raise Unavailable("stopped")
         await self._write_identity(membership, recovered, HardState(node.term + 1, 0, node.commit))
-        await self._reenter(move_directory_aside=False)
+        await self._reenter(move_directory_aside=False, recovered_by=principal)
         return recovered.incarnation
 
     async def _write_identity(self, membership: Membership, identity: Identity, hard_state: HardState) -> None:
@@ -192,7 +193,7 @@ class Group:
 
     # --- changing from one membership to the next ---------------------------------------------------------------------
 
-    async def _reenter(self, move_directory_aside: bool) -> None:
+    async def _reenter(self, move_directory_aside: bool, recovered_by: str = "") -> None:
         """End this membership and start the next one, with the same channel.
 
         A removed member waits until it is added to the same group again. It never starts another group.
@@ -215,7 +216,7 @@ class Group:
             await run_on(worker, lambda: set_aside(setup.filesystem, setup.directory, incarnation))
             worker.close()
         if not self._closed:
-            self._membership = await Membership.enter(setup, self._entered, self._leave)
+            self._membership = await Membership.enter(setup, self._entered, self._leave, recovered_by)
         self._reentering = False
         self._changed()
 

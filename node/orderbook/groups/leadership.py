@@ -94,6 +94,12 @@ class Leadership:
             return "no_leader"
         return self._append(entries, stamp_ms, elapsed_ms)
 
+    def audit_entry(self, principal: str) -> bytes:
+        """Return an entry that records the time and the author of a membership change. Configurations have neither."""
+        proposal = Proposal([Request(EntryType.TICK)], principal, Role.ADMIN)
+        times = self._clocks.read(self._runtime.monotonic()) if self._is_ready() else (0, 0)
+        return encode_entry([encode_proposal(proposal)], *times)
+
     def add_report(self, member: int, clock_ms: int, version: int, check: tuple[int, int] | None, memory: int) -> None:
         """Store what a member reported with a Raft message."""
         self._reports.add(member, clock_ms, self._runtime.monotonic(), version, self._elapsed_ms, check, memory)

@@ -8,7 +8,8 @@ outdated request is rejected. It is also rejected if a reachable member has a lo
 2. appends two entries to its log: a configuration with itself as the only voter, and RECOVERY. This entry ends all
    sessions and discards the idempotency keys, because they may refer to lost entries.
 
-After a crash between the two steps, the next start completes the second one (``recovered_entries``).
+After a crash between the two steps, the next start completes the second one (``recovered_entries``). The entry then
+lacks the administrator's name.
 
 Old members may return, even a majority of them. When the new incarnation is configured on all nodes, the old
 directories don't take part, and are moved aside when a member of the new incarnation is connected. The survivor's
@@ -72,7 +73,12 @@ def recovered_identity(identity: Identity, own_end: tuple[int, int], new_id: int
 
 
 def recovered_entries(
-    group: bytes, identity: Identity, hard_state: HardState, entries: Sequence[Entry], snapshot: SnapshotInfo | None
+    group: bytes,
+    identity: Identity,
+    hard_state: HardState,
+    entries: Sequence[Entry],
+    snapshot: SnapshotInfo | None,
+    principal: str = "",
 ) -> list[Entry]:
     """Return the entries that an interrupted recovery still has to append; none for any other directory.
 
@@ -92,7 +98,7 @@ def recovered_entries(
     last_index = entries[-1].index if entries else snapshot.index if snapshot is not None else 0
     number = int.from_bytes(identity.incarnation[:4], "big") % MAX_RECOVERY_NUMBER + 1
     request = Request(EntryType.RECOVERY, msgpack.packb(number))
-    recovery = encode_entry([encode_proposal(Proposal([request], "", Role.ADMIN))], 0)
+    recovery = encode_entry([encode_proposal(Proposal([request], principal, Role.ADMIN))], 0)
     return [
         Entry(last_index + 1, hard_state.term, EntryKind.CONFIGURATION, identity.configuration),
         Entry(last_index + 2, hard_state.term, EntryKind.NORMAL, recovery),

@@ -295,7 +295,9 @@ class Leader:
 
     # Membership
 
-    def propose_membership(self, voters: Sequence[Member], learners: Sequence[Member], expected_index: int) -> int:
+    def propose_membership(
+        self, voters: Sequence[Member], learners: Sequence[Member], expected_index: int, context: bytes
+    ) -> int:
         """Append the first configuration of a membership change and return its index. Raises MembershipRejected."""
         active = self._state.active
         if self.transferee:
@@ -309,7 +311,10 @@ class Leader:
         if expected_index != active.index:
             sentence = f"the active configuration has index {active.index}, not {expected_index}"
             raise MembershipRejected(MembershipReason.STALE_CONFIGURATION, sentence)
-        return self._append_configuration(membership.plan(active.configuration, voters, learners, self._caught_up))
+        configuration = membership.plan(active.configuration, voters, learners, self._caught_up)
+        if context:
+            self._state.log.append([Entry(self._state.log.last_index + 1, self._state.term, _NORMAL, context)])
+        return self._append_configuration(configuration)
 
     def _caught_up(self, member: int) -> bool:
         return self._progress[member].caught_up_ticks >= self._state.config.election_ticks

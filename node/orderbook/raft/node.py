@@ -120,13 +120,16 @@ class RawNode:
         else:
             self._roles.forwarded.add(context)
 
-    def propose_membership(self, voters: Sequence[Member], learners: Sequence[Member], expected_index: int) -> int:
-        """Start a change to these members and return the index of its first entry.
+    def propose_membership(
+        self, voters: Sequence[Member], learners: Sequence[Member], expected_index: int, context: bytes = b""
+    ) -> int:
+        """Start a change to these members and return the index of its first configuration.
 
         ``expected_index`` is the ``configuration_index`` on which the caller based the change. The change is complete
-        when ``configuration`` isn't joint and its index is committed. Raises NotLeader, MembershipRejected.
+        when ``configuration`` isn't joint and its index is committed. A ``context`` becomes a normal entry directly
+        before the change, so no log has the change without it. Raises NotLeader, MembershipRejected.
         """
-        return self._require_leader().propose_membership(voters, learners, expected_index)
+        return self._require_leader().propose_membership(voters, learners, expected_index, context)
 
     def holds_commit(self) -> bool:
         """Report whether a follower lacks the commit index and no append is about to send it."""

@@ -50,7 +50,7 @@ class EntryType(IntEnum):
     OPEN_SESSION = 4  # body: msgpack [timeout_ms, cancel_on_close]
     CLOSE_SESSION = 5
     KEEP_ALIVE = 6
-    TICK = 7  # advances the clocks: orders and sessions expire
+    TICK = 7  # advances the clocks: orders and sessions expire; with a principal, a membership change follows
     CONSISTENCY_CHECK = 8  # each member stores its state hash at this index
     CHECK_RESULT = 9  # body: msgpack [index of the check, hash of the majority or nil]
     CONFIGURE = 10  # body: msgpack map of settings

@@ -180,6 +180,14 @@ def test_the_audit_trail_has_what_administrators_did(archive):
     assert [records[2][key] for key in ("time", "principal", "detail")] == [time_text(11_000), "root", {"max_keys": 5}]
 
 
+def test_the_audit_trail_names_the_author_of_a_membership_change(archive):
+    archive.append(by_admin(EntryType.TICK))
+    archive.append(Proposal([Request(EntryType.TICK)], "", Role.ADMIN))
+    archive.cut()
+    [record] = archive.export("--audit", "--after", 9)
+    assert (record["event"], record["principal"]) == ("members_change_requested", "root")
+
+
 def test_parquet_has_the_same_records(archive, tmp_path):
     """pyarrow runs in other processes, because its threads would stay in this one, which forks in later tests."""
     file = tmp_path / "events.parquet"

@@ -16,7 +16,7 @@ from orderbook.groups.recovery import RecoveryRefused
 from orderbook.groups.replica import Phase
 from orderbook.groups.snapshots import ContradictoryData, restored_state
 from orderbook.groups.state import ReplicatedState
-from orderbook.raft import Member
+from orderbook.raft import Member, MembershipRejected
 from orderbook.roles import Role
 from orderbook.sessions.envelope import (
     EntryType,
@@ -258,7 +258,9 @@ async def test_a_survivor_recovers_the_group(members):
         await survivor.recover(own, end[0], end[1] - 1)
     with pytest.raises(RecoveryRefused, match=r"but this member is .*/"):
         await survivor.recover(Member("x", 5), *end)
-    same = [asyncio.create_task(survivor.recover(own, *end)) for _ in range(3)]
+    applied = []
+    survivor.on_applied.append(applied.append)
+    same = [asyncio.create_task(survivor.recover(own, *end, "root")) for _ in range(3)]
     await asyncio.sleep(0)
     with pytest.raises(RecoveryRefused, match="another recovery is in progress"):
         await survivor.recover(own, end[0], end[1] + 1)
@@ -268,6 +270,7 @@ async def test_a_survivor_recovers_the_group(members):
     assert await survivor.recover(own, *end) == incarnation  # a repeated request
     assert survivor.identity.incarnation == incarnation != old_incarnation
     assert survivor.identity.member_id != own.id
+    assert [each.proposals[0].principal for each in applied if each.type == EntryType.RECOVERY] == ["root"]
     assert (await survivor.query(OrderCount())).value == 49
     await survivor.execute(order(50))
     await members.close(name)
@@ -473,3 +476,18 @@ async def test_a_learner_learns_of_its_removal_after_a_restart(members):
     back = await members.open("d")
     await until(lambda: back.replica is None and back.identity.member_id != added.id, "it comes back as a new member")
     assert (members.root / "d" / "aside-0001").is_dir(), "the old data must be kept"
+
+
+async def test_the_log_names_the_author_of_a_membership_change_unless_it_is_rejected(members):
+    leader, applied = await members.open("a", size=1), []
+    await leader.when(SECONDS).online()
+    leader.on_applied.append(applied.append)
+    await members.open("b")
+    await until(lambda: "b" in leader.unassigned_nodes, "the leader sees the new node")
+    wanted = [member_of(leader)], [leader.unassigned_nodes["b"]]
+    with pytest.raises(MembershipRejected):
+        await change_members(leader, *wanted, 99, SECONDS, principal="mallory")
+    index = await change_members(leader, *wanted, 0, SECONDS, principal="root")
+    await until(lambda: leader.replica.state.index >= index, "the change is applied")
+    authors = {each.log_index: each.proposals[0].principal for each in applied if each.type == EntryType.TICK}
+    assert authors == {index - 1: "root"}

@@ -71,7 +71,9 @@ async def get_group(call: Call[NoParameters, GroupReading, None]) -> Response:
 async def change_members(call: Call[NoParameters, NoParameters, Membership]) -> Response:
     wanted = call.body
     voters, learners = _members(wanted.voters), _members(wanted.learners)
-    index = await administration.change_members(call.group, voters, learners, wanted.expected_configuration_index)
+    index = await administration.change_members(
+        call.group, voters, learners, wanted.expected_configuration_index, principal=call.principal.name
+    )
     return Response({"configuration_index": index}, headers={INDEX_HEADER: str(index)})
 
 
@@ -87,7 +89,7 @@ async def take_snapshot(call: Call[NoParameters, NoParameters, None]) -> Respons
 async def recover(call: Call[NoParameters, NoParameters, Recovery]) -> Response:
     wanted = call.body
     survivor = Member(wanted.name, int(wanted.id))
-    incarnation = await call.group.recover(survivor, wanted.last_term, wanted.last_index)
+    incarnation = await call.group.recover(survivor, wanted.last_term, wanted.last_index, call.principal.name)
     return Response({"incarnation": incarnation.hex()})
 
 
