@@ -18,11 +18,13 @@ from orderbook.cli.connection import EXIT_REJECTED, EXIT_USAGE
 from orderbook.cli.output import make_output_optional
 from orderbook.client.api import ApiClient
 from orderbook.server.api import patterns
-from orderbook.server.local_group import LocalGroup, NodeDied, NodeProcess, last_lines
+from orderbook.server.local_group import LocalGroup, NodeDied, NodeProcess, ServiceProcess, last_lines
 from orderbook.sessions.errors import GroupError
 
 KEY_FILE = "group.key"
 ONLINE_SECONDS = 60.0
+
+Services = dict[str, list[str]]  # name: arguments of ``orderbook``
 
 
 def local(
@@ -75,11 +77,19 @@ def local(
     if standby:
         environment |= {"ORDERBOOK_BOOTSTRAP__MODE": "standby", "ORDERBOOK_BOOTSTRAP__URL": standby}
     make_output_optional()  # a closed pipe must not stop the group
-    raise typer.Exit(asyncio.run(_run(directory, nodes, pair or [], port, environment, tls=tls)))
+    services: Services = {}
+    raise typer.Exit(asyncio.run(_run(directory, nodes, pair or [], port, environment, services, tls=tls)))
 
 
 async def _run(
-    directory: Path, size: int, pairs: list[str], port: int, environment: dict[str, str], *, tls: bool
+    directory: Path,
+    size: int,
+    pairs: list[str],
+    port: int,
+    environment: dict[str, str],
+    services: Services,
+    *,
+    tls: bool,
 ) -> int:
     stop = asyncio.Event()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
@@ -92,13 +102,8 @@ async def _run(
         if not stop.is_set():
             _print_nodes(group)
             await _until_stopped(_print_leader(runtime, group), stop)
-        exited: set[str] = set()
-        while not stop.is_set() and len(exited) < size:
-            for node in group.nodes:
-                if not node.running and node.name not in exited:
-                    exited.add(node.name)
-                    _print_exit(node)
-            await _until_stopped(asyncio.sleep(0.2), stop)
+        if not stop.is_set():
+            await _until_stopped(_supervise(group, services), stop)
         return 0 if stop.is_set() else EXIT_REJECTED
     except (NodeDied, TimeoutError, OSError) as error:
         typer.echo(f"Error: {error}", err=True)
@@ -107,6 +112,18 @@ async def _run(
         if stop.is_set():
             typer.echo("stopping")
         await group.stop()
+
+
+async def _supervise(group: LocalGroup, services: Services) -> None:
+    """Start the services, and report each process that exits. Return when all nodes have exited."""
+    for name, arguments in services.items():
+        await group.start_service(name, arguments)
+    watched: list[NodeProcess | ServiceProcess] = [*group.nodes, *group.services.values()]
+    while any(node in watched for node in group.nodes):
+        await asyncio.sleep(0.2)
+        for exited in [each for each in watched if not each.running]:
+            watched.remove(exited)
+            _print_exit(exited)
 
 
 async def _until_stopped(job: Coroutine[Any, Any, None], stop: asyncio.Event) -> None:
@@ -144,7 +161,7 @@ def _print_nodes(group: LocalGroup) -> None:
     typer.echo(f"logs: {group.nodes[0].directory.parent}/node-*/node.log")
 
 
-def _print_exit(node: NodeProcess) -> None:
+def _print_exit(node: NodeProcess | ServiceProcess) -> None:
     code = node.process.returncode if node.process is not None else None
     typer.echo(f"{node.name} exited with code {code}; the end of its log:\n{last_lines(node.log_file)}", err=True)
 

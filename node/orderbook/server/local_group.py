@@ -2,7 +2,7 @@
 
 Each node has a directory below a common root. It contains the data, the log file and ``endpoints.json``, which the node
 writes as soon as it listens. By default the operating system selects the ports, so groups never collide. The nodes end
-with the process that started them.
+with the process that started them, and so do the *services*: other commands that run beside them, such as the history.
 """
 
 from __future__ import annotations
@@ -11,10 +11,12 @@ import asyncio
 import ctypes
 import os
 import signal
+import socket
 import sys
 from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 import aiohttp
 
@@ -51,6 +53,16 @@ class NodeProcess:
         return self.process is not None and self.process.returncode is None
 
 
+class ServiceProcess(NamedTuple):
+    name: str
+    log_file: Path
+    process: asyncio.subprocess.Process
+
+    @property
+    def running(self) -> bool:
+        return self.process.returncode is None
+
+
 class NodeDied(RuntimeError):
     """A node process failed. The message ends with the last lines of its log."""
 
@@ -75,6 +87,9 @@ class LocalGroup:
         alone: bool = False,
     ) -> None:
         self.nodes = [NodeProcess(f"node-{number}", root / f"node-{number}") for number in range(1, size + 1)]
+        self.services: dict[str, ServiceProcess] = {}
+        self._root = root
+        self._reserved_ports: list[socket.socket] = []
         self._runtime = runtime
         self._options = list(options)
         self._client_port = client_port
@@ -134,17 +149,39 @@ class LocalGroup:
         for endpoints in known:
             if endpoints is not None:
                 command += ["--peer", endpoints.peers]
-        with node.log_file.open("ab") as log:
-            node.process = await asyncio.create_subprocess_exec(
+        node.process = await self._spawn(command, node.log_file, {})
+        await self._wait_until_listening(node)
+
+    async def start_service(self, name: str, arguments: Sequence[str]) -> ServiceProcess:
+        """Run ``orderbook`` with ``arguments`` as a client of the nodes, which must be listening."""
+        log_file = self._root / f"{name}.log"
+        variables = {"ORDERBOOK_NODES": ",".join(self.addresses()), "ORDERBOOK_CA": str(self.ca or "")}
+        process = await self._spawn([sys.executable, "-m", "orderbook", *arguments], log_file, variables)
+        service = self.services[name] = ServiceProcess(name, log_file, process)
+        return service
+
+    def reserve_port(self) -> int:
+        """Return a free port for a service. Linux doesn't assign it to another socket until ``stop``."""
+        reserved = socket.socket()
+        self._reserved_ports.append(reserved)
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind(("127.0.0.1", 0))
+        port: int = reserved.getsockname()[1]
+        if sys.platform != "linux":  # elsewhere, this socket would block the service too
+            reserved.close()
+        return port
+
+    async def _spawn(self, command: list[str], log_file: Path, variables: dict[str, str]) -> asyncio.subprocess.Process:
+        with log_file.open("ab") as log:
+            return await asyncio.create_subprocess_exec(
                 *command,
                 stdin=asyncio.subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
-                env={**os.environ, **self._environment},
+                env={**os.environ, **self._environment, **variables},
                 start_new_session=True,
                 preexec_fn=partial(_prepare_child, os.getpid(), self._alone),
             )
-        await self._wait_until_listening(node)
 
     async def _wait_until_listening(self, node: NodeProcess) -> None:
         deadline = self._runtime.monotonic() + START_SECONDS
@@ -163,8 +200,8 @@ class LocalGroup:
                 code = node.process.returncode
                 raise NodeDied(f"{node.name} ended with exit code {code}: {last_lines(node.log_file)}")
 
-    async def kill(self, node: NodeProcess) -> None:
-        """Kill a node with SIGKILL and wait until it has ended."""
+    async def kill(self, node: NodeProcess | ServiceProcess) -> None:
+        """Kill a node or a service with SIGKILL and wait until it has ended."""
         await self._signal(node, signal.SIGKILL)
 
     async def stop_node(self, node: NodeProcess) -> None:
@@ -172,7 +209,11 @@ class LocalGroup:
         await self._signal(node, signal.SIGTERM)
 
     async def stop(self) -> None:
-        """Stop all nodes at the same time and wait until they have ended."""
+        """Stop the services, the newest first, then all nodes at the same time. Wait until they have ended."""
+        for service in reversed(self.services.values()):
+            await self._signal(service, signal.SIGTERM)
+        while self._reserved_ports:
+            self._reserved_ports.pop().close()
         for node in self.nodes:
             if node.running and node.process is not None:
                 node.process.send_signal(signal.SIGTERM)
@@ -180,7 +221,7 @@ class LocalGroup:
             if node.process is not None:
                 await node.process.wait()
 
-    async def _signal(self, node: NodeProcess, number: signal.Signals) -> None:
+    async def _signal(self, node: NodeProcess | ServiceProcess, number: signal.Signals) -> None:
         if node.process is not None and node.running:
             node.process.send_signal(number)
             await node.process.wait()
