@@ -123,8 +123,8 @@ kind: image
 
 ## Regenerate the lock files from pyproject.toml (needs uv).
 lock:
-	uv pip compile pyproject.toml $(LOCK_OPTIONS) --extra operator --extra tracing --extra parquet --extra dev -o requirements-dev.lock
-	uv pip compile pyproject.toml $(LOCK_OPTIONS) --extra operator --extra tracing -c requirements-dev.lock -o requirements.lock
+	uv pip compile pyproject.toml $(LOCK_OPTIONS) --extra operator --extra tracing --extra postgresql --extra parquet --extra dev -o requirements-dev.lock
+	uv pip compile pyproject.toml $(LOCK_OPTIONS) --extra operator --extra tracing --extra postgresql -c requirements-dev.lock -o requirements.lock
 	$(PYTHON) -c 'import sys, tomllib; print(*tomllib.load(sys.stdin.buffer)["build-system"]["requires"], sep="\n")' < pyproject.toml \
 	  | uv pip compile - $(LOCK_OPTIONS) -c requirements-dev.lock -o requirements-build.lock
 

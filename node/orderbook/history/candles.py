@@ -1,0 +1,123 @@
+"""Intervals of time in UTC, and the figures of the trades in them. No I/O.
+
+The database has candles of the lengths ``STORED``. Every other interval or window is a sum of these.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from datetime import date, timedelta
+from itertools import pairwise
+from typing import NamedTuple
+
+SECOND, MINUTE, HOUR, DAY = 1000, 60_000, 3_600_000, 86_400_000
+STORED = (SECOND, MINUTE, 15 * MINUTE, HOUR, DAY)  # each divides the next
+END_OF_TIME = (1 << 63) - 1
+_EPOCH = date(1970, 1, 1)
+
+
+class Candle(NamedTuple):
+    """Consecutive trades of a pair. Prices are ticks, quantities lots, and values sums of price times quantity."""
+
+    open: int
+    high: int
+    low: int
+    close: int
+    quantity: int = 0
+    value: int = 0
+    taker_bid_quantity: int = 0
+    taker_bid_value: int = 0
+    trades: int = 0
+    first_id: int = 0
+    last_id: int = 0
+
+    @classmethod
+    def of_trade(cls, id: int, price: int, quantity: int, taker_is_bid: bool) -> Candle:
+        bought = quantity if taker_is_bid else 0
+        return cls(price, price, price, price, quantity, price * quantity, bought, price * bought, 1, id, id)
+
+    @classmethod
+    def empty(cls, last_price: int) -> Candle:
+        return cls(last_price, last_price, last_price, last_price)
+
+    def followed_by(self, later: Candle) -> Candle:
+        """Return the candle of the trades of both. ``later`` must not be empty."""
+        if not self.trades:
+            return later
+        return Candle(
+            self.open,
+            max(self.high, later.high),
+            min(self.low, later.low),
+            later.close,
+            self.quantity + later.quantity,
+            self.value + later.value,
+            self.taker_bid_quantity + later.taker_bid_quantity,
+            self.taker_bid_value + later.taker_bid_value,
+            self.trades + later.trades,
+            self.first_id,
+            later.last_id,
+        )
+
+
+NO_TRADES = Candle.empty(0)
+
+
+class Interval:
+    """Numbered periods of equal length. Period 0 starts at ``offset_ms``. They consist of candles of ``stored_ms``."""
+
+    def __init__(self, length_ms: int, offset_ms: int = 0) -> None:
+        self.stored_ms = max(stored for stored in STORED if length_ms % stored == 0)
+        self._length_ms = length_ms
+        self._offset_ms = offset_ms
+
+    def number(self, time_ms: int) -> int:
+        return (time_ms - self._offset_ms) // self._length_ms
+
+    def start(self, number: int) -> int:
+        return number * self._length_ms + self._offset_ms
+
+    def floor(self, time_ms: int) -> int:
+        """Return the start of the period that contains a time."""
+        return self.start(self.number(time_ms))
+
+
+class _Months(Interval):
+    def number(self, time_ms: int) -> int:
+        day = _EPOCH + timedelta(days=time_ms // DAY)
+        return day.year * 12 + day.month - 1
+
+    def start(self, number: int) -> int:
+        return (date(number // 12, number % 12 + 1, 1) - _EPOCH).days * DAY
+
+
+INTERVALS: dict[str, Interval] = {
+    "1s": Interval(SECOND),
+    **{f"{count}m": Interval(count * MINUTE) for count in (1, 3, 5, 15, 30)},
+    **{f"{count}h": Interval(count * HOUR) for count in (1, 2, 4, 6, 8, 12)},
+    **{f"{count}d": Interval(count * DAY) for count in (1, 3)},
+    "1w": Interval(7 * DAY, 4 * DAY),  # from Monday
+    "1M": _Months(DAY),
+}
+
+
+def series(
+    interval: Interval, numbers: range, stored: Iterable[tuple[int, Candle]], last_price: int
+) -> Iterator[tuple[int, Candle]]:
+    """Yield each period of ``numbers`` with its candle. ``stored`` are its parts with their starts, oldest first."""
+    sums: dict[int, Candle] = {}
+    for start_ms, part in stored:
+        number = interval.number(start_ms)
+        sums[number] = sums.get(number, NO_TRADES).followed_by(part)
+    for number in numbers:
+        candle = sums.get(number) or Candle.empty(last_price)
+        last_price = candle.close
+        yield number, candle
+
+
+def cover(start_ms: int) -> Iterator[tuple[int, int, int]]:
+    """Yield the fewest stored candles that cover all time from a whole second on, as (length, from, before)."""
+    for length, longer in pairwise(STORED):
+        end_ms = start_ms + -start_ms % longer
+        yield length, start_ms, end_ms
+        start_ms = end_ms
+    yield STORED[-1], start_ms, END_OF_TIME
