@@ -14,6 +14,9 @@ from orderbook.book import constants as c
 
 Row = tuple[Any, ...]
 
+_PLACE_FIELDS = 20
+_NO_DETAILS = (None,) * 8
+
 
 class Role(IntEnum):
     """The permissions of a principal. Observers cannot send commands."""
@@ -49,6 +52,7 @@ class SelfTrade(IntEnum):
     CANCEL_NEWEST = c.CANCEL_NEWEST
     CANCEL_OLDEST = c.CANCEL_OLDEST
     CANCEL_BOTH = c.CANCEL_BOTH
+    DECREMENT = c.DECREMENT
 
 
 class Command(Protocol):
@@ -61,10 +65,15 @@ class Command(Protocol):
 class Order:
     """An order for ``quantity`` lots of ``pair`` at ``price`` ticks or better.
 
-    ``id`` is 1 .. 2^52 - 1 and unique among the open orders of all traders. If it is None, the book assigns one from
-    2^52 on. ``price`` and ``quantity`` are 1 .. 2^53 - 1; a market order has no price. ``trader`` defaults to the
-    principal. ``expires`` is log time in milliseconds, up to the year 9999. GTD orders need it, and others must omit
-    it.
+    ``id`` is 1 .. 2^52 - 1 and unique among the open orders of all traders. If it is None, the book assigns one of 15
+    digits that begins with 9; clients cannot choose those. ``price`` and ``quantity`` are 1 .. 2^53 - 1; a market order
+    has no price. ``trader`` defaults to the principal. ``expires`` is log time in milliseconds, up to the year 9999.
+    GTD orders need it, and others must omit it.
+
+    ``display`` makes a limit order an iceberg. A market order may name a ``worst_price``. A market bid may name
+    ``funds``, in units of the quote asset, with a quantity of 0. One of ``trigger_price``, ``trailing_ticks`` and
+    ``trailing_bps`` makes an order a stop, and ``take_profit`` reverses the direction of ``trigger_price``.
+    docs/orders.md has the rules.
     """
 
     id: int | None
@@ -78,6 +87,14 @@ class Order:
     expires: int | None = None
     post_only: bool = False
     self_trade: SelfTrade = SelfTrade.ALLOW
+    client_order_id: str = ""
+    display: int | None = None
+    funds: int | None = None
+    worst_price: int | None = None
+    trigger_price: int | None = None
+    take_profit: bool = False
+    trailing_ticks: int | None = None
+    trailing_bps: int | None = None
 
     def __str__(self) -> str:
         who = f"{self.trader} " if self.trader else ""
@@ -100,14 +117,49 @@ class PlaceOrder:
             order.post_only or None,
             _unless(order.self_trade, c.ALLOW),
         )
-        return (*row, *_trimmed(terms))
+        details = (
+            order.client_order_id or None,
+            order.display,
+            order.funds and _amount(order.funds),
+            order.worst_price,
+            order.trigger_price,
+            order.take_profit or None,
+            order.trailing_ticks,
+            order.trailing_bps,
+        )
+        return row + _trimmed(terms if details == _NO_DETAILS else terms + details)
+
+
+@dataclass(frozen=True, slots=True)
+class PlaceOco:
+    """Place a limit order and a stop, of which one cancels the other.
+
+    The stop has the pair, side, quantity, trader, time in force, expiry and self-trade mode of ``order``. It is a limit
+    order if it has a ``stop_limit_price``, and otherwise a market order.
+    """
+
+    order: Order
+    trigger_price: int
+    stop_limit_price: int | None = None
+    stop_worst_price: int | None = None
+    stop_id: int | None = None
+    stop_client_order_id: str = ""
+
+    def encoded(self) -> Row:
+        limit = PlaceOrder(self.order).encoded()
+        padding = (None,) * (_PLACE_FIELDS - len(limit))
+        stop = (self.stop_limit_price, self.stop_worst_price, self.stop_id, self.stop_client_order_id or None)
+        return (c.PLACE_OCO, *limit[1:], *padding, self.trigger_price, *_trimmed(stop))
 
 
 @dataclass(frozen=True, slots=True)
 class CancelOrder:
-    """Cancel an order, or ``quantity`` lots of it. An admin that names no trader acts for the owner."""
+    """Cancel an order, or ``quantity`` lots of it. An admin that names no trader acts for the owner.
 
-    id: int
+    If ``id`` is a string, it is a client order id of the trader. The same holds for ``AmendOrder``.
+    """
+
+    id: int | str
     quantity: int | None = None
     trader: str = ""
 
@@ -119,7 +171,7 @@ class CancelOrder:
 class AmendOrder:
     """Change the price or the total quantity (filled plus open) of an order. None leaves a value unchanged."""
 
-    id: int
+    id: int | str
     price: int | None = None
     quantity: int | None = None
     trader: str = ""
@@ -140,8 +192,24 @@ class CancelAll:
 
 
 @dataclass(frozen=True, slots=True)
+class CancelAllAfter:
+    """Cancel all orders of a trader after ``timeout_ms``, up to a day. Each call replaces the timer, and 0 stops it."""
+
+    timeout_ms: int
+    trader: str = ""
+
+    def encoded(self) -> Row:
+        return (c.CANCEL_ALL_AFTER, self.timeout_ms, *_trimmed((self.trader or None,)))
+
+
+@dataclass(frozen=True, slots=True)
 class PairSpec:
-    """The definition of a pair. ``tick`` and ``lot`` are decimals. Only the last three fields can change later."""
+    """The definition of a pair. ``tick`` and ``lot`` are decimals.
+
+    The fields from ``max_quantity`` on can change later. ``max_value`` is in units of the quote asset. The collar is
+    ``collar_bps`` basis points around the last trade, or around ``reference_price`` before the first. Fees are in
+    millionths, and need accounts. For these five, 0 means none.
+    """
 
     pair: str
     tick: str = "1"
@@ -150,6 +218,11 @@ class PairSpec:
     max_quantity: int | None = None
     min_price: int | None = None
     max_price: int | None = None
+    max_value: int | None = None
+    collar_bps: int | None = None
+    reference_price: int | None = None
+    maker_fee: int | None = None
+    taker_fee: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,9 +237,7 @@ class DefinePair:
             None if spec.tick == "1" else spec.tick,
             None if spec.lot == "1" else spec.lot,
             _unless(spec.fills_kept, 1000),
-            spec.max_quantity,
-            spec.min_price,
-            spec.max_price,
+            *_pair_limits(spec),
         )
         return (c.DEFINE_PAIR, spec.pair, *_trimmed(terms))
 
@@ -179,9 +250,14 @@ class ChangePair:
     max_quantity: int | None = None
     min_price: int | None = None
     max_price: int | None = None
+    max_value: int | None = None
+    collar_bps: int | None = None
+    reference_price: int | None = None
+    maker_fee: int | None = None
+    taker_fee: int | None = None
 
     def encoded(self) -> Row:
-        return (c.CHANGE_PAIR, self.pair, *_trimmed((self.max_quantity, self.min_price, self.max_price)))
+        return (c.CHANGE_PAIR, self.pair, *_trimmed(_pair_limits(self)))
 
 
 @dataclass(frozen=True, slots=True)
@@ -208,17 +284,21 @@ class Configure:
     """Set the default limits, or those of one ``trader``. 0 means unlimited, and None leaves a limit unchanged.
 
     A trader may have ``max_open_orders`` resting orders, and ``rate_commands`` accepted orders and amends in each
-    window of ``rate_window_ms``. A window begins with its first command. If all three are None, the trader returns to
-    the defaults.
+    window of ``rate_window_ms``. A window begins with its first command. ``max_stops`` of its open orders may be waiting
+    stops. If all four are None, the trader returns to the defaults.
+
+    ``finished_kept`` is the number of finished orders that are kept for each trader, from 1. It has only a default.
     """
 
     max_open_orders: int | None = None
     rate_commands: int | None = None
     rate_window_ms: int | None = None
     trader: str = ""
+    max_stops: int | None = None
+    finished_kept: int | None = None
 
     def encoded(self) -> Row:
-        limits = (self.max_open_orders, self.rate_commands, self.rate_window_ms)
+        limits = (self.max_open_orders, self.rate_commands, self.rate_window_ms, self.max_stops, self.finished_kept)
         return (c.CONFIGURE, self.trader or None, *_trimmed(limits))
 
 
@@ -238,6 +318,80 @@ class Resume:
 
     def encoded(self) -> Row:
         return (c.RESUME,)
+
+
+@dataclass(frozen=True, slots=True)
+class Suspend:
+    """Reject the new orders and amends of a trader until it is reinstated. ``cancel`` also cancels its orders."""
+
+    trader: str
+    cancel: bool = False
+
+    def encoded(self) -> Row:
+        return (c.SUSPEND, self.trader, *_trimmed((self.cancel or None,)))
+
+
+@dataclass(frozen=True, slots=True)
+class Reinstate:
+    trader: str
+
+    def encoded(self) -> Row:
+        return (c.REINSTATE, self.trader)
+
+
+@dataclass(frozen=True, slots=True)
+class EnableAccounts:
+    """Give the book spot accounts. This is possible only before the first pair is defined, and cannot be undone."""
+
+    def encoded(self) -> Row:
+        return (c.ENABLE_ACCOUNTS,)
+
+
+@dataclass(frozen=True, slots=True)
+class DefineAsset:
+    """Define an asset whose unit is 10^-``decimals``. A new pair defines its unknown assets with the default."""
+
+    asset: str
+    decimals: int = c.DEFAULT_DECIMALS
+
+    def encoded(self) -> Row:
+        return (c.DEFINE_ASSET, self.asset, self.decimals)
+
+
+@dataclass(frozen=True, slots=True)
+class Deposit:
+    """Add ``amount`` units to a balance. ``number`` counts the transfers of the trader from 1; a repeat is safe."""
+
+    trader: str
+    asset: str
+    amount: int
+    number: int
+
+    def encoded(self) -> Row:
+        return (c.DEPOSIT, self.trader, self.asset, _amount(self.amount), self.number)
+
+
+@dataclass(frozen=True, slots=True)
+class Withdraw:
+    """Take ``amount`` free units from a balance. Deposits and withdrawals share their numbers."""
+
+    trader: str
+    asset: str
+    amount: int
+    number: int
+
+    def encoded(self) -> Row:
+        return (c.WITHDRAW, self.trader, self.asset, _amount(self.amount), self.number)
+
+
+def _pair_limits(pair: PairSpec | ChangePair) -> Row:
+    band = (pair.max_quantity, pair.min_price, pair.max_price)
+    return (*band, _amount(pair.max_value), pair.collar_bps, pair.reference_price, pair.maker_fee, pair.taker_fee)
+
+
+def _amount(units: int | None) -> int | str | None:
+    """Write an amount as digits if it exceeds the integers of a command."""
+    return str(units) if isinstance(units, int) and units > c.MAX_INTEGER else units
 
 
 def _unless(value: int, default: int) -> int | None:

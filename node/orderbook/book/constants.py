@@ -8,10 +8,16 @@ from __future__ import annotations
 
 from typing import Final
 
+VERSION: Final = 2  # of the rules
+FEE_ACCOUNT: Final = "@fees"  # the trader that receives all fees
+
 # Ranges
 MAX_INTEGER: Final = 9007199254740991  # 2^53 - 1, which is exact in JSON; for ids, prices, quantities and times
 MAX_EXPIRY: Final = 253402300799999  # the end of the year 9999 in ms; rejects times in microseconds
-FIRST_ASSIGNED_ID: Final = 4503599627370496  # 2^52; ids that clients choose are lower
+MAX_AMOUNT: Final = 4611686018427387903  # 2^62 - 1; for the value of an order, and the supply of an asset
+MAX_CHOSEN_ID: Final = 4503599627370495  # 2^52 - 1; version 1 assigns the ids above
+FIRST_ASSIGNED_ID: Final = 900000000000000  # 15 digits, because spreadsheets round longer numbers
+LAST_ASSIGNED_ID: Final = 999999999999999
 MAX_LEVEL_TOTAL: Final = 9223372036854775807  # 2^63 - 1
 NEVER: Final = 4611686018427387903  # the expiry of an order that does not expire
 MAX_TRADER: Final = 256  # characters of a trader's name
@@ -19,13 +25,37 @@ MAX_COMMAND_BYTES: Final = 2048  # enough for any command with the longest names
 MAX_PAIRS: Final = 1024
 MAX_FILLS_KEPT: Final = 100000
 MAX_WINDOW_MS: Final = 86400000
+MAX_TIMEOUT_MS: Final = 86400000
+MAX_CLIENT_ORDER_ID: Final = 36  # characters
+MAX_ICEBERG_PARTS: Final = 100
+MAX_STOPS: Final = 250000  # in a pair
+MAX_TRAILING_STOPS: Final = 500  # in a pair; each change of the price visits all of them
+MAX_TRAILING_STOPS_OF_ONE: Final = 50  # of one trader in a pair
+MAX_ASSETS: Final = 2048
+MAX_DECIMALS: Final = 18
+DEFAULT_DECIMALS: Final = 8
+MAX_FINISHED_KEPT: Final = 10000  # orders of one trader
+DEFAULT_FINISHED_KEPT: Final = 100
+RESERVED_MS: Final = 120000  # for the client order id of a finished order
+TRANSFERS_KEPT: Final = 1000  # of one account
+BASIS_POINTS: Final = 10000  # in a whole
+MILLIONTHS: Final = 1000000
+
+# Memory
 ORDER_BYTES: Final = 300  # memory that is counted for a resting order,
 EXPIRY_BYTES: Final = 140  # in addition for its expiry,
 LEVEL_BYTES: Final = 180  # for a price level,
-TRADER_BYTES: Final = 230  # and for a trader
+TRADER_BYTES: Final = 230  # for a trader,
+DETAILS_BYTES: Final = 400  # for the details of an order,
+BALANCE_BYTES: Final = 100  # for a balance,
+TRANSFER_BYTES: Final = 250  # and for a kept transfer
+ROOM_PER_FINISHED: Final = 4096  # bytes of the book's memory limit that allow one finished order,
+ROOM_PER_RESERVED: Final = 2048  # and one reserved client order id
+
+# Work
 EXPIRIES_PER_BATCH: Final = 1000
 CANCELS_PER_BATCH: Final = 4096  # orders that mass cancels examine
-MATCHES_PER_BATCH: Final = 8192  # resting orders that takers match
+MATCHES_PER_BATCH: Final = 8192  # resting orders that takers match, and stops that start
 ORDERS_PER_TICK: Final = 2048  # replaces both limits in a TICK entry, because new orders wait behind it
 SEARCH_STEPS_PER_BATCH: Final = 100000  # resting orders that fill-or-kill and post-only orders examine
 SEARCH_STEPS_PER_LEVEL: Final = 16  # the cost of examining a price level, in orders
@@ -35,6 +65,8 @@ PLACE: Final = 1
 CANCEL: Final = 2
 AMEND: Final = 3
 CANCEL_ALL: Final = 4
+PLACE_OCO: Final = 5
+CANCEL_ALL_AFTER: Final = 6
 DEFINE_PAIR: Final = 10
 CHANGE_PAIR: Final = 11
 HALT_PAIR: Final = 12
@@ -42,6 +74,12 @@ RESUME_PAIR: Final = 13
 CONFIGURE: Final = 14
 HALT: Final = 15
 RESUME: Final = 16
+SUSPEND: Final = 17
+REINSTATE: Final = 18
+ENABLE_ACCOUNTS: Final = 19
+DEFINE_ASSET: Final = 20
+DEPOSIT: Final = 21
+WITHDRAW: Final = 22
 
 # Roles
 OBSERVER: Final = 1
@@ -67,6 +105,22 @@ ALLOW: Final = 1
 CANCEL_NEWEST: Final = 2
 CANCEL_OLDEST: Final = 3
 CANCEL_BOTH: Final = 4
+DECREMENT: Final = 5
+
+# Statuses of an order. From STATUS_FILLED on, it is finished.
+STATUS_OPEN: Final = 1
+STATUS_WAITING: Final = 2
+STATUS_FILLED: Final = 3
+STATUS_CANCELLED: Final = 4
+STATUS_EXPIRED: Final = 5
+
+# Causes of an execution report
+EXECUTION_NEW: Final = 1
+EXECUTION_TRIGGERED: Final = 2
+EXECUTION_TRADE: Final = 3
+EXECUTION_AMENDED: Final = 4
+EXECUTION_ENDED: Final = 5
+EXECUTION_DUPLICATE: Final = 6
 
 # Event kinds
 ACCEPTED: Final = 1
@@ -83,16 +137,28 @@ KILLED: Final = 11
 CONFIGURED: Final = 12
 CANCELLED_ALL: Final = 13
 CONTINUED: Final = 14
+REPORT: Final = 15
+TIMER_SET: Final = 16
+SUSPENDED: Final = 17
+REINSTATED: Final = 18
+ACCOUNTS_ENABLED: Final = 19
+ASSET_DEFINED: Final = 20
+TRANSFERRED: Final = 21
 
 # Reasons for a cancellation. From IOC_REMAINDER on, the order was not resting.
 REQUESTED: Final = 1
 SELF_TRADE: Final = 2
 SESSION_CLOSED: Final = 3
 TRADING_HALTED: Final = 4
+LINKED_ORDER: Final = 5
+TIMER: Final = 6
+SUSPENSION: Final = 7
 IOC_REMAINDER: Final = 11
 MARKET_REMAINDER: Final = 12
 SELF_TRADE_TAKER: Final = 13
 WHILE_MATCHING: Final = 14
+WHILE_WAITING: Final = 15
+PRICE_LIMIT: Final = 16
 
 # Reasons for a rejection
 OK: Final = 0
@@ -133,7 +199,33 @@ SEARCH_LIMIT_EXCEEDED: Final = 34
 PAIR_BUSY: Final = 35
 BOOK_FULL: Final = 36
 SHARE_OF_BOOK_FULL: Final = 37
-LAST_REASON: Final = 37
+INVALID_CLIENT_ORDER_ID: Final = 38
+DUPLICATE_CLIENT_ORDER_ID: Final = 39
+TOO_MANY_CLIENT_ORDER_IDS: Final = 40
+INVALID_DISPLAY: Final = 41
+INVALID_FUNDS: Final = 42
+INVALID_TRIGGER: Final = 43
+WOULD_TRIGGER: Final = 44
+TOO_MANY_STOPS: Final = 45
+NOT_AMENDABLE: Final = 46
+VALUE_ABOVE_LIMIT: Final = 47
+PRICE_OUTSIDE_COLLAR: Final = 48
+TRADER_SUSPENDED: Final = 49
+INVALID_TIMEOUT: Final = 50
+INSUFFICIENT_FUNDS: Final = 51
+WORST_PRICE_REQUIRED: Final = 52
+NO_ACCOUNTS: Final = 53
+ACCOUNTS_FIXED: Final = 54
+INVALID_ASSET: Final = 55
+UNKNOWN_ASSET: Final = 56
+ASSET_EXISTS: Final = 57
+TOO_MANY_ASSETS: Final = 58
+TOO_FEW_DECIMALS: Final = 59
+INVALID_AMOUNT: Final = 60
+SUPPLY_ABOVE_LIMIT: Final = 61
+INVALID_TRANSFER_NUMBER: Final = 62
+TRANSFER_NUMBER_USED: Final = 63
+LAST_REASON: Final = 63
 
 # The first byte of a msgpack value, with the names of its specification
 MAX_FIXINT: Final = 0x7F  # up to here, the byte is the integer

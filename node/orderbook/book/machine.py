@@ -13,11 +13,11 @@ expected number of commands, all of them are rejected.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Protocol
 
 from orderbook.book.codec import encode_commands, holds_commands
-from orderbook.book.commands import Command, DefinePair, PairSpec
+from orderbook.book.commands import Command, DefineAsset, DefinePair, EnableAccounts, PairSpec
 from orderbook.book.events import Event
 from orderbook.book.mass_cancel import clear_session
 from orderbook.book.matching import expire_due
@@ -49,12 +49,19 @@ class ApplyContext(Protocol):
 
 
 class OrderBook:
-    """The state machine. ``pairs`` become state only when a leader proposes the ``initial_commands``."""
+    """The state machine. Its arguments become state only when a leader proposes the ``initial_commands``.
+
+    ``assets`` has the decimals of those assets that do not use the default. It needs ``accounts``.
+    """
 
     signature = "orderbook"
     version = 1
 
-    def __init__(self, pairs: Iterable[PairSpec | str] = ()) -> None:
+    def __init__(
+        self, pairs: Iterable[PairSpec | str] = (), accounts: bool = False, assets: Mapping[str, int] | None = None
+    ) -> None:
+        self.accounts = accounts
+        self.assets = dict(assets or {})
         self.pairs = tuple(PairSpec(pair) if isinstance(pair, str) else pair for pair in pairs)
         self._book = Book()
 
@@ -65,7 +72,7 @@ class OrderBook:
 
     def fresh(self) -> OrderBook:
         """Return an empty book with the same configuration."""
-        return OrderBook(self.pairs)
+        return OrderBook(self.pairs, self.accounts, self.assets)
 
     def visible(self, events: Sequence[Event], start: int, principal: str, role: int) -> Sequence[Event | None]:
         """Return ``events[start:]`` as ``principal`` may see them; see ``visibility``."""
@@ -79,7 +86,10 @@ class OrderBook:
         return self._book.commands.is_plain(body, count) or holds_commands(body, count)
 
     def initial_commands(self) -> list[bytes]:
-        return [encode_commands([DefinePair(pair)]) for pair in self.pairs]
+        commands: list[Command] = [EnableAccounts()] if self.accounts else []
+        commands += [DefineAsset(asset, decimals) for asset, decimals in self.assets.items()]
+        commands += [DefinePair(pair) for pair in self.pairs]
+        return [encode_commands([command]) for command in commands]
 
     def apply(self, context: ApplyContext, body: bytes, count: int) -> Sequence[Event]:
         """Execute a batch. Any bytes are allowed; an exception is a bug, and the node must stop."""

@@ -7,8 +7,8 @@ from struct import Struct
 from typing import Any, NamedTuple
 
 from orderbook.book import constants as c
-from orderbook.book.commands import Side, TimeInForce
-from orderbook.book.events import Event, fill_of
+from orderbook.book.commands import OrderType, SelfTrade, Side, TimeInForce
+from orderbook.book.events import CancelReason, Event, OrderStatus, fill_of
 from orderbook.book.orders import LiveOrder
 from orderbook.book.pairs import BookSide, FillRing, Pair
 from orderbook.book.state import Book
@@ -54,7 +54,7 @@ class OrderCount(NamedTuple):
 
 
 class Orders(NamedTuple):
-    """Get a trader's resting orders in one or all pairs, as a list of OrderView sorted by arrival.
+    """Get a trader's open orders and waiting stops in one or all pairs, as a list of OrderView sorted by arrival.
 
     ``limit`` is the maximum number, from 1. ``after`` is (id, arrival) of the last order of the previous page. It stays
     valid if that order is moved or removed.
@@ -67,9 +67,47 @@ class Orders(NamedTuple):
 
 
 class OrderById(NamedTuple):
-    """Get a resting order as an OrderView, or None."""
+    """Get an open order or a waiting stop as an OrderView, or None."""
 
     id: int
+
+
+class FindOrder(NamedTuple):
+    """Get an open or finished order of a trader as an OrderView, or None. A string is a client order id.
+
+    Without ``trader``, a number is searched among the finished orders of all traders, which takes milliseconds.
+    """
+
+    id: int | str
+    trader: str = ""
+
+
+class FinishedOrders(NamedTuple):
+    """Get the kept finished orders of a trader in one or all pairs, as a list of OrderView, the last one first."""
+
+    trader: str
+    pair: str | None = None
+    limit: int | None = None
+
+
+class Assets(NamedTuple):
+    """Get all assets as a list of AssetView, or None if the book has no accounts."""
+
+
+class Balances(NamedTuple):
+    """Get the account of a trader as an AccountView, or None if the book has no accounts."""
+
+    trader: str
+
+
+class Transfers(NamedTuple):
+    """Get the kept transfers of a trader as a list of TransferView, oldest first."""
+
+    trader: str
+
+
+class BrokenLaws(NamedTuple):
+    """Check the laws of accounts, and get a list with a sentence for each violation. This visits every open order."""
 
 
 class Pairs(NamedTuple):
@@ -92,7 +130,8 @@ class Filled(NamedTuple):
 
 Query = (
     TopOfBook | PackedLevels | Fills | KeptFills | OrderCount | Orders | OrderById | Pairs | Limits | Expiries | Filled
-)
+    | FindOrder | FinishedOrders | Assets | Balances | Transfers | BrokenLaws
+)  # fmt: skip
 
 
 class BookView(NamedTuple):
@@ -115,7 +154,11 @@ class FillsView(NamedTuple):
 
 
 class OrderView(NamedTuple):
-    """``arrival`` numbers the orders as they enter the book. An order that loses its priority gets a new number."""
+    """``arrival`` numbers the orders as they enter the book. An order that loses its priority gets a new number.
+
+    The other fields are those of ``Order`` and ``events.Report``. An order from version 1 of the rules has no
+    ``created_ms``, and its ``value`` lacks the fills of that time.
+    """
 
     id: int
     pair: str
@@ -128,6 +171,25 @@ class OrderView(NamedTuple):
     expires: int | None
     post_only: bool
     arrival: int
+    type: OrderType = OrderType.LIMIT
+    self_trade: SelfTrade = SelfTrade.ALLOW
+    status: OrderStatus = OrderStatus.OPEN
+    reason: CancelReason | None = None
+    filled: int = 0
+    value: int = 0
+    average_price: float | None = None  # in ticks
+    fee: int = 0
+    created_ms: int | None = None
+    updated_ms: int | None = None
+    client_order_id: str = ""
+    display: int | None = None
+    funds: int | None = None
+    worst_price: int | None = None
+    trigger_price: int | None = None
+    take_profit: bool = False
+    trailing_ticks: int | None = None
+    trailing_bps: int | None = None
+    linked_order_id: int | None = None
 
 
 class PairView(NamedTuple):
@@ -139,6 +201,49 @@ class PairView(NamedTuple):
     min_price: int
     max_price: int
     halted: bool
+    max_value: int = 0
+    collar_bps: int = 0
+    reference_price: int = 0
+    maker_fee: int = 0
+    taker_fee: int = 0
+    last_price: int = 0
+    base_units: int = 1  # in a lot
+    quote_units: int = 1  # in a tick times a lot
+
+
+class AssetView(NamedTuple):
+    """``supply`` is deposits minus withdrawals."""
+
+    asset: str
+    decimals: int
+    supply: int
+
+
+class BalanceView(NamedTuple):
+    asset: str
+    decimals: int
+    free: int
+    held: int
+
+
+class AccountView(NamedTuple):
+    """``balances`` are those that are not 0, sorted by asset. ``next_transfer`` is the number for the next transfer."""
+
+    trader: str
+    balances: list[BalanceView]
+    next_transfer: int
+
+
+class TransferView(NamedTuple):
+    """``free`` and ``held`` are the balance after the transfer."""
+
+    number: int
+    asset: str
+    amount: int
+    is_deposit: bool
+    free: int
+    held: int
+    time_ms: int
 
 
 class LimitsView(NamedTuple):
@@ -148,6 +253,10 @@ class LimitsView(NamedTuple):
     rate_commands: int
     rate_window_ms: int
     halted: bool
+    max_stops: int = 0
+    finished_kept: int = c.DEFAULT_FINISHED_KEPT
+    suspended: bool = False
+    has_timer: bool = False
 
 
 class ExpiriesView(NamedTuple):
@@ -181,6 +290,8 @@ class PairStatistics(NamedTuple):
     asks: SideStatistics
     fills: int
     traded: int
+    stops: int = 0  # waiting now
+    triggered: int = 0
 
 
 class Statistics(NamedTuple):
@@ -195,6 +306,8 @@ class Statistics(NamedTuple):
     traders: int
     size: int
     room: int
+    finished: int = 0  # kept orders
+    reserved: int = 0  # client order ids of finished orders
 
 
 def answer(book: Book, query: Any) -> Any:

@@ -20,10 +20,10 @@ from orderbook.book.constants import (
     BOOK_FULL,
     EXPIRIES_PER_BATCH,
     EXPIRY_BYTES,
-    FIRST_ASSIGNED_ID,
     LAST_REASON,
     LEVEL_BYTES,
     MATCHES_PER_BATCH,
+    MAX_CHOSEN_ID,
     NEVER,
     OK,
     ORDER_BYTES,
@@ -66,7 +66,7 @@ class Book:
         self.windows: list[tuple[int, str]] = []  # heap of (end of a rate window, trader)
         self.size: i64 = 0  # approximate memory of orders, price levels and traders, in bytes
         self.arrivals: i64 = 0
-        self.next_id: i64 = FIRST_ASSIGNED_ID
+        self.next_id: i64 = MAX_CHOSEN_ID + 1
         self.is_halted = False
         self.max_open_orders: i64 = 0  # default limits of a trader; 0 means unlimited
         self.rate_commands: i64 = 0

@@ -143,7 +143,7 @@ def _may_trade(book: Book, trader: Name | None, field: i64) -> i64:
 def _read_numbers(order: LiveOrder, command: CommandReader) -> i64:
     number = command.field(1)
     if number != ABSENT:
-        if not 1 <= number < c.FIRST_ASSIGNED_ID:
+        if not 1 <= number <= c.MAX_CHOSEN_ID:
             return c.INVALID_ID
         order.number = number
     order.quantity = order.open = command.field(5)

@@ -12,7 +12,7 @@ from typing import Annotated, Any, Literal, Self
 
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, StringConstraints, model_validator
 
-from orderbook.book.constants import FIRST_ASSIGNED_ID, MAX_EXPIRY, MAX_INTEGER, MAX_TRADER
+from orderbook.book.constants import MAX_CHOSEN_ID, MAX_EXPIRY, MAX_INTEGER, MAX_TRADER
 from orderbook.server.api import patterns
 from orderbook.strict import whole_number
 
@@ -72,7 +72,7 @@ ClientOrderId = Annotated[
     int,
     Field(
         ge=1,
-        lt=FIRST_ASSIGNED_ID,
+        lt=MAX_CHOSEN_ID + 1,
         description="chosen by the client, unique among the open orders of all traders; omit it to have one assigned",
     ),
 ]

@@ -164,7 +164,7 @@ def _filtered(rows: Rows, view: Callable[[Event], Event | None]) -> Rows:
 
 def _fill_for(event: Event, principal: str) -> Event:
     """Return a fill without the names of other traders."""
-    return (private(event, principal) if principal else None) or (*event[:11], "", "")
+    return (private(event, principal) if principal else None) or (*event[:11], "", "", *event[13:])
 
 
 def concerns(event: Event, pair: str) -> bool:
