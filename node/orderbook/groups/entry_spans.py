@@ -38,7 +38,7 @@ class EntrySpans:
         self._now = monotonic
         self._last_index = last_index
         self._appends: dict[tuple[int, int], Span] = {}  # by (index, term)
-        self._commits: dict[int, tuple[int, Span]] = {}  # by index: term, span
+        self._commits: dict[int, tuple[Entry, Span]] = {}  # by index
 
     def accepted(self, request: Request, metadata: Context | None, done: Done) -> tuple[Context | None, Done]:
         """Start the span of a request. Return the metadata for the entry, and the callback for the answer."""
@@ -69,7 +69,7 @@ class EntrySpans:
                 if (append := self._begin("raft.append", metadata, began)) is not None:
                     self._appends[entry.index, entry.term] = append
                 if leads and (commit := self._begin("raft.commit", metadata, began)) is not None:
-                    self._commits[entry.index] = entry.term, commit
+                    self._commits[entry.index] = entry, commit
 
     def durable(self, entries: Sequence[Entry]) -> None:
         """End the spans of entries that are durable on this member."""
@@ -80,12 +80,13 @@ class EntrySpans:
                 if span is not None:
                     span.end(now, {**_place(entry), "orderbook.entry_bytes": len(entry.payload)})
 
-    def committed(self, entries: Sequence[Entry]) -> None:
+    def committed(self, commit: int, term_at: Callable[[int], int | None]) -> None:
+        """End the spans up to the index ``commit``. A quorum can have an entry before the leader's own disk has it."""
         if self._commits:
             now = self._now()
-            for entry in entries:
-                term, span = self._commits.pop(entry.index, (0, None))
-                if span is not None and term == entry.term:
+            for index in [index for index in self._commits if index <= commit]:
+                entry, span = self._commits.pop(index)
+                if term_at(index) == entry.term:
                     span.end(now, _place(entry))
 
     def applying(self, entry: Entry, metadata: Context, results: Iterator[Result], began: float) -> Iterator[Result]:

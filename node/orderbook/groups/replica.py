@@ -313,6 +313,8 @@ class Replica:
                 if work.committed and self._commit_notifier.announce_large(work.committed):
                     self._handle(self.node.ready())
             self._apply_some()
+            if self._apply_lag.is_starting and self.is_online:
+                self._apply_lag.caught_up(self.state.index)
             self._commit_notifier.turn()
             self._notice_leader()
             self.on_turn(self)
@@ -322,7 +324,7 @@ class Replica:
 
     def _handle(self, ready: Ready) -> None:
         if self.spans is not None:
-            self.spans.committed(ready.committed)  # before the messages, which let the other members continue
+            self.spans.committed(self.node.commit, self.node.term_at)  # before the messages let others apply
         if ready.messages:
             self._send_messages(ready.messages)
         if ready.hard_state is not None or ready.entries:

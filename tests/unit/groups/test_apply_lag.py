@@ -48,6 +48,26 @@ def test_commits_before_an_interruption_are_discarded() -> None:
     assert not keeping_up.keeps_up(10, 4000)
 
 
+def test_a_member_that_has_caught_up_gets_the_usual_time_for_the_next_commit() -> None:
+    keeping_up = ApplyLag(TICKS)
+    keeping_up.caught_up(10)
+    for _ in range(TICKS):
+        assert keeping_up.keeps_up(10, 11)
+        keeping_up.tick(11, True)
+    assert not keeping_up.keeps_up(10, 11)
+
+
+async def test_a_new_member_stays_online_between_a_commit_and_its_application(tmp_path: Path) -> None:
+    members = RealMembers(tmp_path)
+    await members.start("a", size=1)
+    await members.online()
+    replica = members.groups["a"].replica
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(RawNode, "known_commit", replica.state.index + 1)
+        assert replica.is_online
+    await members.close_all()
+
+
 def order(id: int) -> PlaceOrder:
     return PlaceOrder(Order(id, "ETH/USDC", Side.BID, 100, 1, "alice"))
 
@@ -80,7 +100,7 @@ async def test_a_member_is_online_only_while_every_condition_holds(tmp_path: Pat
     replica = members.a_follower().replica
     assert replica is not None
     await until(lambda: replica.is_online and replica.state.index == replica.node.known_commit, "it has applied all")
-    replica._apply_lag.tick(0, follows=False)  # after a slow start, it would already be allowed to lag
+    replica._apply_lag.tick(0, follows=False)  # otherwise it is allowed to lag
     conditions: list[tuple[object, str, object, str]] = [
         (replica, "phase", Phase.RESTORING, "restoring"),
         (replica.node._state, "leader", 0, "no_leader"),

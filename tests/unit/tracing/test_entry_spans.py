@@ -97,15 +97,15 @@ def test_a_leader_reports_append_and_commit_and_a_follower_only_append() -> None
         member = Member()
         member.spans.writing([entry(1), entry(2, metadata=None)], leads)
         member.spans.durable([entry(1), entry(2, metadata=None)])
-        member.spans.committed([entry(1), entry(2, metadata=None)])
+        member.spans.committed(2, lambda index: 1)
         assert member.tracer.names() == (["raft.append", "raft.commit"] if leads else ["raft.append"])
         assert {finished.attributes["orderbook.index"] for finished in member.tracer.finished} == {1}
 
 
 def test_a_commit_may_precede_the_write_of_the_leader() -> None:
     member = Member()
-    member.spans.writing([entry(1)], True)
-    member.spans.committed([entry(1)])
+    member.spans.writing([entry(1), entry(2)], True)
+    member.spans.committed(1, lambda index: 1)
     member.spans.durable([entry(1)])
     assert member.tracer.names() == ["raft.commit", "raft.append"]
 
@@ -115,7 +115,7 @@ def test_no_commit_is_reported_for_a_replaced_entry() -> None:
         member = Member()
         member.spans.writing([entry(1), entry(2)], True)
         member.spans.writing([after], False)
-        member.spans.committed([after, entry(2, term=2)])
+        member.spans.committed(2, lambda index: 2)
         assert member.tracer.names() == []
 
 
@@ -140,6 +140,6 @@ def test_the_number_of_entries_waiting_for_their_commit_is_limited() -> None:
     entries: Sequence[Entry] = [entry(index) for index in range(1, MAX_OPEN + 11)]
     member.spans.writing(entries, True)
     assert len(member.tracer.begun) == 2 * MAX_OPEN
-    member.spans.committed(entries)
+    member.spans.committed(len(entries), lambda index: 1)
     member.spans.writing([entry(MAX_OPEN + 11)], True)
     assert len(member.tracer.begun) == 2 * MAX_OPEN + 2
