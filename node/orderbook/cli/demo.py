@@ -203,7 +203,10 @@ class Demo:
                 await asyncio.sleep(0.05)
 
     async def _leader(self) -> str:
-        return str((await self._api.group(consistency="strong"))["leader"])
+        name = None
+        while name is None:  # a node can lose its leader between the strong read and its answer
+            name = (await self._api.group(consistency="strong"))["leader"]
+        return str(name)
 
     def _node(self, name: str) -> NodeProcess:
         return next(node for node in self._group.nodes if node.name == name)
