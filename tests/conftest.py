@@ -4,6 +4,8 @@ Hypothesis generates the same examples in every run, so results are reproducible
 random ones (``make new-examples``).
 """
 
+import gc
+
 import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
@@ -26,3 +28,8 @@ def pytest_configure() -> None:
     """Keep constants of our modules out of fixed examples, because they depend on what earlier tests imported."""
     if settings.default.derandomize:
         providers._get_local_constants = lambda: providers._local_constants
+
+
+def pytest_collection_finish() -> None:
+    """Exempt the imported modules and the collected tests from garbage collections, which would stall the tests."""
+    gc.freeze()

@@ -11,6 +11,7 @@ from orderbook import Group, Network, OrderBook, ReplicaOptions
 from orderbook.client.network import ClientNetwork
 from orderbook.state_machine import StateMachine
 from orderbook.storage import StoreOptions
+from unit.network.members import NETWORK
 
 PAIR = "ETH/USDC"
 NAMES = ("ada", "bea", "cyd")
@@ -52,7 +53,7 @@ class Exchange:
         assert error is not None or [network.failure for network in everyone] == [None] * len(everyone)
 
     async def start(self, name: str) -> None:
-        network = await Network.start("exchange", self._root / name)
+        network = await Network.start(NETWORK, self._root / name)
         for other in self.networks.values():
             await network.discovery.sync_with(other.local.address, SECONDS)
             break

@@ -15,7 +15,7 @@ from orderbook.groups.options import ReplicaOptions
 from orderbook.groups.state import ReplicatedState
 from orderbook.network.peers import Peers
 from orderbook.storage import Disk, StoreOptions
-from unit.network.members import QUICK
+from unit.network.members import NETWORK, QUICK
 
 KEY = b"the key of the tests"
 OPTIONS = ReplicaOptions(
@@ -63,7 +63,7 @@ class RealMembers:
             await self.open(name, size, incarnation)
 
     async def open(self, name: str, size: int = 3, incarnation: bytes = b"") -> Group:
-        peers = Peers(self.runtime, name, "network of the tests", QUICK)
+        peers = Peers(self.runtime, name, NETWORK, QUICK)
         await peers.start()
         for other in self._peers.values():
             peers.discovery.add(f"127.0.0.1:{other.port}")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import os
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
@@ -21,7 +22,7 @@ QUICK = NetworkOptions(
     dial_timeout=2.0,
     linger=0.2,
 )
-NETWORK = "a network"
+NETWORK = f"network {os.getpid()}"  # a member of a parallel test can get the port of a stopped one
 GROUP = b"the group"
 KEY = b"the key of the group"
 

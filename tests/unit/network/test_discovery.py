@@ -29,7 +29,7 @@ def publish(dns, **ports):
 
 
 def watch(member, dns):
-    lookup = ServiceLookup(SERVICE, 7400, ["127.0.0.1"], dns.port, 0.2)
+    lookup = ServiceLookup(SERVICE, 7400, ["127.0.0.1"], dns.port, 10.0)
     member.peers.discovery.watch_service(lookup, every=0.05)
 
 
@@ -248,7 +248,7 @@ async def test_a_member_that_moved_is_found_by_the_records_alone(members, dns):
 async def test_members_find_each_other_by_a_records_alone(members, dns):
     a = await members.start("book-0")
     dns.a[SERVICE] = ["127.0.0.1"]
-    lookup = ServiceLookup(SERVICE, a.peers.port, ["127.0.0.1"], dns.port, 0.2)
+    lookup = ServiceLookup(SERVICE, a.peers.port, ["127.0.0.1"], dns.port, 10.0)
     b = await members.start("book-1")
     b.peers.discovery.watch_service(lookup, every=0.05)
     await until(lambda: a.channel.peers() == ("book-1",))

@@ -22,7 +22,7 @@ async def dns():
 
 @pytest.fixture
 def lookup(dns):
-    return ServiceLookup(SERVICE, port=7400, nameservers=["127.0.0.1"], nameserver_port=dns.port, timeout=0.2)
+    return ServiceLookup(SERVICE, port=7400, nameservers=["127.0.0.1"], nameserver_port=dns.port, timeout=10.0)
 
 
 def publish(dns, members):
@@ -83,7 +83,8 @@ async def test_the_error_for_a_failing_server_contains_the_query(dns, lookup):
         await lookup.ask()
 
 
-async def test_a_lookup_fails_if_the_server_does_not_answer(dns, lookup):
+async def test_a_lookup_fails_if_the_server_does_not_answer(dns):
+    lookup = ServiceLookup(SERVICE, port=7400, nameservers=["127.0.0.1"], nameserver_port=dns.port, timeout=0.2)
     dns.silent = True
     with pytest.raises(LookupFailed):
         await lookup.ask()

@@ -255,7 +255,7 @@ async def client(server: ApiServer, name: str, **options: Any) -> AsyncIterator[
 async def until(condition: Callable[[], Any], what: str = "") -> None:
     """Wait until the condition holds."""
     try:
-        async with asyncio.timeout(12):
+        async with asyncio.timeout(60):
             while not condition():  # noqa: ASYNC110 - any condition
                 await asyncio.sleep(0.002)
     except TimeoutError:

@@ -101,7 +101,7 @@ def soon(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest_asyncio.fixture
 async def groups(fake: FakeReconciler, metrics: Metrics) -> AsyncIterator[Groups]:
-    made = Groups(fake, metrics, Random(1))
+    made = Groups(fake, metrics, Random(1), clock=asyncio.get_running_loop().time)
     made.start()
     yield made
     await made.stop()

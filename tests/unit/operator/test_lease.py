@@ -21,6 +21,10 @@ PATIENT = Timing(duration=3600.0, hold=0.8, retry=0.1)
 PATH = "/apis/coordination.k8s.io/v1/namespaces/operators/leases/orderbook-operator"
 
 
+def loop_time() -> float:
+    return asyncio.get_running_loop().time()
+
+
 class Candidate:
     def __init__(self, lease: Lease) -> None:
         self.lease = lease
@@ -71,9 +75,9 @@ async def two(timing: Timing) -> AsyncIterator[tuple[ApiServer, Candidate, Candi
         api_server.client(server, "first") as to_first,
         api_server.client(server, "second") as to_second,
     ):
-        first = Candidate(Lease(to_first, "operators", "orderbook-operator", "first", timing))
+        first = Candidate(Lease(to_first, "operators", "orderbook-operator", "first", timing, clock=loop_time))
         await first.lease.acquired()
-        second = Candidate(Lease(to_second, "operators", "orderbook-operator", "second", timing))
+        second = Candidate(Lease(to_second, "operators", "orderbook-operator", "second", timing, clock=loop_time))
         watch = Watch(first.lease, second.lease)
         try:
             yield server, first, second
@@ -158,7 +162,7 @@ async def test_no_operator_acts_without_the_api_server() -> None:
 async def test_a_wrong_clock_of_the_holder_has_no_effect() -> None:
     """The clock of the holder is a year behind."""
     async with api_server.running() as server, api_server.client(server, "second") as cluster:
-        lease = Lease(cluster, "operators", "orderbook-operator", "second", BRISK)
+        lease = Lease(cluster, "operators", "orderbook-operator", "second", BRISK, clock=loop_time)
         spec = {"holderIdentity": "first", "leaseDurationSeconds": 1, "renewTime": "2001-01-01T00:00:00.000000Z"}
         manifest = {"apiVersion": LEASE.api_version, "kind": LEASE.kind, "spec": spec}
         server.put({**manifest, "metadata": {"name": "orderbook-operator", "namespace": "operators"}}, "leases")

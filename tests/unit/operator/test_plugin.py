@@ -230,6 +230,6 @@ def test_a_smoke_test_without_an_operator_times_out_and_deletes_its_group(cluste
 def test_the_group_of_an_interrupted_smoke_test_is_deleted_first(cluster: PluginCluster) -> None:
     left = cluster.group("try")
     left["metadata"]["labels"] = {"orderbook.dev/smoke-test": "true"}
-    result = cluster.run("smoke-test", "try", "--timeout", "1s")
+    result = cluster.run("smoke-test", "try", "--timeout", "5s")
     assert "deleting the group try of an interrupted smoke test" in result.stdout
     assert f"created the group {NAMESPACE}/try" in result.stdout

@@ -43,7 +43,7 @@ def test_two_runtimes_draw_different_numbers(driver):
 
 
 def test_the_wall_clock_is_that_of_the_machine(driver):
-    assert abs(driver.runtime.wall_ms() - time.time() * 1000) < 1000
+    assert time.time() * 1000 - 2 <= driver.runtime.wall_ms() <= time.time() * 1000 + 1
 
 
 def test_a_spawned_task_has_its_name_and_is_released_at_its_end(driver):
@@ -156,14 +156,20 @@ def test_a_long_error_of_a_child_is_reported(driver):
     assert "the end" in str(forked(driver, job))
 
 
-def test_no_fork_leaves_a_descriptor_or_a_process_behind(driver):
+def open_pipes():
+    """Return the inodes of this process's pipes. Threads and garbage of earlier tests may close some at any time."""
+    links = [os.path.realpath(f"/proc/self/fd/{number}") for number in os.listdir("/proc/self/fd")]
+    return {link for link in links if "pipe:" in link}
+
+
+def test_no_fork_leaves_a_descriptor_or_a_process_behind(driver, tmp_path):
     forked(driver, lambda: None)
-    before = sorted(os.listdir("/proc/self/fd"))
+    before = open_pipes()
     for _ in range(3):
-        forked(driver, lambda: None)
-    assert sorted(os.listdir("/proc/self/fd")) == before
+        forked(driver, lambda: (tmp_path / "child").write_text(str(os.getpid())))
+    assert open_pipes() <= before
     with pytest.raises(ChildProcessError):
-        os.waitpid(-1, os.WNOHANG)
+        os.waitpid(int((tmp_path / "child").read_text()), os.WNOHANG)
 
 
 def test_a_failed_fork_is_an_error_of_the_job(driver, monkeypatch):
@@ -171,9 +177,9 @@ def test_a_failed_fork_is_an_error_of_the_job(driver, monkeypatch):
         raise BlockingIOError("no process is left")
 
     monkeypatch.setattr(os, "fork", refuse)
-    before = sorted(os.listdir("/proc/self/fd"))
+    before = open_pipes()
     assert "no process is left" in str(forked(driver, lambda: None))
-    assert sorted(os.listdir("/proc/self/fd")) == before
+    assert open_pipes() <= before
 
 
 def test_a_connection_ends_when_the_parent_closes_it_while_a_child_runs(driver):

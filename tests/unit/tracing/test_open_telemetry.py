@@ -42,7 +42,7 @@ class Traced:
 
 def test_a_span_has_times_parent_and_attributes() -> None:
     traced = Traced(0.0)
-    now, wall = time.monotonic(), time.time_ns()
+    before, now, after = time.time_ns(), time.monotonic(), time.time_ns()
     span = traced.tracer.begin("stage", {**SAMPLED, TRACESTATE: "vendor=1"}, now - 2, Kind.SERVER)
     assert span is not None
     span.end(now - 1.5, {"count": 3})
@@ -52,7 +52,7 @@ def test_a_span_has_times_parent_and_attributes() -> None:
     assert finished.parent is not None and f"{finished.parent.span_id:016x}" == SAMPLED[TRACEPARENT].split("-")[2]
     assert finished.start_time is not None and finished.end_time is not None
     assert finished.end_time - finished.start_time == pytest.approx(500_000_000, abs=1000)
-    assert finished.start_time == pytest.approx(wall - 2_000_000_000, abs=1_000_000_000)
+    assert before - 2_100_000_000 < finished.start_time < after - 1_900_000_000
     assert dict(finished.attributes or {}) == {"count": 3}
     assert finished.status.status_code is StatusCode.UNSET
     assert context_of(span.context)[TRACESTATE] == "vendor=1"
