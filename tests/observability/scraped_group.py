@@ -26,7 +26,7 @@ from orderbook_operator.act import Outcome
 from orderbook_operator.actions import EvictPod
 from orderbook_operator.metrics import Metrics, ReconcileResult
 from orderbook_operator.probes import OperatorHealth, application
-from process.processes import KEY, SECONDS, end_group, finish, free_ports, raise_it, start_command
+from process.processes import SECONDS, STABLE_LEADER, end_group, finish, free_ports, raise_it, start_command
 
 PAIRS = ("ETH/USDC", "BTC/USDC")
 UNKNOWN_ORDER = 2**52 - 1
@@ -41,9 +41,7 @@ async def scraped_group(directory: Path) -> AsyncIterator[Prometheus]:
     group = LocalGroup(runtime, directory / "group", 3, options, free_ports(3), tls=True)
     standby, archive = LocalGroup(runtime, directory / "standby", 1), (directory / "archive").as_uri()
     try:
-        await group.start(
-            {"ORDERBOOK_KEY": KEY, "ORDERBOOK_RAFT__CHECK_EVERY": "50", "ORDERBOOK_ARCHIVE__URL": archive}
-        )
+        await group.start({**STABLE_LEADER, "ORDERBOOK_RAFT__CHECK_EVERY": "50", "ORDERBOOK_ARCHIVE__URL": archive})
         async with (
             group.http_session() as http,
             TestServer(application(OperatorHealth(), metrics)) as operator,
@@ -54,13 +52,16 @@ async def scraped_group(directory: Path) -> AsyncIterator[Prometheus]:
                 f"{operator.host}:{operator.port}", _labels("orderbook-operator", "system", "operator-0")
             )
             source = {"ORDERBOOK_BOOTSTRAP__MODE": "standby", "ORDERBOOK_BOOTSTRAP__URL": archive}
-            await standby.start({"ORDERBOOK_KEY": KEY, **source})
+            await standby.start(STABLE_LEADER | source)
             others = [at_operator, _target(standby.nodes[0], "spare")]
             prometheus.scrape([*others, *map(_target, group.nodes)])
             await _run_scenario(prometheus, group, http, runtime, others)
             await _until(prometheus, "orderbook_bootstrap_index > 0")
+            async with http.post(f"{standby.addresses()[0]}/v1/halt") as answer:
+                assert answer.status == 503
+            await _until(prometheus, 'orderbook_http_request_seconds_count{namespace="spare",status="5xx"}')
             metrics.acted(EvictPod("btc-1", "uid", "rolling update"), Outcome.DONE)
-            await _until(prometheus, "increase(orderbook_operator_actions_total[10s]) > 0")
+            await _until(prometheus, "increase(orderbook_operator_actions_total[5m]) > 0")
             async with asyncio.timeout(SECONDS):
                 await prometheus.fix_time_when("count(min_over_time(up[2s]) == 1) == 5")
             yield prometheus
@@ -94,7 +95,7 @@ async def _run_scenario(
         name = (await api.group(consistency="strong"))["leader"]
         leader = next(node for node in group.nodes if node.name == name)
         await group.kill(leader)
-        await _until(prometheus, "max(increase(orderbook_raft_leader_changes_total[1m])) >= 1")
+        await _until(prometheus, "max(increase(orderbook_raft_leader_changes_total[5m])) >= 1")
         await _until(prometheus, 'count(up{job="orderbook"} == 0) == 1')
         await group.start_node(leader)
         await until_online(http, group)

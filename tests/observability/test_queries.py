@@ -24,12 +24,6 @@ QUIET: dict[str, str] = {
     "orderbook-streams: Rejected tokens": "authentication is disabled",
     "orderbook-streams: Lost traces": "tracing is disabled",
 }
-MISSING_VALUES = {
-    (
-        "orderbook-streams: HTTP server errors: A",
-        'orderbook_http_request_seconds_count{status="5xx"}',
-    ): "none failed"
-}
 UNUSED: dict[str, str] = {}
 
 _ENDINGS = {"gauge": ("",), "info": ("_info",), "counter": ("_total",), "histogram": ("_bucket", "_sum", "_count")}
@@ -63,7 +57,7 @@ async def test_each_query_has_data_when_a_group_works(tmp_path: Path) -> None:
         without = [query.where for query in _all() if not await prometheus.query(query.expr)]
         assert "\n".join(_excluding(without, QUIET)) == ""
         assert [quiet for quiet in QUIET if not any(where.startswith(quiet) for where in without)] == []
-        assert await _missing_label_values(prometheus) == set(MISSING_VALUES)
+        assert await _missing_label_values(prometheus) == set()
         for variable in queries.of_variables():
             assert await prometheus.label_values(variable.label, variable.series), variable.where
         assert "OrderBookGroupNotReady" in await prometheus.firing()

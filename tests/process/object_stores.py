@@ -25,7 +25,6 @@ from process.processes import SECONDS, free_ports
 BUCKET = "backups"
 KEY_ID, SECRET = "archiver", "the-secret-of-the-tests"
 _BIN = Path(sys.executable).parent
-_ATTEMPTS = 3  # another test can take a port before the server has bound it
 
 Forward = Callable[[], Awaitable[web.Response]]
 Fault = Callable[[web.BaseRequest, Forward], Awaitable[web.Response]]
@@ -34,20 +33,17 @@ Fault = Callable[[web.BaseRequest, Forward], Awaitable[web.Response]]
 @contextmanager
 def s3_server(kind: str, directory: Path, host: str = "127.0.0.1") -> Iterator[str]:
     """Run "seaweedfs" or "moto" with the bucket ``BUCKET``, and yield its address. Only the first checks signatures."""
-    for attempt in range(_ATTEMPTS):
-        port, data = free_ports(8), directory / str(attempt)
-        data.mkdir()
-        address = f"http://{join_address(host, port)}"
-        moto = [str(_BIN / "moto_server"), "-H", host, "-p", str(port)]
-        words = _seaweedfs(data, host, port) if kind == "seaweedfs" else moto
-        with (data / "log").open("wb") as log, subprocess.Popen(words, stdout=log, stderr=log, cwd=data) as process:
-            try:
-                if _until_writable(process, address):
-                    yield address
-                    return
-            finally:
-                process.kill()
-    raise AssertionError(f"{kind} did not start: {(data / 'log').read_text()[-2000:]}")
+    port, data = free_ports(8), directory / kind
+    data.mkdir()
+    address = f"http://{join_address(host, port)}"
+    moto = [str(_BIN / "moto_server"), "-H", host, "-p", str(port)]
+    words = _seaweedfs(data, host, port) if kind == "seaweedfs" else moto
+    with (data / "log").open("wb") as log, subprocess.Popen(words, stdout=log, stderr=log, cwd=data) as process:
+        try:
+            assert _until_writable(process, address), f"{kind} did not start: {(data / 'log').read_text()[-2000:]}"
+            yield address
+        finally:
+            process.kill()
 
 
 def _seaweedfs(data: Path, host: str, port: int) -> list[str]:

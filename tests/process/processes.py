@@ -3,32 +3,45 @@
 from __future__ import annotations
 
 import asyncio
+import atexit
 import json
-import random
+import os
 import signal
 import socket
 import sys
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping
 from contextlib import asynccontextmanager, suppress
+from functools import cache
+from itertools import cycle, islice
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import aiohttp
 
 from orderbook.asyncio_runtime import AsyncioRuntime
-from orderbook.bench.nodes import until_applied
+from orderbook.bench.nodes import until_applied, until_online
 from orderbook.bench.order_flow import PAIRS, OrderFlow
 from orderbook.bench.order_ledger import OrderLedger
 from orderbook.bench.paced_load import EventReader, PacedTrader
-from orderbook.client.api import ApiClient
+from orderbook.client.api import ApiClient, ApiRejected
 from orderbook.server.local_group import LocalGroup, NodeProcess, last_lines
+from orderbook.sessions.errors import OutcomeUnknown
 from orderbook.streams.orders.client import OrderStream
 from orderbook.streams.websockets import WebSocketFeedSource
 
-SECONDS = 100.0  # timeout for steps that are quick on an idle machine
-KEY = "the key of the tests"
+SECONDS = 200.0  # timeout for steps that are quick on an idle machine
+KEY = f"the key of the tests {os.getpid()}"  # a node of a parallel test can get the peer port of a killed one
 ENVIRONMENT = {"ORDERBOOK_KEY": KEY}
+# The environment for tests that depend on which node leads. A stall below five seconds causes no election. The start
+# and the failover after a kill are as quick as usual.
+STABLE_LEADER = {
+    **ENVIRONMENT,
+    "ORDERBOOK_RAFT__ELECTION_TIMEOUT": "5",
+    "PYTHONPATH": str(Path(__file__).with_name("stable_leader")),
+}
 BATCH = 50
+PORTS = range(20_000, 32_000)  # below the ephemeral ports
+PORTS_PER_PROCESS = 200
 
 
 class Running(NamedTuple):
@@ -49,6 +62,29 @@ class Running(NamedTuple):
         while name is None:  # a node can lose its leader between the strong read and its answer
             name = (await self.api.group(consistency="strong"))["leader"]
         return next(node for node in self.group.nodes if node.name == name)
+
+    async def make_leader(self, node: NodeProcess) -> None:
+        """Transfer the leadership to ``node``. A transfer fails if a node stalls for an election timeout."""
+        while await self.leader() is not node:
+            with suppress(ApiRejected, OutcomeUnknown):
+                await self.api.transfer(node.name)
+
+    async def caught_up(self) -> None:
+        """Wait until all nodes are online and have applied what is committed now. Use it under load."""
+        index = (await self.api.group(consistency="strong"))["index"]
+        while True:
+            statuses = await until_online(self.http, self.group)
+            if all(status["online"] and status["applied"] >= index for status in statuses):
+                return
+            await asyncio.sleep(0.02)
+
+    async def until_metric(self, line: str) -> None:
+        """Wait until the metrics of the first node contain ``line``."""
+        while True:
+            async with self.http.get(f"{self.group.nodes[0].endpoints().probes}/metrics") as response:
+                if line in (await response.text()).splitlines():
+                    return
+            await asyncio.sleep(0.05)
 
     async def settled(self) -> list[dict[str, Any]]:
         """Wait until all nodes are online with the same applied index, and return their statuses."""
@@ -94,7 +130,7 @@ async def end_group(group: LocalGroup) -> None:
         if node.running and node.process is not None:
             node.process.send_signal(signal.SIGCONT)
     try:
-        async with asyncio.timeout(30):
+        async with asyncio.timeout(SECONDS):
             await group.stop()
     except TimeoutError:
         for node in group.nodes:
@@ -180,11 +216,23 @@ async def until(condition: Callable[[], object], what: str) -> None:
 
 
 def free_ports(count: int) -> int:
-    """Return the first of ``count`` consecutive free ports below the ephemeral range."""
+    """Return the first of ``count`` consecutive free ports, which no parallel test will take."""
     while True:
-        first = random.SystemRandom().randrange(20_000, 32_000)
-        if all(is_free(port) for port in range(first, first + count)):
-            return first
+        ports = list(islice(_own_ports(), count))
+        if ports == sorted(ports) and all(map(is_free, ports)):
+            return ports[0]
+
+
+@cache
+def _own_ports() -> Iterator[int]:
+    """Claim a range of TCP ports for this process, and cycle through it. Its first UDP port serves as the lock."""
+    lock = socket.socket(type=socket.SOCK_DGRAM)
+    atexit.register(lock.close)
+    for first in PORTS[::PORTS_PER_PROCESS]:
+        with suppress(OSError):
+            lock.bind(("127.0.0.1", first))
+            return cycle(range(first, first + PORTS_PER_PROCESS))
+    raise AssertionError(f"other test processes have claimed all ports in {PORTS}")
 
 
 def is_free(port: int) -> bool:

@@ -89,7 +89,7 @@ class Relays:
             self._changed.notify_all()
 
     async def _connect(self, node: RelayedNode, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        dialler = self._dialler(writer.get_extra_info("peername")[1])
+        dialler = self._dialler(writer.get_extra_info("peername")[1], node.relay_port)
         try:
             to_reader, to_writer = await asyncio.open_connection("127.0.0.1", node.peer_port())
         except OSError:
@@ -118,19 +118,19 @@ class Relays:
                 sink.write(data)
                 await sink.drain()
 
-    def _dialler(self, port: int) -> str:
-        """Return the name of the node that owns the socket with this local port."""
-        inode = _inode_of(port)
+    def _dialler(self, port: int, relay_port: int) -> str:
+        """Return the name of the node that owns the socket between these ports."""
+        inode = _inode_of(port, relay_port)
         for node in self._nodes:
             if node.process is not None and node.running and _holds(node.process.pid, inode):
                 return node.name
         return "?"  # the socket is already closed
 
 
-def _inode_of(port: int) -> str:
+def _inode_of(local: int, remote: int) -> str:
     for line in Path("/proc/net/tcp").read_text().splitlines()[1:]:
         fields = line.split()
-        if int(fields[1].rpartition(":")[2], 16) == port and fields[9] != "0":
+        if [int(end.rpartition(":")[2], 16) for end in fields[1:3]] == [local, remote] and fields[9] != "0":
             return fields[9]
     return ""
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-import os
-from contextlib import AbstractContextManager
+import errno
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager
+from itertools import count
 from pathlib import Path
 
 from faults.mounts import mounted
@@ -17,9 +19,9 @@ def fill(directory: Path) -> Path:
     """Create a directory that uses all free bytes, and return it."""
     others = directory / "of-others"
     others.mkdir()
-    with (others / "large").open("wb", buffering=0) as file:
-        while free := os.statvfs(directory).f_bavail * os.statvfs(directory).f_frsize:
-            file.write(bytes(min(free, 1 << 20)))
+    with (others / "large").open("wb", buffering=0) as file, _until_full():
+        while True:
+            file.write(bytes(1 << 20))
     return others
 
 
@@ -27,6 +29,17 @@ def use_up_inodes(directory: Path) -> Path:
     """Create a directory that uses all free inodes, and return it."""
     others = directory / "of-others"
     others.mkdir()
-    while free := os.statvfs(directory).f_favail:
-        (others / str(free)).touch()
+    with _until_full():
+        for number in count():
+            (others / str(number)).touch()
     return others
+
+
+@contextmanager
+def _until_full() -> Iterator[None]:
+    """The free space can't be computed in advance, because the node writes at the same time."""
+    try:
+        yield
+    except OSError as error:
+        if error.errno != errno.ENOSPC:
+            raise

@@ -12,10 +12,10 @@ import pytest
 from orderbook.book import Order, Side
 from orderbook.client.api import ApiRejected
 from orderbook.embed.network import Network
-from process.processes import ENVIRONMENT, SECONDS, Running, command, running_group, until
+from process.processes import ENVIRONMENT, SECONDS, STABLE_LEADER, Running, command, running_group, until
 
 PAIR = "ETH/USDC"
-SESSION_MS = 5_000
+SESSION_MS = 8_000
 DAYS = 400
 OTHER_CLOCK = f"""
 import time
@@ -51,7 +51,7 @@ async def test_sessions_and_expiry_work_after_the_clocks_were_ahead(tmp_path: Pa
     async with asyncio.timeout(SECONDS), running_group(tmp_path, pairs=[PAIR], environment=ahead) as running:
         await running.api.place({"id": 1, "pair": PAIR, "side": "ask", "price": 300, "quantity": 1, "trader": "alice"})
         await running.group.stop()
-        await running.group.start(ENVIRONMENT)
+        await running.group.start(STABLE_LEADER)  # only a leader reports log time
         await running.settled()
         await a_session_ends(running)
         await log_time_is_set_back(running)
@@ -59,7 +59,7 @@ async def test_sessions_and_expiry_work_after_the_clocks_were_ahead(tmp_path: Pa
 
 async def a_session_ends(running: Running) -> None:
     client = await Network.connect(running.group.addresses())
-    orders = client.streams.produce(Order, cancel_on_disconnect=True, session_timeout_ms=1_000)
+    orders = client.streams.produce(Order, cancel_on_disconnect=True, session_timeout_ms=5_000)
     await orders.send(Order(2, PAIR, Side.BID, 100, 1, "bob"))
     await orders._on_close()  # disconnect without closing the session
     await until_no_orders(running, "bob")

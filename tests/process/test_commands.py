@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 import json
 import sys
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+from unittest.mock import ANY
 
 from typer.testing import Result
 
-from process.processes import SECONDS, finish, json_lines, running_group, start_command
+from process.processes import SECONDS, STABLE_LEADER, finish, json_lines, running_group, start_command
 from unit.cli.run import run
 
 
@@ -40,22 +42,27 @@ async def test_trading_commands(tmp_path: Path) -> None:
         shell = Shell(f"http://127.0.0.1:1,{running.nodes}")  # the first address is down
         pair = "ETH/USDC"
         assert "ETH/USDC 0.01 0.001" in await shell.text("pairs", "--define", pair, "--tick", "0.01", "--lot", "0.001")
-        watching = await start_command("watch", pair, "--json", "--seconds", 30, "--node", running.nodes)
-        assert watching.stdout is not None
-        first = b""
-        while b'"book"' not in first:  # wait for the subscription; a line about the leader may come first
-            first += await watching.stdout.readline()
+        watching = await start_command("watch", pair, "--json", "--seconds", SECONDS, "--node", running.nodes)
+        watched: list[dict[str, Any]] = []
+
+        def printed(kind: str) -> list[Any]:
+            return [line[kind] for line in watched if kind in line]
+
+        async def read_until(condition: Callable[[], object]) -> None:
+            while not condition():
+                watched.append(json.loads(await watching.stdout.readline()))
+
+        await read_until(lambda: printed("book") and printed("leader"))
+        assert printed("book") == [{"sequence": ANY, "bids": [], "asks": []}]
+        assert printed("leader") == [{"leader": "node-1", "term": (await running.api.group())["term"]}]
+        await running.until_metric('orderbook_stream_consumers{feed="fills"} 1.0')
         await orders_are_placed(shell, pair)
+        book = {"sequence": ANY, "bids": [["3005.00", "4.500", 1]], "asks": [["3010.00", "5.000", 1]]}
+        await read_until(lambda: book in printed("book") and len(printed("fill")) >= 2)
         await orders_are_changed(shell, pair)
         watching.terminate()
-        watched = json_lines(first.decode() + (await finish(watching)).out)
-    assert [line["fill"]["quantity"] for line in watched if "fill" in line] == ["10.000", "0.500"]
-    books = [line["book"] for line in watched if "book" in line]
-    assert books[0] == {"sequence": books[0]["sequence"], "bids": [], "asks": []}
-    assert {"leader": {"leader": "node-1", "term": 1}} in watched
-    assert {"bids": [["3005.00", "4.500", 1]], "asks": [["3010.00", "5.000", 1]]} in [
-        {side: book[side] for side in ("bids", "asks")} for book in books
-    ]
+        watched += json_lines((await finish(watching)).out)
+    assert [fill["quantity"] for fill in printed("fill")] == ["10.000", "0.500"]
 
 
 async def orders_are_placed(shell: Shell, pair: str) -> None:
@@ -195,14 +202,12 @@ async def line_with(process: asyncio.subprocess.Process, word: bytes) -> None:
 
 
 async def test_administration_commands(tmp_path: Path) -> None:
-    async with asyncio.timeout(SECONDS), running_group(tmp_path, pairs=["A/B"]) as running:
+    async with asyncio.timeout(SECONDS), running_group(tmp_path, pairs=["A/B"], environment=STABLE_LEADER) as running:
         shell = Shell(running.nodes)
-        while (shown := await shell("status", "--json", code=None)).exit_code:
-            await running.settled()  # a new member is offline while it applies the first marks
-        status = json.loads(shown.stdout)
+        status = await shell.answered("status")
         assert [one["name"] for one in status] == ["node-1", "node-2", "node-3"]
         members: list[dict[str, Any]] = []
-        while not members or any(member["lag"] for member in members):  # until these marks are on all disks
+        while not members or any(member["lag"] for member in members):  # until the first marks are on all disks
             members = (await shell.answered("members"))["configuration"]["members"]
         assert [(member["name"], member["role"], member["lag"]) for member in members] == [
             (f"node-{number}", "voter", 0) for number in (1, 2, 3)

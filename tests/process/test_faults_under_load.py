@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from process.histories import PAIR, Recording
-from process.processes import SECONDS, Running, running_group, under_load
+from process.processes import SECONDS, Running, running_group, under_load, until
 from process.relays import relayed_group
 from process.small_disks import fill, small_file_system, use_up_inodes
 
@@ -49,7 +49,7 @@ async def test_a_follower_hangs_and_comes_back(tmp_path: Path) -> None:
             follower.process.send_signal(signal.SIGSTOP)
             await seen.answered(STEP_ANSWERS)
             follower.process.send_signal(signal.SIGCONT)
-            await running.settled()
+            await running.caught_up()
 
         await check_with_both_oracles(running, hang)
 
@@ -62,9 +62,9 @@ async def test_a_leader_can_receive_but_not_send(tmp_path: Path) -> None:
             leader = await running.leader()
             await relays.hold(*((leader.name, node.name) for node in running.group.nodes if node is not leader))
             await seen.answered(STEP_ANSWERS)
-            assert relays.bytes_held > 0, "the partition held back traffic"
+            await until(lambda: relays.bytes_held, "the partition holds back traffic")
             await relays.release()
-            await running.settled()
+            await running.caught_up()
 
         await check_with_both_oracles(running, hold)
 
@@ -81,8 +81,7 @@ async def test_a_followers_disk_fills_up_and_is_freed(
             assert listening is not None
 
             async def fill_up(seen: Recording) -> None:
-                while (await running.leader()).name == full.name:
-                    await running.api.transfer(other.name)
+                await running.make_leader(other)
                 filler = use_up(full.directory)
                 await running.api.snapshot(listening.clients)  # uses the reserved space
                 while (await running.api.group(listening.clients, consistency="weak"))["disk"] != reason:
@@ -90,6 +89,6 @@ async def test_a_followers_disk_fills_up_and_is_freed(
                 await seen.answered(STEP_ANSWERS)
                 assert full.running
                 shutil.rmtree(filler)
-                await running.settled()
+                await running.caught_up()
 
             await check_with_both_oracles(running, fill_up)

@@ -15,7 +15,7 @@ import pytest
 from linearizability.checker import NotLinearizable, linearize
 from linearizability.models import Observed
 from process.histories import DEPTH, PAIR, HttpBookModel, Recording
-from process.processes import SECONDS, Running, running_group
+from process.processes import SECONDS, Running, running_group, until
 from process.relays import relayed_group
 from process.small_disks import fill, small_file_system
 
@@ -31,8 +31,8 @@ async def recorded(running: Running) -> AsyncIterator[Recording]:
         await recording.answered(STEP_ANSWERS)
         yield recording
         await recording.answered(STEP_ANSWERS)
-        await running.agreed()
         await recording.check()
+        await running.agreed()
     finally:
         await recording.stop()
 
@@ -44,7 +44,7 @@ async def test_while_leaders_are_killed(tmp_path: Path) -> None:
             await running.group.kill(leader)
             await seen.answered(STEP_ANSWERS)
             await running.group.start_node(leader)
-            await running.settled()
+            await running.caught_up()
         changed = [
             operation._replace(answer=((), ())) if operation.call == Observed() and operation.answer[0] else operation
             for operation in seen.history
@@ -59,7 +59,7 @@ async def test_while_all_are_killed_at_once(tmp_path: Path) -> None:
         for node in running.group.nodes:
             await running.group.kill(node)
         await running.group.start()
-        await running.settled()
+        await running.caught_up()
 
 
 async def test_while_leaders_hang_and_come_back(tmp_path: Path) -> None:
@@ -69,7 +69,7 @@ async def test_while_leaders_hang_and_come_back(tmp_path: Path) -> None:
         leader.process.send_signal(signal.SIGSTOP)
         await seen.answered(STEP_ANSWERS)
         leader.process.send_signal(signal.SIGCONT)
-        await running.settled()
+        await running.caught_up()
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="finds the dialling process in /proc")
@@ -82,9 +82,9 @@ async def test_while_the_leader_is_cut_off_from_the_others(tmp_path: Path) -> No
         leader = await running.leader()
         await relays.cut_off(leader.name)
         await seen.answered(STEP_ANSWERS)
-        assert relays.bytes_held > 0, "the partition held back traffic"
+        await until(lambda: relays.bytes_held, "the partition holds back traffic")
         await relays.release()
-        await running.settled()
+        await running.caught_up()
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="finds the dialling process in /proc")
@@ -98,9 +98,9 @@ async def test_during_two_one_way_partitions(tmp_path: Path) -> None:
         one, other = (node.name for node in running.group.nodes if node is not leader)
         await relays.hold((leader.name, one), (one, other))
         await seen.answered(STEP_ANSWERS)
-        assert relays.bytes_held > 0, "the partition held back traffic"
+        await until(lambda: relays.bytes_held, "the partition holds back traffic")
         await relays.release()
-        await running.settled()
+        await running.caught_up()
 
 
 async def test_while_the_leaders_disk_is_full(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -112,19 +112,14 @@ async def test_while_the_leaders_disk_is_full(tmp_path: Path, monkeypatch: pytes
             recorded(running) as seen,
         ):
             full = running.group.nodes[0]
-            await until_it_leads(running, full.name)
+            await running.make_leader(full)
             others = fill(full.directory)
             await until_another_leads(running, full.name)
             await seen.answered(STEP_ANSWERS)
             shutil.rmtree(others)
             if not full.running:
                 await running.group.start_node(full)
-            await running.settled()
-
-
-async def until_it_leads(running: Running, name: str) -> None:
-    while (await running.leader()).name != name:
-        await running.api.transfer(name)
+            await running.caught_up()
 
 
 async def until_another_leads(running: Running, name: str) -> None:

@@ -18,7 +18,7 @@ async def test_each_node_is_killed_in_turn_under_load(tmp_path: Path) -> None:
                 assert not node.running
                 await running.api.group(consistency="strong")  # the others have a leader
                 await running.group.start_node(node)
-                await running.settled()
+                await running.caught_up()
 
         await under_load(running, kill_each)
 
@@ -36,7 +36,7 @@ async def test_a_leader_that_hangs_is_replaced_and_comes_back(tmp_path: Path) ->
             new = await running.leader()
             assert new is not old
             old.process.send_signal(signal.SIGCONT)
-            await running.settled()
+            await running.caught_up()
 
         await under_load(running, hang)
 

@@ -12,7 +12,17 @@ from typing import Any
 import pytest
 
 from orderbook.streams.orders.client import OrderStream
-from process.processes import SECONDS, Running, command, finish, json_lines, running_group, start_command, until
+from process.processes import (
+    SECONDS,
+    STABLE_LEADER,
+    Running,
+    command,
+    finish,
+    json_lines,
+    running_group,
+    start_command,
+    until,
+)
 
 ROOT = Path(__file__).parents[2]
 DATA = (ROOT / os.environ.get("RECORDED_FLOW", "recorded-flow")).resolve()
@@ -23,10 +33,10 @@ async def test_recorded_flow_with_the_leader_killed_half_way(tmp_path: Path) -> 
     events, book, state = tmp_path / "events.jsonl", tmp_path / "book.json", tmp_path / "state.json"
     flow = DATA / "coinbase.jsonl"
     half = len(flow.read_bytes().splitlines()) // 2
-    async with asyncio.timeout(SECONDS), running_group(tmp_path / "group") as running:
+    async with asyncio.timeout(SECONDS), running_group(tmp_path / "group", environment=STABLE_LEADER) as running:
         replay = await start_command(
             "replay", flow, "--instruments", DATA / "coinbase.instruments.json", "--group", running.nodes,
-            "--events", events, "--book", book, "--state", state, "--speed", 6, "--json",
+            "--events", events, "--book", book, "--state", state, "--speed", 4, "--json",
         )  # fmt: skip
         await until(lambda: line_of(state) > half, "half of the file is replayed")
         leader = await running.leader()

@@ -22,7 +22,7 @@ from orderbook.embed.network import Network
 from orderbook.network.certificates import Issued, issue_peer, new_authority
 from orderbook.server.local_group import LocalGroup, last_lines
 from orderbook.tokens import public_jwks
-from process.processes import KEY, SECONDS, finish, free_ports, start_command
+from process.processes import SECONDS, STABLE_LEADER, finish, free_ports, start_command
 from unit.server.tokens import Minter
 
 PAIR = "ETH/USDC"
@@ -47,7 +47,7 @@ class Secured:
         options = ["--pair", PAIR, "--auth", "tokens", "--auth-keys", str(self.directory / "tokens.json")]
         self.group = LocalGroup(self.runtime, root, 3, options, free_ports(3))
         self.environment = {
-            "ORDERBOOK_KEY": KEY,
+            **STABLE_LEADER,
             "ORDERBOOK_AUTH__AUDIENCE": AUDIENCE,
             "ORDERBOOK_TLS__MODE": "mutual",
             "ORDERBOOK_TLS__CERTIFICATE": str(self.directory / "tls.crt"),
@@ -86,10 +86,11 @@ class Secured:
 @asynccontextmanager
 async def secured(root: Path) -> AsyncIterator[tuple[Secured, aiohttp.ClientSession]]:
     made = Secured(root)
-    async with asyncio.timeout(2 * SECONDS), aiohttp.ClientSession() as http:
+    async with asyncio.timeout(SECONDS), aiohttp.ClientSession() as http:
         try:
             await made.group.start(made.environment)
-            await made.api(http).pairs(consistency="strong")
+            for address in made.group.addresses():
+                await made.api(http).group(address, consistency="strong")
             yield made, http
         except BaseException:
             for node in made.group.nodes:

@@ -7,22 +7,28 @@ import json
 import signal
 from pathlib import Path
 
-from process.processes import SECONDS, command, finish, json_lines, running_group, start_command
+from process.processes import SECONDS, STABLE_LEADER, command, finish, json_lines, running_group, start_command
 
 PAIRS = ["ETH/USDC", "BTC/USDC"]
 
 
+async def acknowledged(reports: asyncio.StreamReader, more_than: int) -> int:
+    """Read reports until one has enough acknowledged orders, and return their number."""
+    count = 0
+    while count <= more_than:
+        count = json.loads(await reports.readline())["acknowledged"]
+    return count
+
+
 async def test_soak_loses_nothing_in_a_failover_and_stops_on_sigterm(tmp_path: Path) -> None:
-    async with asyncio.timeout(SECONDS), running_group(tmp_path, pairs=PAIRS) as running:
+    async with asyncio.timeout(SECONDS), running_group(tmp_path, pairs=PAIRS, environment=STABLE_LEADER) as running:
         soaking = await start_command("soak", "--rate", 1000, "--json", "--node", running.nodes)
         assert soaking.stdout is not None
-        lines = [await soaking.stdout.readline()]
+        answered = await acknowledged(soaking.stdout, more_than=0)
         leader = await running.leader()
         await running.group.kill(leader)
         await running.api.group(consistency="strong")
-        answered = json.loads(lines[0])["acknowledged"]
-        while json.loads(lines[-1])["acknowledged"] <= answered:
-            lines.append(await soaking.stdout.readline())
+        await acknowledged(soaking.stdout, more_than=answered + 2000)
         soaking.send_signal(signal.SIGTERM)
         ended = await finish(soaking)
         assert ended.code == 0, ended.err + ended.out

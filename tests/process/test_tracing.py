@@ -22,7 +22,7 @@ from orderbook.embed.network import Network
 from orderbook.server.endpoints import Endpoints
 from orderbook.server.open_telemetry import OpenTelemetryTracer
 from process.collectors import CollectedSpan, collecting
-from process.processes import KEY, SECONDS, command, free_ports, running_group, until
+from process.processes import KEY, SECONDS, STABLE_LEADER, command, free_ports, running_group, until
 
 PAIR = "ETH/USDC"
 TRACE = "0af7651916cd43dd8448eb211c80319c"
@@ -64,7 +64,7 @@ async def test_one_trace_covers_an_order_from_the_client_to_the_fill(
     async with asyncio.timeout(SECONDS), collecting() as collector:
         monkeypatch.setenv("ORDERBOOK_TRACING__ENDPOINT", collector.url)
         monkeypatch.setenv("ORDERBOOK_TRACING__SAMPLE_RATIO", "0")
-        async with running_group(tmp_path, pairs=[PAIR]) as running:
+        async with running_group(tmp_path, pairs=[PAIR], environment=STABLE_LEADER) as running:
             leader = (await running.leader()).name
             edge = next(node for node in running.group.nodes if node.name != leader)
             address = running.group.addresses()[running.group.nodes.index(edge)]

@@ -75,7 +75,7 @@ async def test_a_real_history_is_accepted_and_every_corruption_is_detected(tmp_p
         await recorded.more(OPERATIONS)
         await running.group.start_node(leader)
         await recorded.more(OPERATIONS)
-        await running.settled()
+        await running.caught_up()
         history = await recorded.end()
     check(history)
     counts = history.counts()

@@ -12,7 +12,7 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 
 from orderbook_operator import names
-from terminal.terminal import CTRL_C, terminal
+from terminal.terminal import CTRL_C, Terminal, terminal
 from unit.operator.node_metrics import Node
 from unit.operator.plugin_cluster import plugin_cluster
 
@@ -54,6 +54,11 @@ async def forwarded(
                 await server.close()
 
 
+def row(shown: Terminal, name: str) -> list[str]:
+    """Return the cells after ``name`` in its row. A drawing arrives in parts, so they may be incomplete."""
+    return next((line.split()[1:] for line in shown.lines if line.startswith(f"{name} ")), [])
+
+
 def three() -> dict[str, Node]:
     return {"eth-0": Node(), "eth-1": Node("leader", eth_0=12, eth_2=0), "eth-2": Node()}
 
@@ -62,10 +67,8 @@ async def test_leader_nodes_and_pairs_are_updated(tmp_path: Path, monkeypatch: p
     nodes = three()
     async with forwarded(nodes, tmp_path, monkeypatch) as servers, terminal(*TOP) as shown:
         await shown.shows("leader eth-1", "term 4", "fsync p50 ms", "A/B")
-        [lagging] = [line for line in shown.lines if line.startswith("eth-0")]
-        assert lagging.split()[:3] == ["eth-0", "follower", "4"] and " 12 " in lagging
-        [pair] = [line for line in shown.lines if line.startswith("A/B")]
-        assert pair.split()[1:4] == ["299", "301", "2"]
+        await shown.until(lambda one: row(one, "eth-0")[:2] == ["follower", "4"] and "12" in row(one, "eth-0"), "lag")
+        await shown.until(lambda one: row(one, "A/B")[:3] == ["299", "301", "2"], "the best prices")
 
         nodes["eth-0"].term = nodes["eth-2"].term = 5
         nodes["eth-2"].role = "leader"
@@ -75,8 +78,8 @@ async def test_leader_nodes_and_pairs_are_updated(tmp_path: Path, monkeypatch: p
 
         shown.resize(60, 20)
         await shown.until(lambda one: "fsync" not in one.text and "eth-2" in one.text, "fewer columns")
-        assert all(word in shown.lines[2] for word in ("member", "role", "ready", "orders/s", "lag"))
-        assert [line.split()[1] for line in shown.lines[3:6] if not line.startswith("eth-1")] == ["follower", "leader"]
+        await shown.until(lambda one: {"role", "ready", "orders/s", "lag"} <= {*row(one, "member")}, "the main columns")
+        await shown.until(lambda one: row(one, "eth-0")[:1] + row(one, "eth-2")[:1] == ["follower", "leader"], "roles")
         shown.press(CTRL_C)
         assert await shown.ended() == 0
         assert shown.is_restored
