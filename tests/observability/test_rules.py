@@ -29,16 +29,20 @@ def test_the_rules_parse() -> None:
 @pytest.mark.parametrize("alert", alerts())
 def test_an_alert_fires_when_it_should_and_only_then(alert: str, tmp_path: Path) -> None:
     group, file = tmp_path / "rules.yaml", tmp_path / "cases.yaml"
-    group.write_text(yaml.safe_dump({"groups": _groups_of(alert)}))  # evaluating all groups takes minutes
+    group.write_text(yaml.safe_dump({"groups": _groups_of(alert)}))  # evaluating all rules takes minutes
     tests = [_promtool_test(case) for case in CASES if case.alert == alert]
     file.write_text(yaml.safe_dump({"rule_files": [str(group)], "evaluation_interval": "1m", "tests": tests}))
     promtool("test", "rules", file)
 
 
 def _groups_of(alert: str) -> list[Any]:
-    """Return the groups that define the alert or record series for alerts."""
+    """Return the groups with only the rules of the alert and the recording rules that these depend on."""
     groups = [group for file in RULE_FILES for group in yaml.safe_load(file.read_text())["groups"]]
-    return [group for group in groups if any(rule.get("alert", alert) == alert for rule in group["rules"])]
+    every = [rule for group in groups for rule in group["rules"]]
+    needed = [rule for rule in every if rule.get("alert") == alert]
+    for user in needed:  # the list grows
+        needed += [rule for rule in every if "record" in rule and rule["record"] in user["expr"] and rule not in needed]
+    return [{**group, "rules": [rule for rule in group["rules"] if rule in needed]} for group in groups]
 
 
 def _promtool_test(case: Case) -> dict[str, Any]:

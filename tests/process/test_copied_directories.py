@@ -22,7 +22,7 @@ async def test_a_copy_of_all_members_is_refused_and_reported(tmp_path: Path) -> 
         async def start_the_copy() -> None:
             for node, copied in zip(running.group.nodes, copy.nodes, strict=True):
                 node.process.send_signal(signal.SIGSTOP)  # the copy is consistent, like the snapshot of a volume
-                shutil.copytree(node.directory, copied.directory)
+                shutil.copytree(node.directory, copied.directory, ignore=shutil.ignore_patterns("*.ballast"))
                 node.process.send_signal(signal.SIGCONT)
             await copy.start({**ENVIRONMENT, "ORDERBOOK_MACHINE": "staging"})
             api = ApiClient(running.runtime, running.http, copy.addresses())

@@ -46,6 +46,7 @@ async def test_a_cycle_that_survived_a_collection_is_freed_later(
     runtime: AsyncioRuntime, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(gc_control, "STEPS_BETWEEN_FULL_COLLECTIONS", 3)
+    monkeypatch.setattr(gc_control, "MAX_COLLECTION_SECONDS", 3600.0)  # a slow collection would freeze the cycle
     control = GcControl(runtime)
     cycle = Cycle()
     reference = weakref.ref(cycle)
@@ -61,11 +62,10 @@ async def test_objects_that_take_long_to_scan_are_frozen(
     monkeypatch.setattr(gc_control, "MAX_COLLECTION_SECONDS", 0.0)
     monkeypatch.setattr(gc_control, "NEGLIGIBLE_SECONDS", 0.0)
     control = GcControl(runtime)
-    frozen = gc.get_freeze_count()
     survivors = [[number] for number in range(10_000)]
     await until(lambda: control.freezes > 2, "the objects to be frozen")
     assert control.collections == 1
-    assert gc.get_freeze_count() >= frozen + len(survivors)
+    assert set(map(id, survivors)).isdisjoint(map(id, gc.get_objects()))
     control.close()
 
 
