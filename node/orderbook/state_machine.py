@@ -91,6 +91,10 @@ class StateMachine(Protocol):
         """Return the log time in ms at which ``tick`` has something to do, or None."""
         return None
 
+    def next_timeout(self) -> int | None:
+        """Return the elapsed time in ms at which ``tick`` has something to do, or None."""
+        return None
+
     def session_closed(self, context: ApplyContext, cancel: bool) -> Sequence[Event]:
         """Handle the end of the session ``context.session``.
 

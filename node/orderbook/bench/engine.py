@@ -7,11 +7,12 @@ and writing the events as bytes. As on a follower without subscribers, the event
 from __future__ import annotations
 
 import gc
+from dataclasses import replace
 from time import perf_counter, process_time
 from typing import Any
 
-from orderbook.bench.order_flow import MIX, PAIRS, OrderFlow
-from orderbook.book import FORM, DefinePair, OrderBook, Role
+from orderbook.bench.order_flow import MIX, PAIRS, TRADERS, OrderFlow
+from orderbook.book import FORM, Assets, Deposit, OrderBook, Role
 from orderbook.book.codec import encode_commands, pack
 
 __all__ = ["MIX", "measure"]
@@ -25,16 +26,16 @@ class EntryContext:
     principal = "bench"
     role = int(Role.ADMIN)
     session = 0
-    machine_version = 1
+    machine_version = OrderBook.version
     machine_bytes = 1 << 50
     index = 0
 
 
-def measure(commands: int, batch: int) -> dict[str, Any]:
+def measure(commands: int, batch: int, accounts: bool = False) -> dict[str, Any]:
     """Apply about ``commands`` commands in entries of ``batch``, without garbage collection, as in a node."""
     context = EntryContext()
     bodies = _bodies(context, commands // batch or 1, batch)
-    book = open_book(context)
+    book = open_book(context, accounts)
     gc.collect()
     gc.disable()
     start, start_cpu = perf_counter(), process_time()
@@ -51,6 +52,7 @@ def measure(commands: int, batch: int) -> dict[str, Any]:
         "cpu_ns_per_command": int(1e9 * spent_cpu / done),
         "commands": done,
         "batch": batch,
+        "accounts": accounts,
         "form": FORM,
         "fills": sum(pair.fills for pair in counts.pairs),
         "rejected": sum(counts.rejected),
@@ -60,10 +62,15 @@ def measure(commands: int, batch: int) -> dict[str, Any]:
     }
 
 
-def open_book(context: EntryContext) -> OrderBook:
-    """Return an empty book with the pairs of ``order_flow``."""
-    book = OrderBook()
-    book.apply(context, encode_commands([DefinePair(pair) for pair in PAIRS]), len(PAIRS))
+def open_book(context: EntryContext, accounts: bool = False) -> OrderBook:
+    """Return an empty book with the pairs of ``order_flow``. With accounts, it has fees and funded traders."""
+    pairs = [replace(pair, maker_fee=500, taker_fee=1000) for pair in PAIRS] if accounts else PAIRS
+    book = OrderBook(pairs, accounts)
+    for body in book.initial_commands():
+        book.apply(context, body, 1)
+    for number, asset in enumerate(book.query(Assets()) or (), start=1):
+        deposits = [Deposit(trader, asset.asset, 10**16, number) for trader in TRADERS]
+        book.apply(context, encode_commands(deposits), len(deposits))
     return book
 
 

@@ -18,6 +18,7 @@ MIX = "55 % new, 35 % cancel, 10 % crossing; 10 pairs, 200 traders"
 PAIRS = tuple(PairSpec(f"{base}/USD", tick="0.01", lot="0.001") for base in (
     "BTC", "ETH", "SOL", "ADA", "XRP", "DOT", "LTC", "LINK", "UNI", "AVAX"
 ))  # fmt: skip
+TRADERS = tuple(f"trader-{number:03}" for number in range(200))
 _MIDDLE = 100_000
 _MEAN_DISTANCE = 12
 _REACH = 25
@@ -37,7 +38,6 @@ class OrderFlow:
         self._next_id = first_id
         self._step = step
         self._names = list(pairs) or [pair.pair for pair in PAIRS]
-        self._traders = [f"trader-{number:03}" for number in range(200)]
         self._resting: list[tuple[int, str]] = []  # (id, trader) of resting orders, unordered
         self._places: dict[int, int] = {}
 
@@ -67,7 +67,7 @@ class OrderFlow:
         number = self._next_id
         self._next_id += self._step
         pair = self._names[int(self._random.random() * len(self._names))]
-        trader = self._traders[int(self._random.random() * len(self._traders))]
+        trader = TRADERS[int(self._random.random() * len(TRADERS))]
         return (c.PLACE, number, pair, side, price, quantity, trader)
 
     def _new(self) -> Row:

@@ -9,15 +9,21 @@ events, levels, visibility    the results of commands, their sum by price, and t
 queries                       queries and their results
 
 command_reader                reads the bytes of a batch into integers
-trading, administration       validate and execute the commands of traders and of admins
-matching, mass_cancel         trade, expire and cancel resting orders
+trading                       runs a batch, and the commands of traders in it
+administration, transfers     the commands of admins
+order_reader, order_checks    validate an order: its fields, and then against the state
+execution, matching           execute accepted orders and triggered stops; trade them
+mass_cancel, endings          cancel and expire orders
+accounts, finished            holds, settlement and fees; finished orders and their client ids
 event_writer                  writes the events as bytes
 
 state                         ``Book``: the whole state, and the operations that change it
 pairs                         pairs, their levels sorted by price, and their newest fills
 orders, order_index           orders, the lists that contain them, and their index by id
+stops, timers                 waiting stops; the deadlines of "cancel all after"
+ledger, amounts               assets, balances and transfers; exact arithmetic
 pending_cancels               the remaining work of mass cancels
-state_hash, snapshots         the state as a number and as bytes
+state_hash, snapshots         the state as a number, and as bytes (with ``order_rows``)
 constants, _compiled          limits and codes; the choice of the compiled or interpreted form
 ============================  =================================================================
 """

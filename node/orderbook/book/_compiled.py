@@ -28,20 +28,32 @@ else:  # when interpreted, the original conversions are slow Python functions
 __all__ = ["COMPILED", "FORM", "OPTION", "digest", "i16", "i32", "library_name", "u8"]
 
 COMPILED = (
+    "accounts",
     "administration",
+    "amounts",
     "command_reader",
     "constants",
+    "endings",
     "event_writer",
+    "execution",
+    "finished",
+    "ledger",
     "mass_cancel",
     "matching",
+    "order_checks",
     "order_index",
+    "order_reader",
+    "order_rows",
     "orders",
     "pairs",
     "pending_cancels",
     "snapshots",
     "state",
     "state_hash",
+    "stops",
+    "timers",
     "trading",
+    "transfers",
     "visibility",
 )
 LIBRARY = "compiled_"

@@ -1,18 +1,21 @@
-"""Commands that need the admin role: pairs, limits and halts.
+"""Commands that need the admin role: pairs, limits, halts and suspensions. See also ``transfers``.
 
 Pairs and limits are replicated state, because nothing outside the log may affect the engine. The commands are::
 
-    [DEFINE_PAIR, pair, tick, lot, fills kept, max quantity, min price, max price]
-    [CHANGE_PAIR, pair, max quantity, min price, max price]      nil: unchanged
+    [DEFINE_PAIR, pair, tick, lot, fills kept, max quantity, min price, max price, controls...]
+    [CHANGE_PAIR, pair, max quantity, min price, max price, controls...]      nil: unchanged
     [HALT_PAIR, pair, cancel]   [RESUME_PAIR, pair]
-    [CONFIGURE, trader, max open orders, rate commands, rate window ms]
+    [CONFIGURE, trader, max open orders, rate commands, rate window ms, max stops, finished kept]
     [HALT, cancel]   [RESUME]
+    [SUSPEND, trader, cancel]   [REINSTATE, trader]
+
+The controls of a pair are max value, collar, reference price, maker fee and taker fee.
 
 Both the leader and the operator may propose the configured pairs. Therefore a repeated definition with the same tick
 and lot changes nothing, not even the limits. A different tick or lot is rejected with ``pair_exists``.
 
 CONFIGURE sets the limits of one trader, or without a trader the defaults. Nil leaves a limit unchanged, and 0 means
-unlimited. If all three are nil, the trader returns to the defaults. Lowering a limit does not cancel orders.
+unlimited. If all are nil, the trader returns to the defaults. Lowering a limit does not cancel orders.
 
 A halt with ``cancel`` may need several entries (see ``mass_cancel``). Until it has finished, resuming is rejected with
 ``cancels_pending``.
@@ -26,21 +29,24 @@ from mypy_extensions import i64
 
 from orderbook.book import constants as c
 from orderbook.book.command_reader import ABSENT, NO, YES, CommandReader
-from orderbook.book.mass_cancel import clear_pair
-from orderbook.book.pairs import Pair
+from orderbook.book.mass_cancel import cancel_of_trader, clear_pair
+from orderbook.book.orders import Trader
+from orderbook.book.pairs import Pair, maker_rate, taker_rate
+from orderbook.book.pending_cancels import EVERY_PAIR
 from orderbook.book.state import Book
+from orderbook.book.transfers import connect_assets, define_asset, enable_accounts, is_asset_name, transfer
 
-_ASSET_CHARACTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-_"
 _DIGITS = "0123456789"
-_LONGEST_ASSET = 32
 _MOST_DIGITS = 36
 _DEFAULT_FILLS_KEPT = 1000
 _MAX_LIMIT = 1000000000
+# Of the limits in a CONFIGURE command
+_LIMIT_RANGES = [(0, _MAX_LIMIT), (0, _MAX_LIMIT), (1, c.MAX_WINDOW_MS), (0, _MAX_LIMIT), (1, c.MAX_FINISHED_KEPT)]
 
 
 def administer(book: Book, operation: i64, command: CommandReader) -> i64:
     if book.role != c.ADMIN:
-        return c.NOT_PERMITTED if c.DEFINE_PAIR <= operation <= c.RESUME else c.MALFORMED
+        return c.NOT_PERMITTED if c.DEFINE_PAIR <= operation <= c.WITHDRAW else c.MALFORMED
     if operation == c.DEFINE_PAIR:
         return _define_pair(book, command)
     if operation == c.CHANGE_PAIR:
@@ -55,6 +61,14 @@ def administer(book: Book, operation: i64, command: CommandReader) -> i64:
         return _halt(book, command)
     if operation == c.RESUME and command.length == 1:
         return _resume(book)
+    if operation in (c.SUSPEND, c.REINSTATE):
+        return _suspend(book, command, is_suspended=operation == c.SUSPEND)
+    if operation == c.ENABLE_ACCOUNTS:
+        return enable_accounts(book, command)
+    if operation == c.DEFINE_ASSET:
+        return define_asset(book, command)
+    if operation in (c.DEPOSIT, c.WITHDRAW):
+        return transfer(book, command, is_deposit=operation == c.DEPOSIT)
     return c.MALFORMED
 
 
@@ -62,16 +76,8 @@ def is_pair_name(value: Any) -> bool:
     """Return whether a value consists of two assets and a slash, such as ``ETH/USDC``."""
     if type(value) is not str:
         return False
-    parts = value.split("/")
-    if len(parts) != 2:
-        return False
-    for part in parts:
-        if not 0 < len(part) <= _LONGEST_ASSET:
-            return False
-        for character in part:
-            if character not in _ASSET_CHARACTERS:
-                return False
-    return True
+    base, _, quote = value.partition("/")
+    return is_asset_name(base) and is_asset_name(quote)
 
 
 def increment(value: Any) -> str | None:
@@ -93,40 +99,63 @@ def increment(value: Any) -> str | None:
 
 
 def _define_pair(book: Book, command: CommandReader) -> i64:
-    if not 2 <= command.length <= 8:
+    if not 2 <= command.length <= (13 if book.version > 1 else 8):
         return c.MALFORMED
     name = command.text(1)
-    if name is None or not is_pair_name(name):
+    if name is None or not is_pair_name(name) or (book.has_accounts and len(set(name.split("/"))) == 1):
         return c.INVALID_PAIR
     tick = "1" if command.field(2) == ABSENT else increment(command.text(2))
     lot = "1" if command.field(3) == ABSENT else increment(command.text(3))
     if tick is None or lot is None:
         return c.INVALID_INCREMENT
     fills_kept = command.field_or(4, _DEFAULT_FILLS_KEPT)
-    max_quantity = command.field_or(5, c.MAX_INTEGER)
-    min_price = command.field_or(6, 1)
-    max_price = command.field_or(7, c.MAX_INTEGER)
-    if fills_kept < 0 or fills_kept > c.MAX_FILLS_KEPT or not _are_limits(max_quantity, min_price, max_price):
+    if not 0 <= fills_kept <= c.MAX_FILLS_KEPT:
         return c.INVALID_LIMIT
-    known = book.pairs.get(name)
-    if known is not None and (known.tick != tick or known.lot != lot):
-        return c.PAIR_EXISTS
-    if known is None and len(book.pairs) >= c.MAX_PAIRS:
+    new = Pair(name, len(book.pairs), tick, lot, fills_kept)
+    reason = _set_limits(book, new, command, 5) or _add_pair(book, new)
+    if reason == c.OK:
+        pair = book.pairs[name]
+        limits = (pair.fills.capacity, pair.max_quantity, pair.min_price, pair.max_price)
+        book.events.write(c.PAIR_DEFINED, name, tick, lot, *limits, pair is new, *_controls_in_event(pair))
+    return reason
+
+
+def _add_pair(book: Book, pair: Pair) -> i64:
+    """Add a pair, unless it is known."""
+    known = book.pairs.get(pair.name)
+    if known is not None:
+        return c.OK if known.tick == pair.tick and known.lot == pair.lot else c.PAIR_EXISTS
+    if len(book.pairs) >= c.MAX_PAIRS:
         return c.TOO_MANY_PAIRS
-    pair = known
-    if pair is None:
-        pair = Pair(name, len(book.pairs), tick, lot, fills_kept)
-        pair.max_quantity = max_quantity
-        pair.min_price = min_price
-        pair.max_price = max_price
-        book.pairs[name] = pair
-    limits = (pair.fills.capacity, pair.max_quantity, pair.min_price, pair.max_price)
-    book.events.write(c.PAIR_DEFINED, name, tick, lot, *limits, known is None)
+    reason: i64 = connect_assets(book, pair) if book.has_accounts else c.OK
+    if reason == c.OK:
+        book.pairs[pair.name] = pair
+    return reason
+
+
+def _set_limits(book: Book, pair: Pair, command: CommandReader, first: i64) -> i64:
+    """Set the limits and controls that a command has from position ``first`` on, if all of them are valid."""
+    max_quantity = command.field_or(first, pair.max_quantity)
+    min_price = command.field_or(first + 1, pair.min_price)
+    max_price = command.field_or(first + 2, pair.max_price)
+    collar = command.field_or(first + 4, pair.collar_bps)
+    reference = command.field_or(first + 5, pair.reference_price)
+    maker = command.field_or(first + 6, maker_rate(pair.fee_rates))
+    taker = command.field_or(first + 7, taker_rate(pair.fee_rates))
+    controls: list[int] = [command.amount_or(first + 3, pair.max_value), collar, reference, maker, taker]
+    if max_quantity < 1 or not 1 <= min_price <= max_price:
+        return c.INVALID_LIMIT
+    if min(controls) < 0 or collar > c.BASIS_POINTS or max(maker, taker) > c.MILLIONTHS:
+        return c.INVALID_LIMIT
+    if (maker or taker) and not book.has_accounts:
+        return c.NO_ACCOUNTS
+    pair.max_quantity, pair.min_price, pair.max_price = max_quantity, min_price, max_price
+    pair.set_controls(controls)
     return c.OK
 
 
-def _are_limits(max_quantity: i64, min_price: i64, max_price: i64) -> bool:
-    return max_quantity >= 1 and 1 <= min_price <= max_price
+def _controls_in_event(pair: Pair) -> list[int]:
+    return pair.controls() if any(pair.controls()) else []
 
 
 def _known_pair(book: Book, name: str | None) -> Pair | None:
@@ -134,21 +163,16 @@ def _known_pair(book: Book, name: str | None) -> Pair | None:
 
 
 def _change_pair(book: Book, command: CommandReader) -> i64:
-    if not 2 <= command.length <= 5:
+    if not 2 <= command.length <= (10 if book.version > 1 else 5):
         return c.MALFORMED
     pair = _known_pair(book, command.text(1))
     if pair is None:
         return c.UNKNOWN_PAIR
-    max_quantity = command.field_or(2, pair.max_quantity)
-    min_price = command.field_or(3, pair.min_price)
-    max_price = command.field_or(4, pair.max_price)
-    if not _are_limits(max_quantity, min_price, max_price):
-        return c.INVALID_LIMIT
-    pair.max_quantity = max_quantity
-    pair.min_price = min_price
-    pair.max_price = max_price
-    book.events.write(c.PAIR_CHANGED, pair.name, max_quantity, min_price, max_price)
-    return c.OK
+    reason = _set_limits(book, pair, command, 2)
+    if reason == c.OK:
+        limits = (pair.max_quantity, pair.min_price, pair.max_price)
+        book.events.write(c.PAIR_CHANGED, pair.name, *limits, *_controls_in_event(pair))
+    return reason
 
 
 def _halt_pair(book: Book, command: CommandReader) -> i64:
@@ -199,40 +223,61 @@ def _resume(book: Book) -> i64:
     return c.OK
 
 
-def _configure(book: Book, command: CommandReader) -> i64:
-    if not 2 <= command.length <= 5:
+def _suspend(book: Book, command: CommandReader, is_suspended: bool) -> i64:
+    """Suspend or reinstate a trader."""
+    cancels = command.field_or(2, NO)
+    if not 2 <= command.length <= (3 if is_suspended else 2) or cancels not in (NO, YES):
         return c.MALFORMED
     name = command.name(1)
-    if command.field(1) != ABSENT and (name is None or not name.is_valid_trader):
+    if name is None or not name.is_valid_trader:
         return c.INVALID_TRADER
-    max_open_orders = command.field_or(2, c.NEVER)
-    rate_commands = command.field_or(3, c.NEVER)
-    rate_window_ms = command.field_or(4, c.NEVER)
-    if not (_is_limit(max_open_orders, 0) and _is_limit(rate_commands, 0) and _is_limit(rate_window_ms, 1)):
-        return c.INVALID_LIMIT
-    if rate_window_ms != c.NEVER and rate_window_ms > c.MAX_WINDOW_MS:
-        return c.INVALID_LIMIT
-    if name is None:
-        book.max_open_orders = _chosen(max_open_orders, book.max_open_orders)
-        book.rate_commands = _chosen(rate_commands, book.rate_commands)
-        book.rate_window_ms = _chosen(rate_window_ms, book.rate_window_ms)
-        book.events.write(c.CONFIGURED, "", book.max_open_orders, book.rate_commands, book.rate_window_ms)
-        return c.OK
     trader = book.trader_of(name)
-    resets = max_open_orders == c.NEVER and rate_commands == c.NEVER and rate_window_ms == c.NEVER
-    trader.max_open_orders = _chosen(max_open_orders, -1 if resets else trader.max_open_orders)
-    trader.rate_commands = _chosen(rate_commands, -1 if resets else trader.rate_commands)
-    trader.rate_window_ms = _chosen(rate_window_ms, -1 if resets else trader.rate_window_ms)
+    trader.is_suspended = is_suspended
     book.touch(trader)
-    own = (trader.max_open_orders, trader.rate_commands, trader.rate_window_ms)
-    book.events.write(c.CONFIGURED, trader.name, *own)
+    book.events.write(c.SUSPENDED if is_suspended else c.REINSTATED, trader.name)
+    if cancels == YES:
+        cancel_of_trader(book, trader, EVERY_PAIR, c.SUSPENSION)
     book.forget_idle(trader)
     return c.OK
 
 
-def _is_limit(value: i64, least: i64) -> bool:
-    return value == c.NEVER or least <= value <= _MAX_LIMIT
+def _configure(book: Book, command: CommandReader) -> i64:
+    if not 2 <= command.length <= (7 if book.version > 1 else 5):
+        return c.MALFORMED
+    name = command.name(1)
+    if command.field(1) != ABSENT and (name is None or not name.is_valid_trader):
+        return c.INVALID_TRADER
+    for position, (least, most) in enumerate(_LIMIT_RANGES, start=2):
+        if not least <= command.field_or(position, least) <= most:
+            return c.INVALID_LIMIT
+    if name is None:
+        limits = _configure_defaults(book, command)
+    elif command.field(6) == ABSENT:
+        limits = _configure_trader(book, book.trader_of(name), command)
+    else:
+        return book.explain(c.INVALID_LIMIT, "finished_kept is the same for all traders")
+    if command.field(5) == ABSENT and command.field(6) == ABSENT:
+        del limits[3:]
+    book.events.write(c.CONFIGURED, "" if name is None else name.text, *limits)
+    return c.OK
 
 
-def _chosen(value: i64, present: i64) -> i64:
-    return present if value == c.NEVER else value
+def _configure_defaults(book: Book, command: CommandReader) -> list[int]:
+    book.max_open_orders = command.field_or(2, book.max_open_orders)
+    book.rate_commands = command.field_or(3, book.rate_commands)
+    book.rate_window_ms = command.field_or(4, book.rate_window_ms)
+    book.max_stops = command.field_or(5, book.max_stops)
+    book.finished_kept = command.field_or(6, book.finished_kept)
+    return [book.max_open_orders, book.rate_commands, book.rate_window_ms, book.max_stops, book.finished_kept]
+
+
+def _configure_trader(book: Book, trader: Trader, command: CommandReader) -> list[int]:
+    if all(command.field(position) == ABSENT for position in range(2, 6)):
+        trader.max_open_orders = trader.rate_commands = trader.rate_window_ms = trader.max_stops = -1
+    trader.max_open_orders = command.field_or(2, trader.max_open_orders)
+    trader.rate_commands = command.field_or(3, trader.rate_commands)
+    trader.rate_window_ms = command.field_or(4, trader.rate_window_ms)
+    trader.max_stops = command.field_or(5, trader.max_stops)
+    book.touch(trader)
+    book.forget_idle(trader)
+    return [trader.max_open_orders, trader.rate_commands, trader.rate_window_ms, trader.max_stops, -1]

@@ -38,7 +38,9 @@ NO: Final = -3
 YES: Final = -4
 _TEXT: Final = -5
 
-_MAX_FIELDS: Final = 15  # more than any command has; further fields are dropped
+_MAX_FIELDS: Final = 26  # more than any command has; further fields are dropped
+_SCANNED_FIELDS: Final = 15  # longer commands have another format, and need ``decode``
+_AMOUNT_DIGITS: Final = 19
 _PADDING: Final = bytes(16)  # lets ``scan`` read whole words at the end of a body
 _CACHED_TEXTS: Final = 4093  # a prime
 _MAX_TABLE_BYTES: Final = 4 << 20  # a larger table of strings is cleared before the next batch
@@ -108,6 +110,15 @@ class CommandReader:
             return default
         return value
 
+    def amount_or(self, position: i64, default: i64) -> i64:
+        """Like ``field_or``, but also accept a string of digits up to MAX_AMOUNT."""
+        text = self.text(position)
+        if text is None:
+            return self.field_or(position, default)
+        if len(text) <= _AMOUNT_DIGITS and text.isascii() and text.isdigit() and int(text) <= c.MAX_AMOUNT:
+            return int(text)
+        return INVALID
+
     def name(self, position: i64) -> Name | None:
         """Return a field if it is a string."""
         value = self.field(position)
@@ -168,8 +179,8 @@ class CommandReader:
             at = 3
         elif count > 15 or data[0] != c.FIXARRAY + count:
             return False
-        if len(self._values) < count * (1 + _MAX_FIELDS):
-            self._values = vec[i64]([0] * (count * (1 + _MAX_FIELDS)))
+        if len(self._values) < count * (1 + _SCANNED_FIELDS):
+            self._values = vec[i64]([0] * (count * (1 + _SCANNED_FIELDS)))
         try:
             return self._scan_commands(data, at, end, count)
         except UnicodeDecodeError:
@@ -180,7 +191,7 @@ class CommandReader:
         slot: i64 = 0
         for _command in range(count):
             length = i64(data[at]) - c.FIXARRAY
-            if length < 0 or length > 15:
+            if length < 0 or length > _SCANNED_FIELDS:
                 return False
             values[slot] = length
             slot += 1

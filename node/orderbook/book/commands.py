@@ -284,8 +284,8 @@ class Configure:
     """Set the default limits, or those of one ``trader``. 0 means unlimited, and None leaves a limit unchanged.
 
     A trader may have ``max_open_orders`` resting orders, and ``rate_commands`` accepted orders and amends in each
-    window of ``rate_window_ms``. A window begins with its first command. ``max_stops`` of its open orders may be waiting
-    stops. If all four are None, the trader returns to the defaults.
+    window of ``rate_window_ms``. A window begins with its first command. ``max_stops`` of its open orders may be
+    waiting stops. If all four are None, the trader returns to the defaults.
 
     ``finished_kept`` is the number of finished orders that are kept for each trader, from 1. It has only a default.
     """

@@ -18,12 +18,15 @@ from mypy_extensions import i64
 
 from orderbook.book import constants as c
 from orderbook.book._compiled import i16, i32, u8
-from orderbook.book.orders import LiveOrder, pack_text
+from orderbook.book.orders import Details, LiveOrder, pack_text
 from orderbook.book.pairs import Trade
 from orderbook.packing import PackedEvents
 
 NO_COMMAND: Final = -1
 _MAX_EVENT_BYTES: Final = 200  # on average; the limits for stored events count a fixed size for each
+_REPORT_FIELDS: Final = 36
+_NO_TRADE: Final = bytes([0, 0, 0, 0, c.FALSE])  # the fields of a report from ``trade_id`` to ``is_maker``
+_NO_TRIGGER: Final = bytes([0, c.FALSE, 0, 0])  # and from ``trigger_price`` to ``trailing_bps``
 _shared: Final = lru_cache(maxsize=4096)(str)
 
 
@@ -64,20 +67,25 @@ class EventWriter:
             else:
                 self._integer(field)
 
-    def accepted(self, order: LiveOrder) -> None:
-        self._begin(c.ACCEPTED, 11)
+    def accepted(self, order: LiveOrder, with_terms: bool) -> None:
+        """Write ``accepted``. ``with_terms`` allows the last three fields, which are omitted if all are defaults."""
+        with_terms = with_terms and (order.expiry != c.NEVER or order.post_only or order.self_trade != c.ALLOW)
+        self._begin(c.ACCEPTED, 14 if with_terms else 11)
         self._order(order)
-        self._integer(order.quantity)
-        self._resting(order.open)
+        shown = order.shown()
+        self._integer(shown)
+        self._resting(shown)
         self._out.write(order.trader.packed_name)
         self._two_bytes(order.kind, order.time_in_force)
+        if with_terms:
+            self._terms(order)
 
     def amended(self, order: LiveOrder, old_price: i64, old_quantity: i64, old_open: i64, kept_place: bool) -> None:
         self._begin(c.AMENDED, 14)
         self._order(order)
-        self._integer(order.quantity)
-        self._integer(order.open)
-        self._resting(order.open)
+        self._integer(order.shown_total())
+        self._integer(order.shown())
+        self._resting(order.shown())
         self._out.write(order.trader.packed_name)
         self._integer(old_price)
         self._integer(old_quantity)
@@ -96,18 +104,20 @@ class EventWriter:
             resting >>= 8
 
     def fill(self, trade: Trade, bid: LiveOrder, ask: LiveOrder) -> None:
-        self._begin(c.FILL, 13)
+        self._begin(c.FILL, 14 if trade.number else 13)
         self._integer(bid.number)
         self._integer(ask.number)
         self._out.write(bid.side.pair.packed_name)
         self._integer(trade.price)
         self._integer(trade.quantity)
         self._code(trade.taker_side)
-        self._integer(bid.open)
-        self._integer(ask.open)
+        self._integer(trade.bid_open)
+        self._integer(trade.ask_open)
         self._integer(trade.time_ms)
         self._out.write(bid.trader.packed_name)
         self._out.write(ask.trader.packed_name)
+        if trade.number:
+            self._integer(trade.number)
 
     def cancelled(self, order: LiveOrder, quantity: i64, open: i64, reason: i64) -> None:
         self._begin(c.CANCELLED, 10)
@@ -120,23 +130,86 @@ class EventWriter:
     def expired(self, order: LiveOrder) -> None:
         self._begin(c.EXPIRED, 8)
         self._order(order)
-        self._integer(order.open)
+        self._integer(order.shown())
         self._out.write(order.trader.packed_name)
 
     def continued(self, order: LiveOrder, resting: i64) -> None:
         self._begin(c.CONTINUED, 10)
         self._order(order)
-        self._integer(order.quantity)
-        self._integer(order.open)
+        self._integer(order.shown_total())
+        self._integer(order.shown())
         self._integer(resting)
         self._out.write(order.trader.packed_name)
+
+    def report(self, order: LiveOrder, execution: i64) -> None:
+        """Write an execution report without a fill, if the order has reports."""
+        details = order.details
+        if details is not None:
+            self._report_state(order, details, execution)
+            self._out.write(_NO_TRADE)
+            self._report_terms(order, details)
+
+    def report_trade(self, order: LiveOrder, trade: Trade, fee: i64) -> None:
+        """Write the execution report of a fill, if the order has reports."""
+        details = order.details
+        if details is not None:
+            self._report_state(order, details, c.EXECUTION_TRADE)
+            self._integer(trade.number)
+            self._integer(trade.price)
+            self._integer(trade.quantity)
+            self._integer(fee)
+            self._boolean(order.side.code != trade.taker_side)
+            self._report_terms(order, details)
+
+    def _report_state(self, order: LiveOrder, details: Details, execution: i64) -> None:
+        self._begin(c.REPORT, _REPORT_FIELDS)
+        self._order(order)
+        quantity, open = order.reported()
+        self._integer(quantity)
+        self._integer(open)
+        self._out.write(order.trader.packed_name)
+        if details.client_order_id:
+            self._out.write(pack_text(details.client_order_id))
+        else:
+            self._out.append(c.FIXSTR)
+        self._two_bytes(order.kind, order.time_in_force)
+        self._code(execution)
+        self._two_bytes(int(order.status), int(order.reason))
+        self._integer(order.filled())
+        self._integer(order.value)
+        self._integer(details.fee)
+        self._integer(order.created)
+        self._integer(order.updated)
+
+    def _report_terms(self, order: LiveOrder, details: Details) -> None:
+        self._terms(order)
+        self._integer(details.display)
+        self._integer(details.funds)
+        self._integer(details.worst_price)
+        trigger = details.trigger
+        if trigger is None:
+            self._out.write(_NO_TRIGGER)
+        else:
+            self._integer(trigger.price)
+            self._boolean(trigger.on_rise != order.side.is_bid)
+            self._integer(trigger.ticks)
+            self._integer(trigger.points)
+        self._integer(details.linked_id)
+
+    def _terms(self, order: LiveOrder) -> None:
+        self._integer(0 if order.expiry == c.NEVER else order.expiry)
+        self._boolean(order.post_only)
+        self._code(order.self_trade)
 
     def _begin(self, kind: i64, length: i64) -> None:
         self.count += 1
         if self.offset == NO_COMMAND:
             self.unrequested += 1
-        assert length < 16, "longer events need the format ARRAY_16"
-        self._two_bytes(c.FIXARRAY + length, kind)
+        if length < 16:
+            self._two_bytes(c.FIXARRAY + length, kind)
+        else:
+            self._two_bytes(c.ARRAY_16, 0)
+            self._two_bytes(length, kind)
         self._integer(self.offset)
 
     def _order(self, order: LiveOrder) -> None:

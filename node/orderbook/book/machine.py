@@ -3,9 +3,10 @@
 Equal entries produce equal events and state hashes on every node, both compiled and interpreted. The engine has no
 clock and does no I/O.
 
-Each batch first expires the orders that are due, by expiry and arrival, and then executes its commands in order. A TICK
-entry has no commands; it continues mass cancels and unfinished orders. The work of each step is bounded. An entry may
-contain many batches, each with its own budgets. The sessions that an entry closes share one budget.
+Each batch first does the work that is due, such as expiring orders, and then executes its commands in order. A TICK
+entry has no commands; it continues mass cancels and busy pairs. The work of each step is bounded. An entry may contain
+many batches, each with its own budgets. The sessions that an entry closes share one budget. docs/orders.md has the
+rules.
 
 Every command produces at least one event. A rejected command changes nothing. If a body is not an array with the
 expected number of commands, all of them are rejected.
@@ -18,14 +19,15 @@ from typing import Any, Protocol
 
 from orderbook.book.codec import encode_commands, holds_commands
 from orderbook.book.commands import Command, DefineAsset, DefinePair, EnableAccounts, PairSpec
+from orderbook.book.constants import NEVER, VERSION
 from orderbook.book.events import Event
+from orderbook.book.finished import kept_orders
 from orderbook.book.mass_cancel import clear_session
-from orderbook.book.matching import expire_due
-from orderbook.book.orders import release
+from orderbook.book.orders import LiveOrder, release
 from orderbook.book.queries import Statistics, answer, statistics
 from orderbook.book.snapshots import dump, load
 from orderbook.book.state import Book
-from orderbook.book.trading import continue_pending, run_batch
+from orderbook.book.trading import run_batch, run_tick
 from orderbook.book.visibility import visible
 
 _RELEASED_PER_SLICE = 2_000
@@ -55,7 +57,7 @@ class OrderBook:
     """
 
     signature = "orderbook"
-    version = 1
+    version = VERSION
 
     def __init__(
         self, pairs: Iterable[PairSpec | str] = (), accounts: bool = False, assets: Mapping[str, int] | None = None
@@ -96,19 +98,23 @@ class OrderBook:
         return run_batch(
             self._book, body, count,
             context.index, context.now_ms, context.elapsed_ms,
-            context.principal, context.role, context.session, context.machine_bytes,
+            context.principal, context.role, context.session, context.machine_bytes, context.machine_version,
         )  # fmt: skip
 
     def tick(self, context: ApplyContext) -> Sequence[Event]:
-        """Expire due orders, and continue mass cancels and unfinished orders."""
+        """Expire due orders, run timers, and continue mass cancels and busy pairs."""
         book = self._begin(context)
-        expire_due(book)
-        continue_pending(book)
+        run_tick(book)
         return book.end()
 
     def next_deadline(self) -> int | None:
         """Return the log time in ms at which ``tick`` has work, or None."""
         return self._book.next_deadline()
+
+    def next_timeout(self) -> int | None:
+        """Return the elapsed time in ms at which ``tick`` has work, or None."""
+        earliest = self._book.timers.earliest
+        return None if earliest == NEVER else earliest
 
     def session_closed(self, context: ApplyContext, cancel: bool) -> Sequence[Event]:
         """Handle the end of the context's session. With ``cancel``, cancel its orders."""
@@ -148,12 +154,22 @@ class OrderBook:
             pass
 
     def _begin(self, context: ApplyContext) -> Book:
-        self._book.begin(context.index, context.now_ms, context.elapsed_ms)
+        self._book.begin(
+            context.index, context.now_ms, context.elapsed_ms, context.machine_bytes, context.machine_version
+        )
         return self._book
 
 
 def _release(book: Book) -> Iterator[None]:
     """Free an unused book in slices. Its orders form reference cycles that garbage collection does not find."""
+    for pair in book.pairs.values():
+        pair.stops.discard()
+    while book.keepers or book.reserved:  # kept orders first, because ``release`` clears the lists of a trader
+        orders: list[LiveOrder] = []
+        while (book.keepers or book.reserved) and len(orders) < _RELEASED_PER_SLICE:
+            orders += kept_orders(book.keepers.pop()) if book.keepers else [book.reserved.pop()]
+        release(orders)
+        yield
     while book.orders or book.expiries:
         release(book.orders.take(_RELEASED_PER_SLICE))
         del book.expiries[-_RELEASED_PER_SLICE:]

@@ -12,35 +12,52 @@ from itertools import islice
 
 from mypy_extensions import i64
 
-from orderbook.book.constants import REQUESTED, SESSION_CLOSED, TRADING_HALTED
-from orderbook.book.matching import cancel_resting
+from orderbook.book.constants import (
+    CANCELLED_ALL,
+    EXPIRIES_PER_BATCH,
+    OK,
+    SESSION_CLOSED,
+    TIMER,
+    TRADING_HALTED,
+)
+from orderbook.book.endings import cancel_order
 from orderbook.book.orders import LiveOrder, Trader
 from orderbook.book.pairs import Pair
-from orderbook.book.pending_cancels import TraderCancel
+from orderbook.book.pending_cancels import EVERY_PAIR, TraderCancel
 from orderbook.book.state import Book
 
 
-def cancel_of_trader(book: Book, trader: Trader, pair: str) -> tuple[i64, bool]:
-    """Cancel a trader's orders in one pair or EVERY_PAIR. Return their number, and whether more will follow."""
+def cancel_of_trader(book: Book, trader: Trader, pair: str, reason: i64) -> None:
+    """Cancel a trader's orders in one pair or EVERY_PAIR. Report their number, and whether more will follow."""
     pending = book.pending
-    number: i64 = 0
+    before = trader.open_orders
     order = trader.first
     while order is not None and pending.left > 0:
         after = order.trader_next
         pending.left -= 1
         if not pair or pair == order.side.pair.name:
-            cancel_resting(book, order, REQUESTED)
-            number += 1
+            if after is not None and after is order.partner():  # it is cancelled too
+                after = after.trader_next
+            cancel_order(book, order, reason)
         order = after
-    if order is None:
-        return number, False
-    pending.add_trader(trader.name, pair, book.arrivals, order)
-    book.overdue = True
-    return number, True
+    if order is not None:
+        pending.add_trader(trader.name, pair, book.arrivals, order, reason)
+        book.overdue = True
+    book.events.write(CANCELLED_ALL, trader.name, pair, before - trader.open_orders, order is not None)
+
+
+def run_timers(book: Book) -> None:
+    """Cancel the orders of a limited number of traders whose timers have run out."""
+    left: i64 = EXPIRIES_PER_BATCH
+    while left > 0 and book.timers.earliest <= book.elapsed:
+        left -= 1
+        trader = book.timers.first()
+        cancel_of_trader(book, trader, EVERY_PAIR, TIMER)
+        book.set_timer(trader, 0)
 
 
 def clear_pair(book: Book, pair: Pair) -> None:
-    """Cancel the orders of a halted pair: the unfinished one, then bids and asks by priority."""
+    """Cancel the orders of a halted pair: the unfinished one, bids and asks by priority, then stops by arrival."""
     pending = book.pending
     order = _first_of(book, pair)
     while order is not None:
@@ -49,7 +66,7 @@ def clear_pair(book: Book, pair: Pair) -> None:
             book.overdue = True
             return
         pending.left -= 1
-        cancel_resting(book, order, TRADING_HALTED)
+        cancel_order(book, order, TRADING_HALTED)
         order = _first_of(book, pair)
     if pair.name in pending.pairs:
         del pending.pairs[pair.name]
@@ -60,23 +77,20 @@ def _first_of(book: Book, pair: Pair) -> LiveOrder | None:
     if unfinished is not None:
         return unfinished
     level = pair.asks.best if pair.bids.best is None else pair.bids.best
-    return None if level is None else level.first
+    return pair.stops.oldest() if level is None else level.first
 
 
 def clear_session(book: Book, id: i64) -> None:
     """Cancel the orders of a closed session."""
     pending = book.pending
     session = book.sessions.get(id)
-    order = None if session is None else session.first
-    while order is not None:
+    while session is not None and session.first is not None:
         if pending.left == 0:
             pending.sessions[id] = True
             book.overdue = True
             return
         pending.left -= 1
-        after = order.session_next
-        cancel_resting(book, order, SESSION_CLOSED)
-        order = after
+        cancel_order(book, session.first, SESSION_CLOSED)
     if id in pending.sessions:
         del pending.sessions[id]
 
@@ -111,8 +125,9 @@ def _walk(book: Book, cancel: TraderCancel) -> None:
             del pending.traders[cancel.trader]
             return
         pending.left -= 1
-        if cancel.covers(order):
-            cancel_resting(book, order, REQUESTED)
+        reason = cancel.reason_for(order)
+        if reason != OK:
+            cancel_order(book, order, reason)
         elif order.arrival > cancel.last:
             cancel.next = None  # all following orders are newer too
         else:

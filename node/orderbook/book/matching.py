@@ -4,9 +4,8 @@ An incoming order (the taker) trades with the first order of the best opposite l
 filled, reaches its limit price, or is stopped by its self-trade mode. A resting order that is due or has a pending
 cancel is removed instead of traded.
 
-The takers of one batch match at most ``MATCHES_PER_BATCH`` orders. An unfinished taker continues in the next TICK
-entries. Meanwhile its pair rejects new orders and amends (PAIR_BUSY). A fill-or-kill order that would exceed the limit
-is rejected.
+Each resting order that a taker meets uses one of the matches of the batch (see ``execution``). A fill-or-kill order
+that would need more is rejected.
 
 Fill-or-kill and post-only orders search the book before they trade. A rejected order can be repeated at no cost, so the
 searches of a batch are limited to ``SEARCH_STEPS_PER_BATCH``.
@@ -16,64 +15,22 @@ from __future__ import annotations
 
 from mypy_extensions import i64
 
-from orderbook.book.constants import (
-    ALLOW,
-    CANCEL_BOTH,
-    CANCEL_NEWEST,
-    EXPIRIES_PER_BATCH,
-    OK,
-    PAIR_BUSY,
-    SEARCH_LIMIT_EXCEEDED,
-    SEARCH_STEPS_PER_LEVEL,
-    SELF_TRADE,
-    WHILE_MATCHING,
+from orderbook.book import constants as c
+from orderbook.book.accounts import settle
+from orderbook.book.amounts import capped_sum, product
+from orderbook.book.endings import (
+    cancel_order,
+    cancel_partner,
+    cancel_quantity,
+    end,
+    finish,
+    leave,
+    must_leave,
+    yield_to_partner,
 )
 from orderbook.book.orders import Level, LiveOrder, Trader
-from orderbook.book.pairs import BookSide
+from orderbook.book.pairs import BookSide, Trade
 from orderbook.book.state import Book
-
-
-def expire(book: Book, order: LiveOrder) -> None:
-    if book.is_unfinished(order):
-        cancel_resting(book, order, WHILE_MATCHING)
-        return
-    book.remove(order)
-    order.side.expired += 1
-    book.events.expired(order)
-
-
-def expire_due(book: Book) -> None:
-    """Expire a limited number of due orders at the start of a batch, and record whether more remain."""
-    left: i64 = EXPIRIES_PER_BATCH
-    order = book.due()
-    while order is not None and left > 0:
-        expire(book, order)
-        left -= 1
-        order = book.due()
-    book.overdue = order is not None or book.pending.is_under_way()
-    book.close_windows()
-
-
-def cancel_resting(book: Book, order: LiveOrder, reason: i64) -> None:
-    """Cancel the whole open quantity of an order."""
-    if book.is_unfinished(order):
-        reason = WHILE_MATCHING
-    book.remove(order)
-    order.side.cancelled += 1
-    book.events.cancelled(order, order.open, 0, reason)
-
-
-def must_leave(book: Book, order: LiveOrder) -> bool:
-    """Return whether a resting order is due or has a pending cancel."""
-    return order.expiry <= book.now or (book.pending.is_under_way() and book.pending.reason_for(order) != OK)
-
-
-def leave(book: Book, order: LiveOrder) -> None:
-    """Expire or cancel an order for which ``must_leave`` is true."""
-    if order.expiry <= book.now:
-        expire(book, order)
-    else:
-        cancel_resting(book, order, book.pending.reason_for(order))
 
 
 def fillable(book: Book, side: BookSide, price: i64, wanted: i64, trader: Trader, mode: i64) -> i64:
@@ -81,30 +38,57 @@ def fillable(book: Book, side: BookSide, price: i64, wanted: i64, trader: Trader
 
     Return ``-SEARCH_LIMIT_EXCEEDED`` if this needs more matches or search steps than the batch has left.
     """
-    if not book.overdue and (mode == ALLOW or trader.open_orders == 0):
+    if not book.overdue and side.irregular == 0 and (mode == c.ALLOW or trader.open_orders == trader.stops):
         return _in_reach(book, side, price, wanted)
     found: i64 = 0
     meets: i64 = 0
+    lowest: i64 = c.NEVER  # of the fills so far, which can trigger the stops of linked orders
+    highest: i64 = 0
     for level in side.levels.best_first():
         if side.sign * level.price < side.sign * price:
             break
-        book.search_steps_left -= SEARCH_STEPS_PER_LEVEL
+        book.search_steps_left -= c.SEARCH_STEPS_PER_LEVEL
+        hidden: i64 = 0  # trades after all displayed quantity of the level
+        parts: i64 = 0
         order = level.first
         while order is not None:
             if book.search_steps_left <= 0 or meets >= book.matches_left:
-                return -SEARCH_LIMIT_EXCEEDED
+                return -c.SEARCH_LIMIT_EXCEEDED
             book.search_steps_left -= 1
             meets += 1
-            if book.overdue and must_leave(book, order):
+            if (book.overdue and must_leave(book, order)) or _is_partner_triggered(order, lowest, highest):
                 pass
-            elif mode == ALLOW or order.trader is not trader:
+            elif mode == c.ALLOW or order.trader is not trader:
                 found += order.open
                 if found >= wanted:
                     return wanted
-            elif mode in (CANCEL_NEWEST, CANCEL_BOTH):
+                lowest, highest = min(lowest, level.price), max(highest, level.price)
+                hidden = capped_sum(hidden, order.unfilled() - order.open)
+                parts += _hidden_parts(order)
+            elif mode != c.CANCEL_OLDEST:
                 return found
             order = order.next
+        found += hidden
+        meets += parts
+        if meets > book.matches_left:
+            return -c.SEARCH_LIMIT_EXCEEDED
+        if found >= wanted:
+            return wanted
     return found
+
+
+def _hidden_parts(order: LiveOrder) -> i64:
+    details = order.details
+    if details is None or details.hidden == 0:
+        return 0
+    return (details.hidden - 1) // details.display + 1
+
+
+def _is_partner_triggered(order: LiveOrder, lowest: i64, highest: i64) -> bool:
+    """Return whether fills in this range of prices trigger a stop that is linked to a resting order."""
+    partner = order.partner()
+    trigger = None if partner is None else partner.trigger()
+    return trigger is not None and trigger.is_reached(lowest, highest)
 
 
 def _in_reach(book: Book, side: BookSide, price: i64, wanted: i64) -> i64:
@@ -115,8 +99,8 @@ def _in_reach(book: Book, side: BookSide, price: i64, wanted: i64) -> i64:
         if side.sign * level.price < side.sign * price:
             break
         if book.search_steps_left <= 0:
-            return -SEARCH_LIMIT_EXCEEDED
-        book.search_steps_left -= SEARCH_STEPS_PER_LEVEL
+            return -c.SEARCH_LIMIT_EXCEEDED
+        book.search_steps_left -= c.SEARCH_STEPS_PER_LEVEL
         if level.total < left:
             left -= level.total
             meets += level.count
@@ -124,7 +108,7 @@ def _in_reach(book: Book, side: BookSide, price: i64, wanted: i64) -> i64:
         order = level.first
         while order is not None and left > 0:
             if meets >= book.matches_left:
-                return -SEARCH_LIMIT_EXCEEDED
+                return -c.SEARCH_LIMIT_EXCEEDED
             book.search_steps_left -= 1
             meets += 1
             left -= order.open
@@ -133,55 +117,96 @@ def _in_reach(book: Book, side: BookSide, price: i64, wanted: i64) -> i64:
     return wanted - left
 
 
-def match(book: Book, taker: LiveOrder) -> i64:
-    """Trade ``taker`` and reduce its open quantity.
-
-    Return SELF_TRADE if its self-trade mode cancels the remainder, PAIR_BUSY if the batch has no matches left, and OK
-    otherwise.
-    """
+def match(book: Book, taker: LiveOrder) -> bool:
+    """Trade ``taker`` until it is finished or nothing is in its reach. Return False if it needs more matches."""
     side = taker.side.opposite()
-    sign = side.sign
-    reach: i64 = sign * taker.price
-    mode = taker.self_trade
-    overdue = book.overdue
+    stops = side.pair.stops
+    reach: i64 = side.sign * taker.price
     level = side.best
-    while level is not None and taker.open > 0 and sign * level.price >= reach:
+    while level is not None and not taker.is_finished() and side.sign * level.price >= reach:
+        wanted = _wanted(taker, level.price)
+        if wanted == 0:
+            if taker.filled():
+                taker.side.filled += 1
+                end(book, taker, c.STATUS_FILLED, c.OK)
+            break
+        if book.matches_left == 0:
+            return False
+        book.matches_left -= 1
         maker = level.first
-        while maker is not None and taker.open > 0:
-            if book.matches_left == 0:
-                return PAIR_BUSY
-            book.matches_left -= 1
-            after = maker.next
-            if overdue and must_leave(book, maker):
-                leave(book, maker)
-            elif mode != ALLOW and maker.trader is taker.trader:
-                if mode != CANCEL_NEWEST:
-                    cancel_resting(book, maker, SELF_TRADE)
-                if mode in (CANCEL_NEWEST, CANCEL_BOTH):
-                    return SELF_TRADE
-            else:
-                _trade(book, taker, maker, level)
-            maker = after
+        assert maker is not None
+        if book.overdue and must_leave(book, maker):
+            leave(book, maker)
+        elif _is_partner_triggered(maker, stops.lowest, stops.highest):
+            yield_to_partner(book, maker)
+        elif taker.self_trade != c.ALLOW and maker.trader is taker.trader:
+            _prevent_self_trade(book, taker, maker)
+        else:
+            _trade(book, taker, maker, level, wanted)
         level = side.best
-    return OK
+    return True
 
 
-def _trade(book: Book, taker: LiveOrder, maker: LiveOrder, level: Level) -> None:
+def _wanted(taker: LiveOrder, price: i64) -> i64:
+    """Return the open quantity of a taker, or as much as its funds cover at this price."""
+    funds = taker.funds()
+    if funds == 0:
+        return taker.open
+    return min(taker.open, (funds - taker.value) // product(price, taker.side.pair.quote_units))
+
+
+def _prevent_self_trade(book: Book, taker: LiveOrder, maker: LiveOrder) -> None:
+    mode = taker.self_trade
+    if mode == c.DECREMENT:
+        cancel_partner(book, maker)
+        cancel_partner(book, taker)
+        quantity = min(taker.open, maker.unfilled())
+        cancel_quantity(book, maker, quantity, c.SELF_TRADE)
+        cancel_quantity(book, taker, quantity, c.SELF_TRADE_TAKER)
+        return
+    if mode != c.CANCEL_NEWEST:
+        cancel_order(book, maker, c.SELF_TRADE)
+    if mode != c.CANCEL_OLDEST:
+        cancel_order(book, taker, c.SELF_TRADE_TAKER)
+
+
+def _trade(book: Book, taker: LiveOrder, maker: LiveOrder, level: Level, wanted: i64) -> None:
     """Execute one fill."""
-    quantity: i64 = maker.open if maker.open < taker.open else taker.open
+    cancel_partner(book, maker)
+    cancel_partner(book, taker)
+    quantity = min(maker.open, wanted)
     taker.open -= quantity
     maker.open -= quantity
     level.total -= quantity
     maker.side.grow(-quantity)
-    _record_fill(book, taker, maker, quantity)
+    trade = _record_fill(book, taker, maker, quantity)
     if maker.open == 0:
-        maker.side.filled += 1
         book.remove(maker)
-    else:
+    _credit(book, maker, trade, is_last=maker.unfilled() == 0)
+    _credit(book, taker, trade, is_last=quantity == wanted)
+    if maker.open > 0:
         book.rehash(maker)
+    elif not maker.is_finished():  # an iceberg shows its next part
+        book.add(maker)
+        book.events.continued(maker, maker.open)
 
 
-def _record_fill(book: Book, taker: LiveOrder, maker: LiveOrder, quantity: i64) -> None:
+def _credit(book: Book, order: LiveOrder, trade: Trade, is_last: bool) -> None:
+    """Add a fill to the sums and the account of one of its orders, and report it."""
+    fee: i64 = 0
+    if book.version > 1:
+        value = order.side.pair.value_of(trade.price, trade.quantity)
+        order.value = capped_sum(order.value, value)
+        order.updated = book.stamp
+        if book.has_accounts:
+            fee = settle(book, order, trade.quantity, value, is_maker=order.side.code != trade.taker_side)
+    if is_last:
+        order.side.filled += 1
+        finish(book, order, c.STATUS_FILLED, c.OK)
+    book.events.report_trade(order, trade, fee)
+
+
+def _record_fill(book: Book, taker: LiveOrder, maker: LiveOrder, quantity: i64) -> Trade:
     bid = taker if taker.side.is_bid else maker
     ask = maker if taker.side.is_bid else taker
     pair = taker.side.pair
@@ -189,8 +214,14 @@ def _record_fill(book: Book, taker: LiveOrder, maker: LiveOrder, quantity: i64) 
     trade.index, trade.ordinal, trade.offset = book.index, book.base + book.events.count, book.events.offset
     trade.pair, trade.price, trade.quantity = pair.name, maker.price, quantity
     trade.taker_side, trade.time_ms = taker.side.code, book.now
-    trade.bid, trade.bid_open, trade.bid_trader = bid.number, bid.open, bid.trader.name
-    trade.ask, trade.ask_open, trade.ask_trader = ask.number, ask.open, ask.trader.name
+    trade.bid, trade.bid_open, trade.bid_trader = bid.number, bid.shown(), bid.trader.name
+    trade.ask, trade.ask_open, trade.ask_trader = ask.number, ask.shown(), ask.trader.name
     pair.fills.commit(trade)
     pair.count_trade(quantity)
+    if book.version > 1:
+        trade.number = pair.fills.count
+        if pair.stops.count and trade.price != pair.last_price:
+            pair.stops.observe(trade.number, trade.price)
+        pair.last_price = trade.price
     book.events.fill(trade, bid, ask)
+    return trade

@@ -12,45 +12,40 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, final
 
+from librt.vecs import vec
 from mypy_extensions import i64, mypyc_attr
 
-from orderbook.book.constants import ALLOW, BID, FIXSTR, GTC, LIMIT, MARKET, NEVER, STR_32
-from orderbook.book.state_hash import HASH_MASK, mix_integers, mix_order, mix_text
+from orderbook.book import constants as c
+from orderbook.book._compiled import u8
+from orderbook.book.amounts import points_up
+from orderbook.book.ledger import Balance
+from orderbook.book.state_hash import HASH_MASK, mix_integers, mix_order, mix_text, stir
 
 if TYPE_CHECKING:
     from orderbook.book.pairs import BookSide
 
 _TRADER_SEED = 2
+_DETAILS_SEED: Final = 0x2545F4914F6CDD1D
+NO_TIME: Final = -1  # version 1 does not record when an order was created or changed
 
 
 def pack_text(text: str) -> bytes:
     """Encode a string for events. Traders and pairs store their names in this form."""
     encoded = text.encode("utf-8", "surrogatepass")
     if len(encoded) < 32:
-        return (FIXSTR + len(encoded)).to_bytes(1, "big") + encoded
-    return bytes([STR_32]) + len(encoded).to_bytes(4, "big") + encoded
+        return (c.FIXSTR + len(encoded)).to_bytes(1, "big") + encoded
+    return bytes([c.STR_32]) + len(encoded).to_bytes(4, "big") + encoded
 
 
 @final
 @mypyc_attr(acyclic=True)
 class Trader:
-    """The orders, limits and rate window of a trader. The book removes idle traders."""
+    """The orders, balances, limits and timers of a trader. The book removes idle traders."""
 
     __slots__ = (
-        "contribution",
-        "first",
-        "is_dirty",
-        "is_registered",
-        "last",
-        "max_open_orders",
-        "name",
-        "open_orders",
-        "packed_name",
-        "rate_commands",
-        "rate_window_ms",
-        "text",
-        "window_count",
-        "window_end",
+        "balances", "by_client_id", "contribution", "deadline", "finished", "first", "first_finished", "is_dirty",
+        "is_registered", "is_suspended", "last", "last_finished", "max_open_orders", "max_stops", "name", "open_orders",
+        "packed_name", "rate_commands", "rate_window_ms", "reserved", "stops", "text", "window_count", "window_end",
     )  # fmt: skip
 
     def __init__(self, name: str) -> None:
@@ -60,11 +55,21 @@ class Trader:
         self.open_orders: i64 = 0
         self.first: LiveOrder | None = None
         self.last: LiveOrder | None = None
+        self.finished: i64 = 0  # kept orders, linked through ``trader_next``
+        self.first_finished: LiveOrder | None = None
+        self.last_finished: LiveOrder | None = None
+        self.balances = vec[Balance | None]()  # by the place of the asset
+        self.is_suspended = False
         self.max_open_orders: i64 = -1  # individual limits; -1 selects the default
         self.rate_commands: i64 = -1
         self.rate_window_ms: i64 = -1
+        self.max_stops: i64 = -1
         self.window_end: i64 = 0  # 0: no window is open
         self.window_count: i64 = 0
+        self.deadline: i64 = 0  # see ``timers``
+        self.stops: i64 = 0  # open orders that are waiting
+        self.reserved: i64 = 0  # see ``finished``
+        self.by_client_id: Final[dict[str, LiveOrder]] = {}  # open, kept and reserved orders
         self.contribution: i64 = 0  # to the state hash
         self.is_dirty = False
         self.is_registered = False
@@ -72,15 +77,27 @@ class Trader:
     def has_limits(self) -> bool:
         return self.max_open_orders >= 0 or self.rate_commands >= 0 or self.rate_window_ms >= 0
 
+    def has_controls(self) -> bool:
+        return self.max_stops >= 0 or self.is_suspended or self.deadline != 0
+
     def is_idle(self) -> bool:
-        return self.open_orders == 0 and self.window_end == 0 and not self.has_limits()
+        if self.open_orders or self.finished or self.reserved or len(self.balances):
+            return False
+        return self.window_end == 0 and not self.has_limits() and not self.has_controls()
+
+    def balance(self, asset: i64) -> Balance | None:
+        return self.balances[asset] if asset < len(self.balances) else None
+
+    def all_balances(self) -> list[Balance]:
+        return [balance for balance in self.balances if balance is not None]
 
     def mixed(self) -> i64:
-        """Return the trader's part of the state hash, without its orders."""
-        if self.window_end == 0 and not self.has_limits():
+        """Return the trader's part of the state hash, without its orders and balances."""
+        if self.window_end == 0 and not self.has_limits() and not self.has_controls():
             return 0
         limits: list[int] = [self.max_open_orders + 1, self.rate_commands + 1, self.rate_window_ms + 1]
-        return mix_integers([self.text, *limits, self.window_end, self.window_count])
+        controls: list[int] = [self.max_stops + 1, int(self.is_suspended), self.deadline] if self.has_controls() else []
+        return mix_integers([self.text, *limits, self.window_end, self.window_count, *controls])
 
     def append(self, order: LiveOrder) -> None:
         last = self.last
@@ -153,7 +170,7 @@ class Level:
 
     def __init__(self, price: i64) -> None:
         self.price = price
-        self.total: i64 = 0  # open quantity
+        self.total: i64 = 0  # displayed quantity
         self.count: i64 = 0
         self.first: LiveOrder | None = None
         self.last: LiveOrder | None = None
@@ -189,14 +206,92 @@ class Level:
 
 
 @final
+@mypyc_attr(acyclic=True)
+class Trigger:
+    """The condition of a stop. A trailing one has a distance in ``ticks`` or basis ``points``."""
+
+    __slots__ = ("fired_by", "on_rise", "points", "price", "slot", "ticks")
+
+    def __init__(self, on_rise: bool, price: i64, ticks: i64, points: i64) -> None:
+        self.on_rise = on_rise
+        self.price = price  # 0 while a trailing stop has none
+        self.ticks = ticks
+        self.points = points
+        self.fired_by: i64 = 0  # the id of the trade that triggered a trailing stop
+        self.slot: i64 = 0  # see ``stops``
+
+    def is_trailing(self) -> bool:
+        return self.ticks != 0 or self.points != 0
+
+    def is_reached(self, lowest: i64, highest: i64) -> bool:
+        """Return whether fills in this range of prices trigger the stop."""
+        return 0 < self.price <= highest if self.on_rise else self.price >= lowest
+
+    def follow(self, price: i64) -> None:
+        """Move a trailing trigger to its distance from the price of a fill, unless it is nearer."""
+        distance = self.ticks or points_up(price, self.points)
+        if self.on_rise:
+            nearest: i64 = self.price or c.MAX_INTEGER + 1
+            self.price = min(nearest, price + distance)
+        else:
+            self.price = max(self.price, price - distance)
+
+
+@final
 @mypyc_attr(acyclic=True, free_list_len=1)
-class LiveOrder:
-    """An order that is matching or resting. ``quantity`` is its total, and ``quantity - open`` is filled."""
+class Details:
+    """The fields that most orders do not need. An order has execution reports if it has details. 0 means none."""
 
     __slots__ = (
-        "arrival", "contribution", "expiry", "index_next", "kind", "level", "next", "number", "open", "post_only",
-        "previous", "price", "quantity", "self_trade", "session", "session_next", "session_previous", "side",
-        "time_in_force", "trader", "trader_next", "trader_previous",
+        "client_order_id", "display", "fee", "funds", "hidden", "linked_id", "maker_carry", "partner", "reserved_until",
+        "taker_carry", "terms_hash", "trigger", "worst_price",
+    )  # fmt: skip
+
+    def __init__(self) -> None:
+        # Terms, which never change
+        self.client_order_id = ""
+        self.display: i64 = 0
+        self.funds: i64 = 0
+        self.worst_price: i64 = 0
+        self.trigger: Trigger | None = None
+        self.linked_id: i64 = 0
+        self.terms_hash: i64 = _DETAILS_SEED
+        # State
+        self.partner: LiveOrder | None = None  # the linked order, while both are open
+        self.hidden: i64 = 0  # open quantity of a resting iceberg behind its displayed part
+        self.fee: i64 = 0
+        self.maker_carry: i64 = 0  # see ``amounts.fee_of``
+        self.taker_carry: i64 = 0
+        self.reserved_until: i64 = 0  # see ``finished``
+
+    def hash_terms(self) -> None:
+        terms: list[int] = [self.display, self.funds, self.worst_price, self.linked_id]
+        trigger = self.trigger
+        if trigger is not None:  # ``Stops`` hashes prices that move
+            terms += [int(trigger.on_rise), trigger.ticks, trigger.points]
+            terms.append(0 if trigger.is_trailing() else int(trigger.price))
+        if self.client_order_id or any(terms):
+            self.terms_hash = mix_text(self.client_order_id, mix_integers(terms))
+
+    def mixed(self) -> i64:
+        carries = self.maker_carry * c.MILLIONTHS + self.taker_carry
+        return stir(stir(stir(self.terms_hash, self.hidden), self.fee), carries)
+
+
+@final
+@mypyc_attr(acyclic=True, free_list_len=1)
+class LiveOrder:
+    """An order, from its validation until the book drops it.
+
+    ``quantity`` is its total. ``open`` is the part that can trade now, which for a resting iceberg is the displayed
+    part. A finished order keeps its last ``open``. The quantity of a bid by amount is only an upper bound.
+    """
+
+    __slots__ = (
+        "arrival", "contribution", "created", "details", "expiry", "fee_rates", "held", "index_next", "is_kept",
+        "is_stored", "kind", "level", "next", "number", "open", "post_only", "previous", "price", "quantity", "reason",
+        "self_trade", "session", "session_next", "session_previous", "side", "status", "time_in_force", "trader",
+        "trader_next", "trader_previous", "updated", "value",
     )  # fmt: skip
 
     def __init__(self, side: BookSide, trader: Trader) -> None:
@@ -209,24 +304,101 @@ class LiveOrder:
         self.index_next: LiveOrder | None = None  # see ``order_index``
         self.side: Final = side
         self.trader: Final = trader
-        self.level: Level | None = None  # None unless it is in the book
+        self.level: Level | None = None  # None unless it rests or is unfinished
         self.session: Session | None = None
+        self.details: Details | None = None
         self.open: i64 = 0
-        self.expiry: i64 = NEVER
+        self.expiry: i64 = c.NEVER
         self.contribution: i64 = 0  # to the state hash
         self.quantity: i64 = 0
         self.price: i64 = 0
         self.session_previous: LiveOrder | None = None
         self.session_next: LiveOrder | None = None
         self.arrival: i64 = 0
-        self.kind: i64 = LIMIT
-        self.time_in_force: i64 = GTC
-        self.self_trade: i64 = ALLOW
+        self.kind: i64 = c.LIMIT
+        self.time_in_force: i64 = c.GTC
+        self.self_trade: i64 = c.ALLOW
         self.post_only = False
+        self.status: u8 = c.STATUS_OPEN
+        self.reason: u8 = c.OK  # for its cancellation
+        self.is_stored = False  # in the lists and indexes of open orders
+        self.is_kept = False  # see ``finished``
+        self.created: i64 = NO_TIME
+        self.updated: i64 = NO_TIME
+        self.value: i64 = 0  # of its fills
+        self.held: i64 = 0
+        self.fee_rates: i64 = 0  # see ``pairs.fee_rates``
+
+    def seal(self) -> None:
+        """Complete an order whose details have all their terms: hash them, and register the client order id."""
+        details = self.details
+        assert details is not None
+        details.hash_terms()
+        if details.client_order_id:
+            self.trader.by_client_id[details.client_order_id] = self
+
+    def is_finished(self) -> bool:
+        return self.status >= c.STATUS_FILLED
+
+    def can_rest(self) -> bool:
+        return self.kind == c.LIMIT and (self.time_in_force == c.GTC or self.time_in_force == c.GTD)
+
+    def is_amendable(self) -> bool:
+        return self.status != c.STATUS_WAITING and self.partner() is None
+
+    def keeps_place(self, price: i64, quantity: i64) -> bool:
+        """Return whether an amend to this price and total quantity keeps the priority."""
+        return price == self.price and quantity <= self.quantity
+
+    def trigger(self) -> Trigger | None:
+        return None if self.details is None else self.details.trigger
+
+    def partner(self) -> LiveOrder | None:
+        return None if self.details is None else self.details.partner
+
+    def funds(self) -> i64:
+        if self.details is None:
+            return 0
+        return self.details.funds
+
+    def unfilled(self) -> i64:
+        """Return the open quantity, including a hidden part."""
+        return self.open if self.details is None else self.open + self.details.hidden
+
+    def filled(self) -> i64:
+        return self.quantity - self.unfilled()
+
+    def reported(self) -> tuple[i64, i64]:
+        """Return the total and the open quantity as the owner sees them."""
+        if self.funds():
+            return 0, 0
+        if self.is_finished():
+            return self.quantity, 0
+        return self.quantity, self.unfilled()
+
+    def shown(self) -> i64:
+        """Return the open quantity that others may see."""
+        details = self.details
+        if details is not None and (details.display or details.funds):
+            return min(self.open, details.display)
+        return self.open
+
+    def shown_total(self) -> i64:
+        """Return the total quantity that others may see."""
+        details = self.details
+        return self.shown() if details is not None and (details.display or details.funds) else self.quantity
+
+    def hide(self) -> None:
+        """Divide the open quantity of an iceberg into its next displayed part and the hidden part."""
+        details = self.details
+        if details is not None and details.display:
+            unfilled = self.unfilled()
+            self.open = min(unfilled, details.display)
+            details.hidden = unfilled - self.open
 
     def limit_price(self) -> i64:
         """Return the price that the trader gave, or 0 for a market order."""
-        if self.kind == MARKET:
+        if self.kind == c.MARKET:
             return 0
         return self.price
 
@@ -236,9 +408,24 @@ class LiveOrder:
         number: i64 = 0
         if session is not None:
             number = session.id
-        terms: i64 = self.self_trade + (8 if self.post_only else 0) + (16 if self.side.code == BID else 32)
-        rest: i64 = ((self.side.text + self.trader.text) & HASH_MASK) ^ terms
+        rest = self._mix_rest()
         return mix_order(self.number, self.price, self.open, self.quantity, self.arrival, self.expiry, number, rest)
+
+    def mixed_when_finished(self) -> i64:
+        """Return the part of the state hash for a finished order. It no longer trades, so a weaker hash is enough."""
+        numbers = self.number + 31 * self.price + 61 * self.open + 127 * self.quantity
+        return stir(stir(self._mix_rest(), numbers), int(self.status) * 256 + int(self.reason))
+
+    def _mix_rest(self) -> i64:
+        terms: i64 = self.self_trade + (8 if self.post_only else 0) + (16 if self.side.is_bid else 32)
+        rest: i64 = ((self.side.text + self.trader.text) & HASH_MASK) ^ terms
+        if self.updated == NO_TIME:
+            return rest
+        rest = stir(rest ^ self.value, (self.created + 31 * self.updated + 61 * self.fee_rates) & HASH_MASK)
+        if self.details is None:
+            return rest
+        codes: i64 = self.kind + 4 * self.time_in_force + 32 * int(self.status)
+        return stir(rest ^ codes, self.details.mixed())
 
 
 def release(orders: list[LiveOrder]) -> None:
@@ -251,7 +438,10 @@ def release(orders: list[LiveOrder]) -> None:
         if session is not None:
             session.first = session.last = None
         trader = order.trader
-        trader.first = trader.last = None
+        trader.first = trader.last = trader.first_finished = trader.last_finished = None
+        if order.details is not None:
+            order.details.partner = None
+            trader.by_client_id.pop(order.details.client_order_id, None)
         order.level = None
         order.session = None
         order.previous = order.next = order.index_next = None

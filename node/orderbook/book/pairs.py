@@ -12,15 +12,31 @@ from librt.strings import BytesWriter, write_i64_be
 from librt.vecs import append, pop, vec
 from mypy_extensions import i64, mypyc_attr
 
+from orderbook.book.amounts import points_down, product
 from orderbook.book.constants import ASK, BID, FILL, MAX_INTEGER, MAX_LEVEL_TOTAL
 from orderbook.book.orders import Level, pack_text
 from orderbook.book.state_hash import mix_fill, mix_integers, mix_text
+from orderbook.book.stops import Stops
 
 _PAIR_SEED = 1
 _INCREMENT_SEED = 3
 _BLOCK_SIZE: Final = 40
+_RATE_BITS: Final = 20
 
 FillRow = tuple[Any, ...]  # (log index, ordinal, event)
+
+
+def fee_rates(maker: i64, taker: i64) -> i64:
+    """Combine two rates in millionths into one integer, because every order stores them."""
+    return maker << _RATE_BITS | taker
+
+
+def maker_rate(rates: i64) -> i64:
+    return rates >> _RATE_BITS
+
+
+def taker_rate(rates: i64) -> i64:
+    return rates & ((1 << _RATE_BITS) - 1)
 
 
 @final
@@ -28,8 +44,8 @@ class BookSide:
     """One side of a pair. The counters from ``accepted`` on are for metrics, and are not replicated."""
 
     __slots__ = (
-        "accepted", "amended", "best", "cancelled", "code", "expired", "filled", "is_bid", "levels",
-        "open_orders", "packed_name", "pair", "rejected", "sign", "text", "volume",
+        "accepted", "amended", "best", "cancelled", "code", "expired", "filled", "gives", "irregular", "is_bid",
+        "levels", "open_orders", "packed_name", "pair", "rejected", "sign", "text", "volume",
     )  # fmt: skip
 
     def __init__(self, pair: Pair, code: i64) -> None:
@@ -43,6 +59,8 @@ class BookSide:
         self.best: Level | None = None  # of ``levels``
         self.open_orders: i64 = 0
         self.volume = 0  # open quantity of all levels; may exceed 64 bits
+        self.gives: i64 = 0  # with accounts, the place of the asset that its orders hold
+        self.irregular: i64 = 0  # icebergs and linked orders, for which the total of a level is not what can trade
         self.accepted: i64 = 0
         self.filled: i64 = 0
         self.cancelled: i64 = 0
@@ -58,6 +76,13 @@ class BookSide:
         best = self.best
         return best is not None and self.sign * best.price >= self.sign * price
 
+    def market_limit(self, worst: i64) -> i64:
+        """Return the price up to which a market order of this side trades now."""
+        low, high = self.pair.collar()
+        if self.is_bid:
+            return min(worst, high, self.pair.max_price)
+        return max(worst, low, self.pair.min_price)
+
     def grow(self, change: int) -> None:
         """Add to the volume. The argument is a Python integer, because a sum of ``i64`` could overflow."""
         self.volume += change
@@ -67,7 +92,10 @@ class BookSide:
         if self.volume < MAX_INTEGER:  # far from the limit
             return True
         level = self.levels.get(price)
-        return level is None or level.total - standing <= MAX_LEVEL_TOTAL - quantity
+        if level is None:
+            return True
+        reserve: i64 = MAX_INTEGER if self.irregular else 0  # an iceberg's next part can exceed its present one
+        return level.total - standing <= MAX_LEVEL_TOTAL - quantity - reserve
 
     def level_at(self, price: i64) -> Level:
         """Return the level at a price. Add an empty one if there is none."""
@@ -94,20 +122,9 @@ class Pair:
     """
 
     __slots__ = (
-        "asks",
-        "bids",
-        "fills",
-        "is_halted",
-        "lot",
-        "max_price",
-        "max_quantity",
-        "min_price",
-        "name",
-        "packed_name",
-        "place",
-        "text",
-        "tick",
-        "traded",
+        "asks", "base_units", "bids", "collar_bps", "fee_rates", "fills", "is_halted", "last_price", "lot", "max_price",
+        "max_quantity", "max_value", "min_price", "name", "packed_name", "place", "quote_units", "reference_price",
+        "stops", "text", "tick", "traded", "triggered",
     )  # fmt: skip
 
     def __init__(self, name: str, place: i64, tick: str, lot: str, fills_kept: i64) -> None:
@@ -121,20 +138,63 @@ class Pair:
         self.min_price: i64 = 1
         self.max_price: i64 = MAX_INTEGER
         self.is_halted = False
+        self.max_value: i64 = 0  # 0 means none, here and in the next four
+        self.collar_bps: i64 = 0
+        self.reference_price: i64 = 0
+        self.fee_rates: i64 = 0
+        self.last_price: i64 = 0
+        self.base_units: i64 = 1  # in a lot
+        self.quote_units: i64 = 1  # in a tick times a lot
+        self.stops: Final = Stops()
         self.bids: Final = BookSide(self, BID)
         self.asks: Final = BookSide(self, ASK)
         self.fills: Final = FillRing(fills_kept)
         self.traded = 0  # total quantity of all fills; for metrics
+        self.triggered: i64 = 0  # stops that started; for metrics
+
+    def value_of(self, price: i64, quantity: i64) -> i64:
+        """Return a value in quote units; see ``product``."""
+        return product(product(price, quantity), self.quote_units)
+
+    def in_band(self, price: i64) -> bool:
+        return self.min_price <= price <= self.max_price
+
+    def has_collar(self) -> bool:
+        return self.collar_bps != 0 and (self.last_price != 0 or self.reference_price != 0)
+
+    def collar(self) -> tuple[i64, i64]:
+        """Return the lowest and the highest price that the collar allows."""
+        if not self.has_collar():
+            return 1, MAX_INTEGER
+        middle = self.last_price or self.reference_price
+        width = points_down(middle, self.collar_bps)
+        return middle - width, middle + width
+
+    def in_collar(self, price: i64) -> bool:
+        if self.collar_bps == 0:
+            return True
+        low, high = self.collar()
+        return low <= price <= high
+
+    def controls(self) -> list[int]:
+        """Return the largest value, the collar, the reference price, and the fees of makers and takers."""
+        rates = self.fee_rates
+        return [self.max_value, self.collar_bps, self.reference_price, maker_rate(rates), taker_rate(rates)]
+
+    def set_controls(self, controls: list[int]) -> None:
+        self.max_value, self.collar_bps, self.reference_price, maker, taker = controls
+        self.fee_rates = fee_rates(maker, taker)
 
     def count_trade(self, quantity: int) -> None:
         self.traded += quantity
 
-    def mixed(self) -> i64:
+    def mixed(self, version: i64) -> i64:
         """Return the pair's part of the state hash, without its orders."""
         increments: list[int] = [mix_text(self.tick, _INCREMENT_SEED), mix_text(self.lot, _INCREMENT_SEED)]
         limits: list[int] = [self.max_quantity, self.min_price, self.max_price, 1 if self.is_halted else 0]
         fills: list[int] = [self.fills.capacity, self.fills.count, self.fills.chain]
-        return mix_integers([self.text, self.place, *increments, *limits, *fills])
+        newer: list[int] = [*self.controls(), self.last_price, self.stops.mixed()] if version > 1 else []
+        return mix_integers([self.text, self.place, *increments, *limits, *fills, *newer])
 
 
 @final
@@ -267,12 +327,13 @@ class Trade:
     """The fields of a fill event, and its sequence. The tuple is only built if a query or a snapshot needs it."""
 
     __slots__ = (
-        "ask", "ask_open", "ask_trader", "bid", "bid_open", "bid_trader", "index", "offset", "ordinal", "pair",
-        "price", "quantity", "row", "taker_side", "time_ms",
+        "ask", "ask_open", "ask_trader", "bid", "bid_open", "bid_trader", "index", "number", "offset", "ordinal",
+        "pair", "price", "quantity", "row", "taker_side", "time_ms",
     )  # fmt: skip
 
     def __init__(self) -> None:
         self.row: FillRow | None = None  # a restored trade has only this
+        self.number: i64 = 0  # the trade id; version 1 has none
         self.index: i64 = 0
         self.ordinal: i64 = 0
         self.offset: i64 = 0
@@ -294,7 +355,7 @@ class Trade:
                 FILL, self.offset, self.bid, self.ask, self.pair, self.price, self.quantity, self.taker_side,
                 self.bid_open, self.ask_open, self.time_ms, self.bid_trader, self.ask_trader,
             )  # fmt: skip
-            self.row = (self.index, self.ordinal, event)
+            self.row = (self.index, self.ordinal, (*event, self.number) if self.number else event)
         return self.row
 
 
@@ -326,6 +387,10 @@ class FillRing:
     def commit(self, trade: Trade) -> None:
         self.count += 1
         self.chain = mix_fill(self.chain, trade.bid, trade.ask, trade.price, trade.quantity)
+
+    def last_price(self) -> int:
+        """Return the price of the newest kept fill, or 0."""
+        return int(self.items[self.oldest - 1].to_row()[2][5]) if self.items else 0
 
     def oldest_first(self) -> list[FillRow]:
         return [trade.to_row() for trade in self.items[self.oldest :] + self.items[: self.oldest]]

@@ -31,7 +31,7 @@ _MARK_SEED: Final = 14
 class TraderCancel:
     """A scan of a trader's orders. ``through`` maps a pair, or EVERY_PAIR, to the last arrival number to cancel."""
 
-    __slots__ = ("again", "last", "next", "through", "trader")
+    __slots__ = ("again", "last", "next", "reason", "through", "trader")
 
     def __init__(self, trader: str, next: LiveOrder | None) -> None:
         self.trader = trader
@@ -39,16 +39,20 @@ class TraderCancel:
         self.last: i64 = 0  # the highest value in ``through``
         self.next: LiveOrder | None = next  # the next order to examine
         self.again = False  # the cancel was extended, so a second scan must follow
+        self.reason: i64 = REQUESTED  # of the cancel in EVERY_PAIR
 
-    def mark(self, pair: str, arrival: i64) -> None:
+    def mark(self, pair: str, arrival: i64, reason: i64) -> None:
         self.through[pair] = arrival
         self.last = arrival
+        if pair == EVERY_PAIR:
+            self.reason = reason
 
-    def covers(self, order: LiveOrder) -> bool:
-        """Return whether this mass cancel includes the order."""
-        through = self.through
+    def reason_for(self, order: LiveOrder) -> i64:
+        """Return the reason if this mass cancel includes the order, and otherwise OK."""
         arrival: int = order.arrival
-        return arrival <= through.get(EVERY_PAIR, 0) or arrival <= through.get(order.side.pair.name, 0)
+        if arrival <= self.through.get(EVERY_PAIR, 0):
+            return self.reason
+        return REQUESTED if arrival <= self.through.get(order.side.pair.name, 0) else OK
 
 
 @final
@@ -67,7 +71,7 @@ class PendingCancels:
     def is_under_way(self) -> bool:
         return bool(self.traders) or bool(self.pairs) or bool(self.sessions)
 
-    def add_trader(self, trader: str, pair: str, arrivals: i64, next: LiveOrder) -> None:
+    def add_trader(self, trader: str, pair: str, arrivals: i64, next: LiveOrder, reason: i64) -> None:
         """Record that a trader's orders from ``next`` up to arrival number ``arrivals`` must be cancelled."""
         cancel = self.traders.get(trader)
         if cancel is None:
@@ -75,7 +79,7 @@ class PendingCancels:
             self.traders[trader] = cancel
         else:
             cancel.again = True
-        cancel.mark(pair, arrivals)
+        cancel.mark(pair, arrivals, reason)
 
     def reason_for(self, order: LiveOrder) -> i64:
         """Return the reason of the order's pending cancel, or OK if it has none."""
@@ -85,7 +89,7 @@ class PendingCancels:
         if session is not None and session.id in self.sessions:
             return SESSION_CLOSED
         cancel = self.traders.get(order.trader.name)
-        return REQUESTED if cancel is not None and cancel.covers(order) else OK
+        return OK if cancel is None else cancel.reason_for(order)
 
     def leaving(self, order: LiveOrder) -> None:
         """Advance a scan that points to this order. Must be called before the order is removed."""
@@ -104,6 +108,8 @@ class PendingCancels:
             next = cancel.next
             name = mix_text(cancel.trader, _TRADER_SEED)
             walk: list[int] = [place, name, 1 if cancel.again else 0, 0 if next is None else next.number, cancel.last]
+            if cancel.reason != REQUESTED:
+                walk.append(cancel.reason)
             total = (total + mix_integers(walk)) & HASH_MASK
             for of_pair, through in cancel.through.items():
                 total = (total + mix_integers([name, mix_text(of_pair, _MARK_SEED), through])) & HASH_MASK

@@ -7,9 +7,12 @@ from struct import Struct
 from typing import Any, NamedTuple
 
 from orderbook.book import constants as c
+from orderbook.book.accounts import broken_laws
 from orderbook.book.commands import OrderType, SelfTrade, Side, TimeInForce
 from orderbook.book.events import CancelReason, Event, OrderStatus, fill_of
-from orderbook.book.orders import LiveOrder
+from orderbook.book.finished import find_kept, kept_orders
+from orderbook.book.ledger import Transfer
+from orderbook.book.orders import NO_TIME, Details, LiveOrder, Trigger
 from orderbook.book.pairs import BookSide, FillRing, Pair
 from orderbook.book.state import Book
 
@@ -50,7 +53,7 @@ class KeptFills(NamedTuple):
 
 
 class OrderCount(NamedTuple):
-    """Get the number of resting orders."""
+    """Get the number of open orders, without waiting stops."""
 
 
 class Orders(NamedTuple):
@@ -234,16 +237,7 @@ class AccountView(NamedTuple):
     next_transfer: int
 
 
-class TransferView(NamedTuple):
-    """``free`` and ``held`` are the balance after the transfer."""
-
-    number: int
-    asset: str
-    amount: int
-    is_deposit: bool
-    free: int
-    held: int
-    time_ms: int
+TransferView = Transfer
 
 
 class LimitsView(NamedTuple):
@@ -322,12 +316,14 @@ def answer(book: Book, query: Any) -> Any:
     if isinstance(query, KeptFills):
         return _fills(book, query)
     if isinstance(query, OrderCount):
-        return len(book.orders)
-    if isinstance(query, Orders):
-        return _orders(book, query)
-    if isinstance(query, OrderById):
-        order = book.orders.get(query.id) if _is_positive(query.id) else None
+        return _count_orders(book)
+    if isinstance(query, Orders | FinishedOrders):
+        return [_order_view(order) for order in _orders(book, query)]
+    if isinstance(query, OrderById | FindOrder):
+        order = _find_order(book, query)
         return None if order is None else _order_view(order)
+    if isinstance(query, Assets | Balances | Transfers | BrokenLaws):
+        return _about_accounts(book, query)
     if isinstance(query, Pairs):
         return [_pair_view(pair) for pair in book.pairs.values()]
     if isinstance(query, Limits):
@@ -342,11 +338,40 @@ def answer(book: Book, query: Any) -> Any:
 def statistics(book: Book) -> Statistics:
     pairs = [
         PairStatistics(
-            pair.name, _side_statistics(pair.bids), _side_statistics(pair.asks), pair.fills.count, pair.traded
+            pair.name,
+            _side_statistics(pair.bids),
+            _side_statistics(pair.asks),
+            pair.fills.count,
+            pair.traded,
+            pair.stops.count,
+            pair.triggered,
         )
         for pair in book.pairs.values()
     ]
-    return Statistics(pairs, list(book.rejected), len(book.orders), len(book.traders), book.size, book.room)
+    memory = (book.size, book.room, book.finished, len(book.reserved))
+    return Statistics(pairs, list(book.rejected), _count_orders(book), len(book.traders), *memory)
+
+
+def _count_orders(book: Book) -> int:
+    return len(book.orders) - sum(pair.stops.count for pair in book.pairs.values())
+
+
+def _about_accounts(book: Book, query: Assets | Balances | Transfers | BrokenLaws) -> Any:
+    if isinstance(query, BrokenLaws):
+        return broken_laws(book)
+    if isinstance(query, Transfers):
+        return list(book.ledger.transfers.get(query.trader, ()))
+    if not book.has_accounts:
+        return None
+    assets = list(book.ledger.assets.values())
+    if isinstance(query, Assets):
+        return [AssetView(asset.name, asset.decimals, asset.supply) for asset in assets]
+    balances = [
+        BalanceView(assets[balance.asset].name, assets[balance.asset].decimals, balance.free, balance.held)
+        for balance in book.trader_named(query.trader).all_balances()
+        if balance.free or balance.held
+    ]
+    return AccountView(query.trader, sorted(balances), book.ledger.next_number(query.trader))
 
 
 def _top_of_book(book: Book, query: TopOfBook) -> BookView | None:
@@ -393,14 +418,32 @@ def _has_gap(ring: FillRing, since: tuple[int, int]) -> bool:
     return (since[0], since[1] + 1) < (index, ordinal)
 
 
-def _orders(book: Book, query: Orders) -> list[OrderView]:
-    limit, after = query.limit, query.after
+def _orders(book: Book, query: Orders | FinishedOrders) -> list[LiveOrder]:
+    limit = query.limit
     if limit is not None and (type(limit) is not int or limit < 1):
         raise ValueError(f"limit must be an integer from 1, not {limit!r}")
+    if isinstance(query, FinishedOrders):
+        kept = reversed(kept_orders(book.trader_named(query.trader)))
+        return [order for order in kept if query.pair in (None, order.side.pair.name)][:limit]
+    after = query.after
     if after is not None and [*map(_is_positive, after)] != [True, True]:
         raise ValueError(f"after must be (id, arrival), integers from 1 to {c.MAX_INTEGER}, not {after!r}")
     most = c.MAX_INTEGER if limit is None else min(limit, c.MAX_INTEGER)
-    return [_order_view(order) for order in book.orders_of(query.trader, query.pair, after, most)]
+    return book.orders_of(query.trader, query.pair, after, most)
+
+
+def _find_order(book: Book, query: OrderById | FindOrder) -> LiveOrder | None:
+    if isinstance(query, OrderById):
+        return book.orders.get(query.id) if _is_positive(query.id) else None
+    trader = book.trader_named(query.trader)
+    if isinstance(query.id, str):
+        return trader.by_client_id.get(query.id)
+    if not _is_positive(query.id):
+        return None
+    order = book.orders.get(query.id)
+    if order is not None and query.trader in ("", order.trader.name):
+        return order
+    return find_kept([trader] if query.trader else list(book.keepers), query.id)
 
 
 def _is_positive(value: object) -> bool:
@@ -408,24 +451,49 @@ def _is_positive(value: object) -> bool:
 
 
 def _order_view(order: LiveOrder) -> OrderView:
+    details = order.details or Details()
+    trigger = details.trigger or Trigger(order.side.is_bid, 0, 0, 0)
+    quantity, open = order.reported()
+    filled = order.filled()
+    has_average = filled > 0 and order.created != NO_TIME
     return OrderView(
         id=order.number,
         pair=order.side.pair.name,
         side=Side(order.side.code),
-        price=order.price,
-        quantity=order.quantity,
-        open=order.open,
+        price=order.limit_price(),
+        quantity=quantity,
+        open=open,
         trader=order.trader.name,
         time_in_force=TimeInForce(order.time_in_force),
         expires=None if order.expiry == c.NEVER else order.expiry,
         post_only=order.post_only,
         arrival=order.arrival,
+        type=OrderType(order.kind),
+        self_trade=SelfTrade(order.self_trade),
+        status=OrderStatus(order.status),
+        reason=CancelReason(order.reason) if order.reason else None,
+        filled=filled,
+        value=order.value,
+        average_price=int(order.value) / (int(filled) * int(order.side.pair.quote_units)) if has_average else None,
+        fee=details.fee,
+        created_ms=None if order.created == NO_TIME else order.created,
+        updated_ms=None if order.updated == NO_TIME else order.updated,
+        client_order_id=details.client_order_id,
+        display=details.display or None,
+        funds=details.funds or None,
+        worst_price=details.worst_price or None,
+        trigger_price=trigger.price or None,
+        take_profit=trigger.on_rise != order.side.is_bid,
+        trailing_ticks=trigger.ticks or None,
+        trailing_bps=trigger.points or None,
+        linked_order_id=details.linked_id or None,
     )
 
 
 def _pair_view(pair: Pair) -> PairView:
     limits = (pair.max_quantity, pair.min_price, pair.max_price)
-    return PairView(pair.name, pair.tick, pair.lot, pair.fills.capacity, *limits, pair.is_halted)
+    trading = (*pair.controls(), pair.last_price, pair.base_units, pair.quote_units)
+    return PairView._make((pair.name, pair.tick, pair.lot, pair.fills.capacity, *limits, pair.is_halted, *trading))
 
 
 def _limits(book: Book, name: str) -> LimitsView:
@@ -439,6 +507,10 @@ def _limits(book: Book, name: str) -> LimitsView:
         chosen(trader.rate_commands, book.rate_commands),
         chosen(trader.rate_window_ms, book.rate_window_ms),
         book.is_halted,
+        chosen(trader.max_stops, book.max_stops),
+        book.finished_kept,
+        trader.is_suspended,
+        trader.deadline != 0,
     )
 
 

@@ -1,19 +1,32 @@
 """Write and restore snapshots of the book, as msgpack rows in chunks of bounded size.
 
-Chunks, each a msgpack array that starts with a letter::
+Each chunk is a msgpack array of a letter and rows. The format is the version of the rules, so that a member of an older
+release can read the snapshots of its group. Version 1 lacks the chunks with a star, and the fields after a semicolon.
 
-    ["b", format, arrivals, next id, is halted, max open orders, rate commands, rate window]   first, once
-    ["p", row...]   pairs: [name, tick, lot, fills kept, max quantity, min price, max price, is halted, fills, chain]
-    ["f", place of the pair, row...]   fills, oldest first: [log index, ordinal, event]
-    ["t", row...]   traders: [name, max open orders, rate commands, rate window, window end, window count]
-    ["o", row...]   orders: [id, pair, side, price, total, open, trader, session, arrival, expiry, terms],
-                    followed by type and time in force if the order is unfinished
-    ["c", row...]   mass cancels under way: ["p", pair], ["s", session], ["t", trader, again, id of the next order, last
-                    arrival to cancel], each followed by its ["m", pair, last arrival to cancel]; only if there are any
-    ["e", orders]   last, once: the number of orders
+===  ================================================================================================================
+b    once, without rows: version, arrivals, next id, is halted, max open orders, rate commands, rate window; max
+     stops, finished kept, has accounts
+a *  assets: name, decimals, supply
+p    pairs: name, tick, lot, fills kept, max quantity, min price, max price, is halted, fills, chain; last price,
+     controls
+f    the place of a pair, and its fills, oldest first: log index, ordinal, event
+u *  busy pairs, in turn: pair, id of the unfinished order, lowest and highest price that triggered stops
+q *  the place of a pair, and the fills that triggered its stops: trade id, price
+t    traders: name, max open orders, rate commands, rate window, window end, window count; max stops, is suspended,
+     deadline
+m *  balances: trader, asset, free, held
+d *  transfers: trader, and the fields of a ``Transfer``
+o    open orders, see ``order_rows``
+k *  kept orders, by trader in turn
+r *  reservations: trader, client order id, end, and the order unless it is kept
+c    mass cancels: ["p", pair], ["s", session], ["t", trader, again, id of the next order, last arrival to cancel;
+     reason], each followed by its ["m", pair, last arrival to cancel]
+e    once, without rows: the number of open orders
+===  ================================================================================================================
 
-Orders are sorted by arrival, like all queues, and refer to pairs and traders by position. ``load`` yields after each
-chunk. It rejects inconsistent orders, pairs and fills, because they would corrupt the lists and indexes.
+Open orders are sorted by arrival, like all queues. Most rows refer to pairs, assets and traders by position. ``load``
+yields after each chunk. It rejects inconsistent orders, pairs and fills, because they would corrupt the lists and
+indexes.
 """
 
 from __future__ import annotations
@@ -25,68 +38,66 @@ from typing import Any
 import msgpack
 from mypy_extensions import i64
 
-from orderbook.book.constants import BID, GTC, GTD, NEVER
-from orderbook.book.orders import LiveOrder, Session, Trader
+from orderbook.book.accounts import balance_of, need
+from orderbook.book.constants import OK, STATUS_WAITING, VERSION
+from orderbook.book.finished import keep, kept_orders, reserve
+from orderbook.book.ledger import Transfer
+from orderbook.book.order_rows import SESSION_AT, from_row, has_partner, is_unfinished_in_version_1, to_row
+from orderbook.book.orders import LiveOrder, Trader
 from orderbook.book.pairs import Pair
-from orderbook.book.pending_cancels import PendingCancels, TraderCancel
+from orderbook.book.pending_cancels import TraderCancel
 from orderbook.book.state import Book
+from orderbook.book.transfers import connect_assets
 from orderbook.packing import unpack
 
-FORMAT = 1
 _PAIRS_PER_CHUNK = 128
 _FILLS_PER_CHUNK = 80
 _TRADERS_PER_CHUNK = 160
-_ORDERS_PER_CHUNK = 600
+_SHORT_ROWS_PER_CHUNK = 600
+_ORDERS_PER_CHUNK = 180
 _CANCELS_PER_CHUNK = 50
 
 
 def dump(book: Book) -> Iterator[bytes]:
     """Yield the state in chunks of at most 64 KiB. The book must not change meanwhile."""
-    settings = (book.max_open_orders, book.rate_commands, book.rate_window_ms)
-    yield _packed("b", [FORMAT, book.arrivals, book.next_id, book.is_halted, *settings])
-    pairs = list(book.pairs.values())
-    yield from _chunks("p", [], map(_pair_row, pairs), _PAIRS_PER_CHUNK)
-    for pair in pairs:
+    settings = [book.max_open_orders, book.rate_commands, book.rate_window_ms]
+    newer = _since_version_2(book, book.max_stops, book.finished_kept, book.has_accounts)
+    yield _packed("b", [book.version, book.arrivals, book.next_id, book.is_halted, *settings, *newer])
+    assets = [(asset.name, asset.decimals, asset.supply) for asset in book.ledger.assets.values()]
+    yield from _chunks("a", [], assets, _SHORT_ROWS_PER_CHUNK)
+    yield from _chunks("p", [], [_pair_row(book, pair) for pair in book.pairs.values()], _PAIRS_PER_CHUNK)
+    for pair in book.pairs.values():
         yield from _chunks("f", [pair.place], pair.fills.oldest_first(), _FILLS_PER_CHUNK)
-    traders = list(book.traders.values())
-    yield from _chunks("t", [], map(_trader_row, traders), _TRADERS_PER_CHUNK)
-    places = {trader.name: place for place, trader in enumerate(traders)}
-    orders = book.orders.by_arrival()
-    owners = map(places.__getitem__, map(_owner, orders))
-    yield from _chunks("o", [], map(_order_row, orders, owners, map(book.is_unfinished, orders)), _ORDERS_PER_CHUNK)
-    yield from _chunks("c", [], _cancel_rows(book.pending), _CANCELS_PER_CHUNK)
+    if book.version > 1:
+        yield from _chunks("u", [], [_busy_row(book, pair) for pair in book.busy.values()], _SHORT_ROWS_PER_CHUNK)
+    for pair in book.busy.values():
+        yield from _chunks("q", [pair.place], pair.stops.fills, _SHORT_ROWS_PER_CHUNK)
+    yield from _chunks("t", [], _trader_rows(book), _TRADERS_PER_CHUNK)
+    places = {name: place for place, name in enumerate(book.traders)}
+    yield from _chunks("m", [], _balance_rows(book), _SHORT_ROWS_PER_CHUNK)
+    yield from _chunks("d", [], _transfer_rows(book, places), _SHORT_ROWS_PER_CHUNK)
+    per_chunk = _ORDERS_PER_CHUNK if book.version > 1 else _SHORT_ROWS_PER_CHUNK
+    yield from _chunks("o", [], _order_rows(book, book.orders.by_arrival(), places), per_chunk)
+    kept = [order for trader in book.keepers for order in kept_orders(trader)]
+    yield from _chunks("k", [], _order_rows(book, kept, places), _ORDERS_PER_CHUNK)
+    yield from _chunks("r", [], _reservation_rows(book, places), _ORDERS_PER_CHUNK)
+    yield from _chunks("c", [], _cancel_rows(book), _CANCELS_PER_CHUNK)
     yield _packed("e", [len(book.orders)])
 
 
 def load(book: Book, chunks: Iterable[bytes]) -> Iterator[None]:
     """Fill an empty book. Raises ValueError if the snapshot is incomplete or inconsistent."""
-    pairs: list[Pair] = []
-    traders: list[Trader] = []
-    sessions: dict[int, Session] = {}
-    arrival: i64 = 0
+    loader = _Loader(book)
     letter = ""
     for chunk in chunks:
         letter, *rows = unpack(chunk, arrays=tuple)
-        if letter == "o":
-            arrival = load_orders(book, rows, pairs, traders, sessions, arrival)
-        elif letter == "t":
-            traders += [_load_trader(book, row) for row in rows]
-        elif letter == "f":
-            pairs[rows[0]].fills.restore(rows[1:])
-        elif letter == "p":
-            pairs += [_load_pair(book, row) for row in rows]
-        elif letter == "c":
-            _load_cancels(book, rows)
-        elif letter == "b":
-            _load_settings(book, rows)
-        elif letter != "e" or rows[0] != len(book.orders):
-            raise ValueError(f"unexpected chunk {letter!r} with {rows[:1]!r} in the snapshot of the book")
+        loader.load(letter, rows)
         yield
     if letter != "e":
         raise ValueError("the snapshot of the book is incomplete")
-    if arrival > book.arrivals:
-        raise _contradiction(f"an order has arrival number {arrival}, of {book.arrivals} that were given")
-    for pair in pairs:
+    if loader.arrival > book.arrivals:
+        raise _contradiction(f"an order has arrival number {loader.arrival}, of {book.arrivals} that were given")
+    for pair in book.pairs.values():
         _check_pair(pair)
 
 
@@ -94,68 +105,150 @@ def _contradiction(what: str) -> ValueError:
     return ValueError(f"the snapshot of the book contradicts itself: {what}")
 
 
-def load_orders(
-    book: Book, rows: list[Any], pairs: list[Pair], traders: list[Trader], sessions: dict[int, Session], last: i64
-) -> i64:
-    """Add orders that arrived after number ``last``. Returns the arrival number of the newest."""
-    for number, pair, side, price, total, open_, trader, session, arrival, expiry, terms, *unfinished in rows:
-        order = LiveOrder(pairs[pair].bids if side == BID else pairs[pair].asks, traders[trader])
-        order.number = number
-        order.price = price
-        order.quantity = total
-        order.open = open_
-        order.arrival = arrival
-        order.expiry = NEVER if expiry is None else expiry
-        order.time_in_force = GTC if expiry is None else GTD
-        order.post_only = terms >= 8
-        order.self_trade = terms % 8
-        if session:
-            if session not in sessions:
-                sessions[session] = Session(session)
-            order.session = sessions[session]
+class _Loader:
+    """Adds chunks to a book, and remembers what later chunks refer to."""
+
+    def __init__(self, book: Book) -> None:
+        self.book = book
+        self.pairs: list[Pair] = []
+        self.traders: list[Trader] = []
+        self.unfinished: set[int | None] = set()  # order ids
+        self.arrival: i64 = 0  # of the last open order
+
+    def load(self, letter: str, rows: list[Any]) -> None:
+        if letter == "b":
+            _load_settings(self.book, rows)
+        elif letter == "f":
+            self.pairs[rows[0]].fills.restore(rows[1:])
+        elif letter == "q":
+            self.pairs[rows[0]].stops.fills.extend(rows[1:])
+        elif letter == "c":
+            _load_cancels(self.book, rows)
+        elif letter in ("o", "k", "r", "t", "m", "d", "p", "u", "a"):
+            for row in rows:
+                self._load_row(letter, row)
+        elif letter != "e" or rows[0] != len(self.book.orders):
+            raise ValueError(f"unexpected chunk {letter!r} with {rows[:1]!r} in the snapshot of the book")
+
+    def _load_row(self, letter: str, row: Any) -> None:
+        book = self.book
+        if letter == "o":
+            self._load_open_order(row)
+        elif letter == "k":
+            keep(book, from_row(row, self.pairs, self.traders))
+        elif letter == "r":
+            trader, client_order_id, until, order = row
+            if order is not None:
+                from_row(order, self.pairs, self.traders)  # registers its client order id
+            reserve(book, self.traders[trader].by_client_id[client_order_id], until)
+        elif letter == "t":
+            self.traders.append(_load_trader(book, row))
+        elif letter == "m":
+            trader, asset, free, held = row
+            if not 0 <= asset < len(book.ledger.assets):
+                raise _contradiction(f"a balance has asset number {asset}, of {len(book.ledger.assets)}")
+            book.ledger.change(balance_of(book, self.traders[trader], asset), free, held)
+        elif letter == "d":
+            book.size += book.ledger.keep(self.traders[row[0]].name, Transfer(*row[1:]))
+        elif letter == "p":
+            self.pairs.append(_load_pair(book, row))
+        elif letter == "u":
+            pair = self.pairs[row[0]]
+            book.busy[pair.name] = pair
+            self.unfinished.add(row[1])
+            pair.stops.lowest, pair.stops.highest = row[2:]
+        else:
+            name, decimals, supply = row
+            book.ledger.define(name, decimals).supply = supply
+
+    def _load_open_order(self, row: Any) -> None:
+        book = self.book
+        order = from_row(row, self.pairs, self.traders)
+        order.session = book.session_for(row[SESSION_AT])
+        number = order.number
         if book.orders.get(number) is not None:
             raise _contradiction(f"it contains order {number} twice")
-        if order.arrival <= last:
-            raise _contradiction(f"order {number} has arrival number {arrival}, but follows number {last}")
+        if order.arrival <= self.arrival:
+            raise _contradiction(
+                f"order {number} has arrival number {order.arrival}, but follows number {self.arrival}"
+            )
         if order.open < 1 or order.open > order.quantity:
-            raise _contradiction(f"order {number} has {open_} open of {total}")
-        if unfinished:
-            order.kind, order.time_in_force = unfinished
+            raise _contradiction(f"order {number} has {order.open} open of {order.quantity}")
+        if order.is_finished() or (order.status == STATUS_WAITING and order.trigger() is None):
+            raise _contradiction(f"open order {number} cannot have status {order.status}")
+        self.arrival = order.arrival
+        if order.status == STATUS_WAITING:
+            book.link_waiting(order)
+        elif is_unfinished_in_version_1(row) or number in self.unfinished:
             book.link_unfinished(order)
         else:
             book.link(order, order.side.level_at(order.price))
-        last = order.arrival
-    return last
+        if book.has_accounts:
+            order.held = need(order)
+        if has_partner(row) and order.status != STATUS_WAITING:
+            _link_to_stop(book, order)
 
 
-def _owner(order: LiveOrder) -> str:
-    return order.trader.name
+def _link_to_stop(book: Book, limit: LiveOrder) -> None:
+    """Restore the link between a limit order and its stop, which arrived before it."""
+    stop = book.orders.get(book.details_of(limit).linked_id)
+    if stop is None or stop.status != STATUS_WAITING:
+        raise _contradiction(f"the stop that is linked to order {limit.number} is missing")
+    book.details_of(limit).partner, book.details_of(stop).partner = stop, limit
+    if book.has_accounts:
+        stop.held = need(stop)
 
 
-def _order_row(order: LiveOrder, trader: int, is_unfinished: bool) -> tuple[Any, ...]:
-    side = order.side
-    session = 0 if order.session is None else order.session.id
-    expiry = None if order.expiry == NEVER else order.expiry
-    terms = order.self_trade + (8 if order.post_only else 0)
-    where = (order.number, side.pair.place, side.code, order.price, order.quantity, order.open)
-    row = (*where, trader, session, order.arrival, expiry, terms)
-    return (*row, order.kind, order.time_in_force) if is_unfinished else row
+def _since_version_2(book: Book, *fields: object) -> tuple[object, ...]:
+    return fields if book.version > 1 else ()
+
+
+def _order_rows(book: Book, orders: list[LiveOrder], places: dict[str, int]) -> Iterator[tuple[Any, ...]]:
+    for order in orders:
+        yield to_row(book, order, places)
+
+
+def _reservation_rows(book: Book, places: dict[str, int]) -> Iterator[tuple[Any, ...]]:
+    for order in book.reserved:
+        details = book.details_of(order)
+        row = None if order.is_kept else to_row(book, order, places)
+        yield (places[order.trader.name], details.client_order_id, details.reserved_until, row)
+
+
+def _balance_rows(book: Book) -> Iterator[tuple[Any, ...]]:
+    for place, trader in enumerate(book.traders.values()):
+        for balance in trader.all_balances():
+            yield (place, balance.asset, balance.free, balance.held)
+
+
+def _transfer_rows(book: Book, places: dict[str, int]) -> Iterator[tuple[Any, ...]]:
+    for name, transfers in book.ledger.transfers.items():
+        for transfer in transfers:
+            yield (places[name], *transfer)
+
+
+def _busy_row(book: Book, pair: Pair) -> tuple[Any, ...]:
+    order = book.unfinished.get(pair.name)
+    return (pair.place, None if order is None else order.number, pair.stops.lowest, pair.stops.highest)
 
 
 def _load_settings(book: Book, rows: list[Any]) -> None:
-    if rows[0] != FORMAT:
-        raise ValueError(f"the snapshot of the book has format {rows[0]!r}; this version supports {FORMAT}")
-    book.arrivals, book.next_id, book.is_halted = rows[1], rows[2], rows[3]
-    book.max_open_orders, book.rate_commands, book.rate_window_ms = rows[4], rows[5], rows[6]
+    if rows[0] not in range(1, VERSION + 1):
+        raise ValueError(f"the snapshot of the book has format {rows[0]!r}; this version supports 1 to {VERSION}")
+    book.version, book.arrivals, book.next_id, book.is_halted = rows[:4]
+    book.max_open_orders, book.rate_commands, book.rate_window_ms = rows[4:7]
+    if book.version > 1:
+        book.max_stops, book.finished_kept, book.has_accounts = rows[7:]
 
 
-def _pair_row(pair: Pair) -> tuple[Any, ...]:
+def _pair_row(book: Book, pair: Pair) -> tuple[Any, ...]:
     limits = (pair.max_quantity, pair.min_price, pair.max_price, pair.is_halted)
-    return (pair.name, pair.tick, pair.lot, pair.fills.capacity, *limits, pair.fills.count, pair.fills.chain)
+    newer = _since_version_2(book, pair.last_price, *pair.controls())
+    return (pair.name, pair.tick, pair.lot, pair.fills.capacity, *limits, pair.fills.count, pair.fills.chain, *newer)
 
 
 def _load_pair(book: Book, row: Any) -> Pair:
-    name, tick, lot, capacity, max_quantity, min_price, max_price, is_halted, count, chain = row
+    name, tick, lot, capacity, max_quantity, min_price, max_price, is_halted, count, chain, *newer = row
     if name in book.pairs:
         raise _contradiction(f"it contains pair {name} twice")
     pair = Pair(name, len(book.pairs), tick, lot, capacity)
@@ -165,17 +258,24 @@ def _load_pair(book: Book, row: Any) -> Pair:
     pair.is_halted = is_halted
     pair.fills.count = count
     pair.fills.chain = chain
+    if newer:
+        pair.last_price = newer[0]
+        pair.set_controls(newer[1:])
+    if book.has_accounts and connect_assets(book, pair) != OK:
+        raise _contradiction(f"pair {name} does not fit its assets")
     book.pairs[name] = pair
     return pair
 
 
-def _cancel_rows(pending: PendingCancels) -> Iterator[tuple[Any, ...]]:
+def _cancel_rows(book: Book) -> Iterator[tuple[Any, ...]]:
+    pending = book.pending
     for pair in pending.pairs:
         yield ("p", pair)
     for session in pending.sessions:
         yield ("s", session)
     for cancel in pending.traders.values():
-        yield ("t", cancel.trader, cancel.again, 0 if cancel.next is None else cancel.next.number, cancel.last)
+        next_id = 0 if cancel.next is None else cancel.next.number
+        yield ("t", cancel.trader, cancel.again, next_id, cancel.last, *_since_version_2(book, cancel.reason))
         for pair, through in cancel.through.items():
             yield ("m", pair, through)
 
@@ -188,7 +288,7 @@ def _load_cancels(book: Book, rows: list[Any]) -> None:
         elif kind == "s":
             pending.sessions[fields[0]] = True
         elif kind == "t":
-            name, again, next_id, last = fields
+            name, again, next_id, last, *newer = fields
             following = book.orders.get(next_id) if next_id else None
             if next_id and (following is None or following.trader.name != name):
                 raise _contradiction(
@@ -197,6 +297,8 @@ def _load_cancels(book: Book, rows: list[Any]) -> None:
             cancel = TraderCancel(name, following)
             cancel.again = again
             cancel.last = last
+            if newer:
+                cancel.reason = newer[0]
             pending.traders[name] = cancel
         elif kind == "m" and pending.traders:
             next(reversed(pending.traders.values())).through[fields[0]] = fields[1]
@@ -212,13 +314,15 @@ def _check_pair(pair: Pair) -> None:
         raise _contradiction(f"{pair.name} keeps {fills.capacity} of {fills.count} fills, but has {len(fills.items)}")
 
 
-def _trader_row(trader: Trader) -> tuple[Any, ...]:
-    limits = (trader.max_open_orders, trader.rate_commands, trader.rate_window_ms)
-    return (trader.name, *limits, trader.window_end, trader.window_count)
+def _trader_rows(book: Book) -> Iterator[tuple[Any, ...]]:
+    for trader in book.traders.values():
+        limits = [trader.max_open_orders, trader.rate_commands, trader.rate_window_ms]
+        newer = _since_version_2(book, trader.max_stops, trader.is_suspended, trader.deadline)
+        yield (trader.name, *limits, trader.window_end, trader.window_count, *newer)
 
 
 def _load_trader(book: Book, row: Any) -> Trader:
-    name, max_open_orders, rate_commands, rate_window_ms, window_end, window_count = row
+    name, max_open_orders, rate_commands, rate_window_ms, window_end, window_count, *newer = row
     if name in book.traders:
         raise _contradiction(f"it contains trader {name} twice")
     trader = Trader(name)
@@ -227,6 +331,9 @@ def _load_trader(book: Book, row: Any) -> Trader:
     trader.rate_window_ms = rate_window_ms
     trader.window_end = window_end
     trader.window_count = window_count
+    if newer:
+        trader.max_stops, trader.is_suspended, deadline = newer
+        book.timers.set(trader, deadline)
     book.touch(trader)
     if trader.window_end:
         heappush(book.windows, (window_end, name))

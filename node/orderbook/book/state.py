@@ -9,35 +9,23 @@ lists the orders by arrival, so a restore rebuilds all queues by adding them in 
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Sequence
 from heapq import heapify, heappop, heappush
 from typing import Any, Final, final
 
 from mypy_extensions import i64
 
+from orderbook.book import constants as c
 from orderbook.book.command_reader import CommandReader, Name
-from orderbook.book.constants import (
-    BOOK_FULL,
-    EXPIRIES_PER_BATCH,
-    EXPIRY_BYTES,
-    LAST_REASON,
-    LEVEL_BYTES,
-    MATCHES_PER_BATCH,
-    MAX_CHOSEN_ID,
-    NEVER,
-    OK,
-    ORDER_BYTES,
-    SEARCH_STEPS_PER_BATCH,
-    SHARE_OF_BOOK_FULL,
-    TOO_MANY_OPEN_ORDERS,
-    TRADER_BYTES,
-)
 from orderbook.book.event_writer import EventWriter
+from orderbook.book.ledger import Ledger
 from orderbook.book.order_index import OrderIndex
-from orderbook.book.orders import Level, LiveOrder, Session, Trader
+from orderbook.book.orders import NO_TIME, Details, Level, LiveOrder, Session, Trader
 from orderbook.book.pairs import Pair
 from orderbook.book.pending_cancels import PendingCancels
 from orderbook.book.state_hash import HASH_MASK, mix_integers
+from orderbook.book.timers import Timers
 
 _FEW_STALE: Final = 64
 _MANY_DIRTY: Final = 4096
@@ -48,13 +36,16 @@ class Book:
     """The replicated state, followed by the context of the batch that is being applied."""
 
     __slots__ = (
-        "arrivals", "base", "commands", "dirty", "elapsed", "events", "expiries", "index", "is_halted", "matches_left",
-        "matches_limit", "max_open_orders", "next_id", "now", "orders", "orders_hash", "overdue", "pairs", "pending",
-        "principal", "rate_commands", "rate_window_ms", "rejected", "role", "room", "search_steps_left", "session",
-        "sessions", "size", "stale", "traders", "traders_hash", "unfinished", "windows",
+        "arrivals", "base", "busy", "commands", "dirty", "duplicate", "elapsed", "events", "expiries", "fee_account",
+        "finished", "finished_hash", "finished_kept", "has_accounts", "has_run_batch", "index", "is_halted", "keepers",
+        "ledger", "matches_left", "matches_limit", "max_open_orders", "max_stops", "message", "next_id", "now",
+        "orders", "orders_hash", "overdue", "pairs", "pending", "principal", "rate_commands", "rate_window_ms",
+        "rejected", "reserved", "role", "room", "search_steps_left", "session", "sessions", "size", "stale", "stamp",
+        "timers", "traders", "traders_hash", "unfinished", "version", "windows",
     )  # fmt: skip
 
     def __init__(self) -> None:
+        self.version: i64 = 1  # of the rules
         self.pairs: Final[dict[str, Pair]] = {}
         self.orders: Final = OrderIndex()
         self.traders: Final[dict[str, Trader]] = {}
@@ -63,54 +54,86 @@ class Book:
         self.stale: i64 = 0  # items of ``expiries`` for removed or moved orders; never the first item
         self.pending: Final = PendingCancels()
         self.unfinished: Final[dict[str, LiveOrder]] = {}  # by pair: the order that continues in the next entries
+        self.busy: Final[dict[str, Pair]] = {}  # pairs with an unfinished order or triggered stops, in turn
+        self.has_accounts = False
+        self.ledger: Final = Ledger()
+        self.timers: Final = Timers()
+        self.finished: i64 = 0  # kept orders of all traders; see ``finished``
+        self.finished_kept: i64 = c.DEFAULT_FINISHED_KEPT
+        self.finished_hash: i64 = 0
+        self.keepers: Final[deque[Trader]] = deque()  # the traders with kept orders, in the turn to lose one
+        self.reserved: Final[deque[LiveOrder]] = deque()
         self.windows: list[tuple[int, str]] = []  # heap of (end of a rate window, trader)
-        self.size: i64 = 0  # approximate memory of orders, price levels and traders, in bytes
+        self.size: i64 = 0  # approximate memory of orders, price levels, traders and accounts, in bytes
         self.arrivals: i64 = 0
-        self.next_id: i64 = MAX_CHOSEN_ID + 1
+        self.next_id: i64 = c.MAX_CHOSEN_ID + 1
         self.is_halted = False
         self.max_open_orders: i64 = 0  # default limits of a trader; 0 means unlimited
         self.rate_commands: i64 = 0
         self.rate_window_ms: i64 = 1000
+        self.max_stops: i64 = 0
         self.orders_hash: i64 = 0
         self.traders_hash: i64 = 0
         self.dirty: list[Trader] = []  # changed since ``traders_hash`` was updated
-        self.rejected = [0] * (LAST_REASON + 1)  # commands rejected, by reason; for metrics
+        self.rejected = [0] * (c.LAST_REASON + 1)  # commands rejected, by reason; for metrics
         # The batch that is being applied
         self.commands: Final = CommandReader()
         self.events: Final = EventWriter()
+        self.fee_account: Final = self.commands.intern(c.FEE_ACCOUNT)
         self.now: i64 = 0  # log time
+        self.stamp: i64 = NO_TIME  # log time as orders record it
         self.elapsed: i64 = 0  # elapsed time
         self.index: i64 = -1
         self.base: i64 = 0  # ordinal of the first event of this call within its entry
+        self.has_run_batch = False  # in this entry
         self.principal = self.commands.intern("")
         self.role: i64 = 0
         self.session: Session | None = None
         self.room: i64 = 0  # new resting orders are rejected when ``size`` reaches this
         self.overdue = False  # some resting orders are due or have a pending cancel
-        self.search_steps_left: i64 = SEARCH_STEPS_PER_BATCH
-        self.matches_limit: i64 = MATCHES_PER_BATCH
-        self.matches_left: i64 = MATCHES_PER_BATCH
+        self.search_steps_left: i64 = c.SEARCH_STEPS_PER_BATCH
+        self.matches_limit: i64 = c.MATCHES_PER_BATCH
+        self.matches_left: i64 = c.MATCHES_PER_BATCH
+        self.message = ""  # for the rejection of the current command
+        self.duplicate: LiveOrder | None = None  # the order whose client order id it repeats
 
-    def begin(self, index: i64, now_ms: i64, elapsed_ms: i64) -> None:
+    def begin(self, index: i64, now_ms: i64, elapsed_ms: i64, room: i64, version: i64) -> None:
         """Start a call of the state machine. Events are numbered through all calls for the same entry."""
         if index != self.index:
             self.index = index
             self.base = 0
+            self.has_run_batch = False
             self.renew_budgets()
         self.now = now_ms
         self.elapsed = elapsed_ms
+        self.room = room
+        if version > self.version:
+            self._raise_version()
+        if self.version > 1:
+            self.stamp = now_ms
+
+    def _raise_version(self) -> None:
+        """Begin version 2. This may only use what a snapshot of version 1 contains."""
+        self.version = 2
+        self.next_id = c.FIRST_ASSIGNED_ID
+        for pair in self.pairs.values():
+            pair.last_price = pair.fills.last_price()
 
     def renew_budgets(self) -> None:
-        self.search_steps_left = SEARCH_STEPS_PER_BATCH
+        self.search_steps_left = c.SEARCH_STEPS_PER_BATCH
         self.matches_left = self.matches_limit
         self.pending.left = self.pending.limit
 
-    def act_for(self, principal: str, role: i64, session: i64, room: i64) -> None:
-        """Set the sender of the following commands, and the memory up to which they may fill the book."""
+    def act_for(self, principal: str, role: i64, session: i64) -> None:
+        """Set the sender of the following commands."""
         self.principal = self.commands.intern(principal)
         self.role = role
-        self.session = self._session_for(session)
-        self.room = room
+        self.session = self.session_for(session)
+
+    def explain(self, reason: i64, message: str) -> i64:
+        """Store a message for the rejection of the current command, and return its reason."""
+        self.message = message
+        return reason
 
     def end(self) -> Sequence[tuple[Any, ...]]:
         """Finish a call of the state machine, and return its events."""
@@ -122,10 +145,13 @@ class Book:
         self._settle_all()
         settings: list[int] = [self.max_open_orders, self.rate_commands, self.rate_window_ms]
         counters: list[int] = [self.arrivals, self.next_id, 1 if self.is_halted else 0]
+        if self.version > 1:
+            settings += [self.version, int(self.has_accounts), self.max_stops, self.finished_kept]
+            counters += [self.finished_hash, self.ledger.mixed(), *[pair.place for pair in self.busy.values()]]
         total = (self.orders_hash + self.traders_hash) & HASH_MASK
         total = (total + mix_integers(settings + counters)) & HASH_MASK
         for pair in self.pairs.values():
-            total = (total + pair.mixed()) & HASH_MASK
+            total = (total + pair.mixed(self.version)) & HASH_MASK
         for order in self.unfinished.values():
             total = (total + mix_integers([order.number, order.kind, order.time_in_force])) & HASH_MASK
         total = (total + self.pending.mixed()) & HASH_MASK
@@ -136,13 +162,43 @@ class Book:
             name.pair = self.pairs.get(name.text)
         return name.pair
 
+    def is_busy(self, pair: Pair) -> bool:
+        return bool(self.busy) and pair.name in self.busy
+
     # Orders
+
+    def assign_id(self, order: LiveOrder) -> None:
+        """Give an order an id, unless its client has chosen one."""
+        while order.number == 0:
+            if self.orders.get(self.next_id) is None:  # version 1 let clients choose from this range
+                order.number = self.next_id
+            self.next_id += 1
+
+    def details_of(self, order: LiveOrder) -> Details:
+        """Return the details of an order. Add them if it has none."""
+        details = order.details
+        if details is None:
+            details = order.details = Details()
+            if order.is_stored:
+                self.size += c.DETAILS_BYTES
+        return details
 
     def add(self, order: LiveOrder) -> None:
         """Add an order to the end of its price level."""
         self.arrivals += 1
         order.arrival = self.arrivals
+        order.hide()
         self.link(order, order.side.level_at(order.price))
+
+    def add_waiting(self, order: LiveOrder) -> None:
+        self.arrivals += 1
+        order.arrival = self.arrivals
+        self.link_waiting(order)
+
+    def link_waiting(self, order: LiveOrder) -> None:
+        order.side.pair.stops.add(order)
+        order.trader.stops += 1
+        self._store(order)
 
     def add_unfinished(self, order: LiveOrder) -> None:
         """Store an order that continues in the next entries. It gets a separate level outside of the book."""
@@ -151,7 +207,9 @@ class Book:
         self.link_unfinished(order)
 
     def link_unfinished(self, order: LiveOrder) -> None:
-        self.unfinished[order.side.pair.name] = order
+        pair = order.side.pair
+        self.unfinished[pair.name] = order
+        self.busy[pair.name] = pair
         self.link(order, Level(order.price))
 
     def is_unfinished(self, order: LiveOrder) -> bool:
@@ -161,14 +219,17 @@ class Book:
         """Put an order that has its arrival number into all lists and indexes."""
         side = order.side
         level.append(order)
-        self.size += ORDER_BYTES
         if level.count == 1:
-            self.size += LEVEL_BYTES
+            self.size += c.LEVEL_BYTES
         side.open_orders += 1
         side.grow(order.open)
+        self._store(order)
+
+    def _store(self, order: LiveOrder) -> None:
+        order.is_stored = True
+        self._count(order, 1)
         trader = order.trader
-        if not trader.is_registered:
-            self.register(trader)
+        self.register(trader)
         trader.append(order)
         session = order.session
         if session is not None:
@@ -176,28 +237,24 @@ class Book:
                 self.sessions[session.id] = session
             session.append(order)
         self.orders.add(order)
-        if order.expiry != NEVER:
+        if order.expiry != c.NEVER:
             heappush(self.expiries, (order.expiry, order.arrival, order))
-            self.size += EXPIRY_BYTES
+            self.size += c.EXPIRY_BYTES
         contribution = order.mixed()
         order.contribution = contribution
         self.orders_hash = (self.orders_hash + contribution) & HASH_MASK
 
     def remove(self, order: LiveOrder) -> None:
         """Remove an order from all lists and indexes. Its ``open`` stays unchanged."""
+        order.is_stored = False
+        self._count(order, -1)
         level = order.level
-        assert level is not None
-        level.unlink(order)
-        self.size -= ORDER_BYTES
-        side = order.side
-        side.open_orders -= 1
-        side.grow(-order.open)
-        if level.count == 0:
-            self.size -= LEVEL_BYTES
-            if self.is_unfinished(order):
-                del self.unfinished[side.pair.name]
-            else:
-                side.drop(level)
+        if level is None:
+            order.side.pair.stops.remove(order)
+            order.trader.stops -= 1
+            self._update_busy(order.side.pair)
+        else:
+            self._leave_level(order, level)
         if self.pending.traders:
             self.pending.leaving(order)
         trader = order.trader
@@ -211,21 +268,51 @@ class Book:
                 del self.sessions[session.id]
         self.orders.drop(order)
         self.orders_hash = (self.orders_hash - order.contribution) & HASH_MASK
-        if order.expiry != NEVER:
-            self.size -= EXPIRY_BYTES
+        if order.expiry != c.NEVER:
+            self.size -= c.EXPIRY_BYTES
             self.stale += 1
             self._drop_stale()
 
-    def resize(self, order: LiveOrder, quantity: i64) -> None:
-        """Change the total quantity of a resting order without changing its priority."""
-        change: i64 = quantity - order.quantity
-        order.quantity = quantity
-        order.open += change
+    def _leave_level(self, order: LiveOrder, level: Level) -> None:
+        level.unlink(order)
+        side = order.side
+        side.open_orders -= 1
+        side.grow(-order.open)
+        if level.count == 0:
+            self.size -= c.LEVEL_BYTES
+            if self.is_unfinished(order):
+                del self.unfinished[side.pair.name]
+                self._update_busy(side.pair)
+            else:
+                side.drop(level)
+
+    def _count(self, order: LiveOrder, change: i64) -> None:
+        self.size += change * c.ORDER_BYTES
+        details = order.details
+        if details is not None:
+            self.size += change * c.DETAILS_BYTES
+            if details.display or details.linked_id:
+                order.side.irregular += change
+
+    def _update_busy(self, pair: Pair) -> None:
+        if self.is_busy(pair) and pair.name not in self.unfinished and not pair.stops.has_triggered():
+            del self.busy[pair.name]
+
+    def reduce(self, order: LiveOrder, quantity: i64) -> None:
+        """Take a part of the open quantity from an order, hidden quantity first, without changing its priority."""
+        order.quantity -= quantity
+        order.updated = self.stamp
+        details = order.details
+        if details is not None:
+            hidden = min(quantity, details.hidden)
+            details.hidden -= hidden
+            quantity -= hidden
+        order.open -= quantity
         level = order.level
-        assert level is not None
-        level.total += change
-        order.side.grow(change)
-        self.rehash(order)
+        if level is not None:
+            level.total -= quantity
+            order.side.grow(-quantity)
+            self.rehash(order)
 
     def rehash(self, order: LiveOrder) -> None:
         """Update the state hash after the quantity of a resting order has changed."""
@@ -233,7 +320,7 @@ class Book:
         self.orders_hash = (self.orders_hash - order.contribution + contribution) & HASH_MASK
         order.contribution = contribution
 
-    def _session_for(self, id: i64) -> Session | None:
+    def session_for(self, id: i64) -> Session | None:
         if id == 0:
             return None
         session = self.sessions.get(id)
@@ -268,9 +355,9 @@ class Book:
         return self.expiries[0][0] if self.expiries else None
 
     def _can_continue_matching(self) -> bool:
-        if not self.unfinished or self.is_halted:
+        if not self.busy or self.is_halted:
             return False
-        return any(not order.side.pair.is_halted for order in self.unfinished.values())
+        return any(not pair.is_halted for pair in self.busy.values())
 
     def due(self) -> LiveOrder | None:
         """Return the next order to expire, if one is due."""
@@ -306,14 +393,19 @@ class Book:
         return trader
 
     def register(self, trader: Trader) -> None:
-        trader.is_registered = True
-        self.size += TRADER_BYTES
-        self.traders[trader.name] = trader
+        if not trader.is_registered:
+            trader.is_registered = True
+            self.size += c.TRADER_BYTES
+            self.traders[trader.name] = trader
+
+    def set_timer(self, trader: Trader, deadline: i64) -> None:
+        self.timers.set(trader, deadline)
+        self.touch(trader)
+        self.forget_idle(trader)
 
     def touch(self, trader: Trader) -> None:
-        """Record that a trader's limits or rate window changed. The hash is updated later."""
-        if not trader.is_registered:
-            self.register(trader)
+        """Record that a trader's limits, timer or rate window changed. The hash is updated later."""
+        self.register(trader)
         if not trader.is_dirty:
             trader.is_dirty = True
             self.dirty.append(trader)
@@ -323,7 +415,7 @@ class Book:
     def forget_idle(self, trader: Trader) -> None:
         if trader.is_registered and trader.is_idle():
             trader.is_registered = False
-            self.size -= TRADER_BYTES
+            self.size -= c.TRADER_BYTES
             del self.traders[trader.name]
 
     def count_command(self, trader: Trader) -> None:
@@ -343,22 +435,23 @@ class Book:
         limit = trader.rate_commands if trader.rate_commands >= 0 else self.rate_commands
         return limit > 0 and trader.window_end > self.elapsed and trader.window_count >= limit
 
-    def check_capacity(self, trader: Trader) -> i64:
-        """Return OK if the trader may have another open order, and otherwise the reason.
+    def check_capacity(self, trader: Trader, companions: i64) -> i64:
+        """Return OK if the trader may have another open order after ``companions`` more, and otherwise the reason.
 
         Without a limit on its open orders, a trader may use a quarter of the book's memory.
         """
         if self.size >= self.room:
-            return BOOK_FULL
+            return c.BOOK_FULL
         limit = trader.max_open_orders if trader.max_open_orders >= 0 else self.max_open_orders
+        orders = trader.open_orders + companions
         if limit > 0:
-            return TOO_MANY_OPEN_ORDERS if trader.open_orders >= limit else OK
-        return SHARE_OF_BOOK_FULL if trader.open_orders * (4 * ORDER_BYTES) >= self.room else OK
+            return c.TOO_MANY_OPEN_ORDERS if orders >= limit else c.OK
+        return c.SHARE_OF_BOOK_FULL if orders * (4 * c.ORDER_BYTES) >= self.room else c.OK
 
     def close_windows(self) -> None:
         """Close a limited number of rate windows that have ended."""
         windows = self.windows
-        left: i64 = EXPIRIES_PER_BATCH
+        left: i64 = c.EXPIRIES_PER_BATCH
         while left > 0 and windows and windows[0][0] <= self.elapsed:
             end, name = heappop(windows)
             trader = self.traders.get(name)
@@ -382,6 +475,6 @@ class Book:
 
 
 def _is_current(entry: tuple[int, int, LiveOrder]) -> bool:
-    """Return whether the order of an expiry still rests with the same arrival number."""
+    """Return whether the order of an expiry is still open, with the same arrival number."""
     _, arrival, order = entry
-    return order.level is not None and order.arrival == arrival
+    return order.is_stored and order.arrival == arrival

@@ -13,6 +13,8 @@ from typing import Final
 
 from mypy_extensions import i64
 
+from orderbook.book.constants import NEVER
+
 HASH_MASK: Final = 4611686018427387903  # 2^62 - 1
 _P: Final = 2147483647  # 2^31 - 1
 _Q: Final = 2147483629  # 2^31 - 19
@@ -32,29 +34,31 @@ def mix_order(
 ) -> i64:
     """Hash a resting order. ``rest`` is the hash of its pair, trader, side and terms.
 
-    Factors are below 2^28 and residues below 2^31, so the sum of seven products is below 2^62.
+    Factors are below 2^28 and the other operands below 2^31, so the sum of seven products is below 2^62.
     """
-    p = (
-        number % _P * 268435399
-        + price % _P * 179424673
-        + open % _P * 86028121
-        + total % _P * 217645177
-        + arrival % _P * 141650939
-        + expiry % _P * 256203161
-        + session % _P * 49979687
-        + (rest >> 31)
-    ) % _P
-    q = (
-        number % _Q * 198491317
-        + price % _Q * 236887691
-        + open % _Q * 122949823
-        + total % _Q * 67867967
-        + arrival % _Q * 32452843
-        + expiry % _Q * 160481183
-        + session % _Q * 104395301
-        + (rest & _P)
-    ) % _Q
-    return finish(p, q)
+    p = number % _P * 268435399 + session % _P * 49979687 + (rest >> 31)
+    q = number % _Q * 198491317 + session % _Q * 104395301 + (rest & _P)
+    if expiry == NEVER and (price | open | total | arrival) >> 31 == 0:  # the same result, with ten divisions less
+        p += _weigh_p(price, open, total, arrival, NEVER % _P)
+        q += _weigh_q(price, open, total, arrival, NEVER % _Q)
+    else:
+        p += _weigh_p(price % _P, open % _P, total % _P, arrival % _P, expiry % _P)
+        q += _weigh_q(price % _Q, open % _Q, total % _Q, arrival % _Q, expiry % _Q)
+    return finish(p % _P, q % _Q)
+
+
+def _weigh_p(price: i64, open: i64, total: i64, arrival: i64, expiry: i64) -> i64:
+    return price * 179424673 + open * 86028121 + total * 217645177 + arrival * 141650939 + expiry * 256203161
+
+
+def _weigh_q(price: i64, open: i64, total: i64, arrival: i64, expiry: i64) -> i64:
+    return price * 236887691 + open * 122949823 + total * 67867967 + arrival * 32452843 + expiry * 160481183
+
+
+def stir(mixed: i64, value: i64) -> i64:
+    """Extend a hash by a value below 2^62. This is weaker than ``mix_integers``, but needs no division."""
+    mixed ^= value
+    return ((mixed >> 31) * (mixed & _P) + mixed) & HASH_MASK
 
 
 def mix_fill(chain: i64, bid: i64, ask: i64, price: i64, quantity: i64) -> i64:

@@ -5,10 +5,13 @@ nothing, except that it may remove an order that is due or has a pending cancel.
 
 Trailing defaults are omitted, and other defaults are nil::
 
-    [PLACE, id, pair, side, price, quantity, trader, type, time in force, expires, post only, self trade]
+    [PLACE, id, pair, side, price, quantity, ...]   [PLACE_OCO, ...]      see ``order_reader``
     [CANCEL, id, quantity, trader]
     [AMEND, id, price, quantity, trader]
     [CANCEL_ALL, trader, pair]
+    [CANCEL_ALL_AFTER, timeout ms, trader]
+
+The id of a cancel or an amend may be a client order id.
 """
 
 from __future__ import annotations
@@ -19,10 +22,15 @@ from typing import Any, Final
 from mypy_extensions import i64
 
 from orderbook.book import constants as c
+from orderbook.book.accounts import update_hold
 from orderbook.book.administration import administer, is_pair_name
-from orderbook.book.command_reader import ABSENT, IS_COMPILED, NO, YES, CommandReader, Name
-from orderbook.book.mass_cancel import cancel_of_trader, continue_cancelling
-from orderbook.book.matching import cancel_resting, expire_due, fillable, leave, match, must_leave
+from orderbook.book.command_reader import ABSENT, INVALID, IS_COMPILED, CommandReader, Name
+from orderbook.book.endings import cancel_order, cancel_quantity, expire_due, unless_leaving
+from orderbook.book.execution import accept, continue_busy_pairs, execute, start_stops
+from orderbook.book.finished import end_reservations
+from orderbook.book.mass_cancel import cancel_of_trader, continue_cancelling, run_timers
+from orderbook.book.order_checks import check_amend, check_liquidity, check_order
+from orderbook.book.order_reader import is_client_order_id, read_linked_stop, read_order
 from orderbook.book.orders import LiveOrder
 from orderbook.book.pending_cancels import EVERY_PAIR
 from orderbook.book.state import Book
@@ -30,9 +38,17 @@ from orderbook.book.state import Book
 _PREFETCHED: Final = 100  # commands whose orders are loaded together
 
 # By operation, the position of the field that a rejection repeats
-_TRADER_FIELDS: Final = {c.PLACE: 6, c.CANCEL: 3, c.AMEND: 4, c.CANCEL_ALL: 1}
+_TRADER_FIELDS: Final = {
+    c.PLACE: 6,
+    c.CANCEL: 3,
+    c.AMEND: 4,
+    c.CANCEL_ALL: 1,
+    c.PLACE_OCO: 6,
+    c.CANCEL_ALL_AFTER: 2,
+}
 _PAIR_FIELDS: Final = {
     c.PLACE: 2,
+    c.PLACE_OCO: 2,
     c.CANCEL_ALL: 2,
     c.DEFINE_PAIR: 1,
     c.CHANGE_PAIR: 1,
@@ -44,13 +60,17 @@ _PAIR_FIELDS: Final = {
 def run_batch(
     book: Book, body: bytes, count: i64,
     index: i64, now_ms: i64, elapsed_ms: i64,
-    principal: str, role: i64, session: i64, room: i64,
+    principal: str, role: i64, session: i64, room: i64, version: i64,
 ) -> Sequence[tuple[Any, ...]]:  # fmt: skip
     """Execute a batch of ``count`` commands, and return its events. ``body`` may contain any bytes."""
-    book.begin(index, now_ms, elapsed_ms)
+    book.begin(index, now_ms, elapsed_ms, room, version)
     book.renew_budgets()
-    book.act_for(principal, role, session, room)
-    expire_due(book)
+    book.act_for(principal, role, session)
+    _do_due_work(book, count)
+    if book.busy and book.version > 1 and not book.has_run_batch:
+        continue_busy_pairs(book)
+        book.matches_left = book.matches_limit
+    book.has_run_batch = True
     command = book.commands
     command.load(body, count)
     for offset in range(count):
@@ -59,19 +79,42 @@ def run_batch(
         command.advance()
         book.events.offset = offset
         operation = command.field(0)
-        if operation == c.PLACE:
-            reason = place(book, command)
-        elif operation == c.CANCEL:
-            reason = cancel(book, command)
-        elif operation == c.AMEND:
-            reason = amend(book, command)
-        elif operation == c.CANCEL_ALL:
-            reason = cancel_all(book, command)
-        else:
-            reason = administer(book, operation, command)
+        if book.version == 1 and (c.CANCEL_ALL < operation < c.DEFINE_PAIR or operation > c.RESUME):
+            operation = INVALID
+        reason = _run(book, operation, command)
         if reason != c.OK:
             _reject(book, operation, command, reason)
     return book.end()
+
+
+def run_tick(book: Book) -> None:
+    """Do the work that is due, and continue the mass cancels and busy pairs of earlier entries."""
+    _do_due_work(book, 0)
+    book.pending.left = min(book.pending.left, c.ORDERS_PER_TICK)
+    continue_cancelling(book)
+    continue_busy_pairs(book)
+
+
+def _do_due_work(book: Book, commands: i64) -> None:
+    expire_due(book)
+    end_reservations(book, c.EXPIRIES_PER_BATCH + commands)
+    run_timers(book)
+
+
+def _run(book: Book, operation: i64, command: CommandReader) -> i64:
+    if operation == c.PLACE:
+        return place(book, command, 6, 20 if book.version > 1 else 12)
+    if operation == c.CANCEL:
+        return cancel(book, command)
+    if operation == c.AMEND:
+        return amend(book, command)
+    if operation == c.CANCEL_ALL:
+        return cancel_all(book, command)
+    if operation == c.PLACE_OCO:
+        return place(book, command, 21, 25)
+    if operation == c.CANCEL_ALL_AFTER:
+        return cancel_all_after(book, command)
+    return administer(book, operation, command)
 
 
 def _reject(book: Book, operation: i64, command: CommandReader, reason: i64) -> None:
@@ -81,7 +124,7 @@ def _reject(book: Book, operation: i64, command: CommandReader, reason: i64) -> 
     """
     book.rejected[reason] += 1
     number: i64 = 0
-    if c.PLACE <= operation <= c.AMEND and command.field(1) > 0:
+    if (c.PLACE <= operation <= c.AMEND or operation == c.PLACE_OCO) and command.field(1) > 0:
         number = command.field(1)
     trader = command.name(_TRADER_FIELDS[operation]) if operation in _TRADER_FIELDS else None
     if trader is None or book.role != c.ADMIN or not trader.is_valid_trader:
@@ -89,12 +132,16 @@ def _reject(book: Book, operation: i64, command: CommandReader, reason: i64) -> 
     pair = command.text(_PAIR_FIELDS[operation]) if operation in _PAIR_FIELDS else None
     if pair is None or not is_pair_name(pair):
         pair = ""
-    book.events.write(c.REJECTED, number, reason, trader.text, pair, book.now)
+    message = [book.message] if book.message else []
+    book.events.write(c.REJECTED, number, reason, trader.text, pair, book.now, *message)
+    if book.duplicate is not None:
+        book.events.report(book.duplicate, c.EXECUTION_DUPLICATE)
+    book.message, book.duplicate = "", None
 
 
-def place(book: Book, command: CommandReader) -> i64:
-    """Validate a new order, match it, and add its remainder to the book."""
-    if not 6 <= command.length <= 12:
+def place(book: Book, command: CommandReader, shortest: i64, longest: i64) -> i64:
+    """Validate and execute a new order, or two linked ones. The command has ``shortest`` to ``longest`` fields."""
+    if not shortest <= command.length <= longest:
         return c.MALFORMED
     name = command.name(6)
     reason = _may_trade(book, name, command.field(6))
@@ -111,22 +158,42 @@ def place(book: Book, command: CommandReader) -> i64:
         return c.INVALID_SIDE
     owner = name or book.principal
     order = LiveOrder(pair.bids if code == c.BID else pair.asks, book.trader_of(owner))
-    reason = _read_numbers(order, command)
-    if reason == c.OK and not owner.is_valid_trader:  # the principal's name can be invalid too
-        reason = c.INVALID_TRADER
-    if reason == c.OK and command.length > 7:
-        reason = _read_terms(order, command)
+    reason = read_order(book, order, command, owner)
     if reason == c.OK:
-        reason = _read_price(order, command.field(4))
-    if reason == c.OK:
-        reason = _check_place(book, order)
-    if reason == c.OK:
-        reason = _check_liquidity(book, order, order.price, order.open)
-    if reason == c.OK:
-        _accept(book, order)
-    else:
+        reason = _place_one(book, order) if command.field(0) == c.PLACE else _place_linked(book, order, command)
+    if reason != c.OK:
         order.side.rejected += 1
     return reason
+
+
+def _place_one(book: Book, order: LiveOrder) -> i64:
+    reason = check_order(book, order, 0) or check_liquidity(book, order, order.price, order.open)
+    if reason == c.OK:
+        book.count_command(order.trader)
+        book.assign_id(order)
+        accept(book, order)
+    return reason
+
+
+def _place_linked(book: Book, limit: LiveOrder, command: CommandReader) -> i64:
+    stop = LiveOrder(limit.side, limit.trader)
+    reason = (
+        read_linked_stop(book, stop, limit, command)
+        or check_order(book, limit, 0)
+        or check_order(book, stop, 1)
+        or check_liquidity(book, limit, limit.price, limit.open)
+    )
+    if reason != c.OK:
+        return reason
+    book.count_command(limit.trader)
+    book.assign_id(limit)
+    book.assign_id(stop)
+    for order, partner in ((limit, stop), (stop, limit)):
+        details = book.details_of(order)
+        details.partner, details.linked_id = partner, partner.number
+    accept(book, stop)  # first, so that a fill of the limit order can cancel it
+    accept(book, limit)
+    return c.OK
 
 
 def _may_trade(book: Book, trader: Name | None, field: i64) -> i64:
@@ -140,178 +207,6 @@ def _may_trade(book: Book, trader: Name | None, field: i64) -> i64:
     return c.OK if book.role == c.ADMIN or trader.text == book.principal.text else c.NOT_OWNER
 
 
-def _read_numbers(order: LiveOrder, command: CommandReader) -> i64:
-    number = command.field(1)
-    if number != ABSENT:
-        if not 1 <= number <= c.MAX_CHOSEN_ID:
-            return c.INVALID_ID
-        order.number = number
-    order.quantity = order.open = command.field(5)
-    if order.quantity < 1:
-        return c.INVALID_QUANTITY
-    return c.OK
-
-
-def _read_terms(order: LiveOrder, command: CommandReader) -> i64:
-    """Read type, time in force, expiry, post only and self-trade mode, and check their combination."""
-    order.kind = command.field_or(7, c.LIMIT)
-    if order.kind != c.LIMIT and order.kind != c.MARKET:
-        return c.INVALID_TYPE
-    order.time_in_force = command.field_or(8, c.GTC)
-    if not c.GTC <= order.time_in_force <= c.GTD:
-        return c.INVALID_TIME_IN_FORCE
-    if order.time_in_force == c.GTD:
-        order.expiry = command.field(9)
-        if not 1 <= order.expiry <= c.MAX_EXPIRY:
-            return c.INVALID_EXPIRY
-    elif command.field(9) != ABSENT:
-        return c.INVALID_EXPIRY
-    post_only = command.field_or(10, NO)
-    if post_only not in (NO, YES):
-        return c.INVALID_POST_ONLY
-    order.post_only = post_only == YES
-    order.self_trade = command.field_or(11, c.ALLOW)
-    if not c.ALLOW <= order.self_trade <= c.CANCEL_BOTH:
-        return c.INVALID_SELF_TRADE
-    if order.kind == c.MARKET and order.time_in_force == c.GTD:
-        return c.INVALID_TIME_IN_FORCE
-    may_rest = order.kind == c.LIMIT and (order.time_in_force == c.GTC or order.time_in_force == c.GTD)
-    return c.OK if may_rest or not order.post_only else c.INVALID_POST_ONLY
-
-
-def _read_price(order: LiveOrder, price: i64) -> i64:
-    """Read the price of a limit order. A market order is limited by the price band instead."""
-    if order.kind == c.MARKET:
-        pair = order.side.pair
-        order.price = pair.max_price if order.side.is_bid else pair.min_price
-        return c.OK if price == ABSENT else c.INVALID_PRICE
-    order.price = price
-    return c.OK if order.price > 0 else c.INVALID_PRICE
-
-
-def _check_place(book: Book, order: LiveOrder) -> i64:
-    """Check a well-formed order against halts, open orders and limits."""
-    pair = order.side.pair
-    if book.is_halted:
-        return c.IS_HALTED
-    if pair.is_halted:
-        return c.PAIR_IS_HALTED
-    if order.number != 0 and _resting(book, order.number) is not None:
-        return c.DUPLICATE_ORDER_ID
-    if book.unfinished and pair.name in book.unfinished:
-        return c.PAIR_BUSY
-    if order.quantity > pair.max_quantity:
-        return c.QUANTITY_ABOVE_LIMIT
-    if order.kind == c.LIMIT and (order.price < pair.min_price or order.price > pair.max_price):
-        return c.PRICE_OUT_OF_BAND
-    if order.expiry <= book.now:
-        return c.EXPIRY_PASSED
-    if book.is_over_rate(order.trader):
-        return c.RATE_LIMITED
-    if order.kind == c.LIMIT and order.time_in_force != c.IOC and order.time_in_force != c.FOK:
-        reason = book.check_capacity(order.trader)
-        if reason != c.OK:
-            return reason
-        if not order.side.has_room(order.price, order.open, 0):
-            return c.LEVEL_FULL
-    return c.OK
-
-
-def _resting(book: Book, number: i64) -> LiveOrder | None:
-    """Return the order with this id. If it is due or has a pending cancel, remove it and return None."""
-    order = book.orders.get(number)
-    if order is None or not book.overdue or not must_leave(book, order):
-        return order
-    leave(book, order)
-    return None
-
-
-def _check_liquidity(book: Book, order: LiveOrder, price: i64, wanted: i64) -> i64:
-    """Check that a post-only order would not trade at ``price``, and that a fill-or-kill order would be filled."""
-    if not order.post_only and order.time_in_force != c.FOK:
-        return c.OK
-    side = order.side.opposite()
-    if not side.is_reached(price):
-        return c.WOULD_NOT_FILL if order.time_in_force == c.FOK else c.OK
-    if order.post_only:
-        crosses = fillable(book, side, price, 1, order.trader, c.ALLOW)
-        return c.WOULD_CROSS if crosses > 0 else -crosses
-    found = fillable(book, side, price, wanted, order.trader, order.self_trade)
-    if found < 0:
-        return -found
-    return c.WOULD_NOT_FILL if found < wanted else c.OK
-
-
-def _accept(book: Book, order: LiveOrder) -> None:
-    if order.number == 0:
-        order.number = book.next_id
-        book.next_id += 1
-    order.session = book.session
-    order.side.accepted += 1
-    book.count_command(order.trader)
-    book.events.accepted(order)
-    resting = _execute(book, order)
-    if resting < order.quantity:
-        book.events.reduce_resting(resting)
-
-
-def _execute(book: Book, order: LiveOrder) -> i64:
-    """Match an order, and return the quantity that rests.
-
-    The remainder rests, is cancelled, or continues in the next entries.
-    """
-    side = order.side
-    end: i64 = c.OK
-    if side.opposite().is_reached(order.price):
-        end = match(book, order)
-        if order.open == 0:
-            side.filled += 1
-            return 0
-    if end == c.PAIR_BUSY:
-        book.add_unfinished(order)
-        book.events.continued(order, 0)
-        return 0
-    reason: i64 = c.OK
-    if end == c.SELF_TRADE:
-        reason = c.SELF_TRADE_TAKER
-    elif order.kind == c.MARKET:
-        reason = c.MARKET_REMAINDER
-    elif order.time_in_force == c.IOC:
-        reason = c.IOC_REMAINDER
-    if reason == c.OK:
-        book.add(order)
-        return order.open
-    side.cancelled += 1
-    book.events.cancelled(order, order.open, 0, reason)
-    return 0
-
-
-def continue_pending(book: Book) -> None:
-    """Continue the mass cancels and then the unfinished orders of earlier entries."""
-    book.pending.left = min(book.pending.left, c.ORDERS_PER_TICK)
-    book.matches_left = min(book.matches_left, c.ORDERS_PER_TICK)
-    continue_cancelling(book)
-    _continue_matching(book)
-
-
-def _continue_matching(book: Book) -> None:
-    """Continue the unfinished orders in turn."""
-    if not book.unfinished or book.is_halted:
-        return
-    for order in list(book.unfinished.values()):
-        if book.matches_left == 0:
-            break
-        if order.side.pair.is_halted:
-            continue
-        if must_leave(book, order):
-            leave(book, order)
-            continue
-        book.remove(order)
-        rests = _execute(book, order)
-        if rests > 0:
-            book.events.continued(order, rests)
-
-
 def cancel(book: Book, command: CommandReader) -> i64:
     """Cancel an order or a part of it. A partial cancel reduces the total and keeps the priority."""
     if not 2 <= command.length <= 4:
@@ -320,24 +215,37 @@ def cancel(book: Book, command: CommandReader) -> i64:
     reason = _may_trade(book, name, command.field(3))
     if reason != c.OK:
         return reason
-    number = command.field(1)
-    if number < 1:
+    if not _names_order(book, command):
         return c.INVALID_ID
     quantity = command.field_or(2, c.MAX_INTEGER)
     if quantity < 1:
         return c.INVALID_QUANTITY
-    order = _resting(book, number)
+    order = _named_order(book, command, name)
     if order is None:
         return c.UNKNOWN_ORDER
     if not _owns(book, order, name):
         return c.NOT_OWNER
-    if quantity >= order.open:
-        cancel_resting(book, order, c.REQUESTED)
-        return c.OK
-    book.resize(order, order.quantity - quantity)
-    why: i64 = c.WHILE_MATCHING if book.is_unfinished(order) else c.REQUESTED
-    book.events.cancelled(order, quantity, order.open, why)
+    if quantity >= order.unfilled() or order.funds():
+        cancel_order(book, order, c.REQUESTED)
+    elif order.is_amendable():
+        cancel_quantity(book, order, quantity, c.REQUESTED)
+    else:
+        return c.NOT_AMENDABLE
     return c.OK
+
+
+def _names_order(book: Book, command: CommandReader) -> bool:
+    """Return whether a cancel or an amend has a valid order id or client order id."""
+    return command.field(1) > 0 or (book.version > 1 and is_client_order_id(command.text(1) or ""))
+
+
+def _named_order(book: Book, command: CommandReader, trader: Name | None) -> LiveOrder | None:
+    """Return the open order that a cancel or an amend refers to."""
+    number = command.field(1)
+    if number > 0:
+        return unless_leaving(book, book.orders.get(number))
+    order = book.trader_of(trader or book.principal).by_client_id.get(command.text(1) or "")
+    return None if order is None or order.is_finished() else unless_leaving(book, order)
 
 
 def _owns(book: Book, order: LiveOrder, trader: Name | None) -> bool:
@@ -355,75 +263,41 @@ def amend(book: Book, command: CommandReader) -> i64:
     reason = _may_trade(book, name, command.field(4))
     if reason != c.OK:
         return reason
-    number = command.field(1)
-    if number < 1:
+    if not _names_order(book, command):
         return c.INVALID_ID
-    order = _resting(book, number)
+    order = _named_order(book, command, name)
     if order is None:
         return c.UNKNOWN_ORDER
     if not _owns(book, order, name):
         return c.NOT_OWNER
     price = command.field_or(2, order.limit_price())
     quantity = command.field_or(3, order.quantity)
-    reason = _check_amend(book, order, price, quantity)
-    if reason != c.OK:
-        return reason
-    if price == order.price and quantity <= order.quantity:
-        _amend_in_place(book, order, quantity)
-        return c.OK
-    reason = _check_liquidity(book, order, price, quantity - order.quantity + order.open)
+    reason = check_amend(book, order, price, quantity)
     if reason == c.OK:
-        _amend_and_move(book, order, price, quantity)
+        _change(book, order, price, quantity)
     return reason
 
 
-def _check_amend(book: Book, order: LiveOrder, price: i64, quantity: i64) -> i64:
-    pair = order.side.pair
-    if price < 1:
-        return c.INVALID_PRICE
-    if quantity < 1:
-        return c.INVALID_QUANTITY
-    if book.is_halted:
-        return c.IS_HALTED
-    if pair.is_halted:
-        return c.PAIR_IS_HALTED
-    if book.unfinished and pair.name in book.unfinished:
-        return c.PAIR_BUSY
-    filled: i64 = order.quantity - order.open
-    if quantity <= filled:
-        return c.QUANTITY_BELOW_FILLED
-    if quantity > order.quantity and quantity > pair.max_quantity:
-        return c.QUANTITY_ABOVE_LIMIT
-    keeps_place = price == order.price and quantity <= order.quantity
-    if not keeps_place and (price < pair.min_price or price > pair.max_price):
-        return c.PRICE_OUT_OF_BAND
-    if book.is_over_rate(order.trader):
-        return c.RATE_LIMITED
-    standing: i64 = order.open if price == order.price else 0
-    if not order.side.has_room(price, quantity - filled, standing):
-        return c.LEVEL_FULL
-    return c.OK
-
-
-def _amend_in_place(book: Book, order: LiveOrder, quantity: i64) -> None:
-    old_quantity, old_open = order.quantity, order.open
+def _change(book: Book, order: LiveOrder, price: i64, quantity: i64) -> None:
+    """Execute an amend. An order that loses its priority is matched like a new one."""
+    old_price, old_quantity, old_open = order.price, order.shown_total(), order.open
+    keeps_place = order.keeps_place(price, quantity)
     book.count_command(order.trader)
-    book.resize(order, quantity)
+    if keeps_place:
+        book.reduce(order, order.quantity - quantity)
+    else:
+        book.remove(order)
+        order.open = quantity - order.filled()
+        order.price, order.quantity, order.updated = price, quantity, book.stamp
+        if order.details is not None:
+            order.details.hidden = 0
+    update_hold(book, order)
     order.side.amended += 1
-    book.events.amended(order, order.price, old_quantity, old_open, kept_place=True)
-
-
-def _amend_and_move(book: Book, order: LiveOrder, price: i64, quantity: i64) -> None:
-    """Match the order at its new price, and add the remainder to the end of that level."""
-    old_price, old_quantity, old_open = order.price, order.quantity, order.open
-    book.count_command(order.trader)
-    book.remove(order)
-    order.open += quantity - order.quantity
-    order.quantity = quantity
-    order.price = price
-    order.side.amended += 1
-    book.events.amended(order, old_price, old_quantity, old_open, kept_place=False)
-    book.events.reduce_resting(_execute(book, order))
+    book.events.amended(order, old_price, old_quantity, old_open, keeps_place)
+    book.events.report(order, c.EXECUTION_AMENDED)
+    if not keeps_place:
+        book.events.reduce_resting(execute(book, order))
+        start_stops(book, order.side.pair)
 
 
 def cancel_all(book: Book, command: CommandReader) -> i64:
@@ -439,11 +313,27 @@ def cancel_all(book: Book, command: CommandReader) -> i64:
         return c.INVALID_PAIR
     if pair is not None and pair not in book.pairs:
         return c.UNKNOWN_PAIR
-    owner = (name or book.principal).text
-    number: i64 = 0
-    more = False
-    trader = book.traders.get(owner)
-    if trader is not None:
-        number, more = cancel_of_trader(book, trader, EVERY_PAIR if pair is None else pair)
-    book.events.write(c.CANCELLED_ALL, owner, "" if pair is None else pair, number, more)
+    cancel_of_trader(book, book.trader_of(name or book.principal), pair or EVERY_PAIR, c.REQUESTED)
+    return c.OK
+
+
+def cancel_all_after(book: Book, command: CommandReader) -> i64:
+    """Start, renew or stop the timer of a trader."""
+    if not 2 <= command.length <= 3:
+        return c.MALFORMED
+    name = command.name(2)
+    reason = _may_trade(book, name, command.field(2))
+    if reason != c.OK:
+        return reason
+    owner = name or book.principal
+    if not owner.is_valid_trader:
+        return c.INVALID_TRADER
+    timeout = command.field(1)
+    if not 0 <= timeout <= c.MAX_TIMEOUT_MS:
+        return book.explain(c.INVALID_TIMEOUT, f"a timeout is 0 to {c.MAX_TIMEOUT_MS} ms")
+    trader = book.trader_of(owner)
+    if timeout and not trader.is_registered and book.size >= book.room:
+        return c.BOOK_FULL
+    book.set_timer(trader, book.elapsed + timeout if timeout else 0)
+    book.events.write(c.TIMER_SET, trader.name, timeout)
     return c.OK

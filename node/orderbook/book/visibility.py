@@ -19,7 +19,7 @@ from orderbook.book.events import VIEWS, Event, Filled, traders_of
 from orderbook.packing import PackedEvents
 
 MOST_NAMED: Final = 65_536
-_MANY: Final = (c.FILL, c.CANCELLED, c.EXPIRED)
+_MANY: Final = (c.FILL, c.CANCELLED, c.EXPIRED, c.REPORT)
 _BID_TRADER_AT: Final = Filled._fields.index("bid_trader")
 # By kind of event, a bit for each field that names a trader
 _TRADER_BITS: Final[dict[int, int]] = {
@@ -31,8 +31,8 @@ _TRADER_BITS: Final[dict[int, int]] = {
 def visible(events: Sequence[Event], start: int, principal: str, role: int) -> Sequence[Event | None]:
     """Return ``events[start:]`` as ``principal`` may see them. Hidden events become None, which keeps the ordinals.
 
-    To limit the size of an answer, fills, cancels and expiries after the first ``MOST_NAMED`` events become None too,
-    except for the last event of each command. Feeds contain all events.
+    To limit the size of an answer, fills, cancels, expiries and reports after the first ``MOST_NAMED`` events become
+    None too, except for the last event of each command. Feeds contain all events.
     """
     if type(events) is PackedEvents and events.length - start <= MOST_NAMED:
         whole = events.data
@@ -60,7 +60,9 @@ def private(event: Event, principal: str) -> Event | None:
     if principal not in owners:
         return None
     if event[0] == c.FILL:
-        return (*event[:_BID_TRADER_AT], *[name if name == principal else "" for name in event[_BID_TRADER_AT:]])
+        end = _BID_TRADER_AT + 2
+        names = [name if name == principal else "" for name in event[_BID_TRADER_AT:end]]
+        return (*event[:_BID_TRADER_AT], *names, *event[end:])
     return event
 
 
@@ -68,8 +70,7 @@ def _skip_events(data: bytes, count: i64) -> bytes:
     """Remove the first ``count`` events."""
     at: i64 = 0
     for _ in range(count):
-        length = i64(data[at]) - c.FIXARRAY
-        at += 1
+        length, at = _read_header(data, at)
         for _ in range(length):
             at = _end_of_field(data, at)
     return data[at:]
@@ -99,11 +100,10 @@ def _hide_others(data: bytes, principal: bytes) -> bytes:
 
 def _find_traders(data: bytes, start: i64, principal: bytes) -> tuple[i64, i64, i64]:
     """Return the end of an event, and the positions of the principal's name and of another name in it, or 0."""
-    trader_bits: i64 = _TRADER_BITS[data[start + 1]]
+    length, at = _read_header(data, start)
+    trader_bits: i64 = _TRADER_BITS[data[at]]
     own: i64 = 0
     other: i64 = 0
-    at = start + 1
-    length = i64(data[start]) - c.FIXARRAY
     for position in range(length):
         end = _end_of_field(data, at)
         if (trader_bits >> position) & 1 and data[at] != c.FIXSTR:
@@ -114,6 +114,13 @@ def _find_traders(data: bytes, start: i64, principal: bytes) -> tuple[i64, i64, 
                 other = at
         at = end
     return at, own, other
+
+
+def _read_header(data: bytes, at: i64) -> tuple[i64, i64]:
+    """Return the number of fields of an event, and the position of the first."""
+    if data[at] == c.ARRAY_16:
+        return i64(data[at + 2]), at + 3
+    return i64(data[at]) - c.FIXARRAY, at + 1
 
 
 def _end_of_field(data: bytes, at: i64) -> i64:

@@ -19,6 +19,7 @@ from orderbook.groups.settings import encode_changes
 from orderbook.groups.state import MAX_RECOVERY_NUMBER, Applied, CheckResult, ReplicatedState
 from orderbook.raft import (
     Entry,
+    EntryKind,
     JointQuorum,
     Member,
     MembershipRejected,
@@ -193,11 +194,19 @@ class Leadership:
         """Continue with a state that was restored from a snapshot."""
         self._housekeeping = Housekeeping(self._state(), self._options.check_every, self._node.id)
 
+    def _is_new_group(self) -> bool:
+        """Return whether the group has never executed a request. After a restart, they may still wait in the log."""
+        node, state = self._node, self._state()
+        if state.has_begun or state.index + 1 < node.first_index:
+            return False
+        waiting = node.committed_entries(state.index + 1, node.commit)
+        return not any(entry.kind == EntryKind.NORMAL and entry.payload for entry in waiting)
+
     def _propose_housekeeping(self) -> None:
         node, state, now = self._node, self._state(), self._runtime.monotonic()
         if node.term != self._housekeeping.term:
             self._reports.start_term()
-            self._housekeeping.start_term(node.term)
+            self._housekeeping.start_term(node.term, is_new_group=self._is_new_group())
             self._clocks.begin(now, state.elapsed_ms)
         median_ms = self._reports.median_clock(self._runtime.wall_ms(), now, node.quorum)
         self._clocks.tick(now, state.elapsed_ms, median_ms)
@@ -228,11 +237,13 @@ class Housekeeping:
         self.initial_done = False  # the initial commands were returned, and ``retry`` wasn't called since
         self._proposed: set[int] = set()  # types that were proposed and aren't applied yet
         self._last_check = 0
+        self._is_new_group = False
 
-    def start_term(self, term: int) -> None:
+    def start_term(self, term: int, is_new_group: bool = False) -> None:
         """Start again for a new term, after its first entry was committed."""
         if term != self.term:
             self.term = term
+            self._is_new_group = is_new_group
             self.initial_done = False
             self._proposed.clear()
             self._last_check = self._state.index
@@ -261,6 +272,8 @@ class Housekeeping:
             self.initial_done = True
             if state.has_foreign_sessions:
                 entries.append(Request(EntryType.RESTORED, msgpack.packb(self._recovery_number)))
+            if self._is_new_group and state.machine.version > state.machine_version:  # it has no release to return to
+                self._add(entries, EntryType.SET_MACHINE_VERSION, msgpack.packb(state.machine.version))
             initial = state.machine.initial_commands()
             entries += [Request(EntryType.PLAIN_COMMANDS, body, 1) for body in initial]
         starts_log_time = stamp_ms > 0 and not state.has_begun

@@ -125,9 +125,11 @@ class ReplicatedState:
 
     def is_due(self, now_ms: int, elapsed_ms: int) -> bool:
         """Return whether a TICK entry with these times would do anything."""
-        deadline = self.machine.next_deadline()
-        due = deadline is not None and deadline <= max(now_ms, self.now_ms)
-        return due or self.sessions.are_due(max(elapsed_ms, self.elapsed_ms))
+        deadline, timeout = self.machine.next_deadline(), self.machine.next_timeout()
+        if deadline is not None and deadline <= max(now_ms, self.now_ms):
+            return True
+        elapsed_ms = max(elapsed_ms, self.elapsed_ms)
+        return (timeout is not None and timeout <= elapsed_ms) or self.sessions.are_due(elapsed_ms)
 
     def newest_check(self) -> tuple[int, int] | None:
         """Return index and own hash of the newest consistency check, or None."""

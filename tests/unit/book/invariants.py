@@ -5,9 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from orderbook.book import EventKind, OrderBook, Pairs, Side, TopOfBook, view
-from orderbook.book.constants import EXPIRY_BYTES, LEVEL_BYTES, NEVER, ORDER_BYTES, TRADER_BYTES
-from orderbook.book.events import Event
+from orderbook.book import BrokenLaws, EventKind, OrderBook, OrderStatus, Pairs, Side, TopOfBook, view
+from orderbook.book.constants import (
+    BALANCE_BYTES,
+    DETAILS_BYTES,
+    EXPIRY_BYTES,
+    LEVEL_BYTES,
+    NEVER,
+    ORDER_BYTES,
+    TRADER_BYTES,
+    TRANSFER_BYTES,
+)
+from orderbook.book.events import Event, Execution, public
+from orderbook.book.finished import kept_orders
 from orderbook.book.levels import LevelBook
 from orderbook.book.state_hash import HASH_MASK
 
@@ -21,6 +31,7 @@ def check_structure(machine: OrderBook) -> None:
         if pair.bids.best is not None and pair.asks.best is not None:
             assert pair.bids.best.price < pair.asks.best.price, "the book is crossed"
     index = book.orders.by_arrival()
+    found += _check_stops(book, index)
     assert {order.number: order.arrival for order in found} == {order.number: order.arrival for order in index}
     assert len(book.orders) == len(index) == len({order.arrival for order in index})
     assert book.orders_hash == sum(order.mixed() for order in found) & HASH_MASK, "the hash matches the orders"
@@ -28,6 +39,24 @@ def check_structure(machine: OrderBook) -> None:
     _check_sessions(book)
     _check_expiries(book)
     _check_size(book)
+    _check_finished(book, index)
+    assert machine.query(BrokenLaws()) == []
+
+
+def _check_stops(book: Any, index: list[Any]) -> list[Any]:
+    waiting = [order for order in index if order.status == OrderStatus.WAITING]
+    assert len(waiting) == sum(trader.stops for trader in book.traders.values())
+    for name, pair in book.pairs.items():
+        assert pair.stops.count == sum(order.side.pair is pair for order in waiting)
+        assert (name in book.busy) == (name in book.unfinished or pair.stops.has_triggered())
+    return waiting
+
+
+def _check_finished(book: Any, index: list[Any]) -> None:
+    kept = [order for trader in book.keepers for order in kept_orders(trader)]
+    assert len(kept) == book.finished == sum(trader.finished for trader in book.traders.values())
+    named = {order for order in (*index, *kept, *book.reserved) if order.details and order.details.client_order_id}
+    assert named == {order for trader in book.traders.values() for order in trader.by_client_id.values()}
 
 
 def _check_side(side: Any, unfinished: list[Any]) -> list[Any]:
@@ -81,12 +110,10 @@ def _check_sessions(book: Any) -> None:
 def _check_expiries(book: Any) -> None:
     waiting = sorted((order.expiry, order.arrival) for order in book.orders.by_arrival() if order.expiry != NEVER)
     noted = sorted(
-        (expiry, arrival)
-        for expiry, arrival, order in book.expiries
-        if order.level is not None and order.arrival == arrival
+        (expiry, arrival) for expiry, arrival, order in book.expiries if order.is_stored and order.arrival == arrival
     )
     assert noted == waiting
-    if not book.pending.is_under_way() and not book.unfinished:
+    if not book.pending.is_under_way() and not book.busy:
         assert book.next_deadline() == (waiting[0][0] if waiting else None)
     assert book.stale == len(book.expiries) - len(noted)
 
@@ -99,6 +126,10 @@ def _check_size(book: Any) -> None:
         + sum(order.expiry != NEVER for order in orders) * EXPIRY_BYTES
         + (levels + len(book.unfinished)) * LEVEL_BYTES
         + len(book.traders) * TRADER_BYTES
+        + sum(order.details is not None for order in orders) * DETAILS_BYTES
+        + len(book.reserved) * (ORDER_BYTES + DETAILS_BYTES)
+        + sum(len(trader.all_balances()) for trader in book.traders.values()) * BALANCE_BYTES
+        + sum(map(len, book.ledger.transfers.values())) * TRANSFER_BYTES
     )
 
 
@@ -114,35 +145,37 @@ def _walk(holder: Any, previous: str, following: str) -> list[Any]:
 
 
 class Ledger:
-    """Quantities and price levels, computed from events only."""
+    """The open quantity of each order, and the price levels, computed from events only."""
 
     def __init__(self) -> None:
         self.levels = LevelBook()
-        self.accepted = self.traded = self.cancelled = self.expired = self.amended_up = self.amended_down = 0
+        self.open: dict[int, int] = {}
 
     def follow(self, events: Iterable[Event]) -> None:
         for event in events:
-            self.levels.follow(event)
+            if seen := public(event):
+                self.levels.follow(seen)
             named: Any = view(event)
             kind = event[0]
             if kind == EventKind.ACCEPTED:
-                self.accepted += named.quantity
+                self.open[named.order_id] = named.quantity
             elif kind == EventKind.FILL:
-                self.traded += named.quantity
-            elif kind == EventKind.CANCELLED:
-                self.cancelled += named.quantity
-            elif kind == EventKind.EXPIRED:
-                self.expired += named.quantity
+                self.open[named.bid_order_id] -= named.quantity
+                self.open[named.ask_order_id] -= named.quantity
+            elif kind in (EventKind.CANCELLED, EventKind.EXPIRED):
+                self.open[named.order_id] -= named.quantity
             elif kind == EventKind.AMENDED:
                 change = named.quantity - named.old_quantity
                 assert change == named.open - named.old_open
-                self.amended_up += max(change, 0)
-                self.amended_down += max(-change, 0)
+                self.open[named.order_id] += change
+            elif kind == EventKind.REPORT and named.execution != Execution.DUPLICATE:
+                assert named.display or named.funds or named.open == self.open[named.order_id]
+                self.open[named.order_id] = named.open
 
     def check(self, machine: OrderBook) -> None:
-        open_ = sum(order.open for order in machine._book.orders.by_arrival())
-        gone = 2 * self.traded + open_ + self.cancelled + self.expired + self.amended_down
-        assert self.accepted + self.amended_up == gone
+        actual = {order.number: order.reported()[1] for order in machine._book.orders.by_arrival()}
+        self.open = {id: open for id, open in self.open.items() if open or id in actual}
+        assert self.open == actual
         for pair in machine.query(Pairs()):
             book = machine.query(TopOfBook(pair.pair, 1_000_000))
             assert self.levels.side(pair.pair, Side.BID) == book.bids

@@ -14,17 +14,23 @@ from typing import Any
 
 from orderbook.book import (
     AmendOrder,
+    Balances,
     CancelOrder,
     CancelReason,
     Command,
+    DefineAsset,
     DefinePair,
+    Deposit,
+    EnableAccounts,
     EventKind,
+    FindOrder,
     Order,
     OrderBook,
     OrderType,
     PairSpec,
     PlaceOrder,
     RejectReason,
+    Report,
     Role,
     Side,
     TimeInForce,
@@ -48,15 +54,20 @@ class Context:
         self.principal = "root"
         self.role: int = Role.ADMIN
         self.session = 0
-        self.machine_version = 1
+        self.machine_version = OrderBook.version
         self.machine_bytes = 1 << 50
 
 
 class Market:
-    def __init__(self, *pairs: PairSpec | str) -> None:
+    def __init__(self, *pairs: PairSpec | str, assets: dict[str, int] | None = None, version: int = 2) -> None:
+        """With ``assets``, which has their decimals, the book has accounts."""
         self.machine = OrderBook()
         self.context = Context()
         self.ledger = Ledger()
+        self.context.machine_version = version
+        self.events: list[Any] = []  # of the last entry, as named tuples
+        if assets is not None:
+            self.do(EnableAccounts(), *(DefineAsset(*asset) for asset in assets.items()))
         for pair in pairs or (PAIR,):
             self.do(DefinePair(PairSpec(pair) if isinstance(pair, str) else pair))
 
@@ -70,21 +81,21 @@ class Market:
     def tick(self, now_ms: int) -> list[str]:
         self.context.index += 1
         self.context.now_ms = self.context.elapsed_ms = now_ms
-        return [short(event) for event in self._checked(self.machine.tick(self.context))]
+        return described(self._checked(self.machine.tick(self.context)))
 
     def close_session(self, session: int, *, cancel: bool) -> list[str]:
         self.context.index += 1
         self.context.session = session
         events = self._checked(self.machine.session_closed(self.context, cancel))
         self.context.session = 0
-        return [short(event) for event in events]
+        return described(events)
 
     def rows(self, *rows: Any) -> list[str]:
         """Apply commands in their positional form. They may be invalid."""
-        return [short(event) for event in self.entry(pack(rows), len(rows))]
+        return described(self.entry(pack(rows), len(rows)))
 
     def do(self, *commands: Command) -> list[str]:
-        return [short(event) for event in self.entry(self.machine.encode(commands), len(commands))]
+        return described(self.entry(self.machine.encode(commands), len(commands)))
 
     def as_trader(self, name: str) -> Market:
         """Send the following commands as a trader."""
@@ -112,7 +123,28 @@ class Market:
     def amend(self, id: int, *, price: int | None = None, quantity: int | None = None, trader: str = "") -> list[str]:
         return self.do(AmendOrder(id, price, quantity, trader))
 
+    def trade(self, at: int) -> list[str]:
+        """Trade one lot between two other traders, and return what follows the fill."""
+        self.sell(998, 1, at, "maker")
+        accepted, fill, *following = self.buy(999, 1, at, "taker")
+        assert (accepted, fill) == ("accepted 999 rests 0", f"fill 999x998 1@{at}")
+        return following
+
+    def deposit(self, trader: str, asset: str, amount: int) -> list[str]:
+        return self.do(Deposit(trader, asset, amount, self.machine.query(Balances(trader)).next_transfer))
+
     # Queries
+
+    @property
+    def reports(self) -> list[Report]:
+        return [event for event in self.events if isinstance(event, Report)]
+
+    def find(self, id: int | str, trader: str = "") -> Any:
+        return self.machine.query(FindOrder(id, trader))
+
+    def balances(self, trader: str) -> dict[str, tuple[int, int]]:
+        """Return (free, held) by asset."""
+        return {row.asset: (row.free, row.held) for row in self.machine.query(Balances(trader)).balances}
 
     @property
     def bids(self) -> list[tuple[int, int, int]]:
@@ -127,20 +159,39 @@ class Market:
 
     def _checked(self, events: Sequence[Event]) -> list[Event]:
         events = list(events)
+        self.events = [view(event) for event in events]
         self.ledger.follow(events)
         check_structure(self.machine)
         self.ledger.check(self.machine)
         return events
 
 
+class RestartingMarket(Market):
+    """Continues from a snapshot after every entry, so a test also shows that snapshots contain all that it uses."""
+
+    def _checked(self, events: Sequence[Event]) -> list[Event]:
+        checked = super()._checked(events)
+        old, self.machine = self.machine, restored(self.machine)
+        assert self.machine.state_hash == old.state_hash
+        check_structure(self.machine)
+        self.machine._book.matches_limit = old._book.matches_limit
+        self.machine._book.pending.limit = old._book.pending.limit
+        return checked
+
+
 def order(id: int | None, side: Side, quantity: int, price: int | None, trader: str, **terms: Any) -> Order:
-    """Create an order. The terms are ``tif``, ``kind``, ``expires``, ``post_only``, ``self_trade`` and ``pair``."""
+    """Create an order. The terms are ``tif``, ``kind``, and other fields of ``Order``."""
     named: dict[str, Any] = {"pair": PAIR, **terms}
     if "tif" in named:
         named["time_in_force"] = TimeInForce[named.pop("tif").upper()]
     if "kind" in named:
         named["type"] = OrderType[named.pop("kind").upper()]
     return Order(id=id, side=side, price=price, quantity=quantity, trader=trader, **named)
+
+
+def described(events: Sequence[Event]) -> list[str]:
+    """Describe all events except for execution reports."""
+    return [short(event) for event in events if event[0] != EventKind.REPORT]
 
 
 def short(event: Event) -> str:

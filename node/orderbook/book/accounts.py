@@ -1,0 +1,123 @@
+"""Hold the funds of orders, settle their fills, and check the laws of accounts.
+
+An order holds what it gives, and pays its fee from what it receives. Therefore a fill cannot fail. No balance can
+overflow, because the supply of each asset is bounded.
+"""
+
+from __future__ import annotations
+
+from librt.vecs import append
+from mypy_extensions import i64
+
+from orderbook.book import constants as c
+from orderbook.book.amounts import capped_sum, fee_of, product
+from orderbook.book.ledger import Balance
+from orderbook.book.orders import LiveOrder, Trader
+from orderbook.book.pairs import maker_rate, taker_rate
+from orderbook.book.state import Book
+
+
+def balance_of(book: Book, trader: Trader, asset: i64) -> Balance:
+    """Return a trader's balance of the asset with this place. Add an empty one if there is none."""
+    return trader.balance(asset) or _add_balance(book, trader, asset)
+
+
+def _add_balance(book: Book, trader: Trader, asset: i64) -> Balance:
+    while len(trader.balances) <= asset:
+        trader.balances = append(trader.balances, None)
+    balance = Balance(trader.text, asset)
+    trader.balances[asset] = balance
+    book.size += c.BALANCE_BYTES
+    book.register(trader)
+    return balance
+
+
+def can_hold(order: LiveOrder, price: i64, quantity: i64) -> bool:
+    """Return whether the trader could pay for the order with this price and open quantity."""
+    balance = order.trader.balance(order.side.gives)
+    return balance is not None and _cost(order, price, quantity) - order.held <= balance.free
+
+
+def _cost(order: LiveOrder, price: i64, quantity: i64) -> i64:
+    pair = order.side.pair
+    if not order.side.is_bid:
+        return product(quantity, pair.base_units)
+    if order.funds():
+        return order.funds() - order.value
+    return pair.value_of(price, quantity)
+
+
+def need(order: LiveOrder) -> i64:
+    """Return what an order must hold. A linked stop holds only what it needs beyond its limit order."""
+    if order.is_finished():
+        return 0
+    amount = _cost(order, order.price, order.unfilled())
+    if order.status == c.STATUS_WAITING:
+        partner = order.partner()
+        if partner is not None:
+            amount -= min(amount, need(partner))
+    return amount
+
+
+def update_hold(book: Book, order: LiveOrder) -> None:
+    """Make an order hold what it needs now. If that is more than before, ``can_hold`` must be true."""
+    if book.has_accounts:
+        _pay(book, order, 0)
+
+
+def _pay(book: Book, order: LiveOrder, amount: i64) -> None:
+    """Take an amount from the hold of an order, and then adjust the hold to its need."""
+    change = need(order) - order.held
+    order.held += change
+    book.ledger.change(balance_of(book, order.trader, order.side.gives), -change - amount, change)
+
+
+def settle(book: Book, order: LiveOrder, quantity: i64, value: i64, is_maker: bool) -> i64:
+    """Move the assets of one order of a fill, and return its fee. The order must already contain the fill."""
+    side = order.side
+    base = quantity * side.pair.base_units
+    received = base if side.is_bid else value
+    _pay(book, order, value if side.is_bid else base)
+    details = book.details_of(order)
+    if is_maker:
+        fee, details.maker_carry = fee_of(received, maker_rate(order.fee_rates), details.maker_carry)
+    else:
+        fee, details.taker_carry = fee_of(received, taker_rate(order.fee_rates), details.taker_carry)
+    asset = side.opposite().gives
+    book.ledger.change(balance_of(book, order.trader, asset), received - fee, 0)
+    if fee:
+        details.fee = capped_sum(details.fee, fee)
+        book.ledger.change(balance_of(book, book.trader_of(book.fee_account), asset), fee, 0)
+    return fee
+
+
+def broken_laws(book: Book) -> list[str]:
+    """Recount all balances and holds, and describe each violation of the laws."""
+    if not book.has_accounts:
+        return []
+    assets = list(book.ledger.assets.values())
+    totals = [0] * len(assets)
+    broken: list[str] = []
+    for trader in book.traders.values():
+        needs = _needs_of(trader)
+        for balance in trader.all_balances():
+            free, held, name = int(balance.free), int(balance.held), assets[balance.asset].name
+            totals[balance.asset] += free + held
+            if free < 0 or held < 0:
+                broken.append(f"{trader.name} has a negative balance of {name}: {free} free, {held} held")
+            if held != needs[balance.asset]:
+                broken.append(f"{trader.name} holds {held} of {name}, but its orders need {needs[balance.asset]}")
+    for asset, total in zip(assets, totals, strict=True):
+        if total != int(asset.supply):
+            broken.append(f"the balances of {asset.name} are {total}, but its supply is {asset.supply}")
+    return broken
+
+
+def _needs_of(trader: Trader) -> list[int]:
+    """Return what the open orders of a trader need, by the place of the asset."""
+    needs = [0] * len(trader.balances)
+    order = trader.first
+    while order is not None:
+        needs[order.side.gives] += int(need(order))
+        order = order.trader_next
+    return needs

@@ -1,0 +1,115 @@
+"""Execute accepted orders: match them, let the remainder rest, and start the stops that their fills trigger.
+
+The takers and stops of one batch use at most ``MATCHES_PER_BATCH`` matches. A pair with work beyond that is *busy*. It
+continues in the next entries, and meanwhile rejects new orders and amends.
+"""
+
+from __future__ import annotations
+
+from mypy_extensions import i64
+
+from orderbook.book import constants as c
+from orderbook.book.accounts import update_hold
+from orderbook.book.endings import cancel_order, cancel_partner, leave, must_leave
+from orderbook.book.matching import match
+from orderbook.book.orders import LiveOrder
+from orderbook.book.pairs import Pair
+from orderbook.book.state import Book
+
+
+def accept(book: Book, order: LiveOrder) -> None:
+    """Execute a new order that has its id and has passed all checks. A stop only begins to wait."""
+    pair = order.side.pair
+    order.session = book.session
+    order.created = order.updated = book.stamp
+    order.fee_rates = pair.fee_rates
+    order.side.accepted += 1
+    update_hold(book, order)
+    book.events.accepted(order, with_terms=book.version > 1)
+    if order.details is not None:
+        order.seal()
+        book.events.report(order, c.EXECUTION_NEW)
+    if order.status == c.STATUS_WAITING:
+        book.add_waiting(order)
+        book.events.reduce_resting(0)
+        return
+    quantity = order.quantity
+    resting = execute(book, order)
+    if resting < quantity:
+        book.events.reduce_resting(resting)
+        start_stops(book, pair)
+
+
+def execute(book: Book, order: LiveOrder) -> i64:
+    """Match an order, and return the displayed quantity that rests.
+
+    The remainder rests, is cancelled, or continues in the next entries.
+    """
+    if order.side.opposite().is_reached(order.price):
+        if not match(book, order):
+            book.add_unfinished(order)
+            book.events.continued(order, 0)
+            return 0
+        if order.is_finished():
+            return 0
+    if order.can_rest():
+        book.add(order)
+        return order.open
+    cancel_order(book, order, c.MARKET_REMAINDER if order.kind == c.MARKET else c.IOC_REMAINDER)
+    return 0
+
+
+def start_stops(book: Book, pair: Pair) -> None:
+    """Start the triggered stops of a pair, as long as the batch has matches left."""
+    while pair.stops.has_triggered():
+        if book.matches_left == 0:
+            book.busy[pair.name] = pair
+            return
+        book.matches_left -= 1
+        order = pair.stops.next_triggered()
+        if must_leave(book, order):
+            leave(book, order)
+        else:
+            _start(book, order)
+
+
+def _start(book: Book, order: LiveOrder) -> None:
+    side, pair = order.side, order.side.pair
+    cancel_partner(book, order)
+    book.remove(order)
+    order.status, order.updated = c.STATUS_OPEN, book.stamp
+    pair.triggered += 1
+    book.events.report(order, c.EXECUTION_TRIGGERED)
+    if order.kind == c.MARKET:
+        order.price = side.market_limit(order.price)
+        update_hold(book, order)
+    elif not (pair.in_band(order.price) and pair.in_collar(order.price) and side.has_room(order.price, order.open, 0)):
+        cancel_order(book, order, c.PRICE_LIMIT)
+        return
+    _continue(book, order)
+
+
+def _continue(book: Book, order: LiveOrder) -> None:
+    resting = execute(book, order)
+    if resting > 0:
+        book.events.continued(order, resting)
+
+
+def continue_busy_pairs(book: Book) -> None:
+    """Continue the unfinished orders and triggered stops of earlier entries. The pairs take turns."""
+    if book.is_halted:
+        return
+    book.matches_left = min(book.matches_left, c.ORDERS_PER_TICK)
+    for pair in list(book.busy.values()):
+        if book.matches_left == 0:
+            break
+        if pair.is_halted:
+            continue
+        del book.busy[pair.name]
+        order = book.unfinished.get(pair.name)
+        if order is not None and must_leave(book, order):
+            leave(book, order)
+        elif order is not None:
+            book.remove(order)
+            _continue(book, order)
+        start_stops(book, pair)

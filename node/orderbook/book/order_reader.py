@@ -1,0 +1,165 @@
+"""Read the fields of a new order, and check them and their combination. ``order_checks`` then considers the state.
+
+Each function returns OK or the reason for a rejection. The positions of the fields are::
+
+    1 id        5 quantity         9 expires           13 display          17 take profit
+    2 pair      6 trader          10 post only         14 funds            18 trailing ticks
+    3 side      7 type            11 self trade        15 worst price      19 trailing basis points
+    4 price     8 time in force   12 client order id   16 trigger price
+
+PLACE_OCO continues with its stop: 20 trigger price, 21 limit price, 22 worst price, 23 id, 24 client order id.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from mypy_extensions import i64
+
+from orderbook.book import constants as c
+from orderbook.book.command_reader import ABSENT, NO, YES, CommandReader, Name
+from orderbook.book.orders import LiveOrder, Trigger
+from orderbook.book.state import Book
+
+_CLIENT_ORDER_ID: Final = re.compile(f"[A-Za-z0-9.:/_-]{{1,{c.MAX_CLIENT_ORDER_ID}}}")
+
+
+def is_client_order_id(text: str) -> bool:
+    return _CLIENT_ORDER_ID.fullmatch(text) is not None
+
+
+def read_order(book: Book, order: LiveOrder, command: CommandReader, owner: Name) -> i64:
+    """Fill a new order, which has its side and trader."""
+    if not _read_id(book, order, command.field(1)):
+        return c.INVALID_ID
+    order.quantity = order.open = command.field(5)
+    if order.quantity < 1 if command.field(14) == ABSENT else order.quantity != 0:
+        return c.INVALID_QUANTITY
+    if not owner.is_valid_trader:  # the principal's name can be invalid too
+        return c.INVALID_TRADER
+    if command.length > 7:
+        reason = _read_terms(book, order, command)
+        if reason != c.OK:
+            return reason
+    if not _read_price(book, order, command.field(4), command.field(15)):
+        return c.INVALID_PRICE
+    if command.length > 12:
+        return _read_details(book, order, command)
+    return c.OK
+
+
+def read_linked_stop(book: Book, stop: LiveOrder, limit: LiveOrder, command: CommandReader) -> i64:
+    """Fill the stop of a PLACE_OCO command."""
+    if not limit.can_rest() or limit.status == c.STATUS_WAITING:
+        return c.INVALID_TYPE
+    stop.status = c.STATUS_WAITING
+    stop.kind = c.MARKET if command.field(21) == ABSENT else c.LIMIT
+    stop.quantity = stop.open = limit.quantity
+    stop.time_in_force, stop.expiry, stop.self_trade = limit.time_in_force, limit.expiry, limit.self_trade
+    if not _read_id(book, stop, command.field(23)) or 0 < stop.number == limit.number:
+        return c.INVALID_ID
+    if not _read_price(book, stop, command.field(21), command.field(22)):
+        return c.INVALID_PRICE
+    if not _read_client_order_id(book, stop, command, 24) or ABSENT != command.field(24) == command.field(12):
+        return c.INVALID_CLIENT_ORDER_ID
+    if command.field(20) < 1:
+        return c.INVALID_TRIGGER
+    book.details_of(stop).trigger = Trigger(stop.side.is_bid, command.field(20), 0, 0)
+    return c.OK
+
+
+def _read_id(book: Book, order: LiveOrder, number: i64) -> bool:
+    if number == ABSENT:
+        return True
+    order.number = number
+    if c.FIRST_ASSIGNED_ID <= number <= c.LAST_ASSIGNED_ID:
+        return book.version == 1
+    return 1 <= number <= c.MAX_CHOSEN_ID
+
+
+def _read_terms(book: Book, order: LiveOrder, command: CommandReader) -> i64:
+    """Read type, time in force, expiry, post only and self-trade mode, and check their combination."""
+    order.kind = command.field_or(7, c.LIMIT)
+    if order.kind != c.LIMIT and order.kind != c.MARKET:
+        return c.INVALID_TYPE
+    order.time_in_force = command.field_or(8, c.GTC)
+    if not c.GTC <= order.time_in_force <= c.GTD:
+        return c.INVALID_TIME_IN_FORCE
+    if order.time_in_force == c.GTD:
+        order.expiry = command.field(9)
+        if not 1 <= order.expiry <= c.MAX_EXPIRY:
+            return c.INVALID_EXPIRY
+    elif command.field(9) != ABSENT:
+        return c.INVALID_EXPIRY
+    post_only = command.field_or(10, NO)
+    if post_only not in (NO, YES):
+        return c.INVALID_POST_ONLY
+    order.post_only = post_only == YES
+    order.self_trade = command.field_or(11, c.ALLOW)
+    if not c.ALLOW <= order.self_trade <= (c.DECREMENT if book.version > 1 else c.CANCEL_BOTH):
+        return c.INVALID_SELF_TRADE
+    if _count_triggers(command):
+        order.status = c.STATUS_WAITING
+    elif order.kind == c.MARKET and order.time_in_force == c.GTD:
+        return c.INVALID_TIME_IN_FORCE
+    return c.OK if order.can_rest() or not order.post_only else c.INVALID_POST_ONLY
+
+
+def _read_price(book: Book, order: LiveOrder, price: i64, worst: i64) -> bool:
+    """Read the price of a limit order, or find the price up to which a market order trades."""
+    if order.kind == c.LIMIT:
+        order.price = price
+        return price > 0 and worst == ABSENT
+    order.price = c.MAX_INTEGER if order.side.is_bid else 1
+    if worst != ABSENT:
+        order.price = book.details_of(order).worst_price = worst
+    if price != ABSENT or order.price < 1:
+        return False
+    if order.status != c.STATUS_WAITING:
+        order.price = order.side.market_limit(order.price)
+    return True
+
+
+def _read_details(book: Book, order: LiveOrder, command: CommandReader) -> i64:
+    if not _read_client_order_id(book, order, command, 12):
+        return c.INVALID_CLIENT_ORDER_ID
+    display = command.field(13)
+    if display != ABSENT:
+        if not order.can_rest() or not display <= order.quantity <= display * c.MAX_ICEBERG_PARTS:
+            return c.INVALID_DISPLAY
+        book.details_of(order).display = display
+    funds = command.amount_or(14, ABSENT)
+    if funds != ABSENT:
+        is_market_bid = order.kind == c.MARKET and order.side.is_bid
+        if funds < 1 or not is_market_bid or order.time_in_force == c.FOK or order.self_trade == c.DECREMENT:
+            return c.INVALID_FUNDS
+        book.details_of(order).funds = funds
+        order.quantity = order.open = order.side.pair.max_quantity
+    return c.OK if _read_trigger(book, order, command) else c.INVALID_TRIGGER
+
+
+def _read_client_order_id(book: Book, order: LiveOrder, command: CommandReader, position: i64) -> bool:
+    if command.field(position) == ABSENT:
+        return True
+    text = book.details_of(order).client_order_id = command.text(position) or ""
+    return is_client_order_id(text)
+
+
+def _read_trigger(book: Book, order: LiveOrder, command: CommandReader) -> bool:
+    take_profit = command.field_or(17, NO)
+    if order.status != c.STATUS_WAITING:
+        return take_profit == NO
+    price, ticks, points = command.field_or(16, 0), command.field_or(18, 0), command.field_or(19, 0)
+    if _count_triggers(command) > 1 or price + ticks + points < 1 or points >= c.BASIS_POINTS:
+        return False
+    if take_profit != NO and (take_profit != YES or price == 0):
+        return False
+    trigger = book.details_of(order).trigger = Trigger(order.side.is_bid == (take_profit == NO), price, ticks, points)
+    if trigger.is_trailing() and order.side.pair.last_price:
+        trigger.follow(order.side.pair.last_price)
+    return not order.post_only and order.time_in_force != c.FOK
+
+
+def _count_triggers(command: CommandReader) -> int:
+    return (command.field(16) != ABSENT) + (command.field(18) != ABSENT) + (command.field(19) != ABSENT)
