@@ -74,7 +74,7 @@ def status(
         typer.echo("warning: auth is none, so every client that reaches these nodes is an admin", err=True)
     split = _different_groups(found)
     conflicts = sorted({line for one in found for line in _name_conflicts(one)})
-    for problem in (log_time_problem(found), full_book_problem(found), split, *conflicts):
+    for problem in (log_time_problem(found), full_book_problem(found), version_problem(found), split, *conflicts):
         if problem:
             typer.echo(f"warning: {problem}", err=True)
     raise typer.Exit(0 if all(one["online"] for one in found) and not split else EXIT_REJECTED)
@@ -391,6 +391,17 @@ def full_book_problem(documents: Iterable[dict[str, Any]]) -> str:
     if filled <= ALMOST_FULL:
         return ""
     return f"open orders use {filled:.0%} of their memory; a full order book rejects new orders"
+
+
+def version_problem(documents: Iterable[dict[str, Any]]) -> str:
+    """Return a warning if the leader's answer to /v1/group announces new matching rules, otherwise ""."""
+    for document in documents:
+        if coming := document.get("version_raise"):
+            return (
+                f"the rules version will be raised to {coming['version']} in {_duration(coming['in_ms'])}; after that, "
+                "older programs can't run this group; to postpone it: configuration hold_machine_version=1"
+            )
+    return ""
 
 
 def _duration(milliseconds: int) -> str:

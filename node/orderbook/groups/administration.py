@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from orderbook.groups.archive_state import Origin, Promotion
 from orderbook.groups.group import Group
+from orderbook.groups.leadership import VersionRaise
 from orderbook.groups.replica import Phase, Replica
 from orderbook.raft import Configuration, Member, NotLeader, RaftRole, RawNode
 from orderbook.raft.progress import ProgressState, ProgressStatus
@@ -98,6 +99,7 @@ class GroupStatus(NamedTuple):
     state_hash: int = 0  # 0 while an entry is partly applied
     log_time_ms: int = 0
     log_time_ahead_ms: int | None = None  # ahead of the voters' clocks; only the leader knows it
+    version_raise: VersionRaise | None = None  # only the leader knows it
     snapshot_index: int = 0
     configuration_index: int = 0
     configuration_committed: bool = False
@@ -138,6 +140,7 @@ def status(group: Group) -> GroupStatus:
         state_hash=0 if state.is_within_entry else state.state_hash,
         log_time_ms=state.now_ms,
         log_time_ahead_ms=replica.leadership.log_time_ahead_ms(),
+        version_raise=replica.leadership.version_raise(),
         snapshot_index=group.storage.snapshot_index,
         configuration_index=node.configuration_index,
         configuration_committed=node.commit >= node.configuration_index,

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from typing import NamedTuple
 
 import msgpack
 
@@ -46,6 +47,13 @@ DISK_CHECK_SECONDS = 1.0
 MAX_TRANSFER_INTERVAL = 60.0  # seconds between leader transfers if the disks of all members have problems
 KEPT_CHECKS = 16
 LARGE_BYTES = 10_000
+
+
+class VersionRaise(NamedTuple):
+    """The leader will activate this version of the state machine after ``in_ms`` of elapsed time."""
+
+    version: int
+    in_ms: int
 
 
 class Leadership:
@@ -114,6 +122,16 @@ class Leadership:
         if not (stamp_ms and self._leads() and self._is_ready()):
             return None
         return max(0, self._state().now_ms - stamp_ms)
+
+    def version_raise(self) -> VersionRaise | None:
+        """Return the coming raise of the state machine's version. Only the leader knows it."""
+        state, members = self._state(), self._node.members
+        if not (self._leads() and self._is_ready()) or state.settings.hold_machine_version:
+            return None
+        version, since_ms = self._reports.common_version(members, state.machine.version)
+        if version <= state.machine_version:
+            return None
+        return VersionRaise(version, max(0, since_ms + state.settings.version_soak_ms - self._elapsed_ms))
 
     def committed(self) -> bool:
         """Start to accept requests if the first entry of this term was committed. Return whether that happened."""
@@ -205,7 +223,7 @@ class Leadership:
     def _propose_housekeeping(self) -> None:
         node, state, now = self._node, self._state(), self._runtime.monotonic()
         if node.term != self._housekeeping.term:
-            self._reports.start_term()
+            self._reports.start_term(state.elapsed_ms)
             self._housekeeping.start_term(node.term, is_new_group=self._is_new_group())
             self._clocks.begin(now, state.elapsed_ms)
         median_ms = self._reports.median_clock(self._runtime.wall_ms(), now, node.quorum)
@@ -309,6 +327,7 @@ class MemberReports:
         self._versions: dict[int, tuple[int, int]] = {}  # id -> (version, elapsed time since it is supported)
         self._checks: dict[int, dict[int, int]] = {}  # index of the check -> id -> hash
         self._memory: dict[int, int] = {}  # id -> bytes
+        self._term_began_ms = 0  # elapsed time
         self._last_result = 0  # index of the newest check with a result
 
     def add(
@@ -375,22 +394,25 @@ class MemberReports:
 
     def supported_version(self, members: Iterable[int], own: int, elapsed_ms: int, soak_ms: int) -> int:
         """Return the highest version that all members have supported for ``soak_ms`` of elapsed time, or 0."""
-        lowest = own
-        for member in members:
-            if member == self._own_id:
-                continue
-            version, since = self._versions.get(member, (0, elapsed_ms))
-            if elapsed_ms - since < soak_ms:
-                return 0
-            lowest = min(lowest, version)
-        return lowest
+        version, since_ms = self.common_version(members, own)
+        return version if elapsed_ms - since_ms >= soak_ms else 0
+
+    def common_version(self, members: Iterable[int], own: int) -> tuple[int, int]:
+        """Return the highest version that all members support, or 0, and the elapsed time since which they do.
+
+        The leader counts from the start of its term, so that a group of one member waits too.
+        """
+        reports = [self._versions.get(member, (0, 0)) for member in members if member != self._own_id]
+        versions, times = zip((own, self._term_began_ms), *reports, strict=True)
+        return min(versions), max(times)
 
     def least_memory(self, members: Iterable[int], own: int, agreed: int) -> int:
         """Return the memory limit of the smallest member in bytes. ``agreed`` is used for members without a report."""
         return min(own if member == self._own_id else self._memory.get(member, agreed) for member in members)
 
-    def start_term(self) -> None:
+    def start_term(self, elapsed_ms: int = 0) -> None:
         """Discard reports of an earlier term, except for clocks, which the election has just updated."""
+        self._term_began_ms = elapsed_ms
         self._versions.clear()
         self._memory.clear()
         self._checks.clear()

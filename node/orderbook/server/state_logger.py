@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from orderbook.groups.group import Group
+from orderbook.groups.leadership import VersionRaise
 from orderbook.groups.replica import Phase
 from orderbook.runtime import Runtime, Timer
 from orderbook.storage import OBSTACLES, Health
@@ -34,6 +35,8 @@ class MemberState(NamedTuple):
     learners: tuple[str, ...] = ()
     snapshot: int = 0
     disk: Health = "ok"
+    version: int = 0  # of the state machine
+    version_raise: VersionRaise | None = None
 
 
 class LogLine(NamedTuple):
@@ -66,6 +69,16 @@ def changes(before: MemberState, now: MemberState) -> Iterator[LogLine]:
             yield LogLine(logging.WARNING, "leader lost", {"previous_leader": before.leader})
     if now.snapshot > before.snapshot:
         yield LogLine(logging.INFO, "new snapshot", {"snapshot_index": now.snapshot})
+    yield from _version(before, now)
+
+
+def _version(before: MemberState, now: MemberState) -> Iterator[LogLine]:
+    if now.version_raise is not None and before.version_raise is None:
+        message = "the rules version will be raised, which can't be undone; hold_machine_version=1 postpones it"
+        fields = {"version": now.version_raise.version, "in_seconds": now.version_raise.in_ms // 1000}
+        yield LogLine(logging.WARNING, message, fields)
+    if now.version > before.version > 0:
+        yield LogLine(logging.INFO, "rules version raised", {"version": now.version})
 
 
 def _joined(before: MemberState, now: MemberState, members: dict[str, Any]) -> LogLine:
@@ -110,6 +123,8 @@ def member_state(group: Group) -> MemberState:
         learners=tuple(member.name for member in node.configuration.learners),
         snapshot=group.storage.snapshot_index,
         disk=disk,
+        version=replica.state.machine_version,
+        version_raise=replica.leadership.version_raise(),
     )
 
 

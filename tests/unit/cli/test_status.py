@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from orderbook.cli.admin import _print_status, full_book_problem, log_time_problem
+from orderbook.cli.admin import _print_status, full_book_problem, log_time_problem, version_problem
 
 DAY_MS = 86_400_000
 NODE = {
@@ -51,3 +51,9 @@ def test_log_time_that_is_ahead_is_reported(ahead_ms: list[int | None], expected
 def test_a_book_that_is_almost_full_is_reported() -> None:
     assert full_book_problem([{"book_filled": 0.8}, {"error": "does not answer"}]) == ""
     assert full_book_problem([{"book_filled": 0.1}, {"book_filled": 0.87}]).startswith("open orders use 87% of")
+
+
+def test_a_coming_raise_of_the_version_is_reported() -> None:
+    others = [{"version_raise": None}, {"error": "does not answer"}]
+    assert version_problem(others) == ""
+    assert "raised to 2 in 0:01:30" in version_problem([*others, {"version_raise": {"version": 2, "in_ms": 90_000}}])

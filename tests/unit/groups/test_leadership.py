@@ -129,6 +129,19 @@ def test_a_machine_version_is_raised_when_all_have_run_it_for_long_enough(scene:
         assert (EntryType.SET_MACHINE_VERSION in scene.proposed()) is raised
 
 
+def test_a_raise_is_announced_when_all_support_the_version_unless_it_is_held(scene: Scene) -> None:
+    scene.tick()
+    scene.receive_report(2, version=2)
+    assert scene.leadership.version_raise() is None
+    scene.receive_report(3, version=2)
+    assert scene.leadership.version_raise() == (2, 3_600_000)
+    scene.runtime.advance(0.25)
+    scene.tick()
+    assert scene.leadership.version_raise() == (2, 3_599_750)
+    LogWriter(scene.state).configure(hold_machine_version=1)
+    assert scene.leadership.version_raise() is None
+
+
 def test_requests_are_accepted_while_log_time_stands_still(scene: Scene) -> None:
     """The clocks of a majority are unknown, but log time has started before."""
     scene.state.now_ms = scene.runtime.wall_ms()

@@ -229,6 +229,12 @@ def test_a_new_term_measures_the_support_again():
     assert reports.supported_version((1, 2, 3), 2, 5_000, SOAK) == 0
 
 
+def test_a_single_member_waits_from_the_start_of_its_term() -> None:
+    reports = MemberReports(1)
+    reports.start_term(5_000)
+    assert [reports.supported_version((1,), 2, 5_000 + ms, SOAK) for ms in (SOAK - 1, SOAK)] == [0, 2]
+
+
 def test_the_memory_limit_rises_when_all_members_have_reported() -> None:
     reports = MemberReports(1)
     assert reports.least_memory([1, 2, 3], own=8, agreed=4) == 4

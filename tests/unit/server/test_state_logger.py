@@ -9,6 +9,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from orderbook.groups.leadership import VersionRaise
 from orderbook.server.state_logger import MemberState, StateLogger, changes
 from unit.server.members import Members, until
 from unit.server.trio import Trio
@@ -45,6 +46,15 @@ def logged(before: MemberState, **fields: Any) -> list[tuple[str, str]]:
 )  # fmt: skip
 def test_each_change_is_logged(before: MemberState, fields: dict[str, Any], expected: list[tuple[str, str]]) -> None:
     assert logged(before, **fields) == expected
+
+
+def test_a_raise_of_the_version_is_announced_once() -> None:
+    old = MEMBER._replace(version=1)
+    waiting = old._replace(version_raise=VersionRaise(2, 60_000))
+    [line] = changes(old, waiting)
+    assert (line.level, line.fields) == (logging.WARNING, {"version": 2, "in_seconds": 60})
+    assert logged(waiting, version_raise=VersionRaise(2, 59_000)) == []
+    assert logged(waiting, version=2, version_raise=None) == [("INFO", "rules version raised")]
 
 
 def of(caplog: pytest.LogCaptureFixture, message: str) -> list[dict[str, Any]]:

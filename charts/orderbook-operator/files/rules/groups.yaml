@@ -197,6 +197,14 @@ groups:
 
 - name: orderbook-clients
   rules:
+  - alert: OrderBookVersionPending
+    expr: max by (namespace, group) (orderbook_machine_version_pending) == 1
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.namespace }}/{{ $labels.group }} will soon activate new matching rules."
+      description: After that, the previous release cannot run this group any more.
+      runbook_url: docs/runbooks.md#orderbookversionpending
   - alert: OrderBookFilling
     expr: max by (namespace, group) (orderbook_book_bytes / orderbook_book_max_bytes) > 0.8
     for: 5m

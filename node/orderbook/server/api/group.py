@@ -135,6 +135,7 @@ def group_document(status: GroupStatus) -> dict[str, Any]:
         "machine": status.signature,
         "version": status.version,
         "version_supported": status.version_supported,
+        "version_raise": None if status.version_raise is None else status.version_raise._asdict(),
     }
 
 

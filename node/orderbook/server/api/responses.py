@@ -370,6 +370,13 @@ class PromotionResponse(f.Document):
     origin: GroupOrigin
 
 
+class VersionRaise(f.Document):
+    """The leader will activate this version of the matching rules. Then older programs can't run the group."""
+
+    version: int
+    in_ms: Annotated[int, Field(ge=0, description="remaining time; it starts again when the leader changes")]
+
+
 class GroupResponse(f.Document):
     """The status of this member. `state_hash` is the hash of the state at `index`, in hexadecimal."""
 
@@ -404,6 +411,7 @@ class GroupResponse(f.Document):
     machine: str
     version: Annotated[int, Field(description="version of the matching rules in force")]
     version_supported: int
+    version_raise: Annotated[VersionRaise | None, Field(description="null except on the leader")]
     book_filled: Annotated[
         float, Field(description="used share of the memory for open orders; new orders are rejected from 1 on")
     ]

@@ -31,6 +31,7 @@ _UNITS = {
     "leader": "0 or 1",
     "active": "0 or 1",
     "leading": "0 or 1",
+    "pending": "0 or 1",
     "standby": "0 or 1",
     "ratio": "0 to 1",
     "info": "1",

@@ -90,6 +90,9 @@ STORED_RESULTS_MAX = Family.gauge(
     "orderbook_stored_results_max_bytes", "Memory from which on the oldest stored results are dropped.", "kind"
 )
 MACHINE_VERSION = Family.gauge("orderbook_machine_version", "Version of the state machine's rules that the group uses.")
+VERSION_PENDING = Family.gauge(
+    "orderbook_machine_version_pending", "1 on the leader while it waits to raise the version of the rules."
+)
 LOG_TIME = Family.gauge("orderbook_log_time_seconds", "Log time.")
 LOG_TIME_AHEAD = Family.gauge(
     "orderbook_log_time_ahead_seconds", "How far log time is ahead of the voters' clocks. Reported by the leader."
@@ -131,6 +134,7 @@ FAMILIES = (
         STORED_RESULTS,
         STORED_RESULTS_MAX,
         MACHINE_VERSION,
+        VERSION_PENDING,
         LOG_TIME,
         LOG_TIME_AHEAD,
         CHECKS,
@@ -221,6 +225,7 @@ def _state(replica: Replica) -> Iterator[Metric]:
     yield STORED_RESULTS.by([(["sessions"], state.sessions.kept_bytes), (["keys"], state.keys.size)])
     yield STORED_RESULTS_MAX.by([(["sessions"], state.shares.kept_results), (["keys"], state.shares.keys)])
     yield MACHINE_VERSION.of(state.machine_version)
+    yield VERSION_PENDING.of(replica.leadership.version_raise() is not None)
     yield LOG_TIME.of(state.now_ms / 1000)
     ahead_ms = replica.leadership.log_time_ahead_ms()
     if ahead_ms is not None:
