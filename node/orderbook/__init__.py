@@ -11,24 +11,33 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from orderbook.book import (
         AmendOrder,
+        Balances,
         CancelAll,
+        CancelAllAfter,
         CancelOrder,
         DefinePair,
+        Deposit,
         Fill,
         Fills,
+        FindOrder,
+        FinishedOrders,
         Order,
         OrderBook,
         OrderById,
         OrderCount,
         Orders,
+        OrderStatus,
         OrderType,
         PairSpec,
+        PlaceOco,
         PlaceOrder,
         RejectReason,
+        Report,
         SelfTrade,
         Side,
         TimeInForce,
         TopOfBook,
+        Withdraw,
     )
     from orderbook.client.network import ClientNetwork
     from orderbook.embed.network import Network
@@ -51,9 +60,10 @@ if TYPE_CHECKING:
 
 _MODULES = {
     "book": (
-        "AmendOrder", "CancelAll", "CancelOrder", "DefinePair", "Fill", "Fills", "Order", "OrderBook", "OrderById",
-        "OrderCount", "Orders", "OrderType", "PairSpec", "PlaceOrder", "RejectReason", "SelfTrade", "Side",
-        "TimeInForce", "TopOfBook",
+        "AmendOrder", "Balances", "CancelAll", "CancelAllAfter", "CancelOrder", "DefinePair", "Deposit", "Fill",
+        "Fills", "FindOrder", "FinishedOrders", "Order", "OrderBook", "OrderById", "OrderCount", "OrderStatus",
+        "OrderType", "Orders", "PairSpec", "PlaceOco", "PlaceOrder", "RejectReason", "Report", "SelfTrade", "Side",
+        "TimeInForce", "TopOfBook", "Withdraw",
     ),
     "client.network": ("ClientNetwork",),
     "embed.network": ("Network",),
@@ -70,12 +80,13 @@ _MODULES = {
 _HOME = {name: module for module, names in _MODULES.items() for name in names}
 
 __all__ = [
-    "AmendOrder", "ApplyContext", "BookDelta", "BookSnapshot", "CancelAll", "CancelOrder", "ClientNetwork",
-    "Consistency", "DefinePair", "Depth", "Disconnected", "Event", "Fill", "Fills", "Gap", "Group", "GroupError",
-    "Network", "NotBootstrapped", "Order", "OrderBook", "OrderById", "OrderCount", "OrderOutcome", "OrderType",
-    "Orders", "OutcomeUnknown", "PairSpec", "PlaceOrder", "QueryResult", "RejectReason", "ReplicaOptions",
-    "RequestRejected", "Reset", "ResumeToken", "SelfTrade", "Side", "StateMachine", "SubscriptionRejected",
-    "TimeInForce", "TopOfBook", "Unavailable",
+    "AmendOrder", "ApplyContext", "Balances", "BookDelta", "BookSnapshot", "CancelAll", "CancelAllAfter", "CancelOrder",
+    "ClientNetwork", "Consistency", "DefinePair", "Deposit", "Depth", "Disconnected", "Event", "Fill", "Fills",
+    "FindOrder", "FinishedOrders", "Gap", "Group", "GroupError", "Network", "NotBootstrapped", "Order", "OrderBook",
+    "OrderById", "OrderCount", "OrderOutcome", "OrderStatus", "OrderType", "Orders", "OutcomeUnknown", "PairSpec",
+    "PlaceOco", "PlaceOrder", "QueryResult", "RejectReason", "ReplicaOptions", "Report", "RequestRejected", "Reset",
+    "ResumeToken", "SelfTrade", "Side", "StateMachine", "SubscriptionRejected", "TimeInForce", "TopOfBook",
+    "Unavailable", "Withdraw",
 ]  # fmt: skip
 
 

@@ -82,6 +82,7 @@ _FAILED = f'orderbook_snapshots_total{{result="failed", {POD}}}'
 _REJECTED = f'orderbook_rejections_total{{reason="unknown_pair", {POD}}}'
 _ACCEPTED = f'orderbook_orders_total{{outcome="accepted", {POD}}}'
 _CONSUMER = f'orderbook_stream_lag_entries{{feed="fills", {POD}}}'
+_PENDING = f"orderbook_machine_version_pending{{{POD}}}"
 _SLOW = f"orderbook_stream_slow_consumers_total{{{POD}}}"
 _PASSES = f'orderbook_operator_reconcile_seconds_count{{result="%s", {OPERATOR}}}'
 _LOOP = f"orderbook_operator_%s{{{OPERATOR}}}"
@@ -265,6 +266,8 @@ DISK = (
 )
 
 CLIENTS = (
+    Case("OrderBookVersionPending", "after an update", {_PENDING: "1x9"}, "3m", (_group("OrderBookVersionPending"),)),
+    Case("OrderBookVersionPending", "raised", {_PENDING: "1 1 0x9"}, "5m"),
     Case("OrderBookFilling", "nine tenths", _book(90), "9m", (_group("OrderBookFilling"),)),
     Case("OrderBookFilling", "three quarters", _book(75), "9m"),
     Case(

@@ -15,9 +15,11 @@ import typer
 
 from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.cli.connection import EXIT_REJECTED, EXIT_USAGE
+from orderbook.cli.node import AccountsOption, AssetsOption, PairsOption
 from orderbook.cli.output import make_output_optional
 from orderbook.client.api import ApiClient
 from orderbook.server.api import patterns
+from orderbook.server.initial_market import order_book
 from orderbook.server.local_group import LocalGroup, NodeDied, NodeProcess, ServiceProcess, last_lines
 from orderbook.sessions.errors import GroupError
 
@@ -34,9 +36,9 @@ def local(
     directory: Annotated[Path, typer.Option("--dir", metavar="DIR", help="Directory for logs and data.")] = Path(
         "orderbook-data"
     ),
-    pair: Annotated[
-        list[str] | None, typer.Option(metavar="BASE/QUOTE", help="Trading pair to define; repeatable.")
-    ] = None,
+    pair: PairsOption = None,
+    accounts: AccountsOption = None,
+    asset: AssetsOption = None,
     port: Annotated[
         int,
         typer.Option(
@@ -74,11 +76,21 @@ def local(
         if url is not None and not re.fullmatch(patterns.ARCHIVE, url):
             raise typer.BadParameter(f"{patterns.MEANINGS[patterns.ARCHIVE]}, not {url!r}")
     environment = {"ORDERBOOK_ARCHIVE__URL": archive} if archive else {}
+    environment |= _market(accounts or "none", asset or [], pair or [])
     if standby:
         environment |= {"ORDERBOOK_BOOTSTRAP__MODE": "standby", "ORDERBOOK_BOOTSTRAP__URL": standby}
     make_output_optional()  # a closed pipe must not stop the group
     services: Services = {}
     raise typer.Exit(asyncio.run(_run(directory, nodes, pair or [], port, environment, services, tls=tls)))
+
+
+def _market(accounts: str, assets: list[str], pairs: list[str]) -> dict[str, str]:
+    """Return the nodes' variables for accounts and assets. Raises typer.BadParameter if the pairs don't fit them."""
+    try:
+        order_book(accounts, assets, pairs)
+    except ValueError as error:
+        raise typer.BadParameter(str(error)) from error
+    return {"ORDERBOOK_ACCOUNTS": accounts, "ORDERBOOK_ASSETS": ",".join(assets)}
 
 
 async def _run(

@@ -3,11 +3,25 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Literal
 
 import typer
 
 from orderbook.server.configuration import ConfigurationError, load
+
+PairsOption = Annotated[
+    list[str] | None,
+    typer.Option(
+        metavar="BASE/QUOTE",
+        help="Trading pair to define; repeatable. Settings may follow, as in ETH/USDC:tick=0.01:taker_fee=1000.",
+    ),
+]
+AccountsOption = Annotated[
+    Literal["none", "spot"] | None, typer.Option(help="spot: orders need funds. Fixed when the group is created.")
+]
+AssetsOption = Annotated[
+    list[str] | None, typer.Option(metavar="NAME:DECIMALS", help="Asset with other than 8 decimals; repeatable.")
+]
 
 
 def node(
@@ -22,9 +36,9 @@ def node(
         str | None, typer.Option(metavar="NAME", help="Name of the network. Nodes of other networks are rejected.")
     ] = None,
     initial_size: Annotated[int | None, typer.Option(help="Number of nodes that bootstrap the group.")] = None,
-    pair: Annotated[
-        list[str] | None, typer.Option(metavar="BASE/QUOTE", help="Trading pair to define; repeatable.")
-    ] = None,
+    pair: PairsOption = None,
+    accounts: AccountsOption = None,
+    asset: AssetsOption = None,
     host: Annotated[str | None, typer.Option(help="Address to listen on.")] = None,
     peer_port: Annotated[int | None, typer.Option(help="Port for other nodes; 0 selects a free one.")] = None,
     client_port: Annotated[int | None, typer.Option(help="Port for clients; 0 selects a free one.")] = None,
@@ -66,6 +80,8 @@ def node(
         "network": network,
         "initial_size": initial_size,
         "pairs": tuple(pair) if pair else None,
+        "accounts": accounts,
+        "assets": tuple(asset) if asset else None,
         "host": host,
         "peer_port": peer_port,
         "client_port": client_port,

@@ -145,29 +145,73 @@ class ApiClient:
         """
         return await self.call("POST", "/v1/orders", body=orders, key=self._key(key))
 
+    async def place_oco(self, orders: Document, key: str | None = None) -> Document:
+        """Place a limit ``order`` and a stop with a ``trigger_price``, of which one cancels the other."""
+        return await self.call("POST", "/v1/oco_orders", body=orders, key=self._key(key))
+
     async def cancel(
-        self, id: int, quantity: int | None = None, trader: str | None = None, key: str | None = None
+        self, id: int | str, quantity: int | None = None, trader: str | None = None, key: str | None = None
     ) -> Document:
-        """Cancel an order, or only a part of its quantity."""
-        query = {"quantity": quantity, "trader": trader}
-        return await self.call("DELETE", f"/v1/orders/{id}", query=query, key=self._key(key))
+        """Cancel an order, or only a part of its quantity. A string is a client order id."""
+        path, query = _order_at(id, quantity=quantity, trader=trader)
+        return await self.call("DELETE", path, query=query, key=self._key(key))
 
     async def cancel_all(self, trader: str | None = None, pair: str | None = None, key: str | None = None) -> Document:
         """Cancel all open orders of a trader, in one pair or in all."""
         return await self.call("DELETE", "/v1/orders", query={"trader": trader, "pair": pair}, key=self._key(key))
 
-    async def amend(self, id: int, changes: Document, key: str | None = None) -> Document:
-        """Change the price or the quantity of an order."""
-        return await self.call("PATCH", f"/v1/orders/{id}", body=changes, key=self._key(key))
+    async def cancel_all_after(self, timeout_ms: int, trader: str | None = None) -> Document:
+        """Cancel all open orders of a trader unless this is called again in time. 0 stops the timer."""
+        body = {"timeout_ms": timeout_ms, "trader": trader}
+        return await self.call("POST", "/v1/cancel_all_after", body=body, key=self._key())
 
-    async def order(self, id: int, **reading: Any) -> Document:
-        """Return an open order."""
-        found: Document = (await self.call("GET", f"/v1/orders/{id}", query=reading))["order"]
+    async def amend(self, id: int | str, changes: Document, key: str | None = None) -> Document:
+        """Change the price or the quantity of an order. A string is a client order id."""
+        path, query = _order_at(id)
+        return await self.call("PATCH", path, query=query, body=changes, key=self._key(key))
+
+    async def order(self, id: int | str, trader: str | None = None, **reading: Any) -> Document:
+        """Return an open order, or a finished one that the group keeps. A string is a client order id."""
+        path, query = _order_at(id, trader=trader, **reading)
+        found: Document = (await self.call("GET", path, query=query))["order"]
         return found
 
     async def orders(self, trader: str | None = None, pair: str | None = None, **reading: Any) -> Document:
-        """Return open orders."""
+        """Return open orders and waiting stops."""
         return await self.call("GET", "/v1/orders", query={"trader": trader, "pair": pair, **reading})
+
+    async def finished_orders(self, trader: str | None = None, pair: str | None = None, **reading: Any) -> Document:
+        """Return the finished orders that the group keeps, the last one first."""
+        return await self.call("GET", "/v1/finished_orders", query={"trader": trader, "pair": pair, **reading})
+
+    # --- accounts -----------------------------------------------------------------------------------------------------
+
+    async def balances(self, trader: str | None = None, **reading: Any) -> Document:
+        return await self.call("GET", "/v1/balances", query={"trader": trader, **reading})
+
+    async def transfers(self, trader: str | None = None, **reading: Any) -> Document:
+        """Return the last deposits and withdrawals of a trader."""
+        return await self.call("GET", "/v1/transfers", query={"trader": trader, **reading})
+
+    async def deposit(self, trader: str, asset: str, amount: int, number: int) -> Document:
+        """Add units to a balance. ``number`` is ``next_transfer`` of ``balances``; a repeat with it is safe."""
+        body = {"trader": trader, "asset": asset, "amount": str(amount), "number": number}
+        return await self.call("POST", "/v1/deposits", body=body, key=self._key())
+
+    async def withdraw(self, trader: str, asset: str, amount: int, number: int) -> Document:
+        """Take free units from a balance. ``number`` is as for ``deposit``."""
+        body = {"trader": trader, "asset": asset, "amount": str(amount), "number": number}
+        return await self.call("POST", "/v1/withdrawals", body=body, key=self._key())
+
+    async def assets(self, **reading: Any) -> Document:
+        return await self.call("GET", "/v1/assets", query=reading)
+
+    async def define_asset(self, asset: str, decimals: int) -> Document:
+        return await self.call("POST", "/v1/assets", body={"asset": asset, "decimals": decimals}, key=self._key())
+
+    async def laws(self, address: str | None = None, **reading: Any) -> Document:
+        """Check the laws of accounts on the node at ``address``, or on any."""
+        return await self.call("GET", "/v1/laws", query=reading, address=address)
 
     # --- market data --------------------------------------------------------------------------------------------------
 
@@ -207,6 +251,13 @@ class ApiClient:
         """Accept orders again after ``halt``."""
         path = "/v1/resume" if pair is None else f"/v1/pairs/{_path_of(pair)}/resume"
         return await self.call("POST", path, key=self._key())
+
+    async def suspend(self, trader: str, *, cancel: bool = False) -> Document:
+        """Reject the new orders of a trader until ``reinstate``. With ``cancel``, also cancel its open orders."""
+        return await self.call("POST", "/v1/suspend", body={"trader": trader, "cancel": cancel}, key=self._key())
+
+    async def reinstate(self, trader: str) -> Document:
+        return await self.call("POST", "/v1/reinstate", body={"trader": trader}, key=self._key())
 
     async def configuration(self, trader: str | None = None) -> Document:
         """Return the settings of the group and the limits of a trader, or the limits that apply by default."""
@@ -494,6 +545,11 @@ def _pause_of(headers: Mapping[str, str]) -> float:
     value = headers.get("Retry-After", "")
     shortest, longest = RETRY_AFTER_BOUNDS
     return min(max(float(value), shortest), longest) if value.isdecimal() else 1.0
+
+
+def _order_at(id: int | str, **query: Any) -> tuple[str, Document]:
+    """Return the path and the query of an order."""
+    return ("/v1/client_order", {"id": id, **query}) if isinstance(id, str) else (f"/v1/orders/{id}", query)
 
 
 def _path_of(pair: str) -> str:

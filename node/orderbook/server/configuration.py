@@ -29,11 +29,11 @@ from pydantic import (
 
 from orderbook import strict
 from orderbook.archive.target import parse_target
-from orderbook.book.administration import is_pair_name
 from orderbook.network.addresses import is_address
 from orderbook.server.api import patterns
 from orderbook.server.api.access import HostNames, host_of
 from orderbook.server.api.websockets import MAX_STREAMS, MAX_STREAMS_PER_PRINCIPAL
+from orderbook.server.initial_market import order_book, parse_asset, parse_pair
 
 ENVIRONMENT_PREFIX = "ORDERBOOK_"
 CLIENT_VARIABLES = (  # read by the commands that connect to nodes
@@ -43,7 +43,13 @@ CLIENT_VARIABLES = (  # read by the commands that connect to nodes
     "ORDERBOOK_CA",
     "ORDERBOOK_SERVER_NAME",
 )
-FLAGS = {"pairs": "--pair", "discovery.addresses": "--peer", "auth.mode": "--auth", "tls.mode": "--tls"}
+FLAGS = {
+    "pairs": "--pair",
+    "assets": "--asset",
+    "discovery.addresses": "--peer",
+    "auth.mode": "--auth",
+    "tls.mode": "--tls",
+}
 FILE_KEYS = ("key", "initial_size", "incarnation")  # ``key_file`` names a file that contains the value of ``key``
 MAY_BE_ABSENT = "incarnation"  # its file is empty or missing until the group has bootstrapped
 MAX_VALUE_BYTES = 4096
@@ -240,6 +246,8 @@ class NodeConfiguration(_Section):
 
     ``machine`` appears in messages about two processes with the same ``name``, to help find them. It is the host's name
     by default. The ``host`` ``*`` listens on all IPv4 and IPv6 addresses.
+
+    ``accounts`` applies when the group is created. ``initial_market`` has the forms of ``assets`` and ``pairs``.
     """
 
     name: Annotated[str, Field(min_length=1, max_length=63, pattern=patterns.NODE_NAME)]
@@ -251,6 +259,8 @@ class NodeConfiguration(_Section):
     initial_size_file: Path | None = None
     incarnation: Annotated[str, Field(pattern=patterns.INCARNATION)] = ""
     incarnation_file: Path | None = None
+    accounts: Literal["none", "spot"] = "none"
+    assets: tuple[str, ...] = ()
     pairs: tuple[str, ...] = ()
     machine: Annotated[str, Field(max_length=253)] = ""
     host: Annotated[str, Field(min_length=1)] = "127.0.0.1"
@@ -276,9 +286,20 @@ class NodeConfiguration(_Section):
     @classmethod
     def _pairs(cls, pairs: tuple[str, ...]) -> tuple[str, ...]:
         for pair in pairs:
-            if not is_pair_name(pair):
-                raise ValueError(f"{patterns.MEANINGS[patterns.PAIR]}, not {pair!r}")
+            parse_pair(pair)
         return pairs
+
+    @field_validator("assets", mode="after")
+    @classmethod
+    def _assets(cls, assets: tuple[str, ...]) -> tuple[str, ...]:
+        for asset in assets:
+            parse_asset(asset)
+        return assets
+
+    @model_validator(mode="after")
+    def _market_can_be_defined(self) -> Self:
+        order_book(self.accounts, self.assets, self.pairs)
+        return self
 
     @model_validator(mode="after")
     def _tokens_are_kept_secret(self) -> Self:
@@ -395,7 +416,7 @@ def _read_value(key: str, values: dict[str, Any], sources: dict[str, str]) -> No
 
 
 def _from_text(path: list[str], text: str) -> Any:
-    lists = ("pairs",), ("host_names",), ("discovery", "addresses"), ("page", "nodes")
+    lists = ("pairs",), ("assets",), ("host_names",), ("discovery", "addresses"), ("page", "nodes")
     return tuple(part.strip() for part in text.split(",") if part.strip()) if tuple(path) in lists else text
 
 

@@ -20,7 +20,6 @@ import uvloop
 from aiohttp import web
 
 from orderbook.asyncio_runtime import AsyncioRuntime
-from orderbook.book import OrderBook
 from orderbook.groups.group import Group, GroupSetup
 from orderbook.groups.identity import group_id
 from orderbook.groups.options import ReplicaOptions
@@ -40,6 +39,7 @@ from orderbook.server.configuration import NodeConfiguration, StreamsSection
 from orderbook.server.credentials import CredentialError, CredentialFiles, Credentials, CredentialWatcher, load
 from orderbook.server.endpoints import Endpoints, write_endpoints
 from orderbook.server.gc_control import GcControl
+from orderbook.server.initial_market import order_book
 from orderbook.server.loop_lag import LoopLag
 from orderbook.server.memory import memory_limit
 from orderbook.server.probes import NodeHealth, probe_application
@@ -147,7 +147,8 @@ class Node:
     async def _open_group(self, on_failure: Any) -> Group:
         """Recover the data directory and start this node's member of the group."""
         configuration = self.configuration
-        key, machine = configuration.key.encode(), OrderBook(configuration.pairs)
+        key = configuration.key.encode()
+        machine = order_book(configuration.accounts, configuration.assets, configuration.pairs)
         id = group_id(key, machine.signature)
         return await Group.open(
             GroupSetup(

@@ -11,6 +11,7 @@ import logging
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from orderbook.book import Assets, OrderBook, Pairs
 from orderbook.groups.group import Group
 from orderbook.groups.leadership import VersionRaise
 from orderbook.groups.replica import Phase
@@ -35,6 +36,7 @@ class MemberState(NamedTuple):
     learners: tuple[str, ...] = ()
     snapshot: int = 0
     disk: Health = "ok"
+    lacks_accounts: bool = False  # although its configuration has them
     version: int = 0  # of the state machine
     version_raise: VersionRaise | None = None
 
@@ -69,6 +71,8 @@ def changes(before: MemberState, now: MemberState) -> Iterator[LogLine]:
             yield LogLine(logging.WARNING, "leader lost", {"previous_leader": before.leader})
     if now.snapshot > before.snapshot:
         yield LogLine(logging.INFO, "new snapshot", {"snapshot_index": now.snapshot})
+    if now.lacks_accounts and not before.lacks_accounts:
+        yield LogLine(logging.ERROR, "accounts = spot has no effect: this group was created without accounts", {})
     yield from _version(before, now)
 
 
@@ -123,9 +127,16 @@ def member_state(group: Group) -> MemberState:
         learners=tuple(member.name for member in node.configuration.learners),
         snapshot=group.storage.snapshot_index,
         disk=disk,
+        lacks_accounts=_lacks_accounts(group.machine),
         version=replica.state.machine_version,
         version_raise=replica.leadership.version_raise(),
     )
+
+
+def _lacks_accounts(machine: object) -> bool:
+    if not isinstance(machine, OrderBook) or not machine.accounts:
+        return False
+    return machine.query(Assets()) is None and bool(machine.query(Pairs()))
 
 
 class StateLogger:

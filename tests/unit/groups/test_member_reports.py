@@ -218,7 +218,7 @@ def test_a_version_needs_the_support_of_all_members_for_a_time(received, log_ms,
 
 
 def test_a_group_of_one_needs_no_reports():
-    assert version_of([], 0, members=(1,)) == 2
+    assert version_of([], SOAK, members=(1,)) == 2
 
 
 def test_a_new_term_measures_the_support_again():

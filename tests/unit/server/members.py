@@ -78,7 +78,9 @@ class LocalChannel:
 class Members:
     """The members by name. ``close`` fails the test if a member has failed."""
 
-    def __init__(self, root: Path, pairs: tuple[str, ...] = (PAIR,), tick: float = 0.02) -> None:
+    def __init__(
+        self, root: Path, pairs: tuple[str, ...] = (PAIR,), tick: float = 0.02, accounts: bool = False
+    ) -> None:
         self.groups: dict[str, Group] = {}
         self.channels: dict[str, LocalChannel] = {}
         self.failures: list[BaseException] = []
@@ -86,6 +88,7 @@ class Members:
         self._net: dict[str, LocalChannel] = {}
         self._root = root
         self._pairs = pairs
+        self._accounts = accounts
         self._options = ReplicaOptions(
             tick=tick, announce_every=0.02, snapshot_entries=200, tail_entries=20, check_every=25
         )
@@ -93,7 +96,7 @@ class Members:
     async def open(self, name: str, size: int, source: Source | None = None) -> Group:
         channel = self.channels[name] = LocalChannel(self._net, name)
         channel.connect()
-        machine = OrderBook(self._pairs)
+        machine = OrderBook(self._pairs, self._accounts)
         setup = GroupSetup(
             runtime=self.runtime,
             filesystem=Disk(),

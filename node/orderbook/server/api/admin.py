@@ -10,60 +10,78 @@ from orderbook.book import (
     ChangePair,
     Configure,
     DefinePair,
-    EventKind,
     Expiries,
     Halt,
     HaltPair,
     Limits,
     PairSpec,
+    Reinstate,
     Resume,
     ResumePair,
-    view,
+    Suspend,
 )
-from orderbook.book.constants import MAX_FILLS_KEPT
+from orderbook.book.constants import MAX_FILLS_KEPT, MAX_FINISHED_KEPT
 from orderbook.groups.settings import ALLOWED, encode_changes
 from orderbook.server.api import fields as f
-from orderbook.server.api.calls import INDEX_HEADER, Call, Response
+from orderbook.server.api.calls import INDEX_HEADER, Call, Response, read_at
 from orderbook.server.api.errors import ApiError
 from orderbook.server.api.fields import NoParameters, PairPath, Reading
-from orderbook.server.api.orders import executed
+from orderbook.server.api.orders import create, execute
 from orderbook.sessions.envelope import EntryType
 from orderbook.sessions.errors import RequestRejected
 from orderbook.sessions.state import Outcome
 
 
-class NewPair(f.Document):
+class _PairSettings(f.Document):
+    max_quantity: f.Quantity | None = None
+    min_price: f.Price | None = None
+    max_price: f.Price | None = None
+    max_value: Annotated[f.Amount | None, Field(description="of an order, in the quote asset; 0 means none")] = None
+    collar_bps: f.Collar | None = None
+    reference_price: Annotated[f.PriceOrZero | None, Field(description="for the collar, until the first trade")] = None
+    maker_fee: f.Fee | None = None
+    taker_fee: f.Fee | None = None
+
+    def arguments(self) -> dict[str, Any]:
+        return self.model_dump() | {"max_value": None if self.max_value is None else int(self.max_value)}
+
+
+class NewPair(_PairSettings):
     """A new pair. A price of 1 is one `tick`, and a quantity of 1 is one `lot`. They can't be changed later."""
 
     pair: f.PairName
     tick: f.Decimal = "1"
     lot: f.Decimal = "1"
     fills_kept: Annotated[int, Field(ge=0, le=MAX_FILLS_KEPT)] = 1000
-    max_quantity: f.Quantity | None = None
-    min_price: f.Price | None = None
-    max_price: f.Price | None = None
 
     def command(self) -> DefinePair:
-        return DefinePair(PairSpec(**self.model_dump()))
+        return DefinePair(PairSpec(**self.arguments()))
 
 
-class PairLimits(f.Document):
-    """New limits of a pair. Omitted limits stay as they are."""
+class PairLimits(_PairSettings):
+    """New limits and fees of a pair. Omitted ones stay as they are, and open orders keep their fees."""
 
-    model_config = f.some_of("max_quantity", "min_price", "max_price")
-
-    max_quantity: f.Quantity | None = None
-    min_price: f.Price | None = None
-    max_price: f.Price | None = None
+    model_config = f.some_of(*_PairSettings.model_fields)
 
     @model_validator(mode="after")
     def _changes(self) -> Self:
-        if self.max_quantity is None and self.min_price is None and self.max_price is None:
-            raise ValueError("expected at least one of max_quantity, min_price and max_price")
+        if not self.model_dump(exclude_none=True):
+            raise ValueError(f"expected at least one of {', '.join(_PairSettings.model_fields)}")
         return self
 
     def command(self, pair: str) -> ChangePair:
-        return ChangePair(pair, **self.model_dump())
+        return ChangePair(pair, **self.arguments())
+
+
+class Reinstatement(f.Document):
+    trader: f.Name
+
+
+class Suspension(f.Document):
+    """With `cancel`, the trader's open orders are cancelled too. Otherwise they can still trade."""
+
+    trader: f.Name
+    cancel: bool = False
 
 
 class HaltOrders(f.Document):
@@ -81,10 +99,12 @@ class TraderLimits(f.Document):
     max_open_orders: f.Limit | None = None
     rate_commands: f.Limit | None = None
     rate_window_ms: f.Window | None = None
+    max_stops: f.Limit | None = None
+    finished_kept: Annotated[int, Field(ge=1, le=MAX_FINISHED_KEPT, description="not with `trader`")] | None = None
     trader: f.Name | None = None
 
     def command(self) -> Configure:
-        return Configure(self.max_open_orders, self.rate_commands, self.rate_window_ms, self.trader or "")
+        return Configure(**self.model_dump(exclude_none=True))
 
 
 def _setting(low: int, high: int) -> Any:
@@ -120,32 +140,36 @@ class ConfigurationReading(Reading):
 
 async def define_pair(call: Call[NoParameters, NoParameters, NewPair]) -> Response:
     """Define a pair. Returns 200 if it exists already with the same tick and lot, otherwise 201."""
-    outcomes = await call.run_one(call.body.command())
-    event = outcomes.find(EventKind.PAIR_DEFINED)
-    assert event is not None  # the command was not rejected
-    is_new = view(event)._asdict()["is_new"]
-    return Response(executed(outcomes), 201 if is_new else 200, outcomes.headers)
+    return await create(call, call.body.command())
 
 
 async def change_pair(call: Call[PairPath, NoParameters, PairLimits]) -> Response:
-    return await _run(call, call.body.command(call.path.pair))
+    return await execute(call, call.body.command(call.path.pair))
 
 
 async def halt_pair(call: Call[PairPath, NoParameters, HaltOrders]) -> Response:
-    return await _run(call, HaltPair(call.path.pair, call.body.cancel))
+    return await execute(call, HaltPair(call.path.pair, call.body.cancel))
 
 
 async def resume_pair(call: Call[PairPath, NoParameters, None]) -> Response:
-    return await _run(call, ResumePair(call.path.pair))
+    return await execute(call, ResumePair(call.path.pair))
 
 
 async def halt(call: Call[NoParameters, NoParameters, HaltOrders]) -> Response:
     """Halt all pairs (kill switch)."""
-    return await _run(call, Halt(call.body.cancel))
+    return await execute(call, Halt(call.body.cancel))
 
 
 async def resume(call: Call[NoParameters, NoParameters, None]) -> Response:
-    return await _run(call, Resume())
+    return await execute(call, Resume())
+
+
+async def suspend(call: Call[NoParameters, NoParameters, Suspension]) -> Response:
+    return await execute(call, Suspend(call.body.trader, call.body.cancel))
+
+
+async def reinstate(call: Call[NoParameters, NoParameters, Reinstatement]) -> Response:
+    return await execute(call, Reinstate(call.body.trader))
 
 
 async def get_configuration(call: Call[NoParameters, ConfigurationReading, None]) -> Response:
@@ -192,16 +216,11 @@ async def set_log_time_back(call: Call[NoParameters, NoParameters, None]) -> Res
     return Response(document, headers={INDEX_HEADER: str(result.log_index)})
 
 
-async def _run(call: Call[Any, Any, Any], command: Any) -> Response:
-    outcomes = await call.run_one(command)
-    return Response(executed(outcomes), headers=outcomes.headers)
-
-
 def _configuration(call: Call[Any, Any, Any], trader: str | None, index: int) -> Response:
     """Return the configuration of this member's present state, which is at ``index`` or later."""
     state = call.group.state
     assert state is not None  # it has just answered
     limits = state.machine.query(Limits(trader or ""))._asdict()
     del limits["halted"]
-    document = {"index": index, "settings": state.settings._asdict(), "trader": trader, "limits": limits}
-    return Response(document, headers={INDEX_HEADER: str(index)})
+    flags = {name: limits.pop(name) for name in ("suspended", "has_timer")}
+    return read_at(index, settings=state.settings._asdict(), trader=trader, limits=limits, **flags)

@@ -19,7 +19,7 @@ from pydantic import BaseModel
 
 from orderbook.archive.writer import Archiver
 from orderbook.book import EventKind, RejectReason, TopOfBook, to_json
-from orderbook.book.events import Rejected
+from orderbook.book.events import AMOUNT_FIELDS, Rejected
 from orderbook.book.visibility import MOST_NAMED
 from orderbook.groups.group import Consistency, Group, QueryResult
 from orderbook.network.admission import NameOwnership
@@ -33,16 +33,31 @@ from orderbook.sessions.envelope import EntryType, Request
 from orderbook.sessions.errors import GroupError, OutcomeUnknown, RequestRejected
 from orderbook.sessions.state import Outcome, Result
 from orderbook.state_machine import Event
+from orderbook.streams.orders.old_rules import NOT_ACTIVE, explained
 from orderbook.strict import reject_repeated_keys
 
 INDEX_HEADER = "Orderbook-Index"
 REPLAYED_HEADER = "Idempotent-Replayed"
+VERSION_NOT_ACTIVE = "version_not_active"
 MAX_EVENTS = 10_000
 FEW_COMMANDS = 32  # the response to more takes long to create, so it waits for another turn
 _NOT_PUNCTUATION = bytes(byte for byte in range(256) if byte not in b'"[{,')
 MAX_CONTAINERS = 8192  # twice as many as the largest batch of orders has
 MAX_VALUES = 65_536
-_UNBOUNDED = (EventKind.FILL, EventKind.CANCELLED, EventKind.EXPIRED)  # a command can cause any number of these
+# A command can cause any number of these.
+_UNBOUNDED = (EventKind.FILL, EventKind.CANCELLED, EventKind.EXPIRED, EventKind.REPORT, EventKind.CONTINUED)
+_RULES: dict[int, str] = {
+    RejectReason.INVALID_EXPIRY: "gtd requires expires, in milliseconds since 1970; other orders must not have it",
+    RejectReason.INVALID_ID: "ids of 15 digits that begin with 9 are reserved, and linked orders need different ids",
+    RejectReason.INVALID_DISPLAY: "only a limit order that can rest has it, from a hundredth of its quantity to all",
+    RejectReason.INVALID_FUNDS: "they must be above 0, in a market bid without fok or the self-trade mode decrement",
+    RejectReason.INVALID_TRIGGER: "a stop has one of trigger_price, trailing_ticks and trailing_bps, and is neither "
+    "fok nor post-only; take_profit requires trigger_price",
+    RejectReason.WORST_PRICE_REQUIRED: "with accounts, a market bid needs worst_price or funds",
+    RejectReason.NOT_AMENDABLE: "waiting stops and linked orders can only be cancelled completely",
+    RejectReason.NO_ACCOUNTS: "this group was created with accounts = none",
+}
+_AMOUNTS = (*AMOUNT_FIELDS, "supply", "base_units", "quote_units")
 
 P = TypeVar("P", bound=Parameters)
 Q = TypeVar("Q", bound=Parameters)
@@ -132,7 +147,7 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
 
         Raises RequestRejected, Unavailable, OutcomeUnknown.
         """
-        body = self.group.machine.encode(commands)
+        body = batch = self.group.machine.encode(commands)
         entry_type = EntryType.PLAIN_COMMANDS
         if self.key is not None:
             entry_type = EntryType.KEYED_COMMANDS
@@ -140,7 +155,7 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
         result = await self.submit(entry_type, body, len(commands))
         if len(commands) > FEW_COMMANDS:
             await self.node.turns.turn(self.principal.name)
-        return self._outcomes(result, len(commands))
+        return self._outcomes(result, batch, len(commands))
 
     async def run_one(self, command: Any) -> Outcomes:
         """Execute a command, and raise ApiError if the book rejects it."""
@@ -176,22 +191,38 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
             raise RequestRejected(result.outcome, result.detail)
         return result
 
-    def _outcomes(self, result: Result, count: int) -> Outcomes:
+    def _outcomes(self, result: Result, batch: bytes, count: int) -> Outcomes:
         by_command: list[list[tuple[Event, tuple[int, int]]]] = [[] for _ in range(count)]
         start = result.ordinal + result.start
         visible = self.group.machine.visible(result.events, result.start, self.principal.name, self.principal.role)
+        if (state := self.group.state) is not None and state.machine_version == 1:
+            visible = explained(visible, batch)
         kept = omitted = 0
         for ordinal, event in enumerate(visible, start):
             if event is None or event[1] < 0:
                 omitted += event is None and ordinal >= start + MOST_NAMED
                 continue
             own = by_command[event[1]]
-            if kept >= MAX_EVENTS and own and event[0] in _UNBOUNDED:
+            if kept >= MAX_EVENTS and own and event[0] in _UNBOUNDED and own[0][0][0] != EventKind.REJECTED:
                 omitted += 1
                 continue
             kept += 1
             own.append((event, (result.log_index, ordinal)))
         return Outcomes(result.log_index, by_command, omitted, result.replayed)
+
+
+def read_at(index: int, **document: Any) -> Response:
+    """Return the response to a read of the state at ``index``."""
+    return Response({"index": index, **document}, headers={INDEX_HEADER: str(index)})
+
+
+def document_of(view: Any) -> dict[str, Any]:
+    """Convert the named tuple from a query to JSON. Amounts become strings, because they can exceed 2^53."""
+    document: dict[str, Any] = view._asdict()
+    for name in _AMOUNTS:
+        if document.get(name) is not None:
+            document[name] = str(document[name])
+    return document
 
 
 def unknown_pair(pair: str, index: int) -> ApiError:
@@ -205,12 +236,12 @@ def rejection_of(outcomes: Outcomes, command: int) -> Rejected | None:
 
 
 def reason_of(rejection: Rejected) -> str:
-    return RejectReason(rejection.reason).name.lower()
+    return VERSION_NOT_ACTIVE if rejection.message == NOT_ACTIVE else RejectReason(rejection.reason).name.lower()
 
 
 def _details(rejection: Rejected) -> str:
-    if rejection.reason == RejectReason.INVALID_EXPIRY:
-        return ": gtd requires expires, in milliseconds since 1970; other orders must not have it"
+    if text := rejection.message or _RULES.get(rejection.reason):
+        return f": {text}"
     if rejection.reason == RejectReason.EXPIRY_PASSED:
         log_time = datetime.fromtimestamp(rejection.time_ms / 1000, UTC)
         return f": log time is {log_time.isoformat(timespec='milliseconds')}; expires is in milliseconds since 1970"

@@ -6,7 +6,7 @@ status  meaning
 400     invalid request: ``problems`` contains each invalid field and what is allowed
 401     no valid token; the connection is closed
 403     the client's role is not sufficient
-404     unknown route, pair, order or member
+404     unknown route, pair, order or member, or the group has no accounts
 405     the route doesn't support the method
 408     the body did not arrive in time; not executed
 409     the change conflicts with the present membership or leadership; see ``reason``

@@ -6,6 +6,7 @@ parameter      value
 from           the first sequence, as ``index,ordinal``, or ``oldest``; by default only new events
 incarnation    the incarnation to which the sequence belongs, in hexadecimal
 pair           ``BASE/QUOTE``; by default all pairs
+trader         for admins: send what this trader would get
 =============  ====================================================================================
 
 The subprotocol ``orderbook.v1.msgpack`` selects binary frames. The subprotocol ``orderbook.v1.json``, or none, selects
@@ -23,6 +24,7 @@ from collections.abc import Awaitable, Callable
 from aiohttp import web
 
 from orderbook.book import Order
+from orderbook.book.constants import MAX_TRADER
 from orderbook.groups.frames import INCARNATION_BYTES
 from orderbook.network.listener import limit_unsent
 from orderbook.roles import Role
@@ -94,6 +96,8 @@ def _route(
         try:
             grant = sockets.grant(request)
             wanted = feed_request(kind, request)
+            if grant.role != Role.ADMIN and wanted.trader not in (None, grant.name):
+                raise sockets.access.forbidden("only admins can access other traders' data")
             feeds.check(wanted, grant.role)
         except Unavailable as error:
             return _problem(503, error.reason, f"this node can't serve feeds now ({error.reason}); try another one")
@@ -144,7 +148,7 @@ async def _serve(
 
 def feed_request(kind: FeedKind, request: web.Request) -> FeedRequest:
     """Parse the parameters of a feed. Raises ValueError, which names the parameter and what is allowed."""
-    query = _query(request, "from", "incarnation", "pair")
+    query = _query(request, "from", "incarnation", "pair", "trader")
     start = None
     oldest = query.get("from") == OLDEST
     if (text := query.get("from")) is not None and not oldest:
@@ -162,7 +166,10 @@ def feed_request(kind: FeedKind, request: web.Request) -> FeedRequest:
     pair = query.get("pair")
     if pair is not None and _PAIR.fullmatch(pair) is None:
         raise ValueError(f"pair must be BASE/QUOTE, not {pair!r:.80}")
-    return FeedRequest(kind, pair, start, incarnation, oldest=oldest)
+    trader = query.get("trader")
+    if trader is not None and not 1 <= len(trader) <= MAX_TRADER:
+        raise ValueError(f"trader must have 1 to {MAX_TRADER} characters, not {trader!r:.80}")
+    return FeedRequest(kind, pair, start, incarnation, oldest=oldest, trader=trader)
 
 
 def _query(request: web.Request, *names: str) -> dict[str, str]:

@@ -68,14 +68,29 @@ def _member_id(value: Any) -> Any:
     raise ValueError(patterns.MEANINGS[patterns.MEMBER_ID])
 
 
-ClientOrderId = Annotated[
+ChosenId = Annotated[
     int,
     Field(
         ge=1,
-        lt=MAX_CHOSEN_ID + 1,
-        description="chosen by the client, unique among the open orders of all traders; omit it to have one assigned",
+        le=MAX_CHOSEN_ID,
+        description="unique among the open orders of all traders; omit it to have one assigned. Ids of 15 digits that "
+        "begin with 9 are reserved for that",
     ),
 ]
+ClientOrderId = Annotated[
+    str,
+    StringConstraints(pattern=patterns.CLIENT_ORDER_ID),
+    Field(description="client order id: unique among the open and recent orders of a trader, so a retry is safe"),
+]
+Amount = Annotated[
+    str,
+    StringConstraints(pattern=patterns.AMOUNT),
+    Field(description="units of 10^-decimals of an asset; without accounts, ticks times lots"),
+]
+Decimals = Annotated[int, Field(ge=0, le=MAX_DECIMALS, description="the unit of the asset is 10^-decimals")]
+Fee = Annotated[int, Field(ge=0, le=MILLIONTHS, description="millionths of what an order receives")]
+Collar = Annotated[int, Field(ge=0, le=BASIS_POINTS, description="basis points around the last trade; 0 means none")]
+PriceOrZero = Annotated[int, Field(ge=0, le=MAX_INTEGER, description="ticks; 0 means none")]
 Price = Annotated[int, Field(ge=1, le=MAX_INTEGER, description="ticks")]
 Quantity = Annotated[int, Field(ge=1, le=MAX_INTEGER, description="lots")]
 Time = Annotated[
@@ -106,7 +121,8 @@ MemberId = Annotated[
 SideName = Literal["bid", "ask"]
 TypeName = Literal["limit", "market"]
 TimeInForceName = Literal["gtc", "ioc", "fok", "gtd"]
-SelfTradeName = Literal["allow", "cancel_newest", "cancel_oldest", "cancel_both"]
+SelfTradeName = Literal["allow", "cancel_newest", "cancel_oldest", "cancel_both", "decrement"]
+AccountsName = Literal["none", "spot"]
 ConsistencyName = Literal["strong", "weak"]
 
 PathId = Annotated[int, Field(ge=1, le=MAX_INTEGER, description="id of the order"), BeforeValidator(whole_number)]
@@ -159,3 +175,7 @@ class Reading(Parameters):
         if self.min_index is not None and self.consistency != "weak":
             raise ValueError("min_index requires consistency=weak")
         return self
+
+
+class TraderReading(Reading):
+    trader: QueryTrader | None = None

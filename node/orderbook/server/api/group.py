@@ -7,6 +7,7 @@ from typing import Annotated, Any
 from pydantic import Field
 
 from orderbook.book import (
+    Assets,
     Filled,
     OrderCount,
 )
@@ -62,9 +63,10 @@ async def get_group(call: Call[NoParameters, GroupReading, None]) -> Response:
     await call.group.between_entries()
     status = administration.status(call.group)
     security = {"auth": call.node.access.mode, "credentials": call.node.credentials()._asdict()}
-    filled = {"book_filled": round(call.group.machine.query(Filled()), 3)}
+    query = call.group.machine.query
+    book = {"book_filled": round(query(Filled()), 3), "accounts": "none" if query(Assets()) is None else "spot"}
     names = _names(call.node.names) if call.node.names is not None else {"name_refused": "", "name_conflicts": []}
-    document = group_document(status) | filled | security | names | archive_fields(call.group, call.node.archiver)
+    document = group_document(status) | book | security | names | archive_fields(call.group, call.node.archiver)
     return Response(document, headers={INDEX_HEADER: str(status.applied)})
 
 

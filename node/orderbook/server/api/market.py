@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from orderbook.book import (
+    Assets,
     Event,
     Limits,
     Pairs,
@@ -17,7 +18,7 @@ from orderbook.book.visibility import private
 from orderbook.roles import Role
 from orderbook.server.api import fields as f
 from orderbook.server.api.access import Grant
-from orderbook.server.api.calls import INDEX_HEADER, Call, Response, unknown_pair
+from orderbook.server.api.calls import Call, Response, document_of, read_at, unknown_pair
 from orderbook.server.api.fields import NoParameters, PairPath, Reading
 
 
@@ -36,7 +37,7 @@ async def get_book(call: Call[PairPath, BookReading, None]) -> Response:
     book, index = await call.ask(TopOfBook(pair, call.query.depth), call.query)
     if book is None:
         raise unknown_pair(pair, index)
-    return _at(index, pair=pair, bids=book.bids, asks=book.asks)
+    return read_at(index, pair=pair, bids=book.bids, asks=book.asks)
 
 
 async def get_fills(call: Call[NoParameters, FillsReading, None]) -> Response:
@@ -50,17 +51,16 @@ async def get_fills(call: Call[NoParameters, FillsReading, None]) -> Response:
     call.check_pair(query.pair, at)
     some = found.fills[: query.limit] if since is not None else found.fills[-query.limit :]
     fills = [_fill(event, (index, ordinal), call.principal) for index, ordinal, event in some]
-    return _at(at, fills=fills, more=len(found.fills) > len(some), gap=found.gap)
+    return read_at(at, fills=fills, more=len(found.fills) > len(some), gap=found.gap)
 
 
 async def list_pairs(call: Call[NoParameters, Reading, None]) -> Response:
     pairs, index = await call.ask(Pairs(), call.query)
     halted = call.group.machine.query(Limits()).halted  # the same state, because nothing was awaited
-    return _at(index, halted=halted, pairs=[pair._asdict() for pair in pairs])
-
-
-def _at(index: int, **document: Any) -> Response:
-    return Response({"index": index, **document}, headers={INDEX_HEADER: str(index)})
+    assets = call.group.machine.query(Assets())
+    decimals = {asset.asset: asset.decimals for asset in assets or ()}
+    accounts = "none" if assets is None else "spot"
+    return read_at(index, halted=halted, accounts=accounts, decimals=decimals, pairs=list(map(document_of, pairs)))
 
 
 def _fill(event: Event, sequence: tuple[int, int], principal: Grant) -> dict[str, Any]:

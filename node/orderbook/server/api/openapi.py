@@ -61,6 +61,7 @@ _FEED_QUERY = {
     ),
     "incarnation": ("^[0-9a-f]{32}$", "the incarnation of the group to which the sequence belongs"),
     "pair": ("^[^/]+/[^/]+$", "by default all pairs"),
+    "trader": ("^.{1,256}$", "for admins: send what this trader would get"),
 }
 _STREAM_QUERY = {
     "/v1/streams/orders": {},

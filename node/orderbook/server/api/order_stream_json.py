@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Annotated, Any, Literal
 
 import msgspec
-from pydantic import Field, TypeAdapter, ValidationError
+from pydantic import Discriminator, Field, Tag, TypeAdapter, ValidationError
 
 from orderbook.book import CancelAll, CancelOrder, to_json
 from orderbook.book.codec import encode_commands
@@ -18,7 +18,7 @@ from orderbook.book.commands import AmendOrder
 from orderbook.server.api import fields as f
 from orderbook.server.api.calls import TooComplex, check_complexity, check_keys
 from orderbook.server.api.errors import invalid_by
-from orderbook.server.api.orders import MAX_ORDERS, Amendment, NewOrder
+from orderbook.server.api.orders import MAX_ORDERS, Amendment, CancelTimer, NewOco, NewOrder
 from orderbook.server.api.responses import Event
 from orderbook.sessions.state import Outcome
 from orderbook.streams.connection import ClientConnection
@@ -27,7 +27,10 @@ from orderbook.streams.orders.frames import RequestKind, pack
 from orderbook.strict import RepeatedKey
 
 Number = Annotated[int, Field(ge=0, le=(1 << 63) - 1)]
-_OrderId = Annotated[int, Field(ge=1, le=(1 << 63) - 1)]
+_OrderId = Annotated[
+    Annotated[int, Field(ge=1, le=(1 << 63) - 1), Tag("number")] | Annotated[f.ClientOrderId, Tag("text")],
+    Discriminator(lambda id: "text" if isinstance(id, str) else "number"),
+]
 
 
 class Place(NewOrder):
@@ -54,7 +57,7 @@ class Amend(Amendment):
     op: Literal["amend"]
     id: _OrderId
 
-    def command(self, id: int | None = None) -> AmendOrder:
+    def command(self, id: int | str | None = None) -> AmendOrder:
         return super().command(self.id if id is None else id)
 
 
@@ -67,6 +70,18 @@ class CancelAllOrders(f.Document):
 
     def command(self) -> CancelAll:
         return CancelAll(self.trader or "", self.pair)
+
+
+class Oco(NewOco):
+    """Place a limit order and a stop, of which one cancels the other."""
+
+    op: Literal["oco"]
+
+
+class CancelAllLater(CancelTimer):
+    """Cancel all orders of the trader after `timeout_ms`. Each command replaces the timer, and 0 stops it."""
+
+    op: Literal["cancel_all_after"]
 
 
 class OpenSession(f.Document):
@@ -91,7 +106,7 @@ class Batch(f.Document):
     first: Number
     acked: Number = 0
     commands: Annotated[
-        list[Annotated[Place | Cancel | Amend | CancelAllOrders, Field(discriminator="op")]],
+        list[Annotated[Place | Cancel | Amend | CancelAllOrders | Oco | CancelAllLater, Field(discriminator="op")]],
         Field(min_length=1, max_length=MAX_ORDERS, fail_fast=True),
     ]
 

@@ -4,31 +4,47 @@ from __future__ import annotations
 
 from typing import Annotated, Any, Self
 
-from pydantic import Field, model_validator
+from msgspec import Struct
+from pydantic import Field, ValidationInfo, field_validator, model_validator
 
 from orderbook.book import (
     AmendOrder,
     CancelAll,
+    CancelAllAfter,
     CancelOrder,
+    Command,
     EventKind,
+    FindOrder,
+    FinishedOrders,
     Order,
-    OrderById,
     Orders,
     OrderType,
+    PlaceOco,
     PlaceOrder,
     Side,
     to_json,
 )
-from orderbook.book.commands import SelfTrade, TimeInForce
-from orderbook.book.constants import MAX_INTEGER
+from orderbook.book.commands import Row, SelfTrade, TimeInForce
+from orderbook.book.constants import BASIS_POINTS, MAX_INTEGER, MAX_TIMEOUT_MS, PLACE
 from orderbook.book.queries import OrderView
 from orderbook.roles import Role
 from orderbook.server.api import fields as f
-from orderbook.server.api.calls import INDEX_HEADER, Call, Outcomes, Response, reason_of, rejection_of
+from orderbook.server.api.calls import (
+    INDEX_HEADER,
+    Call,
+    Outcomes,
+    Response,
+    document_of,
+    read_at,
+    reason_of,
+    rejection_of,
+)
 from orderbook.server.api.errors import ApiError
-from orderbook.server.api.fields import NoParameters, Reading
+from orderbook.server.api.fields import NoParameters, TraderReading
 
 MAX_ORDERS = 4096
+_ORDERS_A_TURN = 1000
+_PLAIN_FIELDS = {"op", "id", "pair", "side", "price", "quantity", "trader"}  # the order stream adds "op"
 _SIDES = {side.name.lower(): side for side in Side}
 _TYPES = {type.name.lower(): type for type in OrderType}
 _TIMES_IN_FORCE = {time.name.lower(): time for time in TimeInForce}
@@ -36,36 +52,102 @@ _SELF_TRADES = {mode.name.lower(): mode for mode in SelfTrade}
 
 
 class NewOrder(f.Document):
-    """An order to place. A market order has no `price`. Only admins can place orders for another `trader`."""
+    """An order to place. A market order has no `price`. Only admins can place orders for another `trader`.
 
-    id: f.ClientOrderId | None = None
+    One of `trigger_price`, `trailing_ticks` and `trailing_bps` makes it a stop, which waits for a trade at its trigger.
+    """
+
+    model_config = f.one_of("quantity", "funds")
+
+    id: f.ChosenId | None = None
     pair: f.PairName
     side: f.SideName
     price: f.Price | None = None
-    quantity: f.Quantity
+    funds: Annotated[f.Amount | None, Field(description="what a market bid spends, instead of `quantity`")] = None
+    quantity: Annotated[f.Quantity | None, Field(validate_default=True)] = None
     trader: f.Name | None = None
     type: f.TypeName = "limit"
     time_in_force: f.TimeInForceName = "gtc"
     expires: Annotated[f.Time | None, Field(description="required with `gtd`, not allowed otherwise")] = None
     post_only: bool = False
     self_trade: f.SelfTradeName = "allow"
+    client_order_id: f.ClientOrderId | None = None
+    display: Annotated[f.Quantity | None, Field(description="the displayed part of an iceberg")] = None
+    worst_price: Annotated[f.Price | None, Field(description="a market order doesn't trade beyond it")] = None
+    trigger_price: Annotated[f.Price | None, Field(description="bids trigger at or above it, asks at or below")] = None
+    take_profit: Annotated[bool, Field(description="reverses the direction of `trigger_price`")] = False
+    trailing_ticks: Annotated[f.Price | None, Field(description="distance of the trigger from the best trade")] = None
+    trailing_bps: Annotated[int, Field(ge=1, lt=BASIS_POINTS, description="the same in basis points")] | None = None
 
-    def command(self) -> PlaceOrder:
-        return PlaceOrder(
-            Order(
-                self.id,
-                self.pair,
-                _SIDES[self.side],
-                self.price,
-                self.quantity,
-                self.trader or "",
-                _TYPES[self.type],
-                _TIMES_IN_FORCE[self.time_in_force],
-                self.expires,
-                self.post_only,
-                _SELF_TRADES[self.self_trade],
-            )
+    @field_validator("quantity")
+    @classmethod
+    def _quantity_or_funds(cls, quantity: int | None, info: ValidationInfo) -> int | None:
+        if "funds" in info.data and (quantity is None) == (info.data["funds"] is None):
+            raise ValueError("either quantity or funds is required")
+        return quantity
+
+    def command(self) -> Command:
+        if self.__pydantic_fields_set__ <= _PLAIN_FIELDS:
+            row = (PLACE, self.id, self.pair, _SIDES[self.side], self.price, self.quantity)
+            return _PlainOrder((*row, self.trader) if self.trader else row)
+        return PlaceOrder(self.order())
+
+    def order(self) -> Order:
+        return Order(
+            self.id,
+            self.pair,
+            _SIDES[self.side],
+            self.price,
+            self.quantity or 0,
+            self.trader or "",
+            _TYPES[self.type],
+            _TIMES_IN_FORCE[self.time_in_force],
+            self.expires,
+            self.post_only,
+            _SELF_TRADES[self.self_trade],
+            self.client_order_id or "",
+            self.display,
+            None if self.funds is None else int(self.funds),
+            self.worst_price,
+            self.trigger_price,
+            self.take_profit,
+            self.trailing_ticks,
+            self.trailing_bps,
         )
+
+
+class _PlainOrder(Struct):
+    """A ``PlaceOrder`` with default terms. Creating an ``Order`` would take longer than parsing the request's body."""
+
+    row: Row
+
+    def encoded(self) -> Row:
+        return self.row
+
+
+class NewOco(f.Document):
+    """A limit order and a stop of the same side and quantity. The first fill or trigger of one cancels the other."""
+
+    order: NewOrder
+    trigger_price: f.Price
+    stop_limit_price: Annotated[f.Price | None, Field(description="without it, the stop is a market order")] = None
+    stop_worst_price: f.Price | None = None
+    stop_id: f.ChosenId | None = None
+    stop_client_order_id: f.ClientOrderId | None = None
+
+    def command(self) -> PlaceOco:
+        prices = (self.trigger_price, self.stop_limit_price, self.stop_worst_price)
+        return PlaceOco(self.order.order(), *prices, self.stop_id, self.stop_client_order_id or "")
+
+
+class CancelTimer(f.Document):
+    """Cancels all orders of the trader after `timeout_ms`. Each request replaces the timer, and 0 stops it."""
+
+    timeout_ms: Annotated[int, Field(ge=0, le=MAX_TIMEOUT_MS)]
+    trader: f.Name | None = None
+
+    def command(self) -> CancelAllAfter:
+        return CancelAllAfter(self.timeout_ms, self.trader or "")
 
 
 NewOrders = Annotated[list[NewOrder], Field(min_length=1, max_length=MAX_ORDERS, fail_fast=True)]
@@ -86,7 +168,7 @@ class Amendment(f.Document):
             raise ValueError("expected price, quantity or both")
         return self
 
-    def command(self, id: int) -> AmendOrder:
+    def command(self, id: int | str) -> AmendOrder:
         return AmendOrder(id, self.price, self.quantity, self.trader or "")
 
 
@@ -94,10 +176,12 @@ class OrderPath(f.Parameters):
     id: f.PathId
 
 
-class OrdersReading(Reading):
-    trader: f.QueryTrader | None = None
+class FinishedReading(TraderReading):
     pair: f.QueryPair | None = None
     limit: f.QueryLimit = 1000
+
+
+class OrdersReading(FinishedReading):
     after: f.QueryCursor | None = None
 
 
@@ -109,6 +193,18 @@ class CancelAllOf(f.Parameters):
 class CancelOf(f.Parameters):
     quantity: Annotated[f.QueryQuantity | None, Field(description="lots to cancel; by default the whole order")] = None
     trader: f.QueryTrader | None = None
+
+
+class ClientOrder(f.Parameters):
+    id: f.ClientOrderId  # not in the path, because it can contain slashes and dots
+
+
+class ClientOrderReading(TraderReading, ClientOrder):
+    pass
+
+
+class CancelOfClientOrder(CancelOf, ClientOrder):
+    pass
 
 
 async def place_orders(call: Call[NoParameters, NoParameters, NewOrder | list[NewOrder]]) -> Response:
@@ -123,6 +219,16 @@ async def place_orders(call: Call[NoParameters, NoParameters, NewOrder | list[Ne
         return Response(document, headers=outcomes.headers)
     outcomes = await call.run_one(call.body.command())
     return Response(executed(outcomes, order_id=_order_id(outcomes, 0)), 201, outcomes.headers)
+
+
+async def place_oco(call: Call[NoParameters, NoParameters, NewOco]) -> Response:
+    outcomes = await call.run_one(call.body.command())
+    stop, limit = (event[2] for event, _ in outcomes.by_command[0] if event[0] == EventKind.ACCEPTED)
+    return Response(executed(outcomes, order_id=limit, stop_order_id=stop), 201, outcomes.headers)
+
+
+async def cancel_all_after(call: Call[NoParameters, NoParameters, CancelTimer]) -> Response:
+    return await execute(call, call.body.command())
 
 
 async def cancel_all(call: Call[NoParameters, CancelAllOf, None]) -> Response:
@@ -143,32 +249,68 @@ async def list_orders(call: Call[NoParameters, OrdersReading, None]) -> Response
     orders_query = Orders(call.trader(query.trader), query.pair, query.limit + 1, after)  # one more, to set ``more``
     found, index = await call.ask(orders_query, query)
     call.check_pair(query.pair, index)
-    orders = [_order(order) for order in found[: query.limit]]
-    document = {"index": index, "orders": orders, "more": len(found) > query.limit}
-    return Response(document, headers={INDEX_HEADER: str(index)})
+    return read_at(index, orders=await _orders(call, found[: query.limit]), more=len(found) > query.limit)
 
 
-async def get_order(call: Call[OrderPath, Reading, None]) -> Response:
-    """Return a resting order. Orders that were filled or cancelled, or never existed, get status 404."""
+async def list_finished_orders(call: Call[NoParameters, FinishedReading, None]) -> Response:
+    query = call.query
+    found, index = await call.ask(FinishedOrders(call.trader(query.trader), query.pair, query.limit + 1), query)
+    call.check_pair(query.pair, index)
+    return read_at(index, orders=await _orders(call, found[: query.limit]), more=len(found) > query.limit)
+
+
+async def get_order(call: Call[OrderPath, TraderReading, None]) -> Response:
     _require_trader(call)
-    order, index = await call.ask(OrderById(call.path.id), call.query)
-    own = order is not None and (call.principal.role is Role.ADMIN or order.trader == call.principal.name)
-    if not own:
-        raise ApiError(
-            404, "unknown_order", f"order {call.path.id} is not open", {INDEX_HEADER: str(index)}, index=index
-        )
-    return Response({"index": index, "order": _order(order)}, headers={INDEX_HEADER: str(index)})
+    of_any_trader = call.principal.role is Role.ADMIN and call.query.trader is None
+    return await _find(call, call.path.id, "" if of_any_trader else call.trader(call.query.trader))
+
+
+async def get_client_order(call: Call[NoParameters, ClientOrderReading, None]) -> Response:
+    return await _find(call, call.query.id, call.trader(call.query.trader))
 
 
 async def amend_order(call: Call[OrderPath, NoParameters, Amendment]) -> Response:
-    outcomes = await call.run_one(call.body.command(call.path.id))
-    return Response(executed(outcomes, order_id=call.path.id), headers=outcomes.headers)
+    return await _change(call, call.body.command(call.path.id))
+
+
+async def amend_client_order(call: Call[NoParameters, ClientOrder, Amendment]) -> Response:
+    return await _change(call, call.body.command(call.query.id))
 
 
 async def cancel_order(call: Call[OrderPath, CancelOf, None]) -> Response:
-    query = call.query
-    outcomes = await call.run_one(CancelOrder(call.path.id, query.quantity, query.trader or ""))
-    return Response(executed(outcomes, order_id=call.path.id), headers=outcomes.headers)
+    return await _change(call, CancelOrder(call.path.id, call.query.quantity, call.query.trader or ""))
+
+
+async def cancel_client_order(call: Call[NoParameters, CancelOfClientOrder, None]) -> Response:
+    return await _change(call, CancelOrder(call.query.id, call.query.quantity, call.query.trader or ""))
+
+
+async def _find(call: Call[Any, Any, Any], id: int | str, trader: str) -> Response:
+    """Return an order. One of another trader gets the same response as one that never existed."""
+    order, index = await call.ask(FindOrder(id, trader), call.query)
+    if order is None or trader not in ("", order.trader):
+        message = f"order {id} is not open, and not among the finished orders that are kept"
+        raise ApiError(404, "unknown_order", message, {INDEX_HEADER: str(index)}, index=index)
+    return read_at(index, order=_order(order))
+
+
+async def _change(call: Call[Any, Any, Any], command: AmendOrder | CancelOrder) -> Response:
+    outcomes = await call.run_one(command)
+    first, _ = outcomes.by_command[0][0]
+    return Response(executed(outcomes, order_id=first[2]), headers=outcomes.headers)
+
+
+async def execute(call: Call[Any, Any, Any], command: Command) -> Response:
+    """Execute a command, and return its events."""
+    outcomes = await call.run_one(command)
+    return Response(executed(outcomes), headers=outcomes.headers)
+
+
+async def create(call: Call[Any, Any, Any], command: Command) -> Response:
+    """Execute a command whose event has ``is_new``. The status is 201, or 200 for a repeat."""
+    outcomes = await call.run_one(command)
+    document = executed(outcomes)
+    return Response(document, 201 if document["events"][0]["is_new"] else 200, outcomes.headers)
 
 
 def executed(outcomes: Outcomes, **more: Any) -> dict[str, Any]:
@@ -195,8 +337,20 @@ def _require_trader(call: Call[Any, Any, Any]) -> None:
         raise ApiError(403, "forbidden", "this requires the role trader, not observer", reason="not_permitted")
 
 
+async def _orders(call: Call[Any, Any, Any], orders: list[OrderView]) -> list[dict[str, Any]]:
+    """Convert a list of orders. Other requests run between the parts of a long one."""
+    documents: list[dict[str, Any]] = []
+    for start in range(0, len(orders), _ORDERS_A_TURN):
+        if start:
+            await call.node.turns.turn(call.principal.name)
+        documents += map(_order, orders[start : start + _ORDERS_A_TURN])
+    return documents
+
+
 def _order(order: OrderView) -> dict[str, Any]:
-    document = order._asdict()
-    document["side"] = order.side.name.lower()
-    document["time_in_force"] = order.time_in_force.name.lower()
+    document = document_of(order)
+    for name in ("side", "type", "time_in_force", "self_trade", "status", "reason"):
+        if document[name] is not None:
+            document[name] = document[name].name.lower()
+    document["price"] = order.price or None
     return document

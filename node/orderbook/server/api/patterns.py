@@ -21,6 +21,8 @@ ASSET = r"^[A-Za-z0-9._-]{1,32}$"
 PAIR = r"^[A-Za-z0-9._-]{1,32}/[A-Za-z0-9._-]{1,32}$"
 DECIMAL = r"^[0-9]+(\.[0-9]+)?$"
 MEMBER_ID = f"^({up_to((1 << 63) - 1)})$"
+AMOUNT = f"^(0|{up_to((1 << 62) - 1)})$"
+CLIENT_ORDER_ID = r"^[A-Za-z0-9.:/_-]{1,36}$"
 CURSOR = r"^[1-9][0-9]{0,15},[1-9][0-9]{0,15}$"
 SEQUENCE = r"^[0-9]{1,18},[0-9]{1,18}$"
 NODE_NAME = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
@@ -36,6 +38,8 @@ MEANINGS = {
     PAIR: "expected a pair BASE/QUOTE, each of 1 to 32 characters from A-Z a-z 0-9 . _ -",
     DECIMAL: "expected a decimal number such as 12.5",
     MEMBER_ID: "expected a whole number from 1 to 2^63-1",
+    AMOUNT: "expected a whole number of the asset's smallest units, below 2^62, as a string",
+    CLIENT_ORDER_ID: "expected 1 to 36 characters from A-Z a-z 0-9 . : / _ -",
     CURSOR: "expected id,arrival",
     SEQUENCE: "expected a sequence, index,ordinal",
     NODE_NAME: "expected lower-case letters, digits, - and ., with a letter or digit at both ends",

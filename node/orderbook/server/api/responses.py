@@ -9,9 +9,21 @@ from typing import Annotated, Any, Literal, Union, get_type_hints
 
 from pydantic import Field, create_model
 
-from orderbook.book import CancelReason, EventKind, OrderType, RejectReason, Side, TimeInForce
-from orderbook.book.events import VIEWS
+from orderbook.book import (
+    CancelReason,
+    EventKind,
+    Execution,
+    OrderStatus,
+    OrderType,
+    RejectReason,
+    SelfTrade,
+    Side,
+    TimeInForce,
+    to_json,
+)
+from orderbook.book.events import AMOUNT_FIELDS, VIEWS
 from orderbook.server.api import fields as f
+from orderbook.server.api.calls import VERSION_NOT_ACTIVE
 from orderbook.storage import Health
 
 ERROR_CODES = (
@@ -19,7 +31,7 @@ ERROR_CODES = (
     "body_too_large", "unsupported_media_type", "unknown_pair", "unknown_order", "unknown_member", "rejected",
     "key_reused", "not_leader", "membership_rejected", "transfer_rejected", "not_transferred",
     "recovery_refused", "snapshot_failed", "unavailable", "outcome_unknown", "upgrade_required", "internal",
-    "too_many_requests", "not_standby",
+    "too_many_requests", "not_standby", "no_accounts",
 )  # fmt: skip
 
 
@@ -60,8 +72,8 @@ class StreamErrorResponse(f.Document):
     error: StreamError
 
 
-def _names(codes: Any) -> Any:
-    return Literal[tuple(code.name.lower() for code in codes)]
+def _names(codes: Any, *more: str) -> Any:
+    return Literal[tuple(code.name.lower() for code in codes) + more]
 
 
 def _event_model(code: int) -> Any:
@@ -71,13 +83,20 @@ def _event_model(code: int) -> Any:
         "taker_side": _names(Side),
         "type": _names(OrderType),
         "time_in_force": _names(TimeInForce),
-        "reason": _names(CancelReason if code == EventKind.CANCELLED else RejectReason),
+        "self_trade": _names(SelfTrade),
+        "status": _names(OrderStatus),
+        "execution": _names(Execution),
+        "reason": _names(RejectReason if code == EventKind.REJECTED else CancelReason),
+        **dict.fromkeys(AMOUNT_FIELDS, f.Amount),
     }
     view, name = VIEWS[code], EventKind(code).name.lower()
     fields: dict[str, Any] = {"event": (Literal[name], ...), "sequence": (f.Sequence, ...)}
+    defaults = to_json(view(code, *[0] * (len(view._fields) - len(view._field_defaults) - 1)))
     for place, annotation in list(get_type_hints(view).items())[2:]:
-        fields[place] = (labels.get(place, annotation), ...)
-    if code in (EventKind.ACCEPTED, EventKind.CANCELLED, EventKind.CONTINUED):
+        fields[place] = (labels.get(place, annotation), defaults[place] if place in view._field_defaults else ...)
+    if code == EventKind.REPORT:
+        fields["reason"] = (labels["reason"] | None, ...)
+    if code in (EventKind.ACCEPTED, EventKind.CANCELLED, EventKind.CONTINUED, EventKind.REPORT):
         fields["price"] = (Annotated[int | None, Field(description="null for a market order")], ...)
     return create_model(f"{view.__name__}Event", __base__=f.Document, **fields)
 
@@ -102,6 +121,12 @@ class OrderExecuted(Executed):
     order_id: int
 
 
+class OcoExecuted(OrderExecuted):
+    """Both orders were accepted. `order_id` is the limit order."""
+
+    stop_order_id: int
+
+
 class AllCancelled(Executed):
     """All orders are cancelled and can't trade any more."""
 
@@ -114,7 +139,7 @@ class OrderResult(f.Document):
 
     outcome: Literal["accepted", "rejected"]
     order_id: Annotated[int, Field(ge=0, description="0 for a rejected order without an id")]
-    reason: _names(RejectReason) | None  # type: ignore[valid-type]
+    reason: _names(RejectReason, VERSION_NOT_ACTIVE) | None  # type: ignore[valid-type]
     events: Events
 
 
@@ -126,35 +151,121 @@ class OrderResults(f.Document):
     events_omitted: Omitted
 
 
-class RestingOrder(f.Document):
-    """A resting order. `open` is the unfilled part of `quantity`. A larger `arrival` means a later arrival."""
+class OrderState(f.Document):
+    """An order with the terms of `NewOrder`. A larger `arrival` means a later arrival."""
 
     id: int
+    client_order_id: Annotated[str, Field(description="empty if it has none")]
     pair: f.PairName
     side: f.SideName
-    price: f.Price
-    quantity: f.Quantity
-    open: f.Quantity
+    type: f.TypeName
+    price: f.Price | None
+    quantity: Annotated[int, Field(ge=0, description="lots; 0 for a market bid with `funds`")]
+    open: Annotated[int, Field(ge=0, description="lots that can still be filled")]
+    filled: Annotated[int, Field(ge=0, description="lots")]
+    value: Annotated[f.Amount, Field(description="of its fills, in units of the quote asset")]
+    average_price: Annotated[float | None, Field(description="ticks")]
+    fee: Annotated[f.Amount, Field(description="in units of the asset that it receives")]
+    status: _names(OrderStatus)  # type: ignore[valid-type]
+    reason: _names(CancelReason) | None  # type: ignore[valid-type]
+    created_ms: int | None
+    updated_ms: int | None
     trader: f.Name
     time_in_force: f.TimeInForceName
     expires: f.Time | None
     post_only: bool
-    arrival: Annotated[int, Field(ge=1)]
+    self_trade: f.SelfTradeName
+    display: f.Quantity | None
+    funds: f.Amount | None
+    worst_price: f.Price | None
+    trigger_price: Annotated[int | None, Field(description="ticks; that of a trailing stop moves")]
+    take_profit: bool
+    trailing_ticks: int | None
+    trailing_bps: int | None
+    linked_order_id: Annotated[int | None, Field(description="the other order, if one cancels the other")]
+    arrival: Annotated[int, Field(ge=0)]
 
 
 class OrderResponse(f.Document):
-    """The resting order."""
+    """The order."""
 
     index: f.Index
-    order: RestingOrder
+    order: OrderState
 
 
 class OrdersResponse(f.Document):
-    """The resting orders, in order of arrival."""
+    """The open orders and waiting stops, in order of arrival."""
 
     index: f.Index
-    orders: list[RestingOrder]
+    orders: list[OrderState]
     more: Annotated[bool, Field(description="true if there are more; request them with `after` the last one")]
+
+
+class FinishedOrdersResponse(f.Document):
+    """The finished orders that the group keeps, the last one first."""
+
+    index: f.Index
+    orders: list[OrderState]
+    more: Annotated[bool, Field(description="true if `limit` excluded some")]
+
+
+class Balance(f.Document):
+    """`held` is reserved for open orders."""
+
+    asset: f.Asset
+    decimals: f.Decimals
+    free: f.Amount
+    held: f.Amount
+
+
+class BalancesResponse(f.Document):
+    """The balances that are not 0, sorted by asset."""
+
+    index: f.Index
+    trader: f.Name
+    balances: list[Balance]
+    next_transfer: Annotated[int, Field(ge=1, description="the `number` for the next deposit or withdrawal")]
+
+
+class Transfer(f.Document):
+    """A deposit or withdrawal, and the balance after it."""
+
+    number: int
+    asset: f.Asset
+    amount: f.Amount
+    is_deposit: bool
+    free: f.Amount
+    held: f.Amount
+    time_ms: int
+
+
+class TransfersResponse(f.Document):
+    """The last 1,000 transfers, oldest first."""
+
+    index: f.Index
+    transfers: list[Transfer]
+
+
+class Asset(f.Document):
+    """`supply` is deposits minus withdrawals."""
+
+    asset: f.Asset
+    decimals: f.Decimals
+    supply: f.Amount
+
+
+class AssetsResponse(f.Document):
+    """All assets."""
+
+    index: f.Index
+    assets: list[Asset]
+
+
+class LawsResponse(f.Document):
+    """Without violations, the balances add up to the supply, none is negative, and holds match the open orders."""
+
+    index: f.Index
+    violations: list[str]
 
 
 Level = Annotated[list[int], Field(min_length=3, max_length=3, description="[price, quantity, orders]")]
@@ -187,6 +298,7 @@ class Fill(f.Document):
     time_ms: int
     bid_trader: _Owner
     ask_trader: _Owner
+    trade_id: Annotated[int, Field(description="counts the fills of the pair; absent in version 1 of the rules")] = 0
 
 
 class FillsResponse(f.Document):
@@ -212,6 +324,14 @@ class Pair(f.Document):
     max_quantity: int
     min_price: int
     max_price: int
+    max_value: f.Amount
+    collar_bps: f.Collar
+    reference_price: f.PriceOrZero
+    maker_fee: f.Fee
+    taker_fee: f.Fee
+    last_price: f.PriceOrZero
+    base_units: Annotated[f.Amount, Field(description="units of the base asset in a lot")]
+    quote_units: Annotated[f.Amount, Field(description="units of the quote asset in a tick times a lot")]
     halted: bool
 
 
@@ -220,6 +340,8 @@ class PairsResponse(f.Document):
 
     index: f.Index
     halted: Annotated[bool, Field(description="whether the kill switch has halted all pairs")]
+    accounts: f.AccountsName
+    decimals: Annotated[dict[str, int], Field(description="of each asset; empty without accounts")]
     pairs: list[Pair]
 
 
@@ -227,6 +349,8 @@ class Limits(f.Document):
     max_open_orders: f.Limit
     rate_commands: f.Limit
     rate_window_ms: f.Window
+    max_stops: f.Limit
+    finished_kept: int
 
 
 class ConfigurationResponse(f.Document):
@@ -236,6 +360,8 @@ class ConfigurationResponse(f.Document):
     settings: dict[str, int]
     trader: str | None
     limits: Limits
+    suspended: bool
+    has_timer: Annotated[bool, Field(description="whether the timer of /v1/cancel_all_after is running")]
 
 
 class Identity(f.Document):
@@ -412,6 +538,7 @@ class GroupResponse(f.Document):
     version: Annotated[int, Field(description="version of the matching rules in force")]
     version_supported: int
     version_raise: Annotated[VersionRaise | None, Field(description="null except on the leader")]
+    accounts: f.AccountsName
     book_filled: Annotated[
         float, Field(description="used share of the memory for open orders; new orders are rejected from 1 on")
     ]

@@ -60,6 +60,7 @@ class FeedRequest(NamedTuple):
     incarnation: the incarnation that ``start`` belongs to.
     text: send JSON instead of msgpack.
     oldest: start with the oldest event that the node has, and ignore ``start``. Not for books.
+    trader: send an admin what this trader would get.
     """
 
     kind: FeedKind
@@ -68,6 +69,7 @@ class FeedRequest(NamedTuple):
     incarnation: bytes | None = None
     text: bool = False
     oldest: bool = False
+    trader: str | None = None
 
     @property
     def needs_current_state(self) -> bool:

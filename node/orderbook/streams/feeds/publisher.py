@@ -164,6 +164,8 @@ class Feeds:
         self.check(request, connection.role)
         self._follow_state()
         key = ViewKey(request.kind, request.pair, connection.principal, connection.role, request.text)
+        if request.trader is not None and connection.role == Role.ADMIN and self.is_book:
+            key = key._replace(principal=request.trader, role=Role.TRADER)
         position = (self.recent.last + 1, 0)
         if request.oldest and request.kind is not FeedKind.BOOK:
             position = (self.recent.first, 0)

@@ -4,7 +4,7 @@
 feed    admin             trader                                       observer
 ======  ================  ===========================================  ==========================
 FILLS   all, with names   all; of the names only the trader's own      all, without names
-EVENTS  all               those of its orders, and those for everyone  public ones, without names
+EVENTS  all               its own, and those for everyone              public ones, without names
 BOOK    all               all                                          all
 ======  ================  ===========================================  ==========================
 
@@ -146,7 +146,7 @@ class Excerpt:
         if kind is FeedKind.FILLS:
             rows = [row for row in rows if row[1][0] == FILL]
             if role != Role.ADMIN:
-                rows = [(sequence, _fill_for(event, principal)) for sequence, event in rows]
+                rows = _filtered(rows, lambda fill: (private(fill, principal) if principal else None) or public(fill))
         elif role == Role.TRADER:
             rows = _filtered(rows, lambda event: private(event, principal))
         elif role != Role.ADMIN:
@@ -160,11 +160,6 @@ def _filtered(rows: Rows, view: Callable[[Event], Event | None]) -> Rows:
     """Apply ``view`` to each event. Events for which it returns None are left out."""
     viewed = ((sequence, view(event)) for sequence, event in rows)
     return [(sequence, event) for sequence, event in viewed if event is not None]
-
-
-def _fill_for(event: Event, principal: str) -> Event:
-    """Return a fill without the names of other traders."""
-    return (private(event, principal) if principal else None) or (*event[:11], "", "", *event[13:])
 
 
 def concerns(event: Event, pair: str) -> bool:

@@ -13,9 +13,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import fields
 from typing import Any
 
-from orderbook.book import Order, OrderType, SelfTrade, Side, TimeInForce
+import msgspec
+
+from orderbook.book import Order
 from orderbook.book import constants as c
 from orderbook.book.codec import decode_commands
 from orderbook.roles import Role
@@ -25,7 +28,7 @@ from orderbook.streams.orders.frames import Batch, MalformedRequest, RequestFram
 from orderbook.streams.topics.broker import TopicBroker
 from orderbook.streams.topics.producer import Producer
 
-_DEFAULTS = (None, OrderType.LIMIT, TimeInForce.GTC, None, False, SelfTrade.ALLOW)
+_FIELDS = [field.name for field in fields(Order)]  # in the order of a command
 
 
 class DropCopy:
@@ -90,29 +93,18 @@ class CopiedConnection:
 
 
 def order_of(row: Any, principal: str) -> Order | None:
-    """Return the order that a decoded command places, or None if it is another command or malformed."""
-    if type(row) is not tuple or not 6 <= len(row) <= 12 or row[0] != c.PLACE:
+    """Return the order that a decoded command places, or None if it is another command or malformed.
+
+    If one order cancels the other, this is the limit order.
+    """
+    if type(row) is not tuple or len(row) < 6 or row[0] not in (c.PLACE, c.PLACE_OCO):
         return None
-    id, pair, side, price, quantity = row[1:6]
-    given: tuple[Any, ...] = (*row[6:], *(None,) * (12 - len(row)))
-    terms: list[Any] = [default if value is None else value for value, default in zip(given, _DEFAULTS, strict=True)]
-    trader, kind, tif, expires, post_only, self_trade = terms
-    integers = [number for number in (id, price, quantity, expires) if number is not None]
-    if type(pair) is not str or type(trader or "") is not str or any(type(number) is not int for number in integers):
+    if row[0] == c.PLACE and len(row) > 1 + len(_FIELDS):
         return None
+    given = {name: value for name, value in zip(_FIELDS, row[1:], strict=False) if value is not None}
     try:
-        return Order(
-            id,
-            pair,
-            Side(side),
-            price,
-            quantity,
-            trader or principal,
-            OrderType(kind),
-            TimeInForce(tif),
-            expires,
-            bool(post_only),
-            SelfTrade(self_trade),
-        )
-    except ValueError:
+        if type(given.get("funds")) is str:  # a large amount
+            given["funds"] = int(given["funds"])
+        return msgspec.convert({"id": None, "price": None, **given, "trader": given.get("trader") or principal}, Order)
+    except (ValueError, msgspec.ValidationError):
         return None

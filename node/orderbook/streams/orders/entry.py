@@ -12,12 +12,13 @@ from functools import partial
 
 import msgpack
 
+from orderbook.book import OrderBook
 from orderbook.groups.group import Group
+from orderbook.groups.state import ReplicatedState
 from orderbook.roles import Role
 from orderbook.sessions.envelope import EntryType, Request
 from orderbook.sessions.errors import GroupError, Unavailable
 from orderbook.sessions.state import Outcome, Result
-from orderbook.state_machine import StateMachine
 from orderbook.streams.connection import ClientConnection
 from orderbook.streams.orders.frames import (
     Batch,
@@ -31,6 +32,7 @@ from orderbook.streams.orders.frames import (
     pack_answer,
     unpack_request,
 )
+from orderbook.streams.orders.old_rules import explained
 
 JOINED_REPLY_BYTES = 32 << 10  # replies of this size are sent without waiting for more
 
@@ -84,20 +86,25 @@ class OrderEntry:
             replica.submit(
                 connection.principal, connection.role, _request_of(frame), partial(self._ended, frame.request)
             )
-        elif (machine := replica.state.machine).holds(frame.body, frame.commands):
+        elif replica.state.machine.holds(frame.body, frame.commands):
             request = Request(_COMMANDS, frame.body, frame.commands, frame.session, frame.first, frame.acked)
-            done = partial(self._batch_ended, machine, frame.request)
+            done = partial(self._batch_ended, replica.state, frame)
             context = None if replica.spans is None else frame.trace_context()
             replica.submit(connection.principal, connection.role, request, done, context)
         else:
             self._reply(pack(ReplyKind.REJECTED, frame.request, Outcome.MALFORMED, 0))
 
-    def _batch_ended(self, machine: StateMachine, number: int, result: Result | None, error: GroupError | None) -> None:
+    def _batch_ended(
+        self, state: ReplicatedState, batch: Batch, result: Result | None, error: GroupError | None
+    ) -> None:
         if result is None or result.outcome is not _OK:
-            self._ended(number, result, error)
+            self._ended(batch.request, result, error)
         elif not self._is_disconnected:
+            machine = state.machine
             events = machine.visible(result.events, result.start, self._connection.principal, self._connection.role)
-            self._reply(pack_answer(number, result.log_index, result.ordinal + result.start, events))
+            if state.machine_version == 1 and isinstance(machine, OrderBook):
+                events = explained(events, batch.body)
+            self._reply(pack_answer(batch.request, result.log_index, result.ordinal + result.start, events))
 
     def _ended(self, number: int, result: Result | None, error: GroupError | None) -> None:
         if isinstance(error, Unavailable):

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 import msgpack
 
-from orderbook.book import Command, Fill, Order, PlaceOrder, RejectReason, fill_of
+from orderbook.book import Command, Fill, Order, PlaceOco, PlaceOrder, RejectReason, Report, fill_of
 from orderbook.book import constants as c
 from orderbook.book.codec import pack_command
 from orderbook.runtime import Conditions, Runtime
@@ -59,14 +59,28 @@ class OrderOutcome(NamedTuple):
 
     @property
     def order_id(self) -> int | None:
-        """The id of the order, even if the book assigned it. None if the command has no single order."""
+        """The id of the order, even if the book assigned it. None if the command has no single order.
+
+        For ``PlaceOco`` it is the id of the limit order.
+        """
         first = self.events[0].fields
+        if first[0] == c.ACCEPTED and isinstance(self.command, PlaceOco):
+            first = [event.fields for event in self.events if event.fields[0] == c.ACCEPTED][-1]
         return first[2] if first[0] in (c.ACCEPTED, c.REJECTED, c.CANCELLED, c.AMENDED) else None
 
     @property
     def fills(self) -> list[Fill]:
-        """The trades that the command caused immediately. Later ones are in the feed of fills."""
-        return [fill_of(event.fields, event.sequence) for event in self.events if event.fields[0] == c.FILL]
+        """The immediate trades of the order. Later ones are in the feed of fills."""
+        id = self.order_id
+        fills = (fill_of(event.fields, event.sequence) for event in self.events if event.fields[0] == c.FILL)
+        return [fill for fill in fills if id in (fill.bid_order_id, fill.ask_order_id)]
+
+    @property
+    def reports(self) -> list[Report]:
+        """The execution reports of the order. If its client order id was used before, the report of the first order."""
+        id, is_rejected = self.order_id, self.rejected is not None
+        reports = (Report(*event.fields) for event in self.events if event.fields[0] == c.REPORT)
+        return [report for report in reports if is_rejected or report.order_id == id]
 
 
 class OrderStatistics:

@@ -1,0 +1,66 @@
+"""The accounts, assets and pairs in a node's configuration. Each new leader defines those that the group lacks."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import fields
+from typing import Any
+
+from orderbook.book import OrderBook, PairSpec, RejectReason, Role, view
+from orderbook.book.constants import MAX_AMOUNT, MAX_DECIMALS
+from orderbook.book.events import Rejected
+from orderbook.server.api import patterns
+from orderbook.state_machine import ApplyContext
+from orderbook.strict import whole_number
+
+_SETTINGS = [field.name for field in fields(PairSpec)][1:]
+
+
+def parse_pair(text: str) -> PairSpec:
+    """Parse a pair with optional settings, such as ``ETH/USDC:tick=0.01:taker_fee=1000``. Raises ValueError."""
+    name, *parts = text.split(":")
+    if not re.fullmatch(patterns.PAIR, name):
+        raise ValueError(f"{patterns.MEANINGS[patterns.PAIR]}, not {name!r}")
+    settings: dict[str, Any] = {}
+    for part in parts:
+        key, _, value = part.partition("=")
+        if key not in _SETTINGS or key in settings:
+            raise ValueError(f"unknown or repeated setting {key!r} of {name}; expected {', '.join(_SETTINGS)}")
+        try:
+            settings[key] = value if key in ("tick", "lot") else _number(value)
+        except ValueError as error:
+            raise ValueError(f"{key} of {name}: {error}") from error
+    return PairSpec(name, **settings)
+
+
+def parse_asset(text: str) -> tuple[str, int]:
+    """Parse an asset and its decimals, such as ``USDC:6``. Raises ValueError."""
+    name, _, decimals = text.partition(":")
+    if not re.fullmatch(patterns.ASSET, name) or decimals not in map(str, range(MAX_DECIMALS + 1)):
+        raise ValueError(f"expected an asset and its 0 to {MAX_DECIMALS} decimals, such as USDC:6, not {text!r}")
+    return name, int(decimals)
+
+
+def order_book(accounts: str, assets: Sequence[str], pairs: Sequence[str]) -> OrderBook:
+    """Return the state machine for these keys. Raises ValueError if a new group would reject a definition."""
+    if assets and accounts == "none":
+        raise ValueError("assets require accounts = 'spot'")
+    book = OrderBook(map(parse_pair, pairs), accounts == "spot", dict(map(parse_asset, assets)))
+    if len(book.assets) < len(assets):
+        raise ValueError(f"an asset is repeated in {', '.join(assets)}")
+    trial, context = book.fresh(), ApplyContext()
+    context.role, context.machine_version = Role.ADMIN, book.version
+    for body in book.initial_commands():
+        event = view(trial.apply(context, body, 1)[-1])
+        if isinstance(event, Rejected):
+            reason = RejectReason(event.reason).name.lower().replace("_", " ")
+            raise ValueError(f"{event.pair or 'an asset'} can't be defined: {reason}: {event.message}".rstrip(": "))
+    return book
+
+
+def _number(text: str) -> int:
+    number: int = whole_number(text)
+    if not 0 <= number <= MAX_AMOUNT:
+        raise ValueError(f"expected a whole number below 2^62, not {text}")
+    return number
