@@ -44,6 +44,7 @@ def trading() -> dashboard.Dashboard:
             Row("Orders and fills", _orders()),
             Row("Latency", _latency()),
             Row("Order books", _books()),
+            Row("Stops and finished orders", _stops()),
             Row("Rejections and requests", [*_rejections(), *_requests()]),
         ],
     )
@@ -173,8 +174,37 @@ def _books() -> list[dashboard.Panel]:
         graph(
             "Traders",
             "count:traders",
-            "Traders with open orders or a limited rate. Metrics do not name single traders.",
+            "Traders with orders, limits or balances. Metrics do not name single traders.",
             Query(greatest("namespace, group", of_leader(of_group("orderbook_traders"))), BY_GROUP),
+        ),
+    ]
+
+
+def _stops() -> list[dashboard.Panel]:
+    def kept(metric: str, name: str) -> Query:
+        return Query(greatest("namespace, group", of_leader(of_group(metric))), f"{BY_GROUP} {name}")
+
+    waiting = of_leader(of_group("orderbook_waiting_stops", PAIR))
+    triggered = of_leader(rate(of_group("orderbook_triggered_stops_total", PAIR)))
+    return [
+        graph(
+            "Waiting stops",
+            "count:orders",
+            "Stop, take-profit and trailing orders. They are not in the market data, but they need memory.",
+            Query(greatest("namespace, group, pair", waiting), _BY_PAIR),
+        ),
+        graph(
+            "Triggered stops",
+            "count:orders/s",
+            f"During a long cascade, the pair rejects new orders as pair_busy. {_FROM_LEADER}",
+            Query(total("namespace, group, pair", triggered), _BY_PAIR),
+        ),
+        graph(
+            "Finished orders",
+            "count:kept",
+            "Orders that can still be queried, and client order ids that stay reserved for two minutes.",
+            kept("orderbook_finished_orders", "orders"),
+            kept("orderbook_reserved_client_order_ids", "client order ids"),
         ),
     ]
 

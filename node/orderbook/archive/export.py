@@ -26,7 +26,17 @@ from orderbook.state_machine import Event
 Record = dict[str, Any]
 
 INTERRUPTION_MS = 10_000  # log time has advanced this much more than elapsed time
-_AUDITED = {EventKind.PAIR_CHANGED, EventKind.HALTED, EventKind.RESUMED, EventKind.KILLED, EventKind.CONFIGURED}
+_AUDITED = {
+    EventKind.PAIR_CHANGED,
+    EventKind.HALTED,
+    EventKind.RESUMED,
+    EventKind.KILLED,
+    EventKind.CONFIGURED,
+    EventKind.SUSPENDED,
+    EventKind.REINSTATED,
+}
+# Each new leader repeats the definitions, and clients may repeat transfers.
+_AUDITED_IF_NEW = {EventKind.PAIR_DEFINED, EventKind.ASSET_DEFINED, EventKind.ACCOUNTS_ENABLED, EventKind.TRANSFERRED}
 
 
 async def export(
@@ -79,9 +89,9 @@ def _events(applied: Applied | None, results: list[Result]) -> Iterator[tuple[in
 
 
 def _is_audited(event: Event, sender: Proposal | None) -> bool:
-    if event[0] == EventKind.PAIR_DEFINED:
-        return bool(to_json(event)["is_new"])  # each new leader defines the pairs again
-    if event[0] == EventKind.CANCELLED_ALL:
+    if event[0] in _AUDITED_IF_NEW:
+        return bool(to_json(event)["is_new"])
+    if event[0] in (EventKind.CANCELLED_ALL, EventKind.TIMER_SET):
         return sender is not None and sender.role == Role.ADMIN
     return event[0] in _AUDITED
 

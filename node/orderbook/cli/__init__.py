@@ -33,11 +33,16 @@ from orderbook.cli.program import Command, Subcommands, build
 # heading of --help -> (module, its commands)
 _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
     "Run a group": (("local", ("local",)), ("node", ("node",)), ("demo", ("demo",))),
-    "Trade": (("orders", ("place", "cancel", "amend", "orders")), ("replay.command", ("replay",))),
+    "Trade": (
+        ("place", ("place", "oco")),
+        ("orders", ("cancel", "cancel-after", "amend", "orders")),
+        ("replay.command", ("replay",)),
+    ),
+    "Accounts": (("accounts", ("balances", "deposit", "withdraw", "assets")),),
     "Market data": (("market", ("book", "fills", "pairs")), ("watch.command", ("watch",))),
     "Administer a group": (
         ("admin", ("status", "members", "halt", "resume", "transfer", "snapshot", "recover", "set-log-time-back")),
-        ("configuration", ("configuration",)),
+        ("configuration", ("configuration", "suspend", "reinstate")),
         ("archive.command", ("archive",)),
     ),
     "Test and measure": (("match.command", ("match",)), ("soak", ("soak",)), ("bench", ("bench",))),
@@ -45,7 +50,9 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
 }
 _CLIENTS = (
     "replay.command",
+    "place",
     "orders",
+    "accounts",
     "market",
     "watch.command",
     "admin",

@@ -45,10 +45,10 @@ def status(
     patience: Annotated[float, typer.Option(help="Wait this long for each node.", min=0.0)] = 2.0,
     as_json: AsJson = False,
 ) -> None:
-    """Show the state of each node.
+    """Show the state of each node, and check the laws of accounts if the group has any.
 
-    Exit codes: 0 all nodes are online, 1 some are not or they belong to different groups, 2 invalid arguments, 3 no
-    node answers.
+    Exit codes: 0 all nodes are online, 1 some are not, they belong to different groups, or a law is broken, 2 invalid
+    arguments, 3 no node answers.
 
     Example: orderbook status --node http://127.0.0.1:8443,http://127.0.0.1:8444
     """
@@ -60,7 +60,9 @@ def status(
             return {"address": address, "online": False, "error": str(error)}
 
     async def job(connection: Connection) -> list[dict[str, Any]]:
-        return list(await asyncio.gather(*(ask(connection, address) for address in connection.api.addresses)))
+        found = list(await asyncio.gather(*(ask(connection, address) for address in connection.api.addresses)))
+        await _check_laws(connection, found)
+        return found
 
     found = run(node, job, patience=patience)
     make_output_optional()  # the exit code is the result
@@ -77,7 +79,25 @@ def status(
     for problem in (log_time_problem(found), full_book_problem(found), version_problem(found), split, *conflicts):
         if problem:
             typer.echo(f"warning: {problem}", err=True)
-    raise typer.Exit(0 if all(one["online"] for one in found) and not split else EXIT_REJECTED)
+    broken = any(one.get("laws", {}).get("violations") for one in found)
+    raise typer.Exit(0 if all(one["online"] for one in found) and not split and not broken else EXIT_REJECTED)
+
+
+async def _check_laws(connection: Connection, found: list[dict[str, Any]]) -> None:
+    """Add ``laws`` to the status of one node. The check pauses that node, so a follower is preferred."""
+    able = [one for one in found if one["online"] and one.get("accounts") == "spot"]
+    if able:
+        one = min(able, key=lambda one: one["role"] == "leader")
+        try:
+            one["laws"] = await connection.api.laws(one["address"], consistency="weak")
+        except GroupError as error:
+            one["laws"] = {"error": str(error)}
+
+
+def _laws_text(laws: dict[str, Any]) -> str:
+    if "error" in laws:
+        return f"not checked: {laws['error']}"
+    return f"BROKEN: {'; '.join(laws['violations'])}" if laws["violations"] else "all hold"
 
 
 def _name_conflicts(one: dict[str, Any]) -> list[str]:
@@ -117,6 +137,8 @@ def _print_status(found: list[dict[str, Any]]) -> None:
         state = (one["role"], str(one["term"]), one["leader"] or "none", str(one["applied"]), one["state_hash"])
         table.add_row(one["name"], one["address"], *state, f"{one['last_term']}/{one['last_index']}", phase, one["id"])
     show(table)
+    for laws in (one["laws"] for one in found if "laws" in one):
+        typer.echo(printable(f"laws of accounts: {_laws_text(laws)}"))
 
 
 def members(

@@ -8,10 +8,10 @@ from typing import Annotated, Any
 import typer
 
 from orderbook.cli.connection import DEFAULT_NODES, AsJson, Connection, Nodes, Patience, run
-from orderbook.cli.tables import show_values
+from orderbook.cli.tables import printable, show_values
 from orderbook.strict import whole_number
 
-LIMITS = ("max_open_orders", "rate_commands", "rate_window_ms")
+LIMITS = ("max_open_orders", "rate_commands", "rate_window_ms", "max_stops", "finished_kept")
 
 
 def configuration(
@@ -23,8 +23,9 @@ def configuration(
 ) -> None:
     """Show or change the limits of traders and the settings of a group.
 
-    The limits are max_open_orders, and rate_commands in each rate_window_ms; 0 is no limit. Without --trader they
-    apply to all traders that have no limits of their own. All other names are settings of the group.
+    The limits are max_open_orders, max_stops, and rate_commands in each rate_window_ms; 0 is no limit. Without
+    --trader they apply to all traders that have no limits of their own. finished_kept is the number of finished orders
+    that the group keeps for each trader. All other names are settings of the group.
 
     Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
@@ -46,7 +47,48 @@ def configuration(
     if as_json:
         typer.echo(json.dumps(document))
     else:
-        show_values(document["limits"] | ({} if trader is not None else document["settings"]))
+        show_values(
+            document["limits"]
+            | ({"suspended": document.get("suspended", False)} if trader is not None else document["settings"])
+        )
+
+
+def suspend(
+    trader: Annotated[str, typer.Argument(help="Name of the trader.")],
+    cancel: Annotated[bool, typer.Option("--cancel", help="Also cancel its open orders.")] = False,
+    node: Nodes = DEFAULT_NODES,
+    patience: Patience = 15.0,
+    as_json: AsJson = False,
+) -> None:
+    """Reject the new orders and amendments of a trader.
+
+    The trader can still cancel orders. Without --cancel, its open orders continue to trade.
+
+    Exit codes: 0 suspended, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
+
+    Example: orderbook suspend bob --cancel
+    """
+    document = run(
+        node, lambda connection: connection.api.suspend(trader, cancel=cancel), patience=patience, as_json=as_json
+    )
+    text = f"suspended {printable(trader)}" + (" and cancelled its orders" if cancel else "")
+    typer.echo(json.dumps(document) if as_json else text)
+
+
+def reinstate(
+    trader: Annotated[str, typer.Argument(help="Name of the trader.")],
+    node: Nodes = DEFAULT_NODES,
+    patience: Patience = 15.0,
+    as_json: AsJson = False,
+) -> None:
+    """End the suspension of a trader.
+
+    Exit codes: 0 reinstated, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
+
+    Example: orderbook reinstate bob
+    """
+    document = run(node, lambda connection: connection.api.reinstate(trader), patience=patience, as_json=as_json)
+    typer.echo(json.dumps(document) if as_json else f"reinstated {printable(trader)}")
 
 
 def _change(text: str) -> tuple[str, int]:

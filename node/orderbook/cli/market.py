@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Annotated, Any
 
@@ -98,13 +99,18 @@ def pairs(
     lot: Annotated[
         str | None, typer.Option(metavar="STEP", help="With --define: smallest quantity step; by default 1.")
     ] = None,
+    change: Annotated[str | None, typer.Option(metavar="BASE/QUOTE", help="Change a pair first.")] = None,
+    settings: Annotated[
+        list[str] | None, typer.Option("--set", metavar="NAME=VALUE", help="With --change: a limit or fee; repeatable.")
+    ] = None,
     node: Nodes = DEFAULT_NODES,
     patience: Patience = 15.0,
     as_json: AsJson = False,
 ) -> None:
-    """List the trading pairs, or define one.
+    """List the trading pairs, define one, or change one.
 
-    The tick and lot of a pair can't be changed later.
+    The tick and lot of a pair can't be changed later. --set accepts max_quantity, min_price, max_price, max_value and
+    reference_price as decimals, collar_bps in basis points, and maker_fee and taker_fee in millionths.
 
     Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
@@ -113,25 +119,57 @@ def pairs(
     steps = {name: step for name, step in (("tick", tick), ("lot", lot)) if step is not None}
     if steps and define is None:
         raise typer.BadParameter("--tick and --lot require --define; they can't be changed later")
+    if (change is None) != (not settings):
+        raise typer.BadParameter("--change requires --set, and --set requires --change")
 
     async def job(connection: Connection) -> dict[str, Any]:
         if define is not None:
             await connection.api.define_pair({"pair": define, **steps})
+        if change is not None:
+            units = await increments_of(connection, change)
+            await connection.api.change_pair(change, dict(_setting(text, units) for text in settings or ()))
         return await connection.api.pairs()
 
     document = run(node, job, patience=patience, as_json=as_json)
     if as_json:
         typer.echo(json.dumps(document))
         return
-    table = PlainTable("pair", "tick", "lot", "prices", "max quantity", "state")
-    for known in document["pairs"]:
-        units = Increments.of(known)
-        prices = f"{units.price(known['min_price'])} .. {units.price(known['max_price'])}"
-        state = "halted" if known["halted"] else "trading"
-        table.add_row(units.pair, known["tick"], known["lot"], prices, units.quantity(known["max_quantity"]), state)
-    show(table)
+    show(_pairs_table(document["pairs"]))
     if document["halted"]:
         typer.echo("the kill switch is on: all pairs reject new orders")
+
+
+def _setting(text: str, units: Increments) -> tuple[str, int | str]:
+    """Convert NAME=VALUE to a field of the API. Raises typer.BadParameter."""
+    parsers: dict[str, Callable[[str], int]] = {
+        "max_quantity": units.lots,
+        "max_value": units.quote.count,
+        **dict.fromkeys(("min_price", "max_price", "reference_price"), units.ticks),
+        **dict.fromkeys(("collar_bps", "maker_fee", "taker_fee"), whole_number),
+    }
+    name, _, value = text.partition("=")
+    if name not in parsers:
+        raise typer.BadParameter(f"unknown setting {name!r}; expected {', '.join(parsers)}")
+    try:
+        number = 0 if value == "0" else parsers[name](value)
+    except ValueError as error:
+        raise typer.BadParameter(f"{name}: {error}") from error
+    return name, str(number) if name == "max_value" else number
+
+
+def _pairs_table(documents: list[dict[str, Any]]) -> PlainTable:
+    table = PlainTable("pair", "tick", "lot", "prices", "max quantity", "state", "settings")
+    for pair in documents:
+        units = Increments.of(pair)
+        forms: dict[str, Callable[[Any], str]] = {"max_value": units.quote.amount, "reference_price": units.price}
+        forms |= dict.fromkeys(("collar_bps", "maker_fee", "taker_fee"), str)
+        settings = " ".join(f"{name}={form(pair[name])}" for name, form in forms.items() if int(pair.get(name, 0)))
+        prices = f"{units.price(pair['min_price'])} .. {units.price(pair['max_price'])}"
+        limits = (prices, units.quantity(pair["max_quantity"]))
+        table.add_row(
+            units.pair, pair["tick"], pair["lot"], *limits, "halted" if pair["halted"] else "trading", settings
+        )
+    return table
 
 
 def consistency(weak: bool) -> str:

@@ -10,6 +10,7 @@ from typing import Any
 from orderbook.book import OrderBook, PairSpec, RejectReason, Role, view
 from orderbook.book.constants import MAX_AMOUNT, MAX_DECIMALS
 from orderbook.book.events import Rejected
+from orderbook.groups.settings import Settings, shares
 from orderbook.server.api import patterns
 from orderbook.state_machine import ApplyContext
 from orderbook.strict import whole_number
@@ -51,6 +52,7 @@ def order_book(accounts: str, assets: Sequence[str], pairs: Sequence[str]) -> Or
         raise ValueError(f"an asset is repeated in {', '.join(assets)}")
     trial, context = book.fresh(), ApplyContext()
     context.role, context.machine_version = Role.ADMIN, book.version
+    context.machine_bytes = shares(Settings()).machine
     for body in book.initial_commands():
         event = view(trial.apply(context, body, 1)[-1])
         if isinstance(event, Rejected):

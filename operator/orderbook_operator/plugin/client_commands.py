@@ -11,6 +11,7 @@ from typing import Any
 
 from orderbook.cli import admin, market
 from orderbook.cli import orders as trading
+from orderbook.cli import place as placing
 from orderbook.cli.configuration import configuration as configure
 from orderbook.cli.connection import use_credentials
 from orderbook.cli.watch.command import watch as watch_market
@@ -57,7 +58,7 @@ def for_group(command: Callable[..., Any], role: str, example: str) -> Callable[
     return reports_errors(called)
 
 
-place = for_group(trading.place, "admin", "place eth bid ETH/USDC 1.5 3005.00 --trader bob")
+place = for_group(placing.place, "admin", "place eth bid ETH/USDC 1.5 3005.00 --trader bob")
 cancel = for_group(trading.cancel, "admin", "cancel eth 17 --quantity 0.5")
 amend = for_group(trading.amend, "admin", "amend eth 17 --price 3004.50 --quantity 2")
 orders = for_group(trading.orders, "admin", "orders eth ETH/USDC --trader bob")

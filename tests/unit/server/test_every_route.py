@@ -57,8 +57,34 @@ async def test_every_successful_response_of_every_route(trio: Trio, tmp_path: Pa
     alone = (await http.call("GET", "/v1/group?consistency=strong")).document
     assert alone["incarnation"] == recovered["incarnation"] != left["incarnation"]
     good = {(route.method, route.path, status) for route in ROUTES for status in route.responses}
-    seen = http.seen | leading.seen | await promote_a_standby_of(survivor, tmp_path)
+    seen = http.seen | leading.seen | await use_accounts(tmp_path) | await promote_a_standby_of(survivor, tmp_path)
     assert good == {answer for answer in seen if answer[2] < 300}
+
+
+async def use_accounts(root: Path) -> set[tuple[str, str, int]]:
+    members = Members(root, accounts=True)
+    await members.begin("spot")
+    http = await CheckedClient.open(client_application(members.runtime, members.groups["spot"]))
+    try:
+        transfer = {"trader": "admin", "asset": "ETH"}
+        for status in (201, 200):
+            await http.call("POST", "/v1/assets", {"asset": "SOL"}, status)
+            await http.call("POST", "/v1/deposits", {**transfer, "amount": "900000000", "number": 1}, status)
+            await http.call("POST", "/v1/withdrawals", {**transfer, "amount": "1", "number": 2}, status)
+        order = {"pair": PAIR, "side": "ask", "price": 5, "quantity": 1}
+        await http.call("POST", "/v1/oco_orders", {"order": order, "trigger_price": 3}, 201)
+        await http.call("POST", "/v1/orders", {**order, "client_order_id": "x"}, 201)
+        for method, body in (("GET", None), ("PATCH", {"price": 6}), ("DELETE", None)):
+            await http.call(method, "/v1/client_order?id=x", body)
+        await http.call("POST", "/v1/cancel_all_after", {"timeout_ms": 0})
+        await http.call("POST", "/v1/suspend", {"trader": "bob"})
+        await http.call("POST", "/v1/reinstate", {"trader": "bob"})
+        for name in ("orders", "finished_orders", "balances", "transfers", "assets", "laws", "pairs"):
+            await http.call("GET", f"/v1/{name}")
+    finally:
+        await http.close()
+        await members.close()
+    return http.seen
 
 
 async def promote_a_standby_of(group: Group, root: Path) -> set[tuple[str, str, int]]:

@@ -10,10 +10,11 @@ from typing import IO, Any, get_type_hints
 import msgspec
 
 from orderbook.archive.export import Record
-from orderbook.book.events import VIEWS
+from orderbook.book.events import AMOUNT_FIELDS, VIEWS
 
 ROW_GROUP = 50_000
-_NAMED = ("side", "taker_side", "type", "time_in_force", "reason")  # codes in events, but names in records
+# Codes in events, but names in records
+_NAMED = ("side", "taker_side", "type", "time_in_force", "reason", "self_trade", "status", "execution")
 
 Write = Callable[[Record], Any]
 
@@ -25,7 +26,7 @@ def json_lines(file: IO[bytes]) -> Iterator[Write]:
 
 @contextmanager
 def parquet(file: IO[bytes]) -> Iterator[Write]:
-    """Write one table with the fields of all events. ``detail`` is JSON text."""
+    """Write one table with the fields of all events. ``detail`` is JSON text, and amounts are integers."""
     import pyarrow
     import pyarrow.parquet
 
@@ -40,6 +41,7 @@ def parquet(file: IO[bytes]) -> Iterator[Write]:
             rows.clear()
 
         def write(record: Record) -> None:
+            record = record | {name: int(record[name]) for name in record.keys() & AMOUNT_FIELDS}
             rows.append({**record, "detail": json.dumps(record["detail"])} if "detail" in record else record)
             if len(rows) >= ROW_GROUP:
                 flush()

@@ -10,6 +10,7 @@ A file contains one JSON object per line, or LOBSTER messages (``lobster.py``):
 ``type``, ``time_in_force`` (or ``tif``), ``post_only``, ``self_trade``, ``expires`` and ``trader`` are optional, as are
 the ``quantity`` of a cancel and the ``price`` and ``quantity`` of an amend. Unknown keys are ignored. ``t`` is the time
 of the line in seconds. ``expires`` is in milliseconds. ``match`` compares it with ``t``; a group counts it from 1970.
+``_COMMANDS`` has the other commands and keys.
 
 A line is invalid if it is not such an object, or if its meaning is unclear: a repeated key, a known key in another
 spelling (``timeInForce``), or an invalid time. An invalid value, on the other hand, affects only its command: the value
@@ -18,6 +19,7 @@ is replaced by -1, which no field allows, and the book rejects the command with 
 
 from __future__ import annotations
 
+import dataclasses
 import json
 import math
 import sys
@@ -30,11 +32,12 @@ from typing import IO, Any
 from orderbook import strict
 from orderbook.book import constants as c
 from orderbook.book import to_json
-from orderbook.book.commands import OrderType, PairSpec, SelfTrade, Side, TimeInForce
-from orderbook.book.events import Event
+from orderbook.book.commands import ChangePair, Order, OrderType, PairSpec, PlaceOco, SelfTrade, Side, TimeInForce
+from orderbook.book.events import AMOUNT_FIELDS, Event
 from orderbook.cli.match.lobster import milliseconds, pair_of, read_lobster
 from orderbook.cli.match.matcher import InvalidLine, Line
 from orderbook.cli.output import STANDARD, open_text_output
+from orderbook.streams.orders.old_rules import VERSION_1_LENGTHS
 
 INVALID = -1
 INTEGER_LIMIT = 1 << 63  # of the log's encoding
@@ -46,7 +49,33 @@ FORMAT_HELP = """One JSON object per line, with prices in ticks and quantities i
 
 "op":"amend", id, [price, quantity, trader]
 
-Each command may have a time in seconds, "t"."""
+Each command may have a time in seconds, "t". For other order types and accounts, see docs/orders.md."""
+
+
+def _keys(command: Any) -> tuple[str, ...]:
+    return tuple(field.name for field in dataclasses.fields(command))
+
+
+# For each "op": its code, and its keys in the order of the command's fields
+_COMMANDS: dict[str, tuple[int, tuple[str, ...]]] = {
+    "place": (c.PLACE, _keys(Order)),
+    "cancel": (c.CANCEL, ("id", "quantity", "trader")),
+    "amend": (c.AMEND, ("id", "price", "quantity", "trader")),
+    "oco": (c.PLACE_OCO, _keys(Order) + _keys(PlaceOco)[1:]),
+    "cancel_all": (c.CANCEL_ALL, ("trader", "pair")),
+    "cancel_all_after": (c.CANCEL_ALL_AFTER, ("timeout_ms", "trader")),
+    "enable_accounts": (c.ENABLE_ACCOUNTS, ()),
+    "define_asset": (c.DEFINE_ASSET, ("asset", "decimals")),
+    "define_pair": (c.DEFINE_PAIR, _keys(PairSpec)),
+    "change_pair": (c.CHANGE_PAIR, _keys(ChangePair)),
+    "deposit": (c.DEPOSIT, ("trader", "asset", "amount", "number")),
+    "withdraw": (c.WITHDRAW, ("trader", "asset", "amount", "number")),
+    "suspend": (c.SUSPEND, ("trader", "cancel")),
+    "reinstate": (c.REINSTATE, ("trader",)),
+}
+_ENUMS = {"side": Side, "type": OrderType, "time_in_force": TimeInForce, "self_trade": SelfTrade}
+_KEYS = frozenset(("op", "t", "tif", *(key for _, keys in _COMMANDS.values() for key in keys)))
+_SPELLED = {key.replace("_", ""): key for key in _KEYS}
 
 
 class FileFormat(StrEnum):
@@ -109,19 +138,18 @@ def read_json_lines(lines: Iterable[bytes]) -> Iterator[Line]:
             raise InvalidLine(number, f"invalid JSON: {error}") from error
         if type(document) is not dict:
             raise InvalidLine(number, "not a JSON object")
-        reader = _READERS.get(document["op"]) if type(document.get("op")) is str else None
-        if reader is None:
-            raise InvalidLine(number, f'"op" must be one of {", ".join(_READERS)}, not {document.get("op")!r}')
+        if type(document.get("op")) is not str or document["op"] not in _COMMANDS:
+            raise InvalidLine(number, f'"op" must be one of {", ".join(_COMMANDS)}, not {document.get("op")!r}')
         if unread := document.keys() - _KEYS:
             _check_spelling(number, unread)
-        if document["op"] == "place" and _differ(document.get("tif"), document.get("time_in_force")):
+        if document["op"] in ("place", "oco") and _differ(document.get("tif"), document.get("time_in_force")):
             raise InvalidLine(number, '"tif" and "time_in_force" mean the same and have different values')
         try:
             time_ms = _milliseconds(document.get("t"))
         except ValueError as error:
             raise InvalidLine(number, str(error)) from error
-        pair = document.get("pair")
-        yield Line(number, time_ms, reader(document), pair if type(pair) is str else None)
+        pair = None if document["op"] == "define_pair" else document.get("pair")
+        yield Line(number, time_ms, _row(document), pair if type(pair) is str else None)
 
 
 def read_instruments(text: str) -> list[PairSpec]:
@@ -149,36 +177,44 @@ def _milliseconds(seconds: Any) -> int | None:
     return min(milliseconds(seconds), c.MAX_INTEGER)
 
 
-def _place(document: dict[str, Any]) -> tuple[Any, ...]:
+def _row(document: dict[str, Any]) -> tuple[Any, ...]:
+    """Return a command in its positional form."""
+    code, keys = _COMMANDS[document["op"]]
     value = _values(document)
-    terms = (
-        value("trader"),
-        _code(OrderType, value("type")),
-        _code(TimeInForce, value("time_in_force" if document.get("tif") is None else "tif")),
-        value("expires"),
-        value("post_only"),
-        _code(SelfTrade, value("self_trade")),
-    )
-    side = _code(Side, value("side"))
-    return (c.PLACE, value("id"), value("pair"), side, value("price"), value("quantity"), *terms)
+    fields = dict.fromkeys(keys) | {key: value(key) for key in document if key in keys}
+    if "time_in_force" in fields and value("tif") is not None:
+        fields["time_in_force"] = value("tif")
+    for key in fields.keys() & _ENUMS:
+        fields[key] = _code(_ENUMS[key], fields[key])
+    for key in fields.keys() & AMOUNT_FIELDS:
+        fields[key] = _amount(fields[key])
+    if fields.get("funds") is not None and fields["quantity"] is None:
+        fields["quantity"] = 0
+    if code in (c.CANCEL, c.AMEND):
+        fields["id"] = _order_id(fields["id"], value("client_order_id"))
+    row = [code, *(fields[key] for key in keys)]
+    if code == c.PLACE_OCO:
+        row[1 + keys.index("trigger_price")] = None  # only the stop has it
+    while row[-1] is None and len(row) > VERSION_1_LENGTHS.get(code, len(row)):
+        row.pop()
+    return tuple(row)
 
 
-def _cancel(document: dict[str, Any]) -> tuple[Any, ...]:
-    value = _values(document)
-    return (c.CANCEL, value("id"), value("quantity"), value("trader"))
+def _order_id(id: Any, client_order_id: Any) -> Any:
+    """Return the field that names an order. The book distinguishes both kinds of id by their type."""
+    if id is None and client_order_id is not None:
+        return client_order_id if type(client_order_id) is str else INVALID
+    return INVALID if type(id) is str else id
 
 
-def _amend(document: dict[str, Any]) -> tuple[Any, ...]:
-    value = _values(document)
-    return (c.AMEND, value("id"), value("price"), value("quantity"), value("trader"))
-
-
-_READERS: dict[str, Callable[[dict[str, Any]], tuple[Any, ...]]] = {"place": _place, "cancel": _cancel, "amend": _amend}
-
-
-_TERMS = ("type", "time_in_force", "tif", "expires", "post_only", "self_trade")
-_KEYS = frozenset(("op", "t", "id", "pair", "side", "price", "quantity", "trader", *_TERMS))
-_SPELLED = {key.replace("_", ""): key for key in _KEYS}
+def _amount(value: Any) -> Any:
+    """Accept an amount as a number or as digits. A command has digits only for a large one."""
+    if type(value) is str:
+        try:
+            value = strict.whole_number(value)
+        except ValueError:
+            return INVALID
+    return str(value) if type(value) is int and value > c.MAX_INTEGER else value
 
 
 def _check_spelling(number: int, keys: Iterable[str]) -> None:

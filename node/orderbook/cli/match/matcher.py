@@ -30,7 +30,7 @@ class InvalidLine(ValueError):
 class EntryContext:
     """The log position, time and user of a line. Each line is applied as a separate entry, by an admin."""
 
-    machine_version = 1
+    machine_version = OrderBook.version
     machine_bytes = 1 << 50
     principal = "match"
     role = int(Role.ADMIN)

@@ -12,7 +12,15 @@ from typing import Annotated, Any, Literal, Self
 
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, StringConstraints, model_validator
 
-from orderbook.book.constants import MAX_CHOSEN_ID, MAX_EXPIRY, MAX_INTEGER, MAX_TRADER
+from orderbook.book.constants import (
+    BASIS_POINTS,
+    MAX_CHOSEN_ID,
+    MAX_DECIMALS,
+    MAX_EXPIRY,
+    MAX_INTEGER,
+    MAX_TRADER,
+    MILLIONTHS,
+)
 from orderbook.server.api import patterns
 from orderbook.strict import whole_number
 

@@ -23,6 +23,10 @@ REJECTIONS = Family.counter("orderbook_rejections", "Rejected commands, by reaso
 BOOK_BYTES = Family.gauge("orderbook_book_bytes", "Memory used by orders, price levels and traders, estimated.")
 BOOK_MAX_BYTES = Family.gauge("orderbook_book_max_bytes", "Memory from which on the book rejects new orders.")
 TRADERS = Family.gauge("orderbook_traders", "Traders with state in the book.")
+STOPS = Family.gauge("orderbook_waiting_stops", "Stop orders that have not started to match.", "pair")
+TRIGGERED = Family.counter("orderbook_triggered_stops", "Stop orders that were triggered.", "pair")
+FINISHED = Family.gauge("orderbook_finished_orders", "Finished orders that are kept for queries.")
+RESERVED = Family.gauge("orderbook_reserved_client_order_ids", "Client order ids that finished orders still reserve.")
 
 FAMILIES = (
     ORDERS,
@@ -34,6 +38,10 @@ FAMILIES = (
     BEST,
     REJECTIONS,
     TRADERS,
+    STOPS,
+    TRIGGERED,
+    FINISHED,
+    RESERVED,
     BOOK_BYTES,
     BOOK_MAX_BYTES,
 )
@@ -56,6 +64,10 @@ def book_metrics(statistics: Statistics) -> Iterator[Metric]:
     yield BEST.by(((pair, side), numbers.best) for pair, side, numbers in sides if numbers.orders)
     yield REJECTIONS.by(([reason.name.lower()], statistics.rejected[reason]) for reason in RejectReason)
     yield TRADERS.of(statistics.traders)
+    yield STOPS.by(([pair.pair], pair.stops) for pair in statistics.pairs)
+    yield TRIGGERED.by(([pair.pair], pair.triggered) for pair in statistics.pairs)
+    yield FINISHED.of(statistics.finished)
+    yield RESERVED.of(statistics.reserved)
     yield BOOK_BYTES.of(statistics.size)
     if statistics.room:  # known from the first entry on
         yield BOOK_MAX_BYTES.of(statistics.room)

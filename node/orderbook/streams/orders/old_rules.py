@@ -18,7 +18,7 @@ NOT_ACTIVE = (
     "all members have supported it for version_soak_ms, unless hold_machine_version is set"
 )
 _NEW_COMMANDS = (c.PLACE_OCO, c.CANCEL_ALL_AFTER, *range(c.SUSPEND, c.WITHDRAW + 1))
-_OLD_LENGTHS = {c.PLACE: 12, c.DEFINE_PAIR: 8, c.CHANGE_PAIR: 5, c.CONFIGURE: 5}
+VERSION_1_LENGTHS = {c.PLACE: 12, c.DEFINE_PAIR: 8, c.CHANGE_PAIR: 5, c.CONFIGURE: 5}
 
 
 def explained(events: Sequence[Event | None], body: bytes) -> Sequence[Event | None]:
@@ -39,6 +39,6 @@ def _needs_version_2(row: Any) -> bool:
         return False
     if row[0] in (c.CANCEL, c.AMEND):
         return len(row) > 1 and type(row[1]) is str
-    if row[0] == c.PLACE and len(row) == _OLD_LENGTHS[c.PLACE]:
+    if row[0] == c.PLACE and len(row) == VERSION_1_LENGTHS[c.PLACE]:
         return bool(row[-1] == c.DECREMENT)
-    return len(row) > _OLD_LENGTHS[row[0]] if row[0] in _OLD_LENGTHS else row[0] in _NEW_COMMANDS
+    return len(row) > VERSION_1_LENGTHS[row[0]] if row[0] in VERSION_1_LENGTHS else row[0] in _NEW_COMMANDS

@@ -1,0 +1,136 @@
+"""``orderbook place`` and ``oco``. Prices, quantities and amounts are decimals."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta
+from typing import Annotated, Any
+
+import typer
+
+from orderbook.cli.connection import DEFAULT_NODES, AsJson, Connection, Nodes, Patience, run
+from orderbook.cli.increments import Increments, increments_of
+from orderbook.cli.market import PairArgument
+from orderbook.cli.order_text import MARKET, print_events
+from orderbook.cli.orders import Key, TraderName
+from orderbook.server.api.fields import SelfTradeName, SideName, TimeInForceName
+
+EPOCH = datetime.fromtimestamp(0, UTC)
+
+SideArgument = Annotated[SideName, typer.Argument(help="Buy (bid) or sell (ask).")]
+Quantity = Annotated[str, typer.Argument(help="Quantity in the base asset.")]
+NewClientId = Annotated[str | None, typer.Option(metavar="TEXT", help="Client order id; a repeat is rejected.")]
+Expires = Annotated[str | None, typer.Option(metavar="TIME", help="Expiry for --tif gtd, such as 2030-12-31T17:30Z.")]
+OnSelfTrade = Annotated[SelfTradeName, typer.Option(help="What to do if it would match an order of the same trader.")]
+WorstPrice = Annotated[str | None, typer.Option(metavar="PRICE", help="A market order doesn't trade beyond it.")]
+_STOP = typer.Option(metavar="PRICE", help="Wait until a trade rises (bid) or falls (ask) to this price.")
+
+
+def place(
+    side: SideArgument,
+    pair: PairArgument,
+    quantity: Quantity,
+    price: Annotated[str, typer.Argument(help="Limit price in the quote asset, or market.")],
+    trader: TraderName = None,
+    id: Annotated[int | None, typer.Option(help="Order id; by default the group assigns one.")] = None,
+    client_id: NewClientId = None,
+    tif: Annotated[TimeInForceName, typer.Option(help="Time in force.")] = "gtc",
+    expires: Expires = None,
+    post_only: Annotated[bool, typer.Option("--post-only", help="Reject the order if it would trade at once.")] = False,
+    self_trade: OnSelfTrade = "allow",
+    display: Annotated[str | None, typer.Option(metavar="QUANTITY", help="Show only this much (iceberg).")] = None,
+    funds: Annotated[bool, typer.Option("--funds", help="Market bid: QUANTITY is in the quote asset.")] = False,
+    worst_price: WorstPrice = None,
+    stop: Annotated[str | None, _STOP] = None,
+    take_profit: Annotated[str | None, typer.Option(metavar="PRICE", help="As --stop, in the other direction.")] = None,
+    trail: Annotated[str | None, typer.Option(metavar="DISTANCE", help="A stop that follows the best trade.")] = None,
+    trail_bps: Annotated[int | None, typer.Option(help="As --trail, in basis points.", min=1, max=9999)] = None,
+    key: Key = None,
+    node: Nodes = DEFAULT_NODES,
+    patience: Patience = 15.0,
+    as_json: AsJson = False,
+) -> None:
+    """Place an order.
+
+    Exit codes: 0 accepted, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
+
+    Example: orderbook place bid ETH/USDC 1.5 3005.00 --trader bob
+    """
+    if (tif == "gtd") != (expires is not None):
+        raise typer.BadParameter("--tif gtd requires --expires, and --expires requires --tif gtd")
+    triggers = sum(value is not None for value in (stop, take_profit, trail, trail_bps))
+    if triggers > 1:
+        raise typer.BadParameter("give only one of --stop, --take-profit, --trail and --trail-bps")
+    until = None if expires is None else _milliseconds(expires)
+
+    async def job(connection: Connection) -> tuple[Increments, dict[str, Any]]:
+        units = await increments_of(connection, pair)
+        order = _given(pair=pair, side=side, id=id, client_order_id=client_id, trader=trader, expires=until)
+        order |= {"funds": str(units.quote.count(quantity))} if funds else {"quantity": units.lots(quantity)}
+        order |= _given(time_in_force=tif, post_only=post_only, self_trade=self_trade, trailing_bps=trail_bps)
+        order |= _in_ticks(units, worst_price=worst_price, trigger_price=stop, trailing_ticks=trail)
+        if take_profit is not None:
+            order |= {"trigger_price": units.ticks(take_profit), "take_profit": True}
+        if display is not None:
+            order["display"] = units.lots(display)
+        if price == MARKET:
+            order |= {"type": MARKET, "time_in_force": "ioc" if tif == "gtc" and not triggers else tif}
+        else:
+            order["price"] = units.ticks(price)
+        return units, await connection.api.place(order, key)
+
+    units, document = run(node, job, patience=patience, as_json=as_json)
+    print_events(document, {pair: units}, as_json)
+
+
+def oco(
+    side: SideArgument,
+    pair: PairArgument,
+    quantity: Quantity,
+    price: Annotated[str, typer.Argument(help="Price of the limit order.")],
+    stop: Annotated[str, _STOP],
+    stop_limit: Annotated[
+        str | None, typer.Option(metavar="PRICE", help="Limit price of the stop; by default it is a market order.")
+    ] = None,
+    worst_price: WorstPrice = None,
+    trader: TraderName = None,
+    client_id: NewClientId = None,
+    key: Key = None,
+    node: Nodes = DEFAULT_NODES,
+    patience: Patience = 15.0,
+    as_json: AsJson = False,
+) -> None:
+    """Place a limit order and a stop, of which one cancels the other.
+
+    Exit codes: 0 accepted, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
+
+    Example: orderbook oco ask ETH/USDC 1.5 3100 --stop 2900 --trader bob
+    """
+
+    async def job(connection: Connection) -> tuple[Increments, dict[str, Any]]:
+        units = await increments_of(connection, pair)
+        order = _given(pair=pair, side=side, trader=trader, client_order_id=client_id)
+        order |= {"quantity": units.lots(quantity), "price": units.ticks(price)}
+        prices = _in_ticks(units, trigger_price=stop, stop_limit_price=stop_limit, stop_worst_price=worst_price)
+        return units, await connection.api.place_oco({"order": order, **prices}, key)
+
+    units, document = run(node, job, patience=patience, as_json=as_json)
+    print_events(document, {pair: units}, as_json)
+
+
+def _given(**values: Any) -> dict[str, Any]:
+    return {name: value for name, value in values.items() if value is not None}
+
+
+def _in_ticks(units: Increments, **prices: str | None) -> dict[str, int]:
+    return {name: units.ticks(price) for name, price in _given(**prices).items()}
+
+
+def _milliseconds(text: str) -> int:
+    """Return a time in milliseconds since 1970. Raises typer.BadParameter."""
+    try:
+        time = datetime.fromisoformat(text)
+    except ValueError:
+        raise typer.BadParameter(f"a time has the form 2030-12-31T17:30:00Z (ISO 8601), not {text!r}") from None
+    if time.tzinfo is None:
+        raise typer.BadParameter(f"{text} has no time zone; add Z for UTC or an offset such as +01:00")
+    return (time - EPOCH) // timedelta(milliseconds=1)
