@@ -8,7 +8,7 @@ from dataclasses import fields
 from typing import Any
 
 from orderbook.book import OrderBook, PairSpec, RejectReason, Role, view
-from orderbook.book.constants import MAX_AMOUNT, MAX_DECIMALS
+from orderbook.book.constants import MAX_DECIMALS
 from orderbook.book.events import Rejected
 from orderbook.groups.settings import Settings, shares
 from orderbook.server.api import patterns
@@ -29,7 +29,7 @@ def parse_pair(text: str) -> PairSpec:
         if key not in _SETTINGS or key in settings:
             raise ValueError(f"unknown or repeated setting {key!r} of {name}; expected {', '.join(_SETTINGS)}")
         try:
-            settings[key] = value if key in ("tick", "lot") else _number(value)
+            settings[key] = value if key in ("tick", "lot") else whole_number(value)
         except ValueError as error:
             raise ValueError(f"{key} of {name}: {error}") from error
     return PairSpec(name, **settings)
@@ -59,10 +59,3 @@ def order_book(accounts: str, assets: Sequence[str], pairs: Sequence[str]) -> Or
             reason = RejectReason(event.reason).name.lower().replace("_", " ")
             raise ValueError(f"{event.pair or 'an asset'} can't be defined: {reason}: {event.message}".rstrip(": "))
     return book
-
-
-def _number(text: str) -> int:
-    number: int = whole_number(text)
-    if not 0 <= number <= MAX_AMOUNT:
-        raise ValueError(f"expected a whole number below 2^62, not {text}")
-    return number

@@ -193,3 +193,19 @@ def test_tokens_without_tls_are_accepted_from_this_machine_only_by_default() -> 
 )
 def test_keys_that_belong_together_are_rejected_alone(flags: dict[str, object], message: str) -> None:
     assert message in refused(flags={**FLAGS, **flags})
+
+
+@pytest.mark.parametrize(
+    ("variables", "message"),
+    [
+        ({"ASSETS": "B:6"}, "assets require accounts = 'spot'"),
+        ({"ACCOUNTS": "spot", "ASSETS": "B:19"}, "0 to 18 decimals"),
+        ({"ACCOUNTS": "spot", "ASSETS": "B:1,B:2"}, "an asset is repeated"),
+        ({"ACCOUNTS": "spot", "ASSETS": "B:1", "PAIRS": "A/B:tick=0.01"}, "A/B can't be defined: too few decimals"),
+        ({"PAIRS": "A/B:maker_fee=1"}, "A/B can't be defined: no accounts"),
+        ({"PAIRS": "A/B:fee=1"}, "unknown or repeated setting 'fee' of A/B"),
+        ({"PAIRS": "A/B:collar_bps=5%"}, "collar_bps of A/B: expected a whole number"),
+    ],
+)
+def test_a_market_that_the_group_would_reject_is_an_error(variables: dict[str, str], message: str) -> None:
+    assert message in refused(environment={f"ORDERBOOK_{name}": value for name, value in variables.items()})

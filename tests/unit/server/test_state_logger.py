@@ -10,7 +10,7 @@ from unittest.mock import Mock
 import pytest
 
 from orderbook.groups.leadership import VersionRaise
-from orderbook.server.state_logger import MemberState, StateLogger, changes
+from orderbook.server.state_logger import MemberState, StateLogger, changes, member_state
 from unit.server.members import Members, until
 from unit.server.trio import Trio
 
@@ -107,3 +107,10 @@ async def test_a_disconnected_member_logs_the_loss_of_its_leader(
     await until(lambda: of(caplog, "leader lost"), "the loss to be logged")
     state_logger.close()
     await members.close()
+
+
+async def test_accounts_that_are_configured_too_late_are_an_error(alone: Members) -> None:
+    before = member_state(alone.groups["a"])
+    alone.groups["a"].machine.accounts = True
+    [line] = changes(before, member_state(alone.groups["a"]))
+    assert (line.level, line.message.split(":")[0]) == (logging.ERROR, "accounts = spot has no effect")
