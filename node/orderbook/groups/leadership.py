@@ -129,7 +129,7 @@ class Leadership:
         if not (self._leads() and self._is_ready()) or state.settings.hold_machine_version:
             return None
         version, since_ms = self._reports.common_version(members, state.machine.version)
-        if version <= state.machine_version:
+        if version <= state.machine_version or not state.has_begun:  # a new group starts with the newest version
             return None
         return VersionRaise(version, max(0, since_ms + state.settings.version_soak_ms - self._elapsed_ms))
 

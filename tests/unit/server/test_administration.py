@@ -80,7 +80,13 @@ async def test_admin_commands_accept_an_idempotency_key(http: CheckedClient) -> 
 async def test_settings_can_be_changed_and_read(http: CheckedClient) -> None:
     before = (await http.call("GET", "/v1/configuration")).document
     assert before["settings"] == Settings()._asdict()
-    assert before["limits"] == {"max_open_orders": 0, "rate_commands": 0, "rate_window_ms": 1000}
+    assert before["limits"] == {
+        "max_open_orders": 0,
+        "rate_commands": 0,
+        "rate_window_ms": 1000,
+        "max_stops": 0,
+        "finished_kept": 100,
+    }
     answer = (await http.call("PUT", "/v1/configuration", {"settings": {"max_sessions": 7}})).document
     assert answer["settings"] == {**before["settings"], "max_sessions": 7}
     assert (await http.call("GET", "/v1/configuration")).document["settings"] == answer["settings"]

@@ -67,7 +67,8 @@ async def test_the_error_names_missing_and_unknown_fields(http: CheckedClient) -
     for field in ("pair", "side", "quantity"):
         body = {key: value for key, value in GOOD.items() if key != field}
         refused = await http.call("POST", "/v1/orders", body, 400)
-        assert refused.error["problems"] == [{"field": f"body.{field}", "message": "Field required"}]
+        message = "either quantity or funds is required" if field == "quantity" else "Field required"
+        assert refused.error["problems"] == [{"field": f"body.{field}", "message": message}]
     refused = await http.call("POST", "/v1/orders", {**GOOD, "postonly": True}, 400)
     assert refused.error["problems"][0]["field"] == "body.postonly"
     await served(http)
@@ -402,7 +403,12 @@ def test_random_paths_and_queries_get_a_documented_response(tmp_path: Path) -> N
             answer = await http.client.get(path, params=query)
             assert answer.status in (200, 400, 404), await answer.text()
             if answer.status == 404:
-                assert (await answer.json())["error"]["code"] in ("unknown_pair", "unknown_order", "not_found")
+                assert (await answer.json())["error"]["code"] in (
+                    "unknown_pair",
+                    "unknown_order",
+                    "no_accounts",
+                    "not_found",
+                )
 
         @FEWER
         @given(

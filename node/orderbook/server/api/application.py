@@ -127,19 +127,20 @@ def client_application(
         add_stream_routes(application, runtime, feeds, sockets)
     if streams is not None:
         add_relay_route(application, runtime, streams, sockets)
-    served = [route for route in application.router.resources() if route.canonical in openapi.STREAMS]
-
-    @cache
-    def description() -> bytes:
-        return json.dumps(openapi.document(ROUTES, [route.canonical for route in served])).encode()
+    served = tuple(route.canonical for route in application.router.resources() if route.canonical in openapi.STREAMS)
 
     async def describe(_request: web.Request) -> JsonResponse:
         # Generated at the first request, in a thread, so that it delays neither the node's start nor orders.
-        return JsonResponse(await asyncio.to_thread(description))
+        return JsonResponse(await asyncio.to_thread(_description, served))
 
     application.router.add_get("/openapi.json", describe, allow_head=False)
     add_page_routes(application, page_nodes)
     return application
+
+
+@cache
+def _description(streams: tuple[str, ...]) -> bytes:
+    return json.dumps(openapi.document(ROUTES, streams)).encode()
 
 
 def outer_middleware(runtime: Runtime, statistics: HttpStatistics, pages: Collection[str] = ()) -> Middleware:
