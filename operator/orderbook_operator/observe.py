@@ -301,7 +301,8 @@ class Observer:
         needed = (names.claim(resource.name, ordinal) for ordinal in range(max(initial, resource.spec.replicas)))
         missing = sorted(set(needed) - {claim["metadata"]["name"] for claim in claims})
         found = await asyncio.gather(*(self._cluster.get(CLAIM, resource.namespace, name) for name in missing))
-        return tuple(CLAIM.key(name) for name, claim in zip(missing, found, strict=True) if claim is not None)
+        # A claim of the group may have been created after ``claims`` were listed.
+        return tuple(CLAIM.key(one["metadata"]["name"]) for one in found if one and not is_ours(one, resource))
 
     async def _secrets(self, resource: OrderBookGroup) -> _Secrets:
         group, namespace = resource.name, resource.namespace

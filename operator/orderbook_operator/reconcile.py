@@ -280,12 +280,14 @@ class Reconciler:
 
 
 def _wait_for(failed: tuple[Action, Result] | None) -> tuple[Wait, ...]:
-    """Return the reason for the status if an action failed. Stale actions are planned again."""
-    if failed is None or failed[1].outcome is Outcome.STALE:
+    """Return the reason for the status if an action failed. Without one, the group would seem converged."""
+    if failed is None:
         return ()
     action, result = failed
-    reason = Reason.ACTION_REFUSED if result.outcome is Outcome.REFUSED else Reason.ACTION_BLOCKED
     description = " ".join((type(action).__name__, *_subject(action).values()))
+    if result.outcome is Outcome.STALE:
+        return (Wait(Reason.CHANGE_IN_PROGRESS, f"{description}: the state changed meanwhile; trying again"),)
+    reason = Reason.ACTION_REFUSED if result.outcome is Outcome.REFUSED else Reason.ACTION_BLOCKED
     return (Wait(reason, f"{description}: {result.message}"),)
 
 

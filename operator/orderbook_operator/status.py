@@ -157,6 +157,9 @@ def _progressing(observed: Observation, plan: Plan) -> Condition:
     if starting := problems.starting(observed):
         message = f"waiting until {', '.join(starting)} is ready and has caught up"
         return _condition("Progressing", "True", Reason.MEMBERS_CATCH_UP.value, message)
+    if observed.stateful_set is not None and not observed.stateful_set.current:
+        message = "waiting until Kubernetes has processed the change of the StatefulSet"
+        return _condition("Progressing", "True", Reason.CHANGE_IN_PROGRESS.value, message)
     if plan.waits:
         return _condition("Progressing", "False", plan.waits[0].reason.value, "blocked; see the condition Degraded")
     if observed.resource.spec.paused:
@@ -250,7 +253,7 @@ def _member(observed: Observation, group: ObservedGroup, member: ObservedMember)
         id=str(member.id),
         role=role,
         lag=_lag(observed, group, member),
-        version=_tag(pod.image) if pod is not None else "",
+        version=image_tag(pod.image) if pod is not None else "",
         zone=pod.zone if pod is not None else "",
     )
 
@@ -266,7 +269,7 @@ def _lag(observed: Observation, group: ObservedGroup, member: ObservedMember) ->
     return "stuck" if not_ready_seconds > observed.resource.spec.progress_deadline.seconds else "catching_up"
 
 
-def _tag(image: str) -> str:
+def image_tag(image: str) -> str:
     """Return the tag of an image, or the start of its digest."""
     plain, _, digest = image.partition("@")
     _, colon, tag = plain.rpartition("/")[2].partition(":")

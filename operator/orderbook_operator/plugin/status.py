@@ -17,6 +17,7 @@ from orderbook.cli.connection import Connection, connect, use_credentials
 from orderbook.cli.output import make_output_optional
 from orderbook.cli.tables import PlainTable, printable, show
 from orderbook.sessions.errors import GroupError
+from orderbook_operator.archive_status import log_time
 from orderbook_operator.cluster import ClusterError
 from orderbook_operator.observation import ObservedPod
 from orderbook_operator.plugin.endpoints import Endpoints, GroupAccess, find_access, list_pods, open_endpoints
@@ -34,6 +35,7 @@ from orderbook_operator.plugin.options import (
     TokenFile,
 )
 from orderbook_operator.resource import Condition, OrderBookGroup
+from orderbook_operator.status import image_tag
 
 Json = dict[str, Any]
 
@@ -160,7 +162,7 @@ _NORMALLY_FALSE = ("Progressing", "Degraded", "Paused", "ArchiveGap")
 
 
 class MemberRow(NamedTuple):
-    """A row of the table of members. ``lag`` is in log entries, and None without an answer of the leader."""
+    """A row of the table of members. ``lag`` is in entries behind the leader or the archive, or None if unknown."""
 
     name: str
     id: str
@@ -183,9 +185,14 @@ def leader_of(documents: Mapping[str, Json]) -> Json | None:
 def member_rows(
     resource: OrderBookGroup, pods: Sequence[ObservedPod], documents: Mapping[str, Json]
 ) -> list[MemberRow]:
-    """Return the members in the leader's configuration, or without a leader those in the status of the resource."""
+    """Return the members in the leader's configuration, or without a leader those in the status of the resource.
+
+    A standby and a group that has not started have no members, so their pods are returned.
+    """
     leader = leader_of(documents)
     known = {(one.name, one.id): one for one in resource.status.members}
+    if leader is None and not known:
+        return [_unassigned_row(resource, pod, documents.get(pod.name)) for pod in pods]
     if leader is not None:
         listed = [
             (one["name"], one["id"], "leader" if one["leader"] else one["role"], one["lag"])
@@ -211,6 +218,20 @@ def member_rows(
     return sorted(rows, key=lambda row: (len(row.name), row.name, row.id))
 
 
+def _unassigned_row(resource: OrderBookGroup, pod: ObservedPod, document: Json | None) -> MemberRow:
+    role = resource.spec.bootstrap.mode if resource.spec.bootstrap is not None else "unassigned"
+    id, phase = document["id"] if document else "", _phase(document, pod, is_same=True)
+    row = MemberRow(pod.name, id, role, pod.ready, None, None, image_tag(pod.image), pod.zone, pod.node, phase)
+    replay = document.get("bootstrap") if document else None
+    if replay is None:
+        return row
+    if replay["problem"]:
+        phase = f"cannot use the archive ({replay['problem']['reason']})"
+    elif replay["index"]:
+        phase = f"at {log_time(replay['time_ms'])}"
+    return row._replace(lag=max(0, replay["archive_index"] - replay["index"]), applied=replay["index"], phase=phase)
+
+
 def _phase(document: Json | None, pod: ObservedPod | None, *, is_same: bool) -> str:
     if document is not None and is_same:
         return "online" if document["online"] else str(document["waits_for"] or document["phase"])
@@ -233,10 +254,11 @@ def summary_line(resource: OrderBookGroup, leader: Json | None) -> str:
     parts = [
         status.phase or "not processed by an operator yet",
         f"{status.ready or '0/' + str(resource.spec.replicas)} ready",
-        led,
-        f"{status.pairs or 0} pairs",
-        *([f"rules version {status.version}"] if status.version else []),
     ]
+    if (bootstrap := resource.spec.bootstrap) is not None and leader is None and not status.members:
+        parts.append(f"{bootstrap.mode} of {bootstrap.source.url}")
+    else:
+        parts += [led, f"{status.pairs or 0} pairs", *([f"rules version {status.version}"] if status.version else [])]
     return f"{resource.namespace}/{resource.name}: " + ", ".join(parts)
 
 

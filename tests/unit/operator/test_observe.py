@@ -221,6 +221,21 @@ async def test_a_claim_of_another_owner_is_foreign(world: World, observer: Obser
     assert (await observer.observe(raw_group())).observed.foreign == (CLAIM.key("data-eth-1"),)
 
 
+async def test_a_claim_that_is_created_during_the_observation_is_not_foreign(
+    world: World, observer: Observer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    select = Cluster.select
+
+    async def select_and_create(cluster: Cluster, kind: Kind, *arguments: Any) -> list[Any]:
+        found = await select(cluster, kind, *arguments)
+        if kind is CLAIM:
+            world.put("PersistentVolumeClaim", "data-eth-0", owned=False, spec={})
+        return found
+
+    monkeypatch.setattr(Cluster, "select", select_and_create)
+    assert (await observer.observe(raw_group())).observed.foreign == ()
+
+
 async def test_the_certificates_of_the_user_are_those_that_pods_mount(world: World, observer: Observer) -> None:
     """The spec may already name another one."""
     world.put_secret("old", {"tls.crt": b"old"}, labels={})

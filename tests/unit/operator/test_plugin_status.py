@@ -109,3 +109,19 @@ def test_a_group_without_a_status_is_explained() -> None:
 )
 def test_ages_have_the_format_of_kubectl(seconds: int, output: str) -> None:
     assert status.age("1970-01-01T00:00:00Z", seconds) == output
+
+
+def test_a_standby_shows_its_archive_and_how_far_each_node_has_followed_it() -> None:
+    standby = group({"bootstrap": {"standby": {"url": "s3://backups/eth", "secret": "store"}}})
+    replay = {"index": 40, "archive_index": 47, "time_ms": 1500, "problem": None}
+    documents = {
+        "eth-0": node("eth-0", "1", "", bootstrap=replay),
+        "eth-1": node("eth-1", "2", "", bootstrap={**replay, "archive_index": 0, "problem": {"reason": "denied"}}),
+    }
+    rows = status.member_rows(standby, [pod("eth-0"), pod("eth-1"), pod("eth-2")], documents)
+    assert [(row.role, row.lag, row.applied, row.phase) for row in rows] == [
+        ("standby", 7, 40, "at 1970-01-01T00:00:01.500Z"),
+        ("standby", 0, 40, "cannot use the archive (denied)"),
+        ("standby", None, None, "no answer"),
+    ]
+    assert status.summary_line(standby, None).endswith("0/3 ready, standby of s3://backups/eth")

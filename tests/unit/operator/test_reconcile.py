@@ -171,6 +171,7 @@ async def test_a_failed_action_ends_the_reconciliation(
     assert reconciled.result is result
     assert fake.done == [FIRST]
     assert not [one for one in events(server) if one[0].startswith("Pod")]  # no action is reported
+    assert condition(server, "Progressing")["reason"] != "Converged"
 
 
 async def test_a_rejected_independent_action_does_not_stop_the_others(

@@ -61,6 +61,12 @@ HEALTHY = {
 ROWS: list[tuple[str, list[Change], str, dict[str, tuple[str, str]]]] = [
     ("at rest", [], "Ready", {}),
     (
+        "a change of the StatefulSet that its controller has not processed",
+        [stateful_set(current=False)],
+        "Updating",
+        {"Progressing": ("True", "ChangeInProgress")},
+    ),
+    (
         "a member that was just recreated",
         [down(1)],
         "Degraded",
