@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Awaitable, Callable
-from typing import Any
+from typing import Any, TypeVar
 
 from kubernetes.aio import client
 from kubernetes.aio.client import ApiClient, ApiException
@@ -14,8 +14,11 @@ from orderbook_operator.crd import crd
 from orderbook_operator.names import API_GROUP, API_VERSION, KIND, PLURAL
 
 SECONDS = 100.0  # timeout for steps that are quick on an idle machine
+POLL_SECONDS = 0.2
 MERGE = "application/merge-patch+json"
 APPLY = "application/apply-patch+yaml"
+
+T = TypeVar("T")
 
 
 def group(name: str, spec: dict[str, Any]) -> dict[str, Any]:
@@ -26,7 +29,7 @@ async def eventually(
     holds: Callable[[], Awaitable[bool]],
     what: str = "the condition is true",
     seconds: float = SECONDS,
-    every: float = 0.05,
+    every: float = POLL_SECONDS,
 ) -> None:
     """Poll ``holds`` until it is true. Raises TimeoutError, with ``what`` in the message."""
     try:
@@ -35,6 +38,21 @@ async def eventually(
                 await asyncio.sleep(every)
     except TimeoutError:
         raise TimeoutError(f"timed out after {seconds:g} s, expected: {what}") from None
+
+
+async def read_until(read: Callable[[], Awaitable[T]], holds: Callable[[T], object], what: str) -> T:
+    """Poll ``read``, and return the first value for which ``holds`` is true. Raises TimeoutError."""
+    last: list[T] = []
+
+    async def holds_now() -> bool:
+        last[:] = [await read()]
+        return bool(holds(last[0]))
+
+    try:
+        await eventually(holds_now, what)
+    except TimeoutError as error:
+        raise TimeoutError(f"{error}; last value: {last}") from None
+    return last[0]
 
 
 async def apply_definition(api: ApiClient) -> None:
@@ -98,6 +116,15 @@ class Groups:
             *self._where, name, _request_timeout=SECONDS
         )
         return found
+
+    async def delete_all(self) -> None:
+        """Delete all groups of the namespace and wait until they are gone."""
+        await self._custom.delete_collection_namespaced_custom_object(*self._where, _request_timeout=SECONDS)
+        await read_until(
+            lambda: self._custom.list_namespaced_custom_object(*self._where, _request_timeout=SECONDS),
+            lambda found: not found["items"],
+            "all groups are gone",
+        )
 
 
 def error_message(refusal: ApiException) -> str:

@@ -13,6 +13,7 @@ from typing import Any
 from kubernetes.aio.client import ApiException
 
 from cluster.api import SECONDS, eventually
+from cluster.commands import CommandResult, attempt
 from cluster.group_under_test import LONG, GroupUnderTest
 from orderbook_operator import credentials, names
 from orderbook_operator.observation import ObservedSecret
@@ -22,6 +23,7 @@ TOKEN = "token"
 TOKEN_SECONDS = 6 * 3600.0
 SUBJECT = "tester"
 USER = 10001
+KILLED = 137  # exit code
 
 
 async def mint_token(group: GroupUnderTest, subject: str, role: str) -> str:
@@ -63,6 +65,14 @@ class ClientPod:
     async def run(self, *command: str, seconds: float = LONG) -> str:
         """Run a command in the pod and return its output. Raises CommandFailed."""
         return await self._group.kubectl("exec", self.name, "--", *command, seconds=seconds)
+
+    async def attempt(self, *command: str) -> CommandResult:
+        return await attempt("kubectl", f"--namespace={self._group.namespace}", "exec", self.name, "--", *command)
+
+    async def terminate(self) -> None:
+        """Send SIGTERM to the pod's command. If that exits first, the sender is killed with the container."""
+        ended = await self.attempt("sh", "-c", "kill -TERM 1")
+        assert ended.code in (0, KILLED), ended.errors
 
     async def phase(self) -> str:
         found = await self._group.core.read_namespaced_pod(self.name, self._group.namespace, _request_timeout=SECONDS)
@@ -137,7 +147,7 @@ class ClientPod:
 
 def idle_client(group: GroupUnderTest, node: str = "") -> ClientPod:
     """Return a pod that only waits for commands from ``run``."""
-    return ClientPod(group, "client", ["sh", "-c", "trap exit TERM; while :; do sleep 1; done"], node)
+    return ClientPod(group, "client", ["sh", "-c", "trap exit TERM; while :; do sleep 1 & wait; done"], node)
 
 
 def lines(log: str) -> list[dict[str, Any]]:

@@ -12,7 +12,7 @@ import pytest
 from kubernetes.aio import client
 from kubernetes.aio.client import ApiClient
 
-from cluster.api import SECONDS, eventually
+from cluster.api import SECONDS, eventually, read_until
 from cluster.commands import ROOT, run
 from cluster.group_under_test import LONG
 from cluster.operator_release import TEST_RUN
@@ -99,8 +99,10 @@ class LocalCluster:
         await run(self._program, "crash", node)
 
     async def boot(self, node: str) -> None:
-        """Start a node with its volumes, and wait until it has registered with the API server."""
+        """Start a node with its volumes, and wait until it accepts pods."""
         await run(self._program, "boot", node, seconds=LONG)
+        taints = ("kubectl", "get", "node", node, "--output=jsonpath={.spec.taints}")
+        await read_until(lambda: run(*taints), lambda found: not found, f"{node} has no taints")
 
 
 async def local_cluster() -> LocalCluster:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import datetime
 from typing import NamedTuple
 
-from cluster.api import SECONDS
+from cluster.api import SECONDS, eventually
 from cluster.group_under_test import GroupUnderTest
 
 
@@ -27,3 +27,12 @@ async def events(group: GroupUnderTest, reason: str = "") -> list[Event]:
     )
     parsed = [Event(one.reason, one.message, one.first_timestamp, one.last_timestamp, one.count) for one in found.items]
     return sorted((one for one in parsed if reason in ("", one.reason)), key=lambda one: one.first)
+
+
+async def until_event(group: GroupUnderTest, reason: str, text: str) -> None:
+    """Wait for an Event that contains ``text``. The operator writes Events after the status."""
+
+    async def is_recorded() -> bool:
+        return any(text in event.message for event in await events(group, reason))
+
+    await eventually(is_recorded, f"an Event {reason} with {text}", every=0.5)

@@ -7,6 +7,9 @@ as JSON.
 from __future__ import annotations
 
 import json
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +23,13 @@ class Figures:
     def note(self, name: str, value: Any) -> None:
         """Record a measurement. ``name`` includes the unit."""
         self._found[name] = round(value, 2) if isinstance(value, float) else value
+
+    @contextmanager
+    def timed(self, name: str) -> Iterator[None]:
+        """Record the duration of the block."""
+        began = time.monotonic()
+        yield
+        self.note(f"{name} (s)", time.monotonic() - began)
 
     def lines(self) -> list[str]:
         return [f"{name}: {value}" for name, value in self._found.items()]

@@ -12,7 +12,7 @@ from typing import Any
 from kubernetes.aio import client
 from kubernetes.aio.client import ApiClient, ApiException
 
-from cluster.api import SECONDS, Groups, eventually
+from cluster.api import POLL_SECONDS, SECONDS, Groups, eventually
 from cluster.commands import run
 from cluster.operator_release import TEST_RUN, OperatorRelease
 from orderbook_operator import names
@@ -20,7 +20,12 @@ from orderbook_operator.policy.quorum import quorum
 
 LONG = 600.0  # timeout in seconds for steps that normally take up to a minute
 PAIRS = [{"base": "ETH", "quote": "USDC", "tickSize": "0.01", "lotSize": "0.001"}]
-POLL_SECONDS = 0.2
+# For tests that name the leader: with the default timeout, a short stall of the machine causes an election.
+STEADY_LEADER = {"electionTimeout": "3s"}
+# Puts three members on different cluster nodes, and still allows five members, or three on two nodes.
+EVENLY = {
+    "topologySpreadConstraints": [{"topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "DoNotSchedule"}]
+}
 
 Resource = dict[str, Any]
 
@@ -74,8 +79,8 @@ class GroupUnderTest:
 
     async def leader(self) -> str:
         """Wait for a leader and return the name of its pod."""
-        await self.until("has a leader", lambda resource: bool(resource["status"].get("leader")))
-        return str((await self.status())["leader"])
+        found = await self.until("has a leader", lambda resource: "leader" in resource["status"])
+        return str(found["status"]["leader"])
 
     async def pods(self) -> dict[str, client.V1Pod]:
         """Return the members' pods by name, including terminating ones."""
@@ -138,7 +143,13 @@ class GroupUnderTest:
                 and len(resource["status"]["members"]) == replicas
             )
 
-        return await self.until(f"is ready with {replicas} members and has converged", is_ready)
+        async with asyncio.timeout(2 * LONG):
+            while True:
+                resource = await self.until(f"is ready with {replicas} members and has converged", is_ready)
+                up = {name for name, pod in (await self.pods()).items() if is_up(pod)}
+                if up >= ids(resource["status"]).keys():  # otherwise the status is older than the loss of a pod
+                    return resource
+                await asyncio.sleep(POLL_SECONDS)
 
     async def replaced(self, pod: str, uid: str) -> None:
         """Wait until a pod with this name and a different uid is ready."""
@@ -174,14 +185,22 @@ class GroupUnderTest:
         await eventually(one_is_gone, "the first pod is deleted", LONG)
         return gone[0]
 
-    async def move_leader_off(self, node: str) -> None:
-        """If the leader runs on this cluster node, replace its pod and wait for another leader."""
-        pods, leader = await self.pods(), await self.leader()
-        if pods[leader].spec.node_name != node:
-            return
-        await self.delete_pod(leader)
-        await self.replaced(leader, pods[leader].metadata.uid)
-        await self.until("has a new leader", lambda resource: resource["status"]["leader"] not in (None, leader))
+    async def move_leader_off(self, node: str) -> str:
+        """Replace the leader's pod until a member on another cluster node leads, and return its name."""
+        while True:
+            pods = await self.pods()
+            leader = str((await self.ready(len(pods)))["status"]["leader"])
+            if pods[leader].spec.node_name != node:
+                return leader
+            await self.delete_pod(leader)
+            await self.replaced(leader, pods[leader].metadata.uid)
+
+    async def led_without(self, pod: str) -> Resource:
+        """Wait until another member leads, and the status reports that ``pod`` is down."""
+        return await self.until(
+            f"has a leader and reports the loss of {pod}",
+            lambda found: found["status"].get("leader") not in (None, pod) and pod in message(found, "Degraded"),
+        )
 
     async def until_only(self, count: int, of: Callable[[], Awaitable[dict[str, Any]]]) -> None:
         """Wait until ``of``, which is ``pods`` or ``claims``, returns ``count`` objects."""

@@ -16,9 +16,9 @@ from kubernetes.aio import client
 from kubernetes.aio.client import ApiClient
 from prometheus_client.parser import text_string_to_metric_families
 
-from cluster.api import MERGE, SECONDS, eventually
+from cluster.api import APPLY, MERGE, SECONDS, Groups, eventually
 from cluster.commands import run
-from orderbook_operator.names import API_GROUP, API_VERSION, PLURAL
+from orderbook_operator.names import API_GROUP, MOUNTABLE
 
 RELEASE = "orderbook-operator"
 METRICS_PORT = 9465
@@ -79,6 +79,8 @@ class OperatorRelease:
             f"HELM_OPTIONS={' '.join(f'--set {option}' for option in options)}",
             seconds=400,
         )
+        # Helm does not wait until the pods of the previous version are deleted.
+        await run("kubectl", "rollout", "status", f"deployment/{RELEASE}", f"--namespace={self.namespace}")
 
     @asynccontextmanager
     async def stopped(self) -> AsyncIterator[None]:
@@ -123,19 +125,19 @@ class OperatorRelease:
                         found += sample.value
         return found
 
+    async def apply_secret(self, name: str, values: dict[str, str]) -> None:
+        """Create or change a Secret that groups may mount."""
+        metadata = {"name": name, "labels": {MOUNTABLE: "true"}}
+        secret = {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": values}
+        await self._core.patch_namespaced_secret(
+            name, self.namespace, secret, field_manager="orderbook-tests", _content_type=APPLY, _request_timeout=SECONDS
+        )
+
     async def remove(self) -> None:
         await run("helm", "uninstall", RELEASE, "--namespace", self.namespace, "--ignore-not-found", "--wait")
 
     async def remove_groups(self) -> None:
-        """Delete all groups of the namespace and wait until they are gone."""
-        custom = client.CustomObjectsApi(self.api)
-        where = (API_GROUP, API_VERSION, self.namespace, PLURAL)
-        await custom.delete_collection_namespaced_custom_object(*where, _request_timeout=SECONDS)
-
-        async def all_gone() -> bool:
-            return not (await custom.list_namespaced_custom_object(*where, _request_timeout=SECONDS))["items"]
-
-        await eventually(all_gone)
+        await Groups(self.api, self.namespace).delete_all()
 
 
 @asynccontextmanager

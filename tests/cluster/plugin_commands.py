@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from cluster.api import read_until
 from cluster.commands import CommandResult, attempt
 from cluster.group_under_test import LONG, GroupUnderTest
 
@@ -24,4 +25,14 @@ async def answer(group: GroupUnderTest, command: str, *arguments: str, **extra: 
     """Run a command that must succeed, and return its JSON output."""
     ended = await plugin(group, command, "--json", *arguments, **extra)
     assert ended.code == 0, ended.out + ended.errors
+    return json.loads(ended.out)
+
+
+async def ready_status(group: GroupUnderTest) -> Any:
+    """Return the output of ``status`` at a moment when the group is ready and all nodes answer."""
+    ended = await read_until(
+        lambda: plugin(group, "status", "--json"),
+        lambda ended: ended.code == 0 and not json.loads(ended.out)["problems"],
+        f"all nodes of {group.name} are ready and answer",
+    )
     return json.loads(ended.out)

@@ -7,7 +7,8 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 
-from cluster.group_under_test import POLL_SECONDS, GroupUnderTest, is_up
+from cluster.api import POLL_SECONDS
+from cluster.group_under_test import GroupUnderTest, is_up
 
 
 @dataclass

@@ -53,7 +53,7 @@ class Recording:
 
     async def end(self) -> str:
         """Stop the clients and return the complete log of the pod."""
-        await self._pod.run("sh", "-c", "kill -TERM 1")
+        await self._pod.terminate()
 
         async def ended() -> bool:
             return await self._pod.phase() in ("Succeeded", "Failed")

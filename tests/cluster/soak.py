@@ -41,9 +41,11 @@ class Soak:
         await self._pod.start()
         await self.wait_for_progress()
 
-    async def end(self) -> None:
-        """Stop the load, wait for outstanding answers, and read the summary."""
-        await self._pod.run("sh", "-c", "kill -TERM 1")
+    async def stop(self) -> None:
+        await self._pod.terminate()
+
+    async def read_summary(self) -> None:
+        """Wait until the stopped load has its outstanding answers, and set ``summary``."""
 
         async def ended() -> bool:
             return await self._pod.phase() in ("Succeeded", "Failed")
@@ -68,7 +70,8 @@ async def under_load(group: GroupUnderTest, figures: Figures, what: str, node: s
         await soak.start()
         yield soak
         await soak.wait_for_progress()
-        await soak.end()
+        await soak.stop()
+        await soak.read_summary()
     finally:
         await soak.remove()
     summary = soak.summary

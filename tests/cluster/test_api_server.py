@@ -93,7 +93,7 @@ async def test_an_object_is_created_and_external_edits_are_reverted(cluster: Clu
 
 
 async def test_two_candidates_for_a_real_lease_never_act_at_once(cluster: Cluster, namespace: str) -> None:
-    timing = Timing(duration=3.0, hold=2.0, retry=0.5)
+    timing = Timing(duration=60.0, hold=40.0, retry=4.0)  # a request must be answered within ``retry``
     leases = [Lease(cluster, namespace, "orderbook-operator", name, timing) for name in ("first", "second")]
     overlaps = 0
 

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
-import socket
 import time
 from collections.abc import AsyncIterator
 from typing import Any, NamedTuple
@@ -12,22 +10,19 @@ from typing import Any, NamedTuple
 import pytest
 import pytest_asyncio
 
-from cluster.api import SECONDS, eventually
-from cluster.events import events
+from cluster.api import eventually
+from cluster.archives import archive_of, newest_node, object_store
+from cluster.events import until_event
 from cluster.figures import Figures
 from cluster.group_under_test import LONG, GroupUnderTest, condition, message, reason
 from cluster.operator_release import OperatorRelease
-from cluster.plugin_commands import answer, plugin
+from cluster.plugin_commands import answer, plugin, ready_status
 from cluster.soak import under_load
-from orderbook_operator import names
-from orderbook_operator.plugin.options import SUBJECT, Location, Login
-from orderbook_operator.plugin.status import read_group
-from process.object_stores import BUCKET, KEY_ID, SECRET, s3_server
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1200)]
 module_loop = {"scope": "module", "loop_scope": "session"}
 
-SOURCE = {"url": f"s3://{BUCKET}/first", "secret": "object-store"}
+SOURCE = archive_of("archived")
 PAIR = "ETH/USDC"
 ORDER = ("place", "bid", PAIR, "1", "1", "--trader", "alice")
 
@@ -40,48 +35,17 @@ class Lost(NamedTuple):
     book: list[Any]
 
 
-async def newest_node(group: GroupUnderTest) -> dict[str, Any]:
-    """Return the answer to /v1/group of the node that has applied most."""
-    found: list[dict[str, Any]] = []
-
-    async def one_answers() -> bool:
-        view = await asyncio.to_thread(read_group, Location(group.namespace), group.name, Login(SUBJECT, "admin"))
-        found[:] = (one for one in view.documents.values() if int(one["state_hash"], 16))  # 0 inside an entry
-        return bool(found)
-
-    await eventually(one_answers, f"a node of {group.name} answers", LONG, 1.0)
-    return max(found, key=lambda document: document["applied"] or 0)
-
-
 async def book(group: GroupUnderTest) -> list[Any]:
     found = await answer(group, "book", PAIR)
     return [found["bids"], found["asks"]]
-
-
-async def until_event(group: GroupUnderTest, why: str, text: str) -> None:
-    async def is_recorded() -> bool:
-        return any(text in event.message for event in await events(group, why))
-
-    await eventually(is_recorded, f"an Event {why} with {text}", every=0.5)
-
-
-def own_address(towards: str) -> str:
-    """Return the address under which a cluster node reaches this machine."""
-    with socket.socket(socket.AF_INET6 if ":" in towards else socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        probe.connect((towards, 9))
-        return str(probe.getsockname()[0])
 
 
 @pytest_asyncio.fixture(**module_loop)
 async def standby(operator: OperatorRelease, tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[GroupUnderTest]:
     """Start the store, and yield a standby of an archive that does not exist yet."""
     group = GroupUnderTest(operator, "spare")
-    host = own_address((await operator.pods())[0].status.host_ip)
-    with s3_server("moto", tmp_path_factory.mktemp("s3"), host) as endpoint:
-        variables = {"AWS_ENDPOINT_URL": endpoint, "AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET}
-        secret = {"metadata": {"name": SOURCE["secret"], "labels": {names.MOUNTABLE: "true"}}, "stringData": variables}
-        await group.core.create_namespaced_secret(group.namespace, secret, _request_timeout=SECONDS)
-        await group.create(bootstrap={"standby": SOURCE}, archive={**SOURCE, "url": f"s3://{BUCKET}/spare"})
+    async with object_store("moto", operator, tmp_path_factory.mktemp("s3")):
+        await group.create(bootstrap={"standby": SOURCE}, archive=archive_of(group.name))
         yield group
         await group.delete()
 
@@ -97,7 +61,6 @@ async def lost(operator: OperatorRelease, standby: GroupUnderTest, figures: Figu
         await group.delete_pod((await newest_node(group))["archive"]["writer"] or f"{group.name}-0")
         await soak.wait_for_progress()
         earlier = await newest_node(group)
-    figures.note("archiving: not archived at one moment under load (s)", earlier["archive"]["lag_seconds"])
     last = await answer(group, *ORDER)
 
     async def is_archived() -> bool:
@@ -120,6 +83,8 @@ async def test_a_standby_answers_reads_and_accepts_orders_after_its_promotion(
 
     await standby.until("follows the archive", lambda resource: resource["status"]["phase"] == "Standby")
     await eventually(has_the_book, "the standby has the last book", LONG, 1.0)
+    shown = await ready_status(standby)
+    assert [(one["role"], one["applied"] > 0) for one in shown["members"]] == [("standby", True)] * 3
     pods, began = await standby.uids(), time.monotonic()
     await standby.change(bootstrap={"standby": {"promote": True, "sourceIndex": lost.index + 100}})
     resource = await standby.ready(3)

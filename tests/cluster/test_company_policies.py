@@ -26,7 +26,7 @@ from orderbook_operator import names
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1200)]
 
 LABEL = "cost-center"
-PODS = 5  # the operator, three members, and one more during a rolling update of the operator
+PODS = 3  # the operator and two members
 LIMITS = {"requests": {"cpu": "50m", "memory": "256Mi"}, "limits": {"cpu": "1", "memory": "512Mi"}}
 
 
@@ -119,6 +119,14 @@ async def test_a_group_works_under_the_policies_of_a_company(strict: OperatorRel
         )
         await group.until("names the label", lambda found: f"the label {LABEL} is missing" in str(found["status"]))
         await group.change(pod={"labels": labels}, replicas=3)
+        await group.until(
+            "names the quota and accepts orders",
+            lambda found: (
+                "exceeded quota: team" in message(found, "Degraded") and reason(found, "Quorate") == "LeaderConfirmed"
+            ),
+        )
+        more = {"spec": {"hard": {"pods": "5"}}}
+        await group.kubectl("patch", "resourcequota", "team", "--type=merge", "--patch", json.dumps(more))
         await group.ready(3)
         before = await group.uids()
         changed = {**LIMITS, "requests": {"cpu": "60m", "memory": "256Mi"}}
@@ -128,11 +136,3 @@ async def test_a_group_works_under_the_policies_of_a_company(strict: OperatorRel
         await group.ready(3)
         pods = (await group.pods()).values()
         assert {tuple(one.name for one in pod.spec.containers) for pod in pods} == {("proxy", names.CONTAINER)}
-        await group.scale(5)
-        await group.until("names the quota", lambda found: "exceeded quota: team" in message(found, "Degraded"))
-        assert reason(await group.get(), "Quorate") == "LeaderConfirmed"
-        more = {
-            "spec": {"hard": {"pods": "9", "requests.storage": "20Gi", "limits.cpu": "20", "limits.memory": "20Gi"}}
-        }
-        await group.kubectl("patch", "resourcequota", "team", "--type=merge", "--patch", json.dumps(more))
-        await group.ready(5)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from cluster.api import read_until
 from cluster.group_under_test import GroupUnderTest
 from cluster.operator_release import OperatorRelease
 from orderbook_operator import names
@@ -17,7 +18,8 @@ async def test_a_group_supports_wait_get_selectors_and_restart(operator: Operato
     try:
         await group.create(replicas=1)
         await group.kubectl(*wait)
-        header, row = (await group.kubectl("get", "obg", "usual")).splitlines()
+        table = await read_until(lambda: group.kubectl("get", "obg", "usual"), lambda text: "1/1" in text, "1/1 ready")
+        header, row = table.splitlines()
         assert header.split() == ["NAME", "READY", "STATUS", "LEADER", "AGE"]
         assert row.split()[1] == "1/1" and row.split()[3] == "usual-0"
         selector = "app.kubernetes.io/name=orderbook,app.kubernetes.io/instance=usual,app.kubernetes.io/component=node"

@@ -29,6 +29,7 @@ async def group(operator: OperatorRelease) -> AsyncIterator[GroupUnderTest]:
     await made.delete()
 
 
+@pytest.mark.long  # a variant of the drain during a rolling update
 async def test_each_node_is_drained_in_turn(group: GroupUnderTest, operator: OperatorRelease, figures: Figures) -> None:
     async with quorum_watched(group) as violations, under_load(group, figures, "each node drained") as soak:
         for node in await zones(group.api):
@@ -43,6 +44,7 @@ async def test_each_node_is_drained_in_turn(group: GroupUnderTest, operator: Ope
     assert not violations
 
 
+@pytest.mark.long  # a variant of the drain during a rolling update
 async def test_two_nodes_are_drained_at_once(
     group: GroupUnderTest, operator: OperatorRelease, figures: Figures
 ) -> None:

@@ -181,8 +181,8 @@ async def test_a_change_by_a_webhook_is_reported_and_blocks_nothing(operator: Op
     group = GroupUnderTest(operator, "overruled")
     async with cpu_overridden(group, "123m", tmp_path):
         await group.create(replicas=1)
-        await group.until("reports the change", lambda found: reason(found, "Degraded") == "ChangedOnAdmission")
-        assert "resources.requests.cpu" in message(await group.get(), "Degraded")
+        found = await group.until("reports the change", lambda seen: reason(seen, "Degraded") == "ChangedOnAdmission")
+        assert "resources.requests.cpu" in message(found, "Degraded")
         await group.scale(3)
         await group.until("has grown", lambda found: len(found["status"].get("members", ())) == 3)
         requests = (await group.stateful_set()).spec.template.spec.containers[0].resources.requests

@@ -15,7 +15,7 @@ import pytest_asyncio
 
 from cluster.cluster_nodes import LocalCluster, local_cluster
 from cluster.figures import Figures
-from cluster.group_under_test import GroupUnderTest
+from cluster.group_under_test import EVENLY, GroupUnderTest
 from cluster.operator_release import OperatorRelease
 from cluster.recording import Recording, recorded
 from linearizability.checker import NotLinearizable
@@ -25,10 +25,6 @@ from recorded.oracles import HistoryBroken, check_black_box, check_log
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1800)]
 
 ROUNDS = pytest.mark.parametrize("rounds", [1, pytest.param(5, marks=pytest.mark.long)])
-# Puts three members on different cluster nodes, and still allows five members.
-EVENLY = {
-    "topologySpreadConstraints": [{"topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "DoNotSchedule"}]
-}
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="session")
@@ -59,11 +55,9 @@ async def test_while_the_leaders_node_loses_power(
     machines = await local_cluster()
     await group.ready(3)
     place = await operator.node()
-    await group.move_leader_off(place)
     async with recorded(group, figures, "the leader's node crashes", tmp_path, node=place) as recording:
         for _ in range(rounds):
-            await group.move_leader_off(place)
-            await _crash_leader_node(group, machines, recording)
+            await _crash_leader_node(group, await group.move_leader_off(place), machines, recording)
 
 
 @ROUNDS
@@ -76,9 +70,11 @@ async def test_during_scaling(group: GroupUnderTest, figures: Figures, tmp_path:
                 await group.ready(replicas)
                 await recording.wait_for_progress()
             await group.until_only(3, group.pods)
+            await group.until_only(3, group.claims)
 
 
 @ROUNDS
+@pytest.mark.long  # test_rolling_update.py checks every order during an update
 async def test_during_a_rolling_update(group: GroupUnderTest, figures: Figures, tmp_path: Path, rounds: int) -> None:
     await group.ready(3)
     before = await group.uids()
@@ -90,15 +86,15 @@ async def test_during_a_rolling_update(group: GroupUnderTest, figures: Figures, 
     assert not set(before.values()) & set((await group.uids()).values()), "each pod was replaced"
 
 
-async def _crash_leader_node(group: GroupUnderTest, machines: LocalCluster, recording: Recording) -> None:
+async def _crash_leader_node(group: GroupUnderTest, leader: str, machines: LocalCluster, recording: Recording) -> None:
     """Crash the leader's cluster node, wait for a new leader, and boot the node again."""
-    leader, pods = await group.leader(), await group.pods()
+    pods = await group.pods()
     victim = pods[leader].spec.node_name
     assert [name for name, pod in pods.items() if pod.spec.node_name == victim] == [leader], "only the leader is lost"
     await machines.crash(victim)
     try:
         await recording.wait_for_progress()
-        await group.until("has a new leader", lambda found: found["status"]["leader"] not in (None, leader))
+        await group.led_without(leader)
         await recording.wait_for_progress()
     finally:
         await machines.boot(victim)

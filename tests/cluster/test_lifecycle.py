@@ -11,12 +11,12 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
-from cluster.api import SECONDS
+from cluster.api import SECONDS, read_until
 from cluster.client_pod import ClientPod, idle_client, mint_token, service_url
 from cluster.cluster_nodes import zones
 from cluster.commands import run
 from cluster.figures import Figures
-from cluster.group_under_test import GroupUnderTest, condition, is_up
+from cluster.group_under_test import STEADY_LEADER, GroupUnderTest, condition
 from cluster.operator_release import RELEASE, OperatorRelease
 from cluster.port_forward import port_forward
 from orderbook.book import Fill, Order, Side
@@ -43,7 +43,7 @@ async def group(operator: OperatorRelease, figures: Figures) -> AsyncIterator[Gr
     """Yield a new group of three members."""
     made = GroupUnderTest(operator, "fresh")
     began = time.monotonic()
-    await made.create(replicas=3)
+    await made.create(replicas=3, raft=STEADY_LEADER)
     await made.until("is ready", lambda resource: condition(resource, "Ready") == "True")
     figures.note("fresh group of three: apply to Ready (s)", time.monotonic() - began)
     await made.ready(3)
@@ -60,7 +60,7 @@ async def trader(group: GroupUnderTest) -> AsyncIterator[ClientPod]:
 
 
 async def test_the_status_lists_the_members(group: GroupUnderTest) -> None:
-    status = (await group.get())["status"]
+    status = (await group.ready(3))["status"]
     assert [member["name"] for member in status["members"]] == ["fresh-0", "fresh-1", "fresh-2"]
     assert sorted(member["role"] for member in status["members"]) == ["leader", "voter", "voter"]
     assert status["leader"] in [member["name"] for member in status["members"] if member["role"] == "leader"]
@@ -76,18 +76,24 @@ async def test_the_status_lists_the_members(group: GroupUnderTest) -> None:
 
 
 async def test_kubectl_get_shows_the_group(group: GroupUnderTest) -> None:
-    header, row = (await group.kubectl("get", "obg", group.name)).splitlines()
-    shown = dict(zip(header.split(), row.split(), strict=True))
-    leader = await group.leader()
-    assert shown.pop("AGE")
-    assert shown == {"NAME": "fresh", "READY": "3/3", "STATUS": "Ready", "LEADER": leader}
+    async def read() -> tuple[list[str], str]:
+        return (await group.kubectl("get", "obg", group.name, "--no-headers")).split()[:-1], await group.leader()
+
+    await read_until(read, lambda seen: seen[0] == ["fresh", "3/3", "Ready", seen[1]], "the row shows the leader")
 
 
 async def test_events_report_the_bootstrap(group: GroupUnderTest) -> None:
-    description = await group.kubectl("describe", "obg", group.name)
-    events = description.partition("Events:")[2]
-    assert "StatefulSet" in events
-    assert "AllMembersUp" in events
+    async def read() -> str:
+        return (await group.kubectl("describe", "obg", group.name)).partition("Events:")[2]
+
+    await read_until(read, lambda events: "StatefulSet" in events and "AllMembersUp" in events, "both Events are shown")
+
+
+async def test_all_pods_pass_the_restricted_profile(group: GroupUnderTest, operator: OperatorRelease) -> None:
+    """The namespace has enforced the profile since its creation, so every pod in it complies."""
+    namespace = await group.core.read_namespace(group.namespace, _request_timeout=SECONDS)
+    assert namespace.metadata.labels["pod-security.kubernetes.io/enforce"] == "restricted"
+    assert (len(await group.pods()), len(await operator.pods())) == (3, 1)
 
 
 async def test_the_members_are_spread_over_the_zones(group: GroupUnderTest) -> None:
@@ -150,7 +156,6 @@ async def test_deleting_a_group_deletes_its_objects(operator: OperatorRelease, f
     group = GroupUnderTest(operator, "brief")
     await group.create(replicas=1)
     await group.ready(1)
-    assert all(is_up(pod) for pod in (await group.pods()).values())
     began = time.monotonic()
     await group.delete()
     figures.note("group of one: deleted (s)", time.monotonic() - began)

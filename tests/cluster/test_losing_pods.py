@@ -13,7 +13,7 @@ from cluster.api import eventually
 from cluster.client_pod import ClientPod
 from cluster.cluster_nodes import kill_processes, local_cluster
 from cluster.figures import Figures
-from cluster.group_under_test import LONG, GroupUnderTest, is_up, message, one_per_node, reason
+from cluster.group_under_test import LONG, GroupUnderTest, is_up, one_per_node, reason
 from cluster.operator_release import OperatorRelease
 from cluster.soak import under_load
 from orderbook_operator import names
@@ -31,6 +31,7 @@ async def group(operator: OperatorRelease) -> AsyncIterator[GroupUnderTest]:
     await made.delete()
 
 
+@pytest.mark.long  # test_histories.py has the same fault
 async def test_each_pod_is_deleted_once(group: GroupUnderTest, figures: Figures) -> None:
     before = await group.uids()
     async with under_load(group, figures, "each pod deleted") as soak:
@@ -42,13 +43,15 @@ async def test_each_pod_is_deleted_once(group: GroupUnderTest, figures: Figures)
     assert not set(before.values()) & set((await group.uids()).values())
 
 
-async def test_the_process_of_each_pod_is_killed_once(
-    group: GroupUnderTest, operator: OperatorRelease, privileged: str, figures: Figures
+@pytest.mark.parametrize("whose", ["the leader", pytest.param("each member", marks=pytest.mark.long)])
+async def test_the_process_of_a_pod_is_killed(
+    group: GroupUnderTest, privileged: str, figures: Figures, whose: str
 ) -> None:
     before = await group.uids()
     members = _ids(await group.status())
-    async with under_load(group, figures, "each process killed") as soak:
-        for name, pod in (await group.pods()).items():
+    async with under_load(group, figures, f"{whose} killed") as soak:
+        for name in [await group.leader()] if whose == "the leader" else before:
+            pod = (await group.pods())[name]
             await kill_processes(group.api, privileged, group.image, pod)
             await group.restarted(name, pod.status.container_statuses[0].restart_count)
             await group.ready(3)
@@ -75,6 +78,7 @@ asyncio.run(main())
 """
 
 
+@pytest.mark.long  # tests/process has the same fault
 async def test_all_members_are_suspended_for_longer_than_a_session_lasts(
     group: GroupUnderTest, privileged: str
 ) -> None:
@@ -106,12 +110,12 @@ async def _is_past(moment: float) -> bool:
     return time.monotonic() > moment
 
 
+@pytest.mark.long  # test_histories.py has the same fault
 async def test_the_leaders_node_loses_power(group: GroupUnderTest, operator: OperatorRelease, figures: Figures) -> None:
     machines = await local_cluster()
     await group.ready(3)
     place = await operator.node()
-    await group.move_leader_off(place)  # the operator and the client must survive the crash
-    leader = await group.leader()
+    leader = await group.move_leader_off(place)  # the operator and the client must survive the crash
     pods = await group.pods()
     victim = pods[leader].spec.node_name
     assert [name for name, pod in pods.items() if pod.spec.node_name == victim] == [leader], "only the leader is lost"
@@ -120,9 +124,7 @@ async def test_the_leaders_node_loses_power(group: GroupUnderTest, operator: Ope
         await machines.crash(victim)
         try:
             await soak.wait_for_progress()
-            resource = await group.until("reports a lost member", lambda found: reason(found, "Degraded") in DOWN)
-            assert resource["status"]["leader"] not in (None, leader)
-            assert leader in message(resource, "Degraded")
+            assert reason(await group.led_without(leader), "Degraded") in DOWN
             await soak.wait_for_progress()
         finally:
             await machines.boot(victim)

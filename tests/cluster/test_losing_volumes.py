@@ -8,13 +8,11 @@ from collections.abc import AsyncIterator
 
 import pytest
 import pytest_asyncio
-from kubernetes.aio import client
 
-from cluster.api import SECONDS
 from cluster.cluster_nodes import local_cluster
 from cluster.commands import run
 from cluster.figures import Figures
-from cluster.group_under_test import GroupUnderTest, condition, ids, message, reason
+from cluster.group_under_test import EVENLY, GroupUnderTest, condition, ids, message, reason
 from cluster.operator_release import OperatorRelease
 from cluster.soak import under_load
 from orderbook_operator import names
@@ -22,10 +20,11 @@ from orderbook_operator import names
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1800)]
 
 
-@pytest_asyncio.fixture(scope="module", loop_scope="session")
+@pytest_asyncio.fixture(loop_scope="session")
 async def group(operator: OperatorRelease) -> AsyncIterator[GroupUnderTest]:
+    """Yield a new group, because a replaced member may share a cluster node with another one."""
     made = GroupUnderTest(operator, "volatile")
-    await made.create(replicas=3, storage={"retention": "Retain"})
+    await made.create(replicas=3, scheduling=EVENLY, storage={"retention": "Retain"})
     await made.ready(3)
     yield made
     await made.change(storage={"retention": "Delete"})
@@ -52,6 +51,7 @@ async def test_a_member_whose_volume_is_lost_is_replaced(group: GroupUnderTest, 
     }
 
 
+@pytest.mark.long  # a variant of the lost volume
 async def test_a_member_restored_from_an_old_copy_rejoins_as_a_new_member(
     group: GroupUnderTest, figures: Figures
 ) -> None:
@@ -70,6 +70,7 @@ async def test_a_member_restored_from_an_old_copy_rejoins_as_a_new_member(
     assert "aside-0001" in (await group.kubectl("exec", victim, "--", "ls", "/data/member")).split()
 
 
+@pytest.mark.long  # the operator's simulation covers this
 async def test_the_only_copy_of_the_data_is_kept_and_the_status_explains_how_to_save_it(
     operator: OperatorRelease,
 ) -> None:
@@ -93,23 +94,25 @@ async def test_the_only_copy_of_the_data_is_kept_and_the_status_explains_how_to_
     await group.delete()
 
 
+@pytest.mark.parametrize("pod_removed_by", ["the test", pytest.param("Kubernetes", marks=pytest.mark.long)])
 async def test_a_member_on_a_lost_cluster_node_is_replaced_after_consent(
-    group: GroupUnderTest, operator: OperatorRelease, figures: Figures
+    group: GroupUnderTest, operator: OperatorRelease, figures: Figures, pod_removed_by: str
 ) -> None:
-    """The test runs the exact commands that the status recommends."""
+    """The test runs the exact commands that the status recommends. Kubernetes removes the pod after a minute."""
     machines = await local_cluster()
     await group.ready(3)
     before, place = ids(await group.status()), await operator.node()
     pods = await group.pods()
-    victim = next(name for name, pod in sorted(pods.items()) if pod.spec.node_name != place)
+    used = [place, *(pod.spec.node_name for pod in pods.values())]
+    victim = next(name for name, pod in sorted(pods.items()) if used.count(pod.spec.node_name) == 1)
     machine = pods[victim].spec.node_name
     async with under_load(group, figures, "a cluster node is lost permanently", node=place):
         await machines.crash(machine)
         try:
             pinned = await group.until(
-                "reports that a member is pinned", lambda resource: reason(resource, "Degraded") == "MemberPinned"
+                "accepts orders and reports that a member is pinned",
+                lambda found: (condition(found, "Quorate"), reason(found, "Degraded")) == ("True", "MemberPinned"),
             )
-            assert condition(pinned, "Quorate") == "True"
             step = f"kubectl delete node {machine}"
             assert step in message(pinned, "Degraded")
             assert ids(pinned["status"]) == before, "nothing is done without consent"
@@ -121,12 +124,18 @@ async def test_a_member_on_a_lost_cluster_node_is_replaced_after_consent(
             )
             assert step not in message(gone, "Degraded")
             await run(*_command(message(gone, "Degraded"), "kubectl annotate "))
+            if pod_removed_by == "the test":
+                selectors = (
+                    f"--selector={names.GROUP_LABEL}={group.name}",
+                    f"--field-selector=spec.nodeName={machine}",
+                )
+                await group.kubectl("delete", "pods", *selectors, "--force", "--wait=false", "--ignore-not-found")
             await group.until(
                 "has replaced the member",
                 lambda resource: ids(resource["status"]).get(victim) not in (None, before[victim]),
             )
             await group.ready(3)
-            figures.note("a cluster node is gone: deleted, replaced and converged (s)", time.monotonic() - began)
+            figures.note(f"a cluster node is gone, {pod_removed_by} removes its pod (s)", time.monotonic() - began)
         finally:
             await machines.boot(machine)
     after = ids(await group.status())
@@ -135,14 +144,8 @@ async def test_a_member_on_a_lost_cluster_node_is_replaced_after_consent(
     }
     node = (await group.pods())[victim].spec.node_name
     assert node != machine
-    await _is_ready(group, machine)
 
 
 def _command(text: str, beginning: str) -> list[str]:
     """Extract the command that starts with ``beginning`` and runs to the next semicolon or the end of the text."""
     return shlex.split(text[text.index(beginning) :].partition(";")[0])
-
-
-async def _is_ready(group: GroupUnderTest, machine: str) -> None:
-    node = await client.CoreV1Api(group.api).read_node(machine, _request_timeout=SECONDS)
-    assert any(one.type == "Ready" and one.status == "True" for one in node.status.conditions)

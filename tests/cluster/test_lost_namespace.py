@@ -17,7 +17,10 @@ pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900
 
 
 async def test_other_namespaces_are_still_watched_after_one_is_deleted(session_api: ApiClient, image: str) -> None:
-    async with temporary_namespace(session_api) as lost, installed(session_api, image) as operator:
+    async with (
+        temporary_namespace(session_api) as lost,
+        installed(session_api, image, f"namespaces[1]={lost}") as operator,
+    ):
         try:
             await _lose(operator, lost)
         except Exception as error:
@@ -26,8 +29,6 @@ async def test_other_namespaces_are_still_watched_after_one_is_deleted(session_a
 
 
 async def _lose(operator: OperatorRelease, lost: str) -> None:
-    both = f"namespaces[0]={operator.namespace}", f"namespaces[1]={lost}"
-    await operator.configure(*both)
     steady, fresh = GroupUnderTest(operator, "steady"), GroupUnderTest(operator, "fresh")
     await steady.create(replicas=1)
     await steady.ready(1)
@@ -49,7 +50,7 @@ async def _lose(operator: OperatorRelease, lost: str) -> None:
 
     await eventually(is_back, "a deleted Service is recreated promptly")
     await run("kubectl", "create", "namespace", lost)
-    await operator.configure(*both)  # recreates the Role and waits until the operator is ready
+    await operator.configure(f"namespaces[1]={lost}")  # recreates the Role and waits until the operator is ready
     assert [one.metadata.name for one in await operator.pods()] == [pod], "the operator recovers in the same pod"
 
 

@@ -103,6 +103,7 @@ async def test_a_lost_majority_is_recovered_only_with_consent(
     assert str(ORDER) in await trader.run("orderbook", "orders", "--id", str(ORDER))
 
 
+@pytest.mark.long  # the operator's simulation covers this
 async def test_a_leftover_annotation_causes_no_second_recovery(
     group: GroupUnderTest, operator: OperatorRelease
 ) -> None:
@@ -175,7 +176,8 @@ async def _wait_for_equal_state(group: GroupUnderTest, trader: ClientPod) -> Non
     urls = ",".join(f"https://{name}.{host}:{names.CLIENT_PORT}" for name in await group.pods())
 
     async def agree() -> bool:
-        statuses = json.loads(await trader.run("orderbook", "status", "--node", urls, "--json"))
-        return len({(node["applied"], node["state_hash"]) for node in statuses}) == 1
+        ended = await trader.attempt("orderbook", "status", "--node", urls, "--json")
+        statuses = json.loads(ended.out) if ended.code == 0 else []
+        return len({(node.get("applied"), node.get("state_hash")) for node in statuses}) == 1
 
     await eventually(agree, "all nodes have the same state", LONG, 0.5)

@@ -16,7 +16,7 @@ from cluster.client_pod import lines
 from cluster.cluster_nodes import kill_processes
 from cluster.evidence import evidence
 from cluster.figures import Figures
-from cluster.group_under_test import LONG, GroupUnderTest
+from cluster.group_under_test import LONG, GroupUnderTest, message
 from cluster.operator_release import RELEASE, OperatorRelease, installed
 from cluster.pods_watched import pods_watched
 from cluster.soak import under_load
@@ -54,33 +54,22 @@ KILLS = {
 }
 
 
-@pytest_asyncio.fixture(**module_loop)
-async def kills(session_api: ApiClient, image: str) -> AsyncIterator[dict[str, asyncio.Task[None]]]:
-    """Run all failpoints concurrently with separate operators, because most of the time is spent waiting for leases."""
-    tasks = {name: asyncio.create_task(_killed(session_api, image, name)) for name in FAILPOINTS}
-    yield tasks
-    for task in tasks.values():
-        task.cancel()
-    await asyncio.gather(*tasks.values(), return_exceptions=True)
-
-
-@pytest.mark.parametrize("failpoint", sorted(FAILPOINTS))
+# The operator's simulation covers a crash after every action.
+@pytest.mark.parametrize(
+    "failpoint",
+    [pytest.param(name, marks=() if name == "after-members-changed" else pytest.mark.long) for name in FAILPOINTS],
+)
 async def test_the_group_converges_after_a_crash_at_a_failpoint(
-    kills: dict[str, asyncio.Task[None]], failpoint: str
+    session_api: ApiClient, image: str, failpoint: str
 ) -> None:
-    await kills[failpoint]
-
-
-async def _killed(api: ApiClient, image: str, failpoint: str) -> None:
-    kill = KILLS[failpoint]
-    async with installed(api, image) as operator:
+    kill, settings = KILLS[failpoint], ("extraEnv[0].name=ORDERBOOK_FAILPOINT", f"extraEnv[0].value={failpoint}")
+    async with installed(session_api, image, *settings) as operator:
         try:
             group = GroupUnderTest(operator, "steady")
             if kill.before:
                 await group.create(replicas=kill.before)
                 await group.ready(kill.before)
             before = await group.uids()
-            await operator.configure("extraEnv[0].name=ORDERBOOK_FAILPOINT", f"extraEnv[0].value={failpoint}")
             async with pods_watched(group) as watched:
                 await kill.step(group)
                 await _was_killed(operator)
@@ -132,14 +121,16 @@ async def test_only_one_of_two_operators_acts_even_after_a_stall(
     await group.ready(3)
     await own_operator.configure("replicas=2")
     first = await _leading(own_operator)
-    await group.change(resources={"requests": {"cpu": "70m"}})
-    await _has_acted(own_operator, first, times=1)
+    await group.change(resources={"requests": {"cpu": "70m"}}, minReady="1h")
+    # An action that is in flight at the suspension would be logged after the takeover.
+    await group.until("waits after the first pod", lambda found: "ready for 1h" in message(found, "Progressing"))
     pods = {pod.metadata.name: pod for pod in await own_operator.pods()}
     assert len(pods) == 2
     await kill_processes(own_operator.api, privileged, own_operator.image, pods[first], "SIGSTOP")
     try:
+        await group.change(minReady="0s")
         second = await _leading(own_operator, but=first)
-        await _has_acted(own_operator, second, times=1)
+        await _has_logged(own_operator, second, "action succeeded")
     finally:
         await kill_processes(own_operator.api, privileged, own_operator.image, pods[first], "SIGCONT")
     await _has_logged(own_operator, first, "lost the lease")
@@ -152,7 +143,8 @@ async def test_only_one_of_two_operators_acts_even_after_a_stall(
     assert await _leading(own_operator) == second
 
 
-@pytest.mark.parametrize("count", [8, pytest.param(50, marks=pytest.mark.long)])
+@pytest.mark.long  # a measurement; test_consent.py also has many groups at once
+@pytest.mark.parametrize("count", [8, 50])
 async def test_many_groups_converge_and_their_idle_cost_is_measured(
     own_operator: OperatorRelease, figures: Figures, count: int
 ) -> None:
@@ -200,13 +192,6 @@ async def _leading(operator: OperatorRelease, but: str = "") -> str:
 
     await eventually(is_held, "an operator holds the lease", LONG, 0.2)
     return holder
-
-
-async def _has_acted(operator: OperatorRelease, pod: str, times: int) -> None:
-    async def holds() -> bool:
-        return sum(line["message"] == "action succeeded" for line in lines(await _log(operator, pod))) >= times
-
-    await eventually(holds, f"{pod} acted", LONG, 0.2)
 
 
 async def _has_logged(operator: OperatorRelease, pod: str, beginning: str) -> None:

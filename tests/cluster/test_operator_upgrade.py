@@ -13,10 +13,10 @@ from dataclasses import dataclass, field
 import pytest
 from kubernetes.aio.client import ApiClient, V1Pod
 
-from cluster.api import SECONDS, eventually
+from cluster.api import POLL_SECONDS, SECONDS, eventually
 from cluster.evidence import evidence
 from cluster.figures import Figures
-from cluster.group_under_test import LONG, POLL_SECONDS, GroupUnderTest, is_up, reason
+from cluster.group_under_test import LONG, GroupUnderTest, is_up, reason
 from cluster.operator_release import OperatorRelease, installed
 from cluster.soak import under_load
 from orderbook_operator import names

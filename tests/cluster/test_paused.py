@@ -18,7 +18,8 @@ async def test_a_paused_group_is_not_changed_until_it_is_resumed(operator: Opera
     before = await group.uids()
 
     await group.change(paused=True)
-    resource = await group.until("reports the pause", lambda resource: condition(resource, "Paused") == "True")
+    resource = await group.ready(1)
+    assert condition(resource, "Paused") == "True"
     assert resource["status"]["phase"] == "Paused"
     assert (reason(resource, "Paused"), reason(resource, "Progressing")) == ("SpecPaused", "SpecPaused")
     assert condition(resource, "Quorate") == "True", "the group keeps its quorum"

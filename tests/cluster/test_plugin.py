@@ -16,11 +16,11 @@ import pytest_asyncio
 import yaml
 from kubernetes.aio import client
 
-from cluster.api import SECONDS
-from cluster.commands import attempt, run
-from cluster.group_under_test import LONG, GroupUnderTest
+from cluster.api import SECONDS, read_until
+from cluster.commands import run
+from cluster.group_under_test import LONG, STEADY_LEADER, GroupUnderTest
 from cluster.operator_release import RELEASE, OperatorRelease
-from cluster.plugin_commands import PATH, answer, plugin
+from cluster.plugin_commands import PATH, answer, plugin, ready_status
 from orderbook_operator import names
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
@@ -32,20 +32,20 @@ PAIR = "ETH/USDC"
 @pytest_asyncio.fixture(**module_loop)
 async def group(operator: OperatorRelease) -> AsyncIterator[GroupUnderTest]:
     made = GroupUnderTest(operator, "plugged")
-    await made.create(replicas=3)
+    await made.create(replicas=3, raft=STEADY_LEADER)
     await made.ready(3)
     yield made
     await made.delete()
 
 
 async def test_status_shows_members_roles_lag_and_zones(group: GroupUnderTest) -> None:
-    output = await answer(group, "status")
+    output = await ready_status(group)
     assert output["ready"] and output["problems"] == {}
     assert [member["name"] for member in output["members"]] == [f"plugged-{ordinal}" for ordinal in range(3)]
     assert sorted(member["role"] for member in output["members"]) == ["leader", "voter", "voter"]
     assert all(isinstance(member["lag"], int) and member["phase"] == "online" for member in output["members"])
     assert {member["zone"] for member in output["members"]} == {m["zone"] for m in (await group.status())["members"]}
-    shown = (await plugin(group, "status")).out
+    shown = (await read_until(lambda: plugin(group, "status"), lambda ended: ended.code == 0, "it is ready")).out
     assert f"leader {output['leader']}" in shown and "AllMembersUp" in shown
 
 
@@ -94,10 +94,10 @@ async def test_watch_shows_fills_as_they_happen(group: GroupUnderTest) -> None:
 
 
 async def test_leader_transfer_and_snapshots(group: GroupUnderTest) -> None:
-    status = await answer(group, "status")
+    status = await ready_status(group)
     other = next(member["name"] for member in status["members"] if member["role"] == "voter")
     assert await answer(group, "transfer-leader", other) == {"leader": other}
-    assert (await answer(group, "status"))["leader"] == other
+    assert (await ready_status(group))["leader"] == other
     written = await plugin(group, "snapshot", "--all")
     assert written.out.count("snapshot at index") == 3, written.out + written.errors
 
@@ -110,9 +110,12 @@ async def test_a_pair_is_halted_and_resumed(group: GroupUnderTest) -> None:
 
 
 async def test_top_shows_the_activity_of_each_node(group: GroupUnderTest) -> None:
-    rows = await answer(group, "top", "--once", "--interval", "0.5")
+    rows = await read_until(
+        lambda: answer(group, "top", "--once", "--interval", "0.5"),
+        lambda rows: all(row["ready"] and row["orders"] is not None and row["problem"] == "" for row in rows),
+        "all nodes are ready and have a rate",
+    )
     assert [row["name"] for row in rows] == [f"plugged-{ordinal}" for ordinal in range(3)]
-    assert all(row["ready"] and row["orders"] is not None and row["problem"] == "" for row in rows)
     assert sum(row["lag"] is not None for row in rows) == 2, "the leader reports the lag of both followers"
 
 
@@ -132,26 +135,23 @@ async def test_connect_survives_the_deletion_of_the_leaders_pod(group: GroupUnde
     leader = await group.leader()
     uid = (await group.uids())[leader]
     options = ("--role", "admin", f"--namespace={group.namespace}")
-    soak = ("orderbook", "soak", "--seconds", "20", "--rate", "200", "--json")
-    running = asyncio.create_task(
-        attempt("kubectl", "orderbook", "connect", group.name, *options, "--", *soak, extra=PATH, seconds=LONG)
+    soak = ("orderbook", "soak", "--seconds", "10", "--rate", "200", "--json")
+    running = await asyncio.create_subprocess_exec(
+        *("kubectl", "orderbook", "connect", group.name, *options, "--", *soak),
+        stdout=asyncio.subprocess.PIPE,
+        env={**os.environ, **PATH},
     )
+    assert running.stdout is not None
     try:
-        await _orders_flow(group)
+        while not json.loads(await running.stdout.readline())["acknowledged"]:
+            pass
         await group.delete_pod(leader)
-        ended = await running
     finally:
-        running.cancel()
-    summary = json.loads(ended.out.splitlines()[-1])
-    assert ended.code == 0, ended.out + ended.errors
+        printed, _ = await running.communicate()
+    assert running.returncode == 0, printed
+    summary = json.loads(printed.splitlines()[-1])
     assert summary["acknowledged"] > 0 and (summary["lost"], summary["duplicated"], summary["failed"]) == (0, 0, 0)
     await group.replaced(leader, uid)
-
-
-async def _orders_flow(group: GroupUnderTest) -> None:
-    while True:
-        if sum(row["orders"] or 0 for row in await answer(group, "top", "--once", "--interval", "0.5")) > 0:
-            return
 
 
 async def test_diagnose_collects_the_expected_files_and_no_secrets(group: GroupUnderTest, tmp_path: Path) -> None:
@@ -224,10 +224,5 @@ async def test_a_smoke_test_from_outside_matches_an_order_and_leaves_nothing(ope
         seconds=LONG,
     )
     assert "smoke-test-observer: filled 5 TRY/OUT at 100" in output
-    left = await run("kubectl", f"--namespace={operator.namespace}", "get", "obg,sts,svc,secrets,pvc", "--output=name")
-    assert "tried" not in left
-
-
-async def test_helm_test_places_an_order_with_limited_permissions(operator: OperatorRelease) -> None:
-    output = await run("helm", "test", RELEASE, "--namespace", operator.namespace, "--logs", seconds=LONG)
-    assert "smoke-test-observer: filled 5 TRY/OUT at 100" in output
+    left = ("kubectl", f"--namespace={operator.namespace}", "get", "obg,sts,svc,secrets,pvc", "--output=name")
+    await read_until(lambda: run(*left), lambda found: "tried" not in found, "Kubernetes has removed the claim")

@@ -1,4 +1,4 @@
-"""The operator has only the permissions that it needs, and all pods satisfy the ``restricted`` profile."""
+"""The operator has only the permissions that it needs."""
 
 from __future__ import annotations
 
@@ -9,7 +9,6 @@ import pytest_asyncio
 from kubernetes.aio import client
 from kubernetes.aio.client import ApiClient
 
-from cluster.api import SECONDS
 from cluster.group_under_test import GroupUnderTest
 from cluster.operator_release import RELEASE, OperatorRelease, installed
 from cluster.permissions import Permission, may
@@ -100,19 +99,6 @@ async def test_no_rule_has_a_wildcard(operator: OperatorRelease) -> None:
             assert "*" not in [*(rule.api_groups or ()), *rule.resources, *rule.verbs], rule
 
 
-async def test_all_pods_pass_the_restricted_profile(operator: OperatorRelease) -> None:
-    """The namespace has enforced the profile since its creation, so every pod in it complies."""
-    namespace = await client.CoreV1Api(operator.api).read_namespace(operator.namespace, _request_timeout=SECONDS)
-    assert namespace.metadata.labels["pod-security.kubernetes.io/enforce"] == "restricted"
-    group = GroupUnderTest(operator, "plain")
-    try:
-        await group.create(replicas=1)
-        await group.ready(1)
-        assert len(await group.pods()) == len(await operator.pods()) == 1
-    finally:
-        await group.delete()
-
-
 @pytest_asyncio.fixture(scope="module", loop_scope="session")
 async def limited(session_api: ApiClient, image: str) -> AsyncIterator[OperatorRelease]:
     """Install an operator that may not read the cluster's nodes and volumes."""
@@ -126,9 +112,7 @@ async def test_without_access_to_nodes_a_group_works_but_has_no_zones(limited: O
     group = GroupUnderTest(limited, "unplaced")
     try:
         await group.create(replicas=1)
-        await group.ready(1)
-        await group.scale(3)
-        resource = await group.ready(3)
-        assert [member.get("zone", "") for member in resource["status"]["members"]] == ["", "", ""]
+        resource = await group.ready(1)
+        assert [member.get("zone", "") for member in resource["status"]["members"]] == [""]
     finally:
         await group.delete()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
 
@@ -13,15 +14,25 @@ from kubernetes.aio.client import ApiClient, ApiException
 
 from cluster.api import Groups, error_message
 from cluster.conftest import Kubectl
+from cluster.operator_release import temporary_namespace
 from orderbook_operator.resource import Condition, MemberStatus, OrderBookGroup, Status
 from unit.operator.refusals import BTC, ETH, LEGAL, REPLICAS, Bound, Refusal, bounds, merged, refusals
 
 SAMPLES = Path(__file__).parents[2] / "k8s"
 
 
+@pytest_asyncio.fixture(scope="module", loop_scope="session")
+async def shared_namespace(session_api: ApiClient) -> AsyncIterator[str]:
+    """Yield one namespace for all tests, because deleting one keeps the cluster busy for seconds."""
+    async with temporary_namespace(session_api) as name:
+        yield name
+
+
 @pytest_asyncio.fixture
-async def groups(api: ApiClient, definition: None, namespace: str) -> Groups:
-    return Groups(api, namespace)
+async def groups(api: ApiClient, shared_namespace: str) -> AsyncIterator[Groups]:
+    groups = Groups(api, shared_namespace)
+    yield groups
+    await groups.delete_all()
 
 
 @pytest_asyncio.fixture

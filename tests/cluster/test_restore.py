@@ -40,7 +40,10 @@ async def everywhere(session_api: ApiClient, image: str) -> AsyncIterator[Operat
         yield release
 
 
-@pytest.mark.parametrize("how", ["as documented", "in the worst order", "by Velero"])
+@pytest.mark.parametrize(
+    "how",
+    ["as documented", *(pytest.param(how, marks=pytest.mark.long) for how in ("in the worst order", "by Velero"))],
+)
 async def test_orders_and_credentials_are_restored(everywhere: OperatorRelease, how: str, tmp_path: Path) -> None:
     async with temporary_namespace(everywhere.api) as namespace:
         group = GroupUnderTest(everywhere, "eth", namespace)

@@ -12,7 +12,7 @@ import pytest_asyncio
 from cluster.cluster_nodes import kill_processes
 from cluster.events import events
 from cluster.figures import Figures
-from cluster.group_under_test import GroupUnderTest, condition, is_up, message, reason
+from cluster.group_under_test import STEADY_LEADER, GroupUnderTest, condition, is_up, message, reason
 from cluster.operator_release import OperatorRelease
 from cluster.pod_quota import delete_and_wait, no_new_pods
 from cluster.pods_watched import pods_watched
@@ -28,7 +28,7 @@ PROGRESS_DEADLINE = "600s"
 @pytest_asyncio.fixture(scope="module", loop_scope="session")
 async def group(operator: OperatorRelease) -> AsyncIterator[GroupUnderTest]:
     made = GroupUnderTest(operator, "rolling")
-    await made.create(replicas=3, progressDeadline=PROGRESS_DEADLINE, minReady="10s")
+    await made.create(replicas=3, progressDeadline=PROGRESS_DEADLINE, minReady="3s", raft=STEADY_LEADER)
     await made.ready(3)
     yield made
     await made.delete()
@@ -37,9 +37,7 @@ async def group(operator: OperatorRelease) -> AsyncIterator[GroupUnderTest]:
 async def test_an_update_under_load_replaces_the_leader_last(group: GroupUnderTest, figures: Figures) -> None:
     before = await group.uids()
     async with under_load(group, figures, "update of resources and timings"), pods_watched(group) as watched:
-        await group.change(
-            resources={"requests": {"cpu": "60m"}}, raft={"heartbeat": "110ms", "electionTimeout": "600ms"}
-        )
+        await group.change(resources={"requests": {"cpu": "60m"}}, raft={"heartbeat": "110ms"})
         await group.ready(3)
     after = await group.pods()
     assert sorted(watched.replaced) == sorted(before), "each pod was replaced once"
@@ -51,9 +49,8 @@ async def test_an_update_under_load_replaces_the_leader_last(group: GroupUnderTe
 
 
 async def test_an_update_that_would_break_the_quorum_waits_and_reports_why(group: GroupUnderTest) -> None:
-    await group.ready(3)
-    leader = await group.leader()
-    follower, other = sorted(set(await group.pods()) - {leader})
+    before = await group.ready(3)
+    follower, other = sorted(set(await group.pods()) - {before["status"]["leader"]})
     async with no_new_pods(group):
         await delete_and_wait(group, follower)
         others = await group.uids()
@@ -67,7 +64,7 @@ async def test_an_update_that_would_break_the_quorum_waits_and_reports_why(group
         assert condition(waiting, "Quorate") == "True"
         assert await _template(group) == template, "a pod that fails now restarts with the old template"
         assert await group.uids() == others
-        await group.change(resources={"requests": {"cpu": "60m"}})
+        await group.change(resources=before["spec"]["resources"])
     await group.ready(3)
     assert others.items() <= (await group.uids()).items(), "no other pod was replaced"
 
@@ -118,10 +115,11 @@ async def test_a_version_that_becomes_ready_but_keeps_crashing_is_rolled_back(
             await asyncio.sleep(0.5)
         await group.until("has all members up", lambda resource: resource["status"]["ready"] == "3/3")
     assert await _template(group) == template
-    await group.change(resources={"requests": {"cpu": "60m"}}, progressDeadline=PROGRESS_DEADLINE, minReady="10s")
+    await group.change(resources={"requests": {"cpu": "60m"}}, progressDeadline=PROGRESS_DEADLINE, minReady="3s")
     await group.ready(3)
 
 
+@pytest.mark.long  # the operator's simulation covers this
 async def test_a_group_created_with_a_wrong_image_starts_after_the_correction(operator: OperatorRelease) -> None:
     group = GroupUnderTest(operator, "mistaken")
     try:

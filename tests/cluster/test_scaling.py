@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+from cluster.api import read_until
 from cluster.figures import Figures
 from cluster.group_under_test import GroupUnderTest, quorum_watched
 from cluster.operator_release import OperatorRelease
@@ -26,7 +27,11 @@ async def test_claims_are_retained_and_used_again(operator: OperatorRelease, fig
         left = await _ids(group)
         await _scale(group, 3, soak, figures)
         await _has_pods(group, 3)
-        claims = await group.claims()
+        claims = await read_until(
+            group.claims,
+            lambda claims: sum(names.RETIRED in claim.metadata.labels for claim in claims.values()) == 2,
+            "two claims are retired",
+        )
         assert {name: claim.metadata.uid for name, claim in claims.items()} == before
         retired = {name: claim.metadata.labels.get(names.RETIRED) for name, claim in claims.items()}
         assert retired == {
@@ -46,6 +51,7 @@ async def test_claims_are_retained_and_used_again(operator: OperatorRelease, fig
     assert len(await group.claims()) == 5
 
 
+@pytest.mark.long  # test_histories.py also scales with this retention
 async def test_claims_of_removed_members_are_deleted_with_retention_delete(
     operator: OperatorRelease, figures: Figures
 ) -> None:

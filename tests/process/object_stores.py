@@ -31,9 +31,9 @@ Fault = Callable[[web.BaseRequest, Forward], Awaitable[web.Response]]
 
 
 @contextmanager
-def s3_server(kind: str, directory: Path, host: str = "127.0.0.1") -> Iterator[str]:
+def s3_server(kind: str, directory: Path) -> Iterator[str]:
     """Run "seaweedfs" or "moto" with the bucket ``BUCKET``, and yield its address. Only the first checks signatures."""
-    port, data = free_ports(8), directory / kind
+    host, port, data = "127.0.0.1", free_ports(8), directory / kind
     data.mkdir()
     address = f"http://{join_address(host, port)}"
     moto = [str(_BIN / "moto_server"), "-H", host, "-p", str(port)]
@@ -111,13 +111,13 @@ class Proxy:
 
 
 @asynccontextmanager
-async def proxy_to(server: str) -> AsyncIterator[Proxy]:
+async def proxy_to(server: str, host: str = "127.0.0.1") -> AsyncIterator[Proxy]:
     async with aiohttp.ClientSession(skip_auto_headers=("Content-Type", "Accept-Encoding")) as http:
         proxy = Proxy(http, server)
         runner = web.ServerRunner(web.Server(proxy.handle), shutdown_timeout=1.0)
         await runner.setup()
-        await web.TCPSite(runner, "127.0.0.1", 0).start()
-        proxy.address = f"http://127.0.0.1:{runner.addresses[0][1]}"
+        await web.TCPSite(runner, host, 0).start()
+        proxy.address = f"http://{join_address(host, runner.addresses[0][1])}"
         try:
             yield proxy
         finally:
