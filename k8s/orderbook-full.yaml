@@ -11,6 +11,10 @@ spec:
   imagePullSecrets:               # default: none
   - name: registry-example-com
 
+  accounts: spot                  # default none: no balances and no fees; immutable
+  assets:                         # can be added but not changed; unlisted assets have 8 decimals
+  - {name: USDC, decimals: 6}
+
   pairs:                          # can be added but not removed; tickSize and lotSize are immutable
   - base: ETH
     quote: USDC
@@ -21,6 +25,10 @@ spec:
       maxQuantity: 1000000
       minPrice: 1
       maxPrice: 10000000
+      maxValue: 1000000000000     # in units of the quote asset: 1,000,000 USDC
+      collarBps: 500              # prices within 5 % of the last trade
+      referencePrice: 300000      # stands for the last trade until there is one
+    fees: {maker: 1000, taker: 2000}   # in millionths; default: none
 
   storage:
     size: 8Gi                     # default 4Gi; cannot be reduced
@@ -42,6 +50,23 @@ spec:
       secret: object-store
       until: "2026-03-17T09:30:00Z"                   # or an index in quotes; default: the end of the archive
       incarnation: 5f0c1d6e8a2b4c7d9e3f0a1b2c3d4e5f   # default: the newest
+
+  history:                        # default: none; {} is SQLite on a volume
+    databaseSecret: postgres-app  # Secret with a postgresql:// URL in uri; it needs the label orderbook.dev/mountable=true
+    size: 4Gi                     # default; only for SQLite
+    replicas: 2                   # default 1; more need PostgreSQL
+    resources: {requests: {cpu: 100m, memory: 256Mi}}   # default
+
+  gateway:                        # default: none; requires history and accounts: spot
+    keysSecret: api-keys          # Secret with keys.toml; it needs the same label
+    tlsSecret: api-example-com    # default: a certificate of the group's CA; it needs the same label
+    replicas: 2                   # default
+    requestWeight: 6000           # default; in a minute, on each pod
+    orders: 100                   # default; in ten seconds, on each pod
+    service: {type: LoadBalancer} # like service below
+    clientsFrom:                  # like networkPolicy.clientsFrom below
+    - ipBlock: {cidr: 0.0.0.0/0}
+    resources: {requests: {cpu: 100m, memory: 256Mi}}   # default
 
   raft:
     heartbeat: 100ms              # default

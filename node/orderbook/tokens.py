@@ -10,7 +10,7 @@ Tokens are JWTs signed with Ed25519 (``alg`` EdDSA). The public keys are a JWKS 
     iat, nbf   optional; a token is rejected if they are more than ``LEEWAY_SECONDS`` in the future
 
 ``kid`` in the header is the thumbprint of the key (RFC 7638), so a key has the same id everywhere. No other algorithm
-is accepted, whatever the header contains.
+is accepted, whatever the header contains. A key with a list ``roles`` in the JWKS may sign only for these roles.
 
 This module has no I/O and no clock. The nodes, the command line and other issuers of tokens use it.
 """
@@ -19,7 +19,7 @@ from __future__ import annotations
 
 import base64
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from enum import StrEnum
 from hashlib import sha256
 from typing import Any, NamedTuple
@@ -71,10 +71,15 @@ class Claims(NamedTuple):
     key: str
 
 
+class TrustedKey(NamedTuple):
+    public: Ed25519PublicKey
+    roles: Collection[str]
+
+
 class TokenKeys:
     """The trusted public keys. There are several during a key rotation."""
 
-    def __init__(self, keys: Mapping[str, Ed25519PublicKey]) -> None:
+    def __init__(self, keys: Mapping[str, TrustedKey]) -> None:
         self._keys = dict(keys)
 
     @classmethod
@@ -89,7 +94,7 @@ class TokenKeys:
         rows = document.get("keys") if isinstance(document, dict) else None
         if not isinstance(rows, list) or not 1 <= len(rows) <= MAX_KEYS:
             raise ValueError(f'a JWKS is {{"keys": [...]}} with 1 to {MAX_KEYS} keys')
-        keys: dict[str, Ed25519PublicKey] = {}
+        keys: dict[str, TrustedKey] = {}
         for position, row in enumerate(rows):
             id, key = _key_from(row, f"keys[{position}]")
             if id in keys:
@@ -120,12 +125,15 @@ class TokenKeys:
             raise TokenRefused(Refusal.UNKNOWN_KEY, "the token's kid isn't the id of a key that this node trusts")
         checks: Any = {"verify_exp": False, "verify_nbf": False, "verify_iat": False, "verify_aud": False}
         try:
-            claims = jwt.decode(token, key, algorithms=[ALGORITHM], options=checks)
+            claims = jwt.decode(token, key.public, algorithms=[ALGORITHM], options=checks)
         except jwt.InvalidSignatureError as error:
             raise TokenRefused(Refusal.BAD_SIGNATURE, "the signature doesn't match the key in kid") from error
         except jwt.InvalidTokenError as error:
             raise TokenRefused(Refusal.MALFORMED, "the token isn't a JWT") from error
-        return _checked(claims, str(id), audience, now)
+        checked = _checked(claims, str(id), audience, now)
+        if claims["role"] not in key.roles:
+            raise TokenRefused(Refusal.WRONG_CLAIMS, f"the token's key may sign only for {', '.join(key.roles)}")
+        return checked
 
 
 def _checked(claims: Mapping[str, Any], key: str, audience: str, now: float) -> Claims:
@@ -192,10 +200,13 @@ def mint(private_key: Ed25519PrivateKey, subject: str, role: str, audience: str,
     return jwt.encode(claims, private_key, algorithm=ALGORITHM, headers={"kid": key_id(private_key.public_key())})
 
 
-def public_jwks(keys: Iterable[Ed25519PublicKey | Ed25519PrivateKey]) -> str:
-    """Return the JWKS of these keys, sorted by id, so that equal sets give equal text."""
+def public_jwks(keys: Iterable[Ed25519PublicKey | Ed25519PrivateKey], limited: Iterable[tuple[Ed25519PrivateKey, Collection[str]]] = ()) -> str:
+    """Return the JWKS of these keys, sorted by id, so that equal sets give equal text.
+
+    ``limited`` are more keys, each with the roles for which it may sign.
+    """
     rows = {}
-    for key in keys:
+    for key, roles in (*((key, None) for key in keys), *limited):
         public = key.public_key() if isinstance(key, Ed25519PrivateKey) else key
         rows[key_id(public)] = {
             "kty": "OKP",
@@ -204,6 +215,7 @@ def public_jwks(keys: Iterable[Ed25519PublicKey | Ed25519PrivateKey]) -> str:
             "alg": ALGORITHM,
             "kid": key_id(public),
             "x": _base64url(public.public_bytes_raw()),
+            **({"roles": sorted(roles)} if roles is not None else {}),
         }
     return json.dumps({"keys": [rows[id] for id in sorted(rows)]}, indent=1) + "\n"
 
@@ -236,7 +248,7 @@ def read_private_key(pem: str) -> Ed25519PrivateKey:
     return key
 
 
-def _key_from(row: Any, where: str) -> tuple[str, Ed25519PublicKey]:
+def _key_from(row: Any, where: str) -> tuple[str, TrustedKey]:
     if not isinstance(row, dict) or row.get("kty") != "OKP" or row.get("crv") != "Ed25519":
         raise ValueError(f'{where}: expected an Ed25519 key with "kty": "OKP" and "crv": "Ed25519"')
     if "d" in row:
@@ -251,7 +263,10 @@ def _key_from(row: Any, where: str) -> tuple[str, Ed25519PublicKey]:
     id = row.get("kid", key_id(key))
     if not isinstance(id, str) or not 1 <= len(id) <= 256:
         raise ValueError(f'{where}: "kid" must have 1 to 256 characters')
-    return id, key
+    roles = row.get("roles", list(ROLES))
+    if not isinstance(roles, list) or not roles or not all(isinstance(one, str) and one in ROLES for one in roles):
+        raise ValueError(f'{where}: "roles" must be a list of one or more of {", ".join(ROLES)}')
+    return id, TrustedKey(key, roles)
 
 
 def _base64url(data: bytes) -> str:

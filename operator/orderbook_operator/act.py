@@ -21,6 +21,7 @@ from orderbook_operator.actions import (
     ChangeMembers,
     ChangePair,
     CreateSecret,
+    DefineAsset,
     DefinePair,
     DeleteClaim,
     DeleteObject,
@@ -124,7 +125,7 @@ class Actor:
             return await self._apply(action, snapshot)
         elif isinstance(action, CreateSecret | ReplaceSecret):
             await self._write_secret(action, snapshot)
-        elif isinstance(action, ChangeMembers | TransferLeadership | DefinePair | ChangePair):
+        elif isinstance(action, ChangeMembers | TransferLeadership | DefineAsset | DefinePair | ChangePair):
             await self._ask_leader(action, snapshot)
         elif isinstance(action, Recover):
             access, pod, address = _node(snapshot, action.survivor.name)
@@ -157,6 +158,8 @@ class Actor:
         """
         namespace, manifest = snapshot.observed.resource.namespace, action.manifest
         uid, version, reclaim = action.uid, action.resource_version, action.reclaim
+        if not uid and manifest["kind"] == CLAIM.kind:  # an apply would try to remove the name of its volume
+            return await self._cluster.create(manifest, namespace)
         if not uid:
             uid, reclaim = str((await self._cluster.create(manifest, namespace))["metadata"]["uid"]), True
         if reclaim:
@@ -231,7 +234,7 @@ class Actor:
     # --- the nodes ----------------------------------------------------------------------------------------------------
 
     async def _ask_leader(
-        self, action: ChangeMembers | TransferLeadership | DefinePair | ChangePair, snapshot: Snapshot
+        self, action: ChangeMembers | TransferLeadership | DefineAsset | DefinePair | ChangePair, snapshot: Snapshot
     ) -> None:
         group = snapshot.observed.group
         if group is None:
@@ -242,6 +245,8 @@ class Actor:
             await self._nodes.change_members(access, pod, address, voters, learners, expected)
         elif isinstance(action, TransferLeadership):
             await self._nodes.transfer(access, pod, address, action.to)
+        elif isinstance(action, DefineAsset):
+            await self._nodes.define_asset(access, pod, address, action.name, action.decimals)
         elif isinstance(action, DefinePair):
             await self._nodes.define_pair(access, pod, address, action.pair)
         else:

@@ -132,13 +132,19 @@ class TransferLeadership:
 
 
 @dataclass(frozen=True)
+class DefineAsset:
+    name: str
+    decimals: int
+
+
+@dataclass(frozen=True)
 class DefinePair:
     pair: PairDefinition
 
 
 @dataclass(frozen=True)
 class ChangePair:
-    """Change the limits of a pair."""
+    """Change the limits and fees of a pair."""
 
     pair: PairDefinition
 
@@ -175,6 +181,7 @@ Action = (
     | GrowClaim
     | ChangeMembers
     | TransferLeadership
+    | DefineAsset
     | DefinePair
     | ChangePair
     | Recover
@@ -182,6 +189,6 @@ Action = (
 )
 
 # No later action depends on these. If one is rejected, for example because a port is in use, the plan continues.
-INDEPENDENT = (RecordMembers, ApplyObject, DeleteObject, LabelClaim, GrowClaim, DefinePair, ChangePair)
+INDEPENDENT = (RecordMembers, ApplyObject, DeleteObject, LabelClaim, GrowClaim, DefineAsset, DefinePair, ChangePair)
 
 DISRUPTIVE = (EvictPod, DeletePod, DeleteClaim, ChangeMembers, TransferLeadership, Recover, Promote)

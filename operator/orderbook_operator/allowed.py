@@ -15,6 +15,7 @@ from typing import Annotated, NamedTuple
 from pydantic import Field, ValidationError
 
 from orderbook_operator.model import Model
+from orderbook_operator.network_settings import Service
 from orderbook_operator.spec import Spec
 
 Patterns = tuple[Annotated[str, Field(min_length=1)], ...]
@@ -71,9 +72,9 @@ class Allowed(Model):
             *_not_allowed("scheduling.priorityClassName", priority, "priorityClasses", self.priority_classes),
         )
 
-    def refused_for_service(self, spec: Spec) -> tuple[NotAllowed, ...]:
+    def refused_for_service(self, field: str, service: Service) -> tuple[NotAllowed, ...]:
         list_name = "serviceAnnotations"
-        return tuple(_not_allowed("service.annotations", spec.service.annotations, list_name, self.service_annotations))
+        return tuple(_not_allowed(f"{field}.annotations", service.annotations, list_name, self.service_annotations))
 
 
 def repository(image: str) -> str:

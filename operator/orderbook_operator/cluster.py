@@ -65,6 +65,7 @@ CLAIM = Kind("v1", "PersistentVolumeClaim", "persistentvolumeclaims")
 EVENT = Kind("v1", "Event", "events")
 NODE = Kind("v1", "Node", "nodes", namespaced=False)
 STATEFUL_SET = Kind("apps/v1", "StatefulSet", "statefulsets")
+DEPLOYMENT = Kind("apps/v1", "Deployment", "deployments")
 REVISION = Kind("apps/v1", "ControllerRevision", "controllerrevisions")
 DISRUPTION_BUDGET = Kind("policy/v1", "PodDisruptionBudget", "poddisruptionbudgets")
 NETWORK_POLICY = Kind("networking.k8s.io/v1", "NetworkPolicy", "networkpolicies")
@@ -76,7 +77,7 @@ KINDS: Mapping[tuple[str, str], Kind] = {
     (kind.api_version, kind.kind): kind
     for kind in (
         GROUP, POD, SERVICE, SECRET, SERVICE_ACCOUNT, VOLUME, CLAIM, EVENT, NODE, STATEFUL_SET, REVISION,
-        DISRUPTION_BUDGET, NETWORK_POLICY, SERVICE_MONITOR, LEASE, ROLE_BINDING,
+        DEPLOYMENT, DISRUPTION_BUDGET, NETWORK_POLICY, SERVICE_MONITOR, LEASE, ROLE_BINDING,
     )
 }  # fmt: skip
 

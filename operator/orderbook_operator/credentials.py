@@ -31,10 +31,15 @@ the nodes have loaded the new files.
 
 A new token key signs when all nodes have it. The old one is then retired, and removed when the last token it may have
 signed has expired.
+
+A third Secret is derived from these two for the add-ons (``plan_addons``). The gateway's signing key is derived from
+the token key and rotates with it. Nodes always trust it, so that a new gateway works at once, but only for
+``GATEWAY_ROLES``.
 """
 
 from __future__ import annotations
 
+import hmac
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from hashlib import sha256
@@ -63,6 +68,9 @@ MAX_TOKEN_KEYS = 8
 ADMIN_TOKEN_LIFETIME = 300
 _SKEW = 60  # tolerated clock difference between the operator and a node, in seconds
 
+HISTORY_TOKEN_RENEWED = DAY
+GATEWAY_ROLES = ("observer", "trader")
+
 OPERATOR = "orderbook-operator"
 _ROTATED, _ROTATED_AT = "rotated", "rotated-at"
 
@@ -90,6 +98,10 @@ class TokenKey(NamedTuple):
     created: int
     key: Ed25519PrivateKey
     retired: int | None = None
+
+    @property
+    def for_gateway(self) -> Ed25519PrivateKey:
+        return Ed25519PrivateKey.from_private_bytes(hmac.digest(self.key.private_bytes_raw(), b"gateway", "sha256"))
 
 
 @dataclass(frozen=True)
@@ -456,12 +468,15 @@ def _hosts(group: OrderBookGroup) -> tuple[tuple[str, ...], tuple[str, ...]]:
 
 def _is_good(current: Credentials, signer: CertificateAuthority, group: OrderBookGroup, now: float) -> bool:
     peers, clients = _hosts(group)
-    return all(
+    return _may_keep(current.peer, signer, peers, now) and _may_keep(current.client, signer, clients, now)
+
+
+def _may_keep(certificate: Certificate | None, signer: CertificateAuthority, hosts: Iterable[str], now: float) -> bool:
+    return (
         certificate is not None
         and certificate.is_issued_by(signer.certificate)
         and set(hosts) <= certificate.hosts
         and now < min(certificate.begins + CERTIFICATE_RENEWED, certificate.ends)
-        for certificate, hosts in ((current.peer, peers), (current.client, clients))
     )
 
 
@@ -503,4 +518,45 @@ def _trust(signers: Authority, current: Credentials, loaded: Mapping[str, Loaded
 
 
 def _jwks(signers: Authority) -> bytes:
-    return tokens.public_jwks(key.key for key in signers.token_keys).encode()
+    limited = [(key.for_gateway, GATEWAY_ROLES) for key in signers.token_keys]
+    return tokens.public_jwks((key.key for key in signers.token_keys), limited).encode()
+
+
+# --- add-ons ----------------------------------------------------------------------------------------------------------
+
+
+def plan_addons(
+    group: OrderBookGroup,
+    authority: ObservedSecret,
+    credentials: ObservedSecret | None,
+    addons: ObservedSecret | None,
+    now: float,
+    random_bytes: RandomBytes,
+) -> tuple[Action, ...]:
+    """Return the change that the Secret of the add-ons needs, if any. Raises UnreadableSecret."""
+    signers, audience = read_authority(authority), names.audience(group.name, group.namespace)
+    issued_at = (now - _SKEW) // HISTORY_TOKEN_RENEWED * HISTORY_TOKEN_RENEWED  # the same token for a whole period
+    data = {names.HISTORY_TOKEN: token(authority, names.HISTORY, "admin", audience, TOKEN_LIFETIME, issued_at).encode()}
+    if group.spec.gateway is not None:
+        signer = _issuer(signers, read(credentials)) or signers.authorities[0]
+        data |= _gateway_certificate(signer, addons.data if addons is not None else {}, group, now, random_bytes)
+        data[names.GATEWAY_SIGNING_KEY] = tokens.private_pem(signers.signing_keys[0].for_gateway).encode()
+    action = _write(names.addon_secret(group.name), addons, data)
+    return (action,) if action is not None else ()
+
+
+def _gateway_certificate(
+    signer: CertificateAuthority,
+    data: Mapping[str, bytes],
+    group: OrderBookGroup,
+    now: float,
+    random_bytes: RandomBytes,
+) -> dict[str, bytes]:
+    files = names.GATEWAY_CERTIFICATE, names.GATEWAY_KEY
+    hosts = names.all_hosts(names.addon(group.name, names.GATEWAY), group.namespace)
+    if _may_keep(_read_pair(data, *files), signer, hosts, now):
+        return {file: data[file] for file in files}
+    issued = certificates.issue_server(
+        signer.issued, f"{group.name} gateway", hosts, now, CERTIFICATE_LIFETIME, random_bytes
+    )
+    return {names.GATEWAY_CERTIFICATE: issued.certificate.encode(), names.GATEWAY_KEY: issued.key.encode()}

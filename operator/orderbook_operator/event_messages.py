@@ -44,10 +44,12 @@ def event_of_action(action: a.Action) -> EventMessage:
             if retired:
                 return _normal("ClaimRetired", f"{claim} is no longer used: member {retired} left the group")
             return _normal("ClaimReused", f"{claim} is used again")
+        case a.DefineAsset(name, decimals):
+            return _normal("AssetDefined", f"{name}: {decimals} decimals")
         case a.DefinePair(pair):
             return _normal("PairDefined", f"{pair.base}/{pair.quote}: tick {pair.tick}, lot {pair.lot}")
         case a.ChangePair(pair):
-            return _normal("PairChanged", f"changed the limits of {pair.base}/{pair.quote}")
+            return _normal("PairChanged", f"changed the limits or fees of {pair.base}/{pair.quote}")
         case _:
             return _disruptive(action)
 

@@ -58,7 +58,8 @@ def is_ours(manifest: Manifest, resource: OrderBookGroup) -> bool:
     labels."""
     if manifest["metadata"].get("ownerReferences"):
         return is_owned(manifest, resource.uid)
-    return names.labels(resource.name).items() <= (manifest["metadata"].get("labels") or {}).items()
+    labels = manifest["metadata"].get("labels") or {}
+    return all(labels.get(key) == value for key, value in names.labels(resource.name).items() if key != names.COMPONENT)
 
 
 def parse_pods(pods: Iterable[Manifest], group: str, nodes: Nodes) -> tuple[ObservedPod, ...]:
@@ -78,6 +79,11 @@ def parse_claims(claims: Iterable[Manifest], group: str, nodes: Nodes, volumes: 
     found = [(ordinal, claim) for claim in claims if (ordinal := names.ordinal(_name(claim), group)) is not None]
     parsed = (_parse_claim(claim, ordinal, nodes, volumes) for ordinal, claim in found)
     return tuple(sorted(parsed, key=lambda claim: claim.ordinal))
+
+
+def parse_history_claim(claims: Iterable[Manifest], resource: OrderBookGroup) -> ObservedClaim | None:
+    name = names.addon(resource.name, names.HISTORY)
+    return next((_parse_claim(one, 0, {}, {}) for one in claims if _name(one) == name and is_ours(one, resource)), None)
 
 
 def volumes_on_lost_nodes(claims: Iterable[Manifest], nodes: Nodes) -> set[str]:

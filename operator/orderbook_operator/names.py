@@ -43,6 +43,7 @@ RETIRED = f"{API_GROUP}/retired"
 MOUNTABLE = f"{API_GROUP}/mountable"
 # On all objects of a group: its name. The operator lists and watches by this label.
 GROUP_LABEL = f"{API_GROUP}/group"
+COMPONENT = "app.kubernetes.io/component"
 
 # For an operator that manages all namespaces; see namespace_rights.py. The same for all installations.
 ROLE_BINDING = "orderbook-operator"
@@ -51,6 +52,10 @@ NAMESPACE_ROLE = "orderbook-operator-namespace"
 PEER_PORT = 7400
 CLIENT_PORT = 8443
 PROBE_PORT = 9464
+
+# The add-ons, and the suffix of the objects that they share.
+GATEWAY, HISTORY, ADDONS = "gateway", "history", "addons"
+ADDON_PORTS = {GATEWAY: 8480, HISTORY: 7480}
 
 CONTAINER = "node"
 DATA_VOLUME = "data"
@@ -69,6 +74,16 @@ CLIENT_KEY = "client.key"
 TRUST = "ca.crt"
 TOKEN_KEYS = "tokens.jwks"
 
+# Keys of the Secret of the add-ons.
+GATEWAY_CERTIFICATE = "tls.crt"
+GATEWAY_KEY = "tls.key"
+GATEWAY_SIGNING_KEY = "gateway.key"
+HISTORY_TOKEN = "history.token"
+
+# Keys of the user's Secrets for the add-ons.
+API_KEYS = "keys.toml"
+DATABASE_URL = "uri"
+
 CLUSTER_DOMAIN = "cluster.local"
 
 
@@ -81,7 +96,7 @@ def labels(group: str) -> dict[str, str]:
     """Return the labels of all objects of a group."""
     return {
         **selector(group),
-        "app.kubernetes.io/component": "node",
+        COMPONENT: "node",
         "app.kubernetes.io/managed-by": FIELD_MANAGER,
     }
 
@@ -93,6 +108,24 @@ def owned_labels(group: str) -> dict[str, str]:
     Argo CD would then regard them as parts of its application, and delete them.
     """
     return {**labels(group), "app.kubernetes.io/instance": group}
+
+
+def addon_selector(group: str, addon: str = "") -> dict[str, str]:
+    """Return the labels that select the pods of an add-on, or of all. They must never change.
+
+    ``GROUP_LABEL`` is missing, because an anti-affinity of the members would keep these pods off their cluster nodes.
+    """
+    component = {COMPONENT: addon} if addon else {}
+    return {"app.kubernetes.io/name": "orderbook-addon", "app.kubernetes.io/instance": group, **component}
+
+
+def addon(group: str, addon: str) -> str:
+    """Return the name of the objects of an add-on."""
+    return f"{group}-{addon}"
+
+
+def addon_secret(group: str) -> str:
+    return addon(group, ADDONS)
 
 
 def stateful_set(group: str) -> str:
@@ -156,7 +189,10 @@ def service_hosts(service: str, namespace: str) -> tuple[str, ...]:
 
 def client_hosts(group: str, namespace: str) -> tuple[str, ...]:
     """Return all names of the Service for clients."""
-    service = client_service(group)
+    return all_hosts(client_service(group), namespace)
+
+
+def all_hosts(service: str, namespace: str) -> tuple[str, ...]:
     return service, f"{service}.{namespace}", *service_hosts(service, namespace)
 
 

@@ -28,6 +28,8 @@ from orderbook.runtime import Runtime
 from orderbook.sessions.errors import GroupError
 from orderbook_operator import credentials, names
 from orderbook_operator.observation import (
+    LIMITS,
+    OPTIONAL_LIMITS,
     ArchiveProblem,
     LoadedCredentials,
     Member,
@@ -47,13 +49,12 @@ from orderbook_operator.resource import OrderBookGroup
 Json = dict[str, Any]
 
 LOOK_SECONDS = 2.0
-ANSWER_BYTES = 1 << 20  # /v1/pairs has the largest answers: about 300 bytes for each of up to 1,024 pairs
+ANSWER_BYTES = 1 << 20  # /v1/pairs has the largest answers: about 600 bytes for each of up to 1,024 pairs
 CHANGE_SECONDS = 15.0
 PROBLEM_CHARACTERS = 400  # an error of an object store may contain a whole page
 LAST_TIME_MS = 253_402_300_799_999  # the end of the year 9999
 TOKEN_KEPT_SECONDS = 120.0
 CERTIFICATE = "tls.crt"  # key in a Secret of type kubernetes.io/tls
-LIMITS = ("max_quantity", "min_price", "max_price")
 
 
 @dataclass(frozen=True)
@@ -182,7 +183,8 @@ class NodeClients:
             found = parse_group(document, pairs or ())
             if pairs is not None:
                 return found
-            return replace(found, pairs=parse_pairs(await client.pairs(consistency="strong")))
+            market = await client.pairs(consistency="strong")
+            return replace(found, pairs=parse_pairs(market), decimals=parse_decimals(market))
 
     async def _look_at(self, access: NodeAccess, pod: str, address: str) -> ObservedNode | str:
         try:
@@ -210,12 +212,15 @@ class NodeClients:
     async def transfer(self, access: NodeAccess, pod: str, address: str, to: str) -> None:
         await self._client(access, pod, address, CHANGE_SECONDS).transfer(to)
 
+    async def define_asset(self, access: NodeAccess, pod: str, address: str, asset: str, decimals: int) -> None:
+        await self._client(access, pod, address, CHANGE_SECONDS).define_asset(asset, decimals)
+
     async def define_pair(self, access: NodeAccess, pod: str, address: str, pair: PairDefinition) -> None:
-        document = {"pair": f"{pair.base}/{pair.quote}", "tick": pair.tick, "lot": pair.lot, **dict(pair.limits)}
+        document = {"pair": f"{pair.base}/{pair.quote}", "tick": pair.tick, "lot": pair.lot, **_limits(pair)}
         await self._client(access, pod, address, CHANGE_SECONDS).define_pair(document)
 
     async def change_pair(self, access: NodeAccess, pod: str, address: str, pair: PairDefinition) -> None:
-        limits = {name: value for name, value in pair.limits if name in LIMITS}
+        limits = {name: value for name, value in _limits(pair).items() if name in (*LIMITS, *OPTIONAL_LIMITS)}
         await self._client(access, pod, address, CHANGE_SECONDS).change_pair(f"{pair.base}/{pair.quote}", limits)
 
     async def recover(
@@ -434,8 +439,19 @@ def parse_pairs(document: Json) -> tuple[PairDefinition, ...]:
 def _pair(document: Json) -> PairDefinition:
     base, _, quote = _field(document, "pair", str).partition("/")
     limits = tuple((name, _field(document, name, int)) for name in LIMITS)
+    limits += tuple((name, int(document[name])) for name in OPTIONAL_LIMITS if name in document)
     tick, lot = _field(document, "tick", str), _field(document, "lot", str)
     return PairDefinition(base, quote, tick, lot, limits, _field(document, "halted", bool))
+
+
+def parse_decimals(document: Json) -> dict[str, int] | None:
+    if document.get("accounts", "none") == "none":  # older nodes do not report it
+        return None
+    return {asset: _field(document["decimals"], asset, int) for asset in document["decimals"]}
+
+
+def _limits(pair: PairDefinition) -> Json:
+    return {name: str(value) if name == "max_value" else value for name, value in pair.limits}  # amounts are strings
 
 
 def _identity(member: Member) -> Json:

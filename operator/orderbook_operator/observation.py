@@ -19,6 +19,10 @@ from orderbook_operator.resource import OrderBookGroup
 
 Manifest = Mapping[str, Any]  # an object in the form of the API server
 
+# The settings of a pair that can change, as the API names them. For the optional ones, 0 means none.
+LIMITS = ("max_quantity", "min_price", "max_price")
+OPTIONAL_LIMITS = ("max_value", "collar_bps", "reference_price", "maker_fee", "taker_fee")
+
 
 class ObjectKey(NamedTuple):
     """The identity of an object in the namespace of the group, such as ("v1", "Service", "eth-peers")."""
@@ -224,6 +228,7 @@ class ObservedGroup:
     pairs: tuple[PairDefinition, ...] = ()
     archive: ObservedArchive | None = None
     origin: Origin | None = None
+    decimals: Mapping[str, int] | None = None  # by asset; None without accounts
 
     @property
     def voters(self) -> tuple[ObservedMember, ...]:
@@ -325,7 +330,7 @@ class Observation:
     may_upgrade             False while another group is updated because of a new version of the operator
     webhook_changes         fields that an admission webhook changes, by the uid of the object
     may_mount_certificate   whether pods may mount the Secret in ``tls.secret``
-    archive_secrets         the Secrets of ``Spec.archives`` that pods may mount
+    mountable_secrets         the Secrets of ``Spec.archives`` and ``Spec.addons`` that pods may mount
     """
 
     now: float
@@ -350,7 +355,9 @@ class Observation:
     webhook_changes: Mapping[str, frozenset[Difference]] = field(default_factory=dict)
     allowed: Allowed = field(default_factory=Allowed)
     may_mount_certificate: bool = False
-    archive_secrets: frozenset[str] = frozenset()
+    mountable_secrets: frozenset[str] = frozenset()
+    addon_credentials: ObservedSecret | None = None
+    history_claim: ObservedClaim | None = None
 
     @property
     def name(self) -> str:
@@ -359,6 +366,9 @@ class Observation:
     @property
     def stateful_set_key(self) -> ObjectKey:
         return ObjectKey("apps/v1", "StatefulSet", names.stateful_set(self.name))
+
+    def deployment_key(self, addon: str) -> ObjectKey:
+        return ObjectKey("apps/v1", "Deployment", names.addon(self.name, addon))
 
     def pod(self, name: str) -> ObservedPod | None:
         return next((pod for pod in self.pods if pod.name == name), None)

@@ -12,7 +12,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, replace
 
 from orderbook.sessions.errors import GroupError
@@ -20,6 +20,7 @@ from orderbook_operator import names
 from orderbook_operator.allowed import Allowed
 from orderbook_operator.cluster import (
     CLAIM,
+    DEPLOYMENT,
     DISRUPTION_BUDGET,
     NETWORK_POLICY,
     NODE,
@@ -43,6 +44,7 @@ from orderbook_operator.from_manifests import (
     last_warning,
     own_certificates_mounted,
     parse_claims,
+    parse_history_claim,
     parse_identity,
     parse_pods,
     parse_revisions,
@@ -64,7 +66,8 @@ from orderbook_operator.observation import (
 )
 from orderbook_operator.resource import OrderBookGroup
 
-OWNED_KINDS = (STATEFUL_SET, SERVICE, DISRUPTION_BUDGET, NETWORK_POLICY, SERVICE_ACCOUNT)
+OWNED_KINDS = (STATEFUL_SET, DEPLOYMENT, SERVICE, DISRUPTION_BUDGET, NETWORK_POLICY, SERVICE_ACCOUNT)
+ADDON_KINDS = (DEPLOYMENT, SERVICE, DISRUPTION_BUDGET, NETWORK_POLICY)
 POLICIES = ("peers", "clients", "probes", "egress")
 CACHE_SECONDS = 10.0
 CONSEQUENCES = {NODE: "the zones of members are unknown", VOLUME: "lost volumes are not detected"}
@@ -72,7 +75,7 @@ CONSEQUENCES = {NODE: "the zones of members are unknown", VOLUME: "lost volumes 
 _logger = logging.getLogger("orderbook.operator.observe")
 
 
-def needed(group: str, *, monitored: bool) -> tuple[tuple[Kind, str], ...]:
+def needed(group: str, *, monitored: bool, addons: Collection[str] = ()) -> tuple[tuple[Kind, str], ...]:
     """Return the objects that a group may need, except its Secrets."""
     policies = [(NETWORK_POLICY, names.network_policy(group, policy)) for policy in POLICIES]
     return (
@@ -82,6 +85,8 @@ def needed(group: str, *, monitored: bool) -> tuple[tuple[Kind, str], ...]:
         (DISRUPTION_BUDGET, names.disruption_budget(group)),
         (SERVICE_ACCOUNT, names.service_account(group)),
         *policies,
+        *((kind, names.addon(group, addon)) for addon in addons for kind in ADDON_KINDS),
+        *(((SERVICE, names.addon(group, names.ADDONS)),) if addons else ()),
         *(((SERVICE_MONITOR, names.service_monitor(group)),) if monitored else ()),
     )
 
@@ -159,6 +164,7 @@ class _Secrets:
     identity: Identity | None
     authority: ObservedSecret | None
     credentials: ObservedSecret | None
+    addons: ObservedSecret | None
     foreign: tuple[ObjectKey, ...]
 
 
@@ -223,7 +229,9 @@ class Observer:
             errors=errors,
             allowed=self._allowed,
             may_mount_certificate=may_mount_certificate,
-            archive_secrets=await self._archive_secrets(resource),
+            mountable_secrets=await self._mountable_secrets(resource),
+            addon_credentials=secrets.addons,
+            history_claim=parse_history_claim(claims, resource),
         )
         return await self._with_nodes(Snapshot(observed, raw, own_certificates))
 
@@ -241,6 +249,7 @@ class Observer:
             )
         except (NoNodeAccess, GroupError):
             return None
+        fresh = replace(fresh, decimals=observed.group.decimals)
         return replace(snapshot, observed=replace(observed, now=now, group=fresh), access=access)
 
     def forget(self, snapshot: Snapshot) -> None:
@@ -256,7 +265,7 @@ class Observer:
         """Return the objects by key, and the keys of those that belong to other owners."""
         kinds = (*OWNED_KINDS, *((SERVICE_MONITOR,) if monitored else ()))
         lists = await asyncio.gather(*(self._select(kind, resource) for kind in kinds))
-        uid, wanted = resource.metadata.uid, needed(resource.name, monitored=monitored)
+        uid, wanted = resource.metadata.uid, needed(resource.name, monitored=monitored, addons=resource.spec.addons)
         by_name = {kind.key(name) for kind, name in wanted}
         found: dict[ObjectKey, Manifest] = {
             key: item
@@ -300,24 +309,32 @@ class Observer:
         initial = secrets.identity.initial_size if secrets.identity is not None else 0
         needed = (names.claim(resource.name, ordinal) for ordinal in range(max(initial, resource.spec.replicas)))
         missing = sorted(set(needed) - {claim["metadata"]["name"] for claim in claims})
+        if resource.spec.history is not None and parse_history_claim(claims, resource) is None:
+            missing.append(names.addon(resource.name, names.HISTORY))
         found = await asyncio.gather(*(self._cluster.get(CLAIM, resource.namespace, name) for name in missing))
         # A claim of the group may have been created after ``claims`` were listed.
         return tuple(CLAIM.key(one["metadata"]["name"]) for one in found if one and not is_ours(one, resource))
 
     async def _secrets(self, resource: OrderBookGroup) -> _Secrets:
         group, namespace = resource.name, resource.namespace
-        wanted = (names.identity_secret(group), names.authority_secret(group), names.credentials_secret(group))
+        wanted = (
+            names.identity_secret(group),
+            names.authority_secret(group),
+            names.credentials_secret(group),
+            names.addon_secret(group),
+        )
         found = await asyncio.gather(*(self._cluster.get(SECRET, namespace, name) for name in wanted))
         are_ours = [secret is not None and is_ours(secret, resource) for secret in found]
-        identity, authority, trusted = found
+        identity, authority, trusted, addons = found
         return _Secrets(
             parse_identity(identity, whole=not resource.is_being_deleted) if identity and are_ours[0] else None,
             parse_secret(authority, ours=are_ours[1]) if authority else None,
             parse_secret(trusted, ours=are_ours[2]) if trusted else None,
+            parse_secret(addons, ours=are_ours[3]) if addons else None,
             tuple(
                 SECRET.key(name)
                 for name, secret, ours in zip(wanted, found, are_ours, strict=True)
-                if secret is not None and not ours
+                if secret is not None and not ours and (secret is not addons or resource.spec.addons)
             ),
         )
 
@@ -333,8 +350,9 @@ class Observer:
         )
         return b"\n".join(sorted(shown)), wanted in secrets and _is_mountable(secrets[wanted])
 
-    async def _archive_secrets(self, resource: OrderBookGroup) -> frozenset[str]:
-        named = sorted({archive.secret for archive in resource.spec.archives.values()})
+    async def _mountable_secrets(self, resource: OrderBookGroup) -> frozenset[str]:
+        of_addons = {secret for addon in resource.spec.addons.values() for secret in addon.secrets.values()}
+        named = sorted(of_addons | {archive.secret for archive in resource.spec.archives.values()})
         found = await asyncio.gather(*(self._cluster.get(SECRET, resource.namespace, name) for name in named))
         return frozenset(secret["metadata"]["name"] for secret in found if secret is not None and _is_mountable(secret))
 

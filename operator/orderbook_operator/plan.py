@@ -26,7 +26,8 @@ The steps, in order of precedence:
     identity            create it, or record the incarnation
     objects             Services, policies, disruption budget, ServiceAccount, ServiceMonitor
     permissions         without them no StatefulSet is created, and an existing one keeps its pod template
-    pairs               with an answer of the leader
+    assets and pairs    with an answer of the leader
+    add-ons             gateway and history, after the members have been up with the present spec
     claims              mark retired ones, resize others
     StatefulSet         size and template; if it changes, nothing disruptive follows
     broken pods         delete outdated pods that are not in use
@@ -51,6 +52,7 @@ from orderbook_operator import credentials, manifests, names
 from orderbook_operator.actions import SetFinalizer
 from orderbook_operator.observation import Observation
 from orderbook_operator.policy import (
+    addons,
     bootstrap,
     claims,
     identity,
@@ -88,11 +90,11 @@ def plan(observed: Observation, random_bytes: Callable[[int], bytes]) -> Plan:
     if observed.resource.spec.paused:
         return result
     result += identity.plan(observed, random_bytes) + objects.plan(observed) + pinned.conditions(observed)
-    result += permissions.for_pods(observed) + permissions.for_service(observed)
+    result += permissions.for_pods(observed) + sum(permissions.for_services(observed).values(), NOTHING)
     if observed.identity is None or (observed.stateful_set is None and not permissions.may_create_pods(observed)):
         return result
     result += pairs.plan(observed) + restore.record(observed) if identity.is_confirmed(observed) else NOTHING
-    return result + _pods_and_members(observed)
+    return result + addons.plan(observed) + _pods_and_members(observed)
 
 
 def _secrets(observed: Observation, random_bytes: Callable[[int], bytes]) -> Plan:
@@ -101,6 +103,7 @@ def _secrets(observed: Observation, random_bytes: Callable[[int], bytes]) -> Pla
     secrets = observed.authority, observed.credentials
     try:
         result = do(*credentials.plan_secrets(observed.resource, *secrets, loaded, observed.now, random_bytes))
+        result += addons.secret(observed, random_bytes)
         outdated = credentials.awaited(observed.resource, *secrets, loaded)
     except credentials.UnreadableSecret as error:
         return wait(Reason.SECRET_UNREADABLE, str(error))

@@ -19,8 +19,9 @@ LONGEST_NAME = 40  # names of pods and Services are longer, and label values hav
 NAME_PATTERN = "^[a-z]([-a-z0-9]*[a-z0-9])?$"  # also the rule for names of Services
 
 ConditionType = Literal[
-    "Ready", "Quorate", "Progressing", "Degraded", "Paused", "Archiving", "ArchiveGap", "Restored", "Promoted"
-]
+    "Ready", "Quorate", "Progressing", "Degraded", "Paused", "Archiving", "ArchiveGap", "Restored", "Promoted",
+    "GatewayReady", "HistoryReady", "VersionRaisePending",
+]  # fmt: skip
 ConditionStatus = Literal["True", "False", "Unknown"]
 Phase = Literal[
     "Bootstrapping", "Restoring", "Standby", "Ready", "Updating", "Degraded", "Unavailable", "Paused", "Deleting"
@@ -92,7 +93,8 @@ class Status(Model):
 
     conditions: Annotated[tuple[Condition, ...], Field(max_length=16), ListMap("type")] = ()
     """The conditions Ready, Quorate, Progressing, Degraded and Paused. With spec.archive also Archiving and
-    ArchiveGap, and with spec.bootstrap Restored or Promoted."""
+    ArchiveGap, with spec.bootstrap Restored or Promoted, and with add-ons GatewayReady and HistoryReady.
+    VersionRaisePending appears when a node supports newer matching rules."""
 
     leader: Annotated[str, Field(max_length=63)] | None = None
     """Name of the leader. Absent if there is none."""

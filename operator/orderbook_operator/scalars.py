@@ -78,6 +78,10 @@ class Increment(str):
 
     __slots__ = ()
 
+    @property
+    def decimals(self) -> int:
+        return len(self.partition(".")[2])
+
     @classmethod
     def checked(cls, value: Any) -> Self:
         """Raises ValueError."""

@@ -6,29 +6,26 @@ that breaks a rule.
 
 from __future__ import annotations
 
-import ipaddress
 from typing import Annotated, Literal
 
 from pydantic import Field
 
+from orderbook_operator import names
+from orderbook_operator.addon_settings import Gateway, History
 from orderbook_operator.archive_settings import Archive, ArchiveLocation, Bootstrap
+from orderbook_operator.market_settings import ASSET_RULES, MAX_ASSETS, MAX_PAIRS, Asset, Pair
 from orderbook_operator.model import ATOMIC_LIST, Checked, ListMap, Model, Rule
+from orderbook_operator.network_settings import NetworkPolicySettings, Peers, Service
 from orderbook_operator.pod_settings import (
-    RESERVED_ANNOTATIONS,
-    Annotations,
     Labels,
-    LabelSelector,
     ObjectName,
     PodSettings,
     Resources,
     Scheduling,
-    reserved,
 )
 from orderbook_operator.scalars import (
-    AnyIncrement,
     Duration,
     DurationBetween,
-    Increment,
     Quantity,
     QuantityFrom,
     TextLike,
@@ -37,8 +34,6 @@ from orderbook_operator.scalars import (
 )
 
 REPLICAS = (1, 3, 5, 7)
-MAX_INTEGER = 9_007_199_254_740_991  # 2^53 - 1: JSON's integers
-MAX_PAIRS = 256
 TIMEOUTS_RATIO = 5
 
 _REPLICAS = Rule(
@@ -46,86 +41,6 @@ _REPLICAS = Rule(
     "replicas must be 1, 3, 5 or 7; an even number tolerates no more failures than the odd number below it",
     lambda replicas: replicas in REPLICAS,
 )
-
-Asset = Annotated[
-    str,
-    TextLike("^[A-Za-z0-9._-]{1,32}$", 32, "must be the name of an asset: 1 to 32 letters, digits, '.', '-' and '_'"),
-]
-AnIncrement = Annotated[Increment, AnyIncrement()]
-BookInteger = Annotated[int, Field(ge=1, le=MAX_INTEGER)]
-
-
-class PairLimits(Model):
-    """Limits of new orders. They can be changed at any time; resting orders are not affected."""
-
-    max_quantity: BookInteger = MAX_INTEGER
-    """Largest quantity of an order, in lots."""
-
-    min_price: BookInteger = 1
-    """Lowest price of an order, in ticks."""
-
-    max_price: BookInteger = MAX_INTEGER
-    """Highest price of an order, in ticks."""
-
-    rules = (
-        Rule(
-            "self.minPrice <= self.maxPrice",
-            "minPrice must not be above maxPrice",
-            lambda limits: limits.min_price <= limits.max_price,
-            ".minPrice",
-        ),
-    )
-
-
-class Pair(Model):
-    """A trading pair. Only its limits can be changed."""
-
-    base: Asset
-    """The asset that is bought and sold, such as ETH."""
-
-    quote: Asset
-    """The asset in which prices are quoted, such as USDC."""
-
-    tick_size: AnIncrement
-    """Smallest price step, in units of the quote asset. The API expresses prices in ticks."""
-
-    lot_size: AnIncrement
-    """Smallest quantity step, in units of the base asset. The API expresses quantities in lots."""
-
-    fills_kept: Annotated[int, Field(ge=0, le=100_000)] = 1000
-    """Number of recent fills that every node keeps for queries."""
-
-    limits: PairLimits = PairLimits()
-    """Limits of new orders."""
-
-    rules = (
-        Rule(
-            "self.base != self.quote",
-            "base and quote must be different assets",
-            lambda pair: pair.base != pair.quote,
-            ".quote",
-        ),
-        Rule(
-            "self.tickSize == oldSelf.tickSize",
-            "tickSize is immutable, because resting orders use it; define another pair instead",
-            path=".tickSize",
-        ),
-        Rule(
-            "self.lotSize == oldSelf.lotSize",
-            "lotSize is immutable, because resting orders use it; define another pair instead",
-            path=".lotSize",
-        ),
-        Rule(
-            "self.fillsKept == oldSelf.fillsKept",
-            "fillsKept is immutable, because it is part of the replicated state",
-            path=".fillsKept",
-        ),
-    )
-
-    @property
-    def name(self) -> str:
-        """The name of the pair in the order book, such as ``ETH/USDC``."""
-        return f"{self.base}/{self.quote}"
 
 
 class Storage(Model):
@@ -239,7 +154,8 @@ class Tls(Model):
 
     secret: ObjectName | None = None
     """Name of a Secret of type kubernetes.io/tls with your own certificate for the client port. It must be in the
-    namespace of the group and have the label orderbook.dev/mountable=true."""
+    namespace of the group and have the label orderbook.dev/mountable=true. Gateway and history verify it with its
+    ca.crt, for the first of auth.hostNames or else for the full name of the Service."""
 
     rules = (
         Rule(
@@ -269,114 +185,6 @@ class Monitoring(Model):
     """Interval at which Prometheus collects the metrics."""
 
 
-def _is_range(text: str) -> bool:
-    try:
-        ipaddress.ip_network(text, strict=False)
-    except ValueError:
-        return False
-    return "/" in text
-
-
-def _lies_within(inner: str, outer: str) -> bool:
-    narrow, wide = ipaddress.ip_network(inner, strict=False), ipaddress.ip_network(outer, strict=False)
-    return narrow.network_address in wide and narrow.prefixlen > wide.prefixlen
-
-
-Cidr = Annotated[
-    str,
-    Field(max_length=49),
-    Checked(Rule("isCIDR(self)", "must be a CIDR range, such as 10.0.0.0/8 or 2001:db8::/32", _is_range)),
-]
-
-
-class IpBlock(Model):
-    """A range of IP addresses."""
-
-    cidr: Cidr
-    """The range, such as 10.0.0.0/8."""
-
-    except_: Annotated[tuple[Cidr, ...], Field(alias="except", max_length=16, json_schema_extra=ATOMIC_LIST)] = ()
-    """Smaller ranges inside it that are excluded."""
-
-    rules = (
-        Rule(
-            "!has(self.except) || !isCIDR(self.cidr) || self.except.all(e, !isCIDR(e)"
-            " || (cidr(self.cidr).containsIP(cidr(e).ip())"
-            " && cidr(e).prefixLength() > cidr(self.cidr).prefixLength()))",
-            "except may contain only ranges that are smaller than cidr and inside it",
-            lambda block: all(_lies_within(inner, block.cidr) for inner in block.except_),
-            ".except",
-        ),
-    )
-
-
-class NetworkPeer(Model):
-    """Pods or IP addresses that may connect."""
-
-    namespace_selector: LabelSelector | None = None
-    """Selects pods by the labels of their namespace; {} selects all namespaces. By default the group's namespace."""
-
-    pod_selector: LabelSelector | None = None
-    """Selects pods by their labels; {} selects all pods."""
-
-    ip_block: IpBlock | None = None
-    """A range of IP addresses, for clients outside the cluster."""
-
-    rules = (
-        Rule(
-            "has(self.ipBlock) != (has(self.namespaceSelector) || has(self.podSelector))",
-            "a peer must have either an ipBlock, or a namespaceSelector, a podSelector or both",
-            lambda peer: (
-                (peer.ip_block is not None) != (peer.namespace_selector is not None or peer.pod_selector is not None)
-            ),
-        ),
-    )
-
-
-Peers = Annotated[tuple[NetworkPeer, ...], Field(max_length=16, json_schema_extra=ATOMIC_LIST)]
-
-
-class NetworkPolicySettings(Model):
-    """Network access to the pods. Connections between members and from the operator are always allowed."""
-
-    enabled: bool = True
-    """Whether to create NetworkPolicies for the pods."""
-
-    clients_from: Peers = (NetworkPeer(pod_selector=LabelSelector()),)
-    """Clients that may connect to the client port. By default the pods of the group's namespace; an empty list allows
-    none."""
-
-    metrics_from: Peers = (NetworkPeer(namespace_selector=LabelSelector()),)
-    """Clients that may read metrics and probes. By default all pods of the cluster; an empty list allows none."""
-
-    egress_to: Peers | None = None
-    """Destinations to which the pods may connect, in addition to each other and the name servers. By default outgoing
-    traffic is not restricted. Set it, even to an empty list, if the namespace denies outgoing traffic by default."""
-
-
-class Service(Model):
-    """The Service for clients. It selects the ready nodes."""
-
-    type: Literal["ClusterIP", "NodePort", "LoadBalancer"] = "ClusterIP"
-    """Type of the Service. NodePort and LoadBalancer make the group reachable from outside the cluster."""
-
-    node_port: Annotated[int, Field(ge=1, le=65535)] | None = None
-    """Port on every cluster node. By default Kubernetes chooses one."""
-
-    annotations: Annotated[Annotations, reserved("annotations", RESERVED_ANNOTATIONS)] = Field(default_factory=dict)
-    """Annotations of the Service, for example for the load balancer of a cloud. The chart of the operator must allow
-    their keys."""
-
-    rules = (
-        Rule(
-            "!has(self.nodePort) || self.type != 'ClusterIP'",
-            "nodePort requires type NodePort or LoadBalancer",
-            lambda service: service.node_port is None or service.type != "ClusterIP",
-            ".nodePort",
-        ),
-    )
-
-
 class ImagePullSecret(Model):
     """Reference to a Secret of type kubernetes.io/dockerconfigjson."""
 
@@ -384,10 +192,14 @@ class ImagePullSecret(Model):
     """Name of the Secret."""
 
 
-def _is_reachable(spec: Spec) -> bool:
-    policy = spec.network_policy
-    outside = any(peer.ip_block is not None for peer in policy.clients_from)
-    return spec.service.type == "ClusterIP" or not policy.enabled or outside
+def _is_reachable(spec: Spec, service: Service, clients: Peers) -> bool:
+    outside = any(peer.ip_block is not None for peer in clients)
+    return service.type == "ClusterIP" or not spec.network_policy.enabled or outside
+
+
+def _may_reach_database(spec: Spec) -> bool:
+    is_needed = spec.history is not None and spec.history.database_secret is not None
+    return not is_needed or not spec.network_policy.enabled or spec.network_policy.egress_to != ()
 
 
 def _has_memory(spec: Spec) -> bool:
@@ -430,6 +242,13 @@ class Spec(Model):
     image_pull_secrets: Annotated[tuple[ImagePullSecret, ...], Field(max_length=8), ListMap("name")] = ()
     """Secrets for pulling the image from a private registry."""
 
+    accounts: Literal["none", "spot"] = "none"
+    """With spot, traders have balances, and orders need funds and pay fees. It is immutable. A restored group or a
+    standby needs the value of the archived group."""
+
+    assets: Annotated[tuple[Asset, ...], Field(max_length=MAX_ASSETS), ListMap("name")] = ()
+    """Assets with other than 8 decimals; only with accounts: spot. Add an asset before or with its first pair."""
+
     pairs: Annotated[tuple[Pair, ...], Field(max_length=MAX_PAIRS), ListMap("base", "quote")] = ()
     """Trading pairs. Pairs can be added at any time but not removed; halt a pair instead."""
 
@@ -442,6 +261,12 @@ class Spec(Model):
     bootstrap: Bootstrap | None = None
     """Archive from which a new group starts; by default it starts empty. It can be removed once the group has
     started."""
+
+    history: History | None = None
+    """Database of past trades, orders and candles. Adding or removing it starts a rolling update."""
+
+    gateway: Gateway | None = None
+    """Gateway for programs that use the spot API of Binance. It requires history and accounts: spot."""
 
     raft: Raft = Raft()
     """Timing and snapshots of the Raft consensus."""
@@ -495,7 +320,7 @@ class Spec(Model):
             " || self.networkPolicy.clientsFrom.exists(p, has(p.ipBlock))",
             "service.type NodePort and LoadBalancer are for clients outside the cluster:"
             " add their ipBlock to networkPolicy.clientsFrom (0.0.0.0/0 for all), or set networkPolicy.enabled: false",
-            _is_reachable,
+            lambda spec: _is_reachable(spec, spec.service, spec.network_policy.clients_from),
             ".service.type",
         ),
         Rule(
@@ -527,7 +352,47 @@ class Spec(Model):
             "bootstrap cannot be added to an existing group; create another group instead",
             path=".bootstrap",
         ),
+        Rule(
+            "self.accounts == oldSelf.accounts",
+            "accounts is immutable, because all orders must have the same rules; create another group instead",
+            path=".accounts",
+        ),
+        Rule(
+            "self.accounts == 'spot' || ((!has(self.assets) || size(self.assets) == 0)"
+            " && (!has(self.pairs) || self.pairs.all(p, !has(p.fees))))",
+            "assets and the fees of pairs require accounts: spot",
+            lambda spec: spec.accounts == "spot" or not (spec.assets or any(pair.fees for pair in spec.pairs)),
+            ".accounts",
+        ),
+        *ASSET_RULES,
+        Rule(
+            "!has(self.gateway) || (self.accounts == 'spot' && has(self.history))",
+            "gateway requires accounts: spot, and history, which may be {}",
+            lambda spec: spec.gateway is None or (spec.accounts == "spot" and spec.history is not None),
+            ".gateway",
+        ),
+        Rule(
+            "!has(self.gateway) || self.gateway.service.type == 'ClusterIP' || !self.networkPolicy.enabled"
+            " || self.gateway.clientsFrom.exists(p, has(p.ipBlock))",
+            "a gateway with the service.type NodePort or LoadBalancer needs an ipBlock in gateway.clientsFrom"
+            " (0.0.0.0/0 for all)",
+            lambda spec: spec.gateway is None or _is_reachable(spec, spec.gateway.service, spec.gateway.clients_from),
+            ".gateway.service.type",
+        ),
+        Rule(
+            "!has(self.history) || !has(self.history.databaseSecret) || !self.networkPolicy.enabled"
+            " || !has(self.networkPolicy.egressTo) || size(self.networkPolicy.egressTo) > 0",
+            "networkPolicy.egressTo must include the database of the history",
+            _may_reach_database,
+            ".networkPolicy.egressTo",
+        ),
     )
+
+    @property
+    def addons(self) -> dict[str, Gateway | History]:
+        """The add-ons of the group, by the field that names them."""
+        found = ((names.HISTORY, self.history), (names.GATEWAY, self.gateway))
+        return {field: one for field, one in found if one is not None}
 
     @property
     def archives(self) -> dict[str, ArchiveLocation]:

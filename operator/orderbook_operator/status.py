@@ -8,7 +8,8 @@ Degraded       something needs attention; the message explains what is wrong and
 Paused         ``spec.paused`` is set: the operator does not change pods, members and pairs
 =============  =======================================================================================================
 
-A standby is Ready if all its nodes follow the archive, and it is not Quorate. ``archive_status`` has more conditions.
+A standby is Ready if all its nodes follow the archive, and it is not Quorate. ``archive_status`` and
+``addon_status`` have more conditions. VersionRaisePending exists from the first update to newer matching rules on.
 
 The status contains no values that change all the time, such as log indexes. Without a leader, members, pairs and
 version keep their last known values.
@@ -16,11 +17,11 @@ version keep their last known values.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
-from orderbook_operator import archive_status, names, problems
+from orderbook_operator import addon_status, archive_status, names, problems
 from orderbook_operator.actions import ApplyObject
 from orderbook_operator.event_messages import EventMessage, event_of_action
 from orderbook_operator.observation import Manifest, Observation, ObservedGroup, ObservedMember
@@ -44,6 +45,9 @@ PROBLEM_REASONS = (
     Reason.SECRET_UNREADABLE,
     Reason.NOT_ALLOWED,
     Reason.PAIR_DIFFERS,
+    Reason.ACCOUNTS_DIFFER,
+    Reason.VERSION_TOO_OLD,
+    Reason.ADDON_DOWN,
     Reason.CHANGED_ON_ADMISSION,
     Reason.UPDATE_ROLLED_BACK,
     Reason.POD_UNSTABLE,
@@ -58,8 +62,8 @@ PROBLEM_REASONS = (
     Reason.QUORUM_AT_RISK,
     Reason.ACTION_REFUSED,
 )
-_WARNINGS = (("Degraded", "True"), ("Quorate", "False"), ("ArchiveGap", "True"))
-_WARNING_REASONS = (Reason.ARCHIVE_BEHIND.value, Reason.BOOTSTRAP_IGNORED.value)
+_WARNINGS = (("Degraded", "True"), ("Quorate", "False"), ("ArchiveGap", "True"), ("VersionRaisePending", "True"))
+_WARNING_REASONS = (Reason.ARCHIVE_BEHIND.value, Reason.BOOTSTRAP_IGNORED.value, Reason.ADDON_DOWN.value)
 MAX_MESSAGES = 8  # in the message of a condition
 
 _condition = Condition.undated
@@ -104,13 +108,16 @@ def report(observed: Observation, plan: Plan) -> Report:
 
 
 def _conditions(observed: Observation, plan: Plan) -> tuple[Condition, ...]:
+    with_addons = plan + Plan(waits=addon_status.waits(observed))
     return (
         _is_ready(observed, plan),
         _quorate(observed),
-        _progressing(observed, plan),
-        _degraded(observed, plan),
+        _progressing(observed, with_addons),
+        _degraded(observed, with_addons),
         _paused(observed),
         *archive_status.conditions(observed),
+        *addon_status.conditions(observed),
+        *_version_raise(observed),
     )
 
 
@@ -183,6 +190,25 @@ def _paused(observed: Observation) -> Condition:
     if observed.resource.spec.paused:
         return _condition("Paused", "True", "SpecPaused", "the operator does not change pods, members and pairs")
     return _condition("Paused", "False", "Active", "")
+
+
+def _version_raise(observed: Observation) -> Iterator[Condition]:
+    """Warn from the first updated node on, because older images cannot run the group after the raise."""
+    group, before = observed.group, observed.resource.status.condition("VersionRaisePending")
+    supported = [node.version_supported for node in observed.nodes.values()]
+    if group is not None and (newest := max(supported, default=0)) > group.version:
+        command = f"kubectl orderbook configuration {observed.name} -n {observed.resource.namespace}"
+        message = (
+            f"the matching rules change from version {group.version} to {newest} when all members have supported it for"
+            " version_soak_ms (by default an hour), unless the version is held. Older images cannot run the group"
+            f" afterwards. To hold it, run {command} hold_machine_version=1"
+        )
+        yield _condition("VersionRaisePending", "True", "NewerRulesSupported", message)
+    elif before is not None and group is not None and len(supported) >= len(group.members):
+        message = f"version {group.version} of the matching rules is in force"
+        yield _condition("VersionRaisePending", "False", "UpToDate", message)
+    elif before is not None:
+        yield before
 
 
 def _is_bootstrapping(observed: Observation) -> bool:

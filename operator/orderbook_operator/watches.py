@@ -36,6 +36,7 @@ from orderbook.backoff import Backoff
 from orderbook_operator import names
 from orderbook_operator.cluster import (
     CLAIM,
+    DEPLOYMENT,
     DISRUPTION_BUDGET,
     GROUP,
     NETWORK_POLICY,
@@ -47,7 +48,7 @@ from orderbook_operator.cluster import (
     ClusterError,
 )
 
-WATCHED = (GROUP, POD, SERVICE, SERVICE_ACCOUNT, CLAIM, STATEFUL_SET, DISRUPTION_BUDGET, NETWORK_POLICY)
+WATCHED = (GROUP, POD, SERVICE, SERVICE_ACCOUNT, CLAIM, STATEFUL_SET, DEPLOYMENT, DISRUPTION_BUDGET, NETWORK_POLICY)
 FIRST_DELAY = 0.5
 LONGEST_DELAY = 30.0
 REQUEST_SECONDS = 30.0
@@ -87,6 +88,7 @@ async def resource_changed(namespace: str | None, name: str | None, memo: kopf.M
 @kopf.on.event("v1", "serviceaccounts", labels=_OF_A_GROUP)
 @kopf.on.event("v1", "persistentvolumeclaims", labels=_OF_A_GROUP)
 @kopf.on.event("apps", "v1", "statefulsets", labels=_OF_A_GROUP)
+@kopf.on.event("apps", "v1", "deployments", labels=_OF_A_GROUP)
 @kopf.on.event("policy", "v1", "poddisruptionbudgets", labels=_OF_A_GROUP)
 @kopf.on.event("networking.k8s.io", "v1", "networkpolicies", labels=_OF_A_GROUP)
 async def part_changed(namespace: str | None, labels: Mapping[str, str], memo: kopf.Memo, **_: Any) -> None:

@@ -1,6 +1,7 @@
 """Manifests are read back unchanged from a real API server, and external changes are detected.
 
-No pod is started: the StatefulSets here have no replicas, or no service account.
+No pod is started: the StatefulSets here have no replicas, or no service account, and the priority class
+of the Deployments does not exist.
 """
 
 from __future__ import annotations
@@ -84,6 +85,9 @@ FULL: dict[str, Any] = {
         "metricsFrom": [],
     },
     "service": {"type": "LoadBalancer", "annotations": {"example.com/lb": "internal"}},
+    "accounts": "spot",
+    "history": {"databaseSecret": "database", "replicas": 2},
+    "gateway": {"keysSecret": "api-keys", "tlsSecret": "public", "clientsFrom": []},
 }
 SPECS = {"default": {}, "full": FULL, "open": {"networkPolicy": {"enabled": False}, "tls": {"auto": False}}}
 
@@ -176,6 +180,8 @@ def rendered(of: OrderBookGroup) -> list[dict[str, Any]]:
         manifests.peer_service(of),
         manifests.client_service(of),
         *budgets,
+        *manifests.addon_objects(of),
+        *(manifests.deployment(of, addon, "example.com/orderbook:0") for addon in of.spec.addons),
         *manifests.network_policies(of, "orderbook-system"),
         manifests.service_account(of),
         manifests.stateful_set(of, "example.com/orderbook:0", 0),

@@ -26,7 +26,7 @@ DENIED = [
     Permission("create", "pods/portforward"),
     Permission("get", "pods/log"),
     Permission("create", "serviceaccounts/token"),
-    *(Permission(verb, "persistentvolumeclaims") for verb in ("create", "deletecollection")),
+    Permission("deletecollection", "persistentvolumeclaims"),
     Permission("deletecollection", "pods"),
     Permission("create", "orderbookgroups.orderbook.dev"),
     Permission("delete", "orderbookgroups.orderbook.dev"),
@@ -34,7 +34,7 @@ DENIED = [
     Permission("create", "rolebindings.rbac.authorization.k8s.io"),
     *(Permission(verb, "leases.coordination.k8s.io", "of-somebody-else") for verb in ("get", "update")),
     *(Permission(verb, "configmaps") for verb in ("get", "create")),
-    *(Permission(verb, "deployments.apps") for verb in ("get", "patch")),
+    *(Permission(verb, "daemonsets.apps") for verb in ("get", "patch")),
 ]
 DENIED_CLUSTER_WIDE = [
     *(Permission(verb, "nodes") for verb in ("list", "watch", "patch", "delete")),
@@ -50,6 +50,7 @@ REQUIRED = [
     Permission("create", "pods/eviction"),
     Permission("delete", "persistentvolumeclaims"),
     Permission("patch", "statefulsets.apps"),
+    Permission("patch", "deployments.apps"),
     Permission("update", "leases.coordination.k8s.io", RELEASE),
 ]
 

@@ -15,6 +15,7 @@ from kubernetes.aio.client import ApiClient, ApiException
 from cluster.api import Groups, error_message
 from cluster.conftest import Kubectl
 from cluster.operator_release import temporary_namespace
+from orderbook_operator.market_settings import MAX_ASSETS, MAX_PAIRS
 from orderbook_operator.resource import Condition, MemberStatus, OrderBookGroup, Status
 from unit.operator.refusals import BTC, ETH, LEGAL, REPLICAS, Bound, Refusal, bounds, merged, refusals
 
@@ -122,9 +123,7 @@ async def test_a_name_that_is_valid_for_pods_is_accepted(dry_runs: Groups, name:
     assert (await dry_runs.create(name, LEGAL, dry_run=True))["metadata"]["name"] == name
 
 
-@pytest.mark.parametrize(
-    "sample", ["orderbook.yaml", "orderbook-full.yaml", "orderbook-archive.yaml", "orderbook-standby.yaml"]
-)
+@pytest.mark.parametrize("sample", sorted(file.name for file in SAMPLES.glob("orderbook*.yaml")))
 async def test_a_sample_is_read_back_as_it_was_written(groups: Groups, sample: str) -> None:
     """The API server and the models have the same defaults, and no field is dropped."""
     raw = yaml.safe_load((SAMPLES / sample).read_text())
@@ -146,6 +145,13 @@ async def test_the_archive_of_a_complete_restore_can_only_be_removed(groups: Gro
         await groups.change("eth", {"bootstrap": {"restore": {"until": "8"}}})
     assert "the restore is complete" in error_message(refused.value)
     await groups.change("eth", {"bootstrap": None})
+
+
+async def test_the_rules_for_the_most_assets_and_pairs_stay_within_the_cost_limit(groups: Groups) -> None:
+    assets = [{"name": f"ASSET{number}", "decimals": 6} for number in range(MAX_ASSETS)]
+    pairs = [{**ETH, "base": f"ASSET{number}", "quote": "USDC"} for number in range(MAX_PAIRS)]
+    await groups.create("eth", {"accounts": "spot", "assets": assets, "pairs": pairs})
+    assert (await groups.change("eth", {"replicas": 5}))["spec"]["assets"] == assets
 
 
 async def test_a_group_scales_to_odd_numbers_only(groups: Groups) -> None:

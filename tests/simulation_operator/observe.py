@@ -72,7 +72,7 @@ def observe(world: World) -> Observation:
         group=_group(world, group) if group is not None and answering else None,
         leader_error="" if answering else "no leader",
         operator_namespace="orderbook-system",
-        archive_secrets=frozenset({ARCHIVE_SECRET}),
+        mountable_secrets=frozenset({ARCHIVE_SECRET}),
     )
 
 

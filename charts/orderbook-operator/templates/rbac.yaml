@@ -46,7 +46,7 @@ rules:
   resources: [serviceaccounts]
   verbs: [get, list, watch]
 - apiGroups: [apps]
-  resources: [statefulsets]
+  resources: [statefulsets, deployments]
   verbs: [list, watch]
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]

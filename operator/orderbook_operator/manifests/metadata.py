@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any
 
 from orderbook_operator import names
@@ -16,13 +15,12 @@ _EMPTY_SELECTORS = (
 )  # {} selects all objects
 
 
-def owned(group: OrderBookGroup, name: str, annotations: Mapping[str, str] | None = None) -> dict[str, Any]:
+def owned(group: OrderBookGroup, name: str) -> dict[str, Any]:
     """Return the metadata of an object that the resource owns. The labels of the resource are not copied."""
     return {
         "name": name,
         "namespace": group.namespace,
         "labels": names.owned_labels(group.name),
-        **({"annotations": dict(annotations)} if annotations else {}),
         "ownerReferences": [
             {
                 "apiVersion": f"{names.API_GROUP}/{names.API_VERSION}",

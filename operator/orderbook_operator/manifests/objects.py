@@ -7,9 +7,11 @@ from typing import Any
 
 from orderbook_operator import names
 from orderbook_operator.manifests.metadata import owned
+from orderbook_operator.network_settings import Service
 from orderbook_operator.resource import OrderBookGroup
 
 _GROUP = f"__meta_kubernetes_pod_label_{re.sub('[^a-zA-Z0-9_]', '_', names.GROUP_LABEL)}"
+_APP = "__meta_kubernetes_pod_label_app_kubernetes_io_"
 
 
 def service_account(group: OrderBookGroup) -> dict[str, Any]:
@@ -35,34 +37,38 @@ def peer_service(group: OrderBookGroup) -> dict[str, Any]:
             "publishNotReadyAddresses": True,
             "selector": names.selector(group.name),
             "ports": [
-                _port("peers", names.PEER_PORT),
-                _port("clients", names.CLIENT_PORT),
-                _port("probes", names.PROBE_PORT),
+                service_port("peers", names.PEER_PORT),
+                service_port("clients", names.CLIENT_PORT),
+                service_port("probes", names.PROBE_PORT),
             ],
         },
     }
 
 
 def client_service(group: OrderBookGroup) -> dict[str, Any]:
-    """Return the Service for clients, which selects ready nodes. It has IPv4 and IPv6 addresses if the cluster does."""
-    wanted = group.spec.service
-    port = _port("clients", names.CLIENT_PORT)
-    if wanted.node_port is not None:
-        port["nodePort"] = wanted.node_port
+    """Return the Service for clients, which selects ready nodes."""
+    metadata, port = owned(group, names.client_service(group.name)), service_port("clients", names.CLIENT_PORT)
+    return service(metadata, names.selector(group.name), port, group.spec.service)
+
+
+def service(
+    metadata: dict[str, Any], selector: dict[str, str], port: dict[str, Any], wanted: Service
+) -> dict[str, Any]:
+    """Return a Service with one port. It has IPv4 and IPv6 addresses if the cluster does."""
     return {
         "apiVersion": "v1",
         "kind": "Service",
-        "metadata": owned(group, names.client_service(group.name), wanted.annotations),
+        "metadata": {**metadata, **({"annotations": dict(wanted.annotations)} if wanted.annotations else {})},
         "spec": {
             "type": wanted.type,
             "ipFamilyPolicy": "PreferDualStack",
-            "selector": names.selector(group.name),
-            "ports": [port],
+            "selector": selector,
+            "ports": [port if wanted.node_port is None else {**port, "nodePort": wanted.node_port}],
         },
     }
 
 
-def _port(name: str, number: int) -> dict[str, Any]:
+def service_port(name: str, number: int) -> dict[str, Any]:
     return {"name": name, "port": number, "protocol": "TCP", "targetPort": name}
 
 
@@ -89,11 +95,15 @@ def service_monitor(group: OrderBookGroup) -> dict[str, Any]:
     """Return the ServiceMonitor, which selects all pods, ready or not.
 
     It adds the labels that the dashboards and alerts use: ``job="orderbook"`` and ``group``. The Prometheus operator
-    adds ``namespace`` and ``pod``.
+    adds ``namespace`` and ``pod``. The add-ons have the jobs ``orderbook-gateway`` and ``orderbook-history``.
     """
     wanted = group.spec.monitoring
     metadata = owned(group, names.service_monitor(group.name))
     metadata["labels"] = {**wanted.labels, **metadata["labels"]}
+    relabelings = {"probes": [_relabeling(_GROUP, "group")]}
+    if group.spec.addons:
+        job = {**_relabeling(f"{_APP}component", "job"), "replacement": "orderbook-$1"}
+        relabelings[names.ADDONS] = [_relabeling(f"{_APP}instance", "group"), job]
     return {
         "apiVersion": "monitoring.coreos.com/v1",
         "kind": "ServiceMonitor",
@@ -103,12 +113,12 @@ def service_monitor(group: OrderBookGroup) -> dict[str, Any]:
             "namespaceSelector": {"matchNames": [group.namespace]},
             "jobLabel": "app.kubernetes.io/name",
             "endpoints": [
-                {
-                    "port": "probes",
-                    "path": "/metrics",
-                    "interval": str(wanted.interval),
-                    "relabelings": [{"sourceLabels": [_GROUP], "targetLabel": "group", "action": "replace"}],
-                }
+                {"port": port, "path": "/metrics", "interval": str(wanted.interval), "relabelings": steps}
+                for port, steps in relabelings.items()
             ],
         },
     }
+
+
+def _relabeling(source: str, target: str) -> dict[str, Any]:
+    return {"sourceLabels": [source], "targetLabel": target, "action": "replace"}

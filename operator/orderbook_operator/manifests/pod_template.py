@@ -31,7 +31,7 @@ STORES = "/etc/orderbook/stores"  # a directory with the credentials for each of
 # The parts of the spec that affect the pod template.
 POD_FIELDS = (
     "image", "image_pull_policy", "image_pull_secrets", "raft", "streams", "auth", "tls", "resources", "scheduling",
-    "pod", "archive", "bootstrap",
+    "pod", "archive", "bootstrap", "accounts",
 )  # fmt: skip
 _PROMOTION = {"bootstrap": {"standby": {"promote", "source_index"}}}  # does not affect it
 
@@ -54,7 +54,7 @@ def requested_hash(group: OrderBookGroup) -> str:
     """Return the hash of the user's settings, in 16 hex digits. It does not depend on defaults or on the version of the
     operator."""
     asked = group.spec.model_dump(mode="json", include=set(POD_FIELDS), exclude=_PROMOTION, exclude_defaults=True)
-    return _hash({**asked, **_restart(group)})
+    return _hash({**asked, **_restart(group), **({"history": True} if group.spec.history else {})})
 
 
 def _hash(template: dict[str, Any]) -> str:
@@ -62,22 +62,32 @@ def _hash(template: dict[str, Any]) -> str:
 
 
 def _template(group: OrderBookGroup, image: str) -> dict[str, Any]:
+    template = base_template(group, names.owned_labels(group.name), names.selector(group.name))
+    template["spec"] |= {"containers": [_container(group, image)], "volumes": _volumes(group)}
+    template["metadata"].setdefault("annotations", {})
+    if group.spec.scheduling.affinity is not None and (affinity := document(group.spec.scheduling.affinity)):
+        template["spec"]["affinity"] = affinity
+    return template
+
+
+def base_template(group: OrderBookGroup, labels: dict[str, str], selector: dict[str, str]) -> dict[str, Any]:
+    """Return what the pods of members and add-ons have in common. The pods with ``selector`` are spread."""
+    annotations = {**group.spec.pod.annotations, **_restart(group)}
     settings, placement = group.spec.pod, group.spec.scheduling
     optional = {
         "imagePullSecrets": [document(secret) for secret in group.spec.image_pull_secrets],
         "nodeSelector": dict(placement.node_selector),
         "tolerations": [document(toleration) for toleration in placement.tolerations],
-        "affinity": document(placement.affinity) if placement.affinity is not None else {},
         "priorityClassName": placement.priority_class_name,
         "topologySpreadConstraints": [
-            {**document(spread), "labelSelector": {"matchLabels": names.selector(group.name)}}
+            {**document(spread), "labelSelector": {"matchLabels": selector}}
             for spread in placement.topology_spread_constraints
         ],
     }
     return {
         "metadata": {
-            "labels": {**settings.labels, **names.owned_labels(group.name)},
-            "annotations": {**settings.annotations, **_restart(group)},
+            "labels": {**settings.labels, **labels},
+            **({"annotations": annotations} if annotations else {}),
         },
         "spec": {
             "serviceAccountName": names.service_account(group.name),
@@ -92,8 +102,6 @@ def _template(group: OrderBookGroup, image: str) -> dict[str, Any]:
                 "fsGroupChangePolicy": "OnRootMismatch",
                 "seccompProfile": {"type": "RuntimeDefault"},
             },
-            "containers": [_container(group, image)],
-            "volumes": _volumes(group),
             **{field: value for field, value in optional.items() if value},
         },
     }
@@ -107,24 +115,15 @@ def _restart(group: OrderBookGroup) -> dict[str, str]:
 def _container(group: OrderBookGroup, image: str) -> dict[str, Any]:
     return {
         "name": names.CONTAINER,
-        "image": group.spec.image or image,
-        "imagePullPolicy": group.spec.image_pull_policy,
+        **base_container(group, image, startup="/startupz"),
         "args": ["node"],
-        "env": [*_environment(group), *_own_environment(group)],
+        "env": [*_environment(group), *own_environment(group)],
         "ports": [
-            _port("peers", names.PEER_PORT),
-            _port("clients", names.CLIENT_PORT),
-            _port("probes", names.PROBE_PORT),
+            container_port("peers", names.PEER_PORT),
+            container_port("clients", names.CLIENT_PORT),
+            container_port("probes", names.PROBE_PORT),
         ],
         "resources": document(group.spec.resources),
-        "securityContext": {
-            "allowPrivilegeEscalation": False,
-            "readOnlyRootFilesystem": True,
-            "capabilities": {"drop": ["ALL"]},
-        },
-        "startupProbe": _probe("/startupz", every=2, timeout=2, failures=RECOVERY_SECONDS // 2),
-        "livenessProbe": _probe("/livez", every=10, timeout=5, failures=3),
-        "readinessProbe": _probe("/readyz", every=2, timeout=2, failures=2),
         "volumeMounts": [
             {"name": names.DATA_VOLUME, "mountPath": DATA},
             *({"name": name, "mountPath": path, "readOnly": True} for name, path, _ in _secrets(group)),
@@ -132,7 +131,23 @@ def _container(group: OrderBookGroup, image: str) -> dict[str, Any]:
     }
 
 
-def _port(name: str, number: int) -> dict[str, Any]:
+def base_container(group: OrderBookGroup, image: str, startup: str) -> dict[str, Any]:
+    """Return what the containers of members and add-ons have in common. ``startup`` is the path of that probe."""
+    return {
+        "image": group.spec.image or image,
+        "imagePullPolicy": group.spec.image_pull_policy,
+        "securityContext": {
+            "allowPrivilegeEscalation": False,
+            "readOnlyRootFilesystem": True,
+            "capabilities": {"drop": ["ALL"]},
+        },
+        "startupProbe": _probe(startup, every=2, timeout=2, failures=RECOVERY_SECONDS // 2),
+        "livenessProbe": _probe("/livez", every=10, timeout=5, failures=3),
+        "readinessProbe": _probe("/readyz", every=2, timeout=2, failures=2),
+    }
+
+
+def container_port(name: str, number: int) -> dict[str, Any]:
     return {"name": name, "containerPort": number, "protocol": "TCP"}
 
 
@@ -193,11 +208,13 @@ def _environment(group: OrderBookGroup) -> list[dict[str, Any]]:
         "RAFT__SNAPSHOT_EVERY": str(raft.snapshot_every),
         "STREAMS__RETAINED_ENTRIES": str(kept.entries),
         **({"STREAMS__RETAINED_BYTES": str(int(kept.memory.number))} if kept.memory is not None else {}),
+        **({"ACCOUNTS": "spot"} if group.spec.accounts == "spot" else {}),  # older nodes reject the variable
         "LOG": "json",
         **_tls(group),
         **_auth(group),
         **_archive(group),
         **_bootstrap(group),
+        **_history(group),
     }
     pod_name = {"name": "ORDERBOOK_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}
     machine = {"name": "ORDERBOOK_MACHINE", "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}}
@@ -257,7 +274,14 @@ def _bootstrap(group: OrderBookGroup) -> dict[str, str]:
     return {f"BOOTSTRAP__{key}": value for key, value in values.items() if value is not None}
 
 
-def _own_environment(group: OrderBookGroup) -> list[dict[str, Any]]:
+def _history(group: OrderBookGroup) -> dict[str, str]:
+    if group.spec.history is None:
+        return {}
+    host = names.service_host(names.addon(group.name, names.HISTORY), group.namespace)
+    return {"HISTORY__URL": f"{'https' if group.spec.tls.auto else 'http'}://{host}:{names.ADDON_PORTS[names.HISTORY]}"}
+
+
+def own_environment(group: OrderBookGroup) -> list[dict[str, Any]]:
     """Return the user's variables. ``$`` is escaped, because Kubernetes expands ``$(NAME)``."""
     return [
         {"name": variable.name, **({"value": variable.value.replace("$", "$$")} if variable.value else {})}

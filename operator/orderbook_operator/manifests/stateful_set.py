@@ -51,14 +51,18 @@ def with_claim_templates_of(manifest: Manifest, live: Manifest) -> dict[str, Any
 
 
 def _claim_template(group: OrderBookGroup) -> dict[str, Any]:
-    storage = group.spec.storage
     return {
         "metadata": {"name": names.DATA_VOLUME, "labels": {**group.spec.pod.labels, **names.labels(group.name)}},
-        "spec": {
-            "accessModes": ["ReadWriteOnce"],
-            "resources": {"requests": {"storage": str(storage.size)}},
-            **({"storageClassName": storage.storage_class} if storage.storage_class is not None else {}),
-        },
+        "spec": claim_spec(group, group.spec.storage.size),
+    }
+
+
+def claim_spec(group: OrderBookGroup, size: str) -> dict[str, Any]:
+    storage_class = group.spec.storage.storage_class
+    return {
+        "accessModes": ["ReadWriteOnce"],
+        "resources": {"requests": {"storage": str(size)}},
+        **({"storageClassName": storage_class} if storage_class is not None else {}),
     }
 
 

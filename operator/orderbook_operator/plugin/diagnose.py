@@ -24,6 +24,7 @@ from orderbook.client.api import read_text
 from orderbook_operator import names
 from orderbook_operator.cluster import (
     CLAIM,
+    DEPLOYMENT,
     DISRUPTION_BUDGET,
     EVENT,
     GROUP,
@@ -49,7 +50,7 @@ LOG_SECONDS = 60.0
 LOG_BYTES = 32 << 20
 METRICS_SECONDS = 5.0
 OPERATOR_LABELS = {"app.kubernetes.io/name": names.FIELD_MANAGER}
-KINDS = (POD, SERVICE, SERVICE_ACCOUNT, CLAIM, STATEFUL_SET, REVISION, DISRUPTION_BUDGET, NETWORK_POLICY)
+KINDS = (POD, SERVICE, SERVICE_ACCOUNT, CLAIM, STATEFUL_SET, REVISION, DEPLOYMENT, DISRUPTION_BUDGET, NETWORK_POLICY)
 
 Json = dict[str, Any]
 
@@ -148,6 +149,7 @@ def collect(location: Location, group: str, stem: str, lines: int, operator_name
                     archive.add_json(f"secrets/{name}.json", secret_summary(secret))
             await _objects(kubernetes, group, archive)
             await _logs(kubernetes, kubernetes.namespace, names.selector(group), lines, archive)
+            await _logs(kubernetes, kubernetes.namespace, names.addon_selector(group), lines, archive)
             if operator_namespace:
                 await _logs(kubernetes, operator_namespace, OPERATOR_LABELS, lines, archive)
             await _versions(kubernetes, archive)

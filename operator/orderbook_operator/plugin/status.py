@@ -158,7 +158,7 @@ def _print(view: GroupView, rows: list[MemberRow], leader: Json | None) -> None:
 
 # --- what is shown ----------------------------------------------------------------------------------------------------
 
-_NORMALLY_FALSE = ("Progressing", "Degraded", "Paused", "ArchiveGap")
+_NORMALLY_FALSE = ("Progressing", "Degraded", "Paused", "ArchiveGap", "VersionRaisePending")
 
 
 class MemberRow(NamedTuple):

@@ -22,6 +22,8 @@ class Reason(Enum):
     NOT_ALLOWED = "NotAllowed"
     TEARING_DOWN = "TearingDown"
     PAIR_DIFFERS = "PairDiffers"
+    ACCOUNTS_DIFFER = "AccountsDiffer"
+    VERSION_TOO_OLD = "VersionTooOld"
     CHANGED_ON_ADMISSION = "ChangedOnAdmission"
     # The state of the group
     BOOTSTRAPPING = "Bootstrapping"
@@ -37,6 +39,9 @@ class Reason(Enum):
     ARCHIVE_UNREADABLE = "ArchiveUnreadable"
     ARCHIVE_BEHIND = "ArchiveBehind"
     BOOTSTRAP_IGNORED = "BootstrapIgnored"
+    # Gateway and history
+    ADDON_STARTING = "AddonStarting"
+    ADDON_DOWN = "AddonDown"
     # Rolling updates
     ROLLING_UPDATE = "RollingUpdate"
     UPDATE_ROLLED_BACK = "UpdateRolledBack"

@@ -23,6 +23,8 @@ from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
 from orderbook_operator.policy.size import Size
 from orderbook_operator.policy.template import Choice
 
+UNUSED = "the spec no longer needs it"
+
 
 def names_taken(observed: Observation) -> Plan:
     """Report objects of other owners that have a name the group needs."""
@@ -38,17 +40,18 @@ def names_taken(observed: Observation) -> Plan:
 
 
 def plan(observed: Observation) -> Plan:
-    """Return the changes to all objects except the StatefulSet. They do not affect running pods."""
+    """Return the changes to all objects except the StatefulSet and wanted Deployments. No member is affected."""
     desired = {key_of(manifest): manifest for manifest in _wanted(observed)}
-    not_allowed = names.client_service(observed.name) if permissions.for_service(observed) else ""
+    not_allowed = {ObjectKey("v1", "Service", name) for name in permissions.for_services(observed)}
+    workloads = {observed.stateful_set_key, *map(observed.deployment_key, observed.resource.spec.addons)}
     result = NOTHING
     for key, manifest in desired.items():
-        if (key.kind, key.name) != ("Service", not_allowed):
-            result += _apply(observed, key, manifest)
+        if key not in not_allowed:
+            result += apply(observed, manifest)
     for key, live in sorted(observed.objects.items()):
-        unwanted = key not in desired and key != observed.stateful_set_key
+        unwanted = key not in desired and key not in workloads
         if unwanted and is_ours(live, observed.resource) and "deletionTimestamp" not in live["metadata"]:
-            result += do(DeleteObject(key, uid_of(live), "the spec no longer needs it"))
+            result += do(DeleteObject(key, uid_of(live), UNUSED))
     return result
 
 
@@ -71,7 +74,7 @@ def stateful_set(observed: Observation, size: Size, choice: Choice) -> Plan:
         metadata["annotations"] = {key: value for key, value in annotations.items() if value}
     spec = {**manifest["spec"], "ordinals": {"start": size.first}}  # also if 0, so that a change by others is noticed
     manifest = {**manifest, "metadata": metadata, "spec": spec}
-    return _apply(observed, observed.stateful_set_key, manifest, if_unchanged=True)
+    return apply(observed, manifest, if_unchanged=True)
 
 
 def key_of(manifest: Manifest) -> ObjectKey:
@@ -84,6 +87,7 @@ def _wanted(observed: Observation) -> Iterator[Manifest]:
     yield manifests.peer_service(group)
     yield manifests.client_service(group)
     yield from manifests.network_policies(group, observed.operator_namespace)
+    yield from manifests.addon_objects(group)
     budget = manifests.disruption_budget(group, _voters(observed))
     if budget is not None:
         yield budget
@@ -100,8 +104,9 @@ def _voters(observed: Observation) -> int:
     return known or begin
 
 
-def _apply(observed: Observation, key: ObjectKey, manifest: Manifest, *, if_unchanged: bool = False) -> Plan:
+def apply(observed: Observation, manifest: Manifest, *, if_unchanged: bool = False) -> Plan:
     """Apply the manifest if the object differs. ``if_unchanged`` makes its resourceVersion a precondition."""
+    key = key_of(manifest)
     live = observed.objects.get(key)
     if key in observed.foreign or (live is not None and "deletionTimestamp" in live["metadata"]):
         return NOTHING

@@ -1,43 +1,77 @@
-"""The pairs of the spec, compared with those in the order book.
+"""The assets and pairs of the spec, compared with those in the order book.
 
-Pairs are defined, and their limits are updated. They are never removed, and tick, lot and the number of kept fills
-never change. Defining a pair twice has no effect.
+They are defined, and the limits and fees of pairs are updated. They are never removed, and decimals, tick, lot and the
+number of kept fills never change. Defining one twice has no effect.
+
+The order matters: a book with a pair cannot get accounts, and a pair gives its unknown assets the default decimals.
 """
 
 from __future__ import annotations
 
-from orderbook_operator.actions import ChangePair, DefinePair
-from orderbook_operator.observation import Observation, PairDefinition
-from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
-from orderbook_operator.spec import Pair
+from collections.abc import Mapping
 
-LIMITS = ("max_quantity", "min_price", "max_price")
+from orderbook_operator.actions import ChangePair, DefineAsset, DefinePair
+from orderbook_operator.market_settings import Asset, Pair, PairFees
+from orderbook_operator.observation import LIMITS, Observation, PairDefinition
+from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
+
+OPTIONAL_LIMITS_VERSION = 2  # of the matching rules
 
 
 def plan(observed: Observation) -> Plan:
-    if observed.group is None:
+    group, spec = observed.group, observed.resource.spec
+    if group is None:
         return NOTHING
-    known = {(pair.base, pair.quote): pair for pair in observed.group.pairs}
-    result = NOTHING
-    for pair in observed.resource.spec.pairs:
-        result += _one(pair, known.get((pair.base, pair.quote)))
+    accounts = "none" if group.decimals is None else "spot"
+    if accounts != spec.accounts:
+        message = f"the data of the group has accounts: {accounts}; create the group again with this value"
+        return wait(Reason.ACCOUNTS_DIFFER, message)
+    result = sum((_asset(asset, group.decimals or {}) for asset in spec.assets), NOTHING)
+    if result.actions:
+        return result
+    known = {(pair.base, pair.quote): pair for pair in group.pairs}
+    for pair in spec.pairs:
+        optional = _optional_limits(pair)
+        if group.version < OPTIONAL_LIMITS_VERSION and any(optional.values()):
+            message = (
+                f"{pair.name}: maxValue, collarBps and referencePrice take effect with version"
+                f" {OPTIONAL_LIMITS_VERSION} of the matching rules, and the group has version {group.version}"
+            )
+            result, optional = result + wait(Reason.VERSION_TOO_OLD, message), {}
+        result += _pair(pair, optional, known.get((pair.base, pair.quote)))
     return result
 
 
-def wanted(pair: Pair) -> PairDefinition:
-    """Return the pair as the book should have it. ``fills_kept`` is passed as a limit."""
-    limits = (("fills_kept", pair.fills_kept), *((name, getattr(pair.limits, name)) for name in LIMITS))
-    return PairDefinition(pair.base, pair.quote, str(pair.tick_size), str(pair.lot_size), limits)
+def _asset(asset: Asset, decimals: Mapping[str, int]) -> Plan:
+    known = decimals.get(asset.name)
+    if known is None:
+        return do(DefineAsset(asset.name, asset.decimals))
+    if known != asset.decimals:
+        return wait(Reason.ACCOUNTS_DIFFER, f"{asset.name} has {known} decimals, which cannot be changed")
+    return NOTHING
 
 
-def _one(pair: Pair, known: PairDefinition | None) -> Plan:
-    target = wanted(pair)
+def _optional_limits(pair: Pair) -> dict[str, int]:
+    limits, fees = pair.limits, pair.fees or PairFees()
+    return {
+        "max_value": limits.max_value or 0,
+        "collar_bps": limits.collar_bps or 0,
+        "reference_price": limits.reference_price or 0,
+        "maker_fee": fees.maker,
+        "taker_fee": fees.taker,
+    }
+
+
+def _pair(pair: Pair, optional: Mapping[str, int], known: PairDefinition | None) -> Plan:
+    """Define or change a pair. Optional limits that stay 0 are left out, because older nodes reject them."""
+    present = dict(known.limits) if known is not None else {}
+    limits = {name: getattr(pair.limits, name) for name in LIMITS}
+    limits |= {name: value for name, value in optional.items() if value or present.get(name)}
+    terms = (("fills_kept", pair.fills_kept), *limits.items())
+    target = PairDefinition(pair.base, pair.quote, str(pair.tick_size), str(pair.lot_size), terms)
     if known is None:
         return do(DefinePair(target))
     if (known.tick, known.lot) != (target.tick, target.lot):
         message = f"{pair.name} has tick {known.tick} and lot {known.lot}, which cannot be changed"
         return wait(Reason.PAIR_DIFFERS, message)
-    limits = dict(known.limits)
-    if any(limits.get(name) != getattr(pair.limits, name) for name in LIMITS):
-        return do(ChangePair(target))
-    return NOTHING
+    return NOTHING if limits.items() <= present.items() else do(ChangePair(target))

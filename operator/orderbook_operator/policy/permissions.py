@@ -27,23 +27,33 @@ def for_pods(observed: Observation) -> Plan:
     if secret is not None and not observed.may_mount_certificate:
         result += _not_mountable(observed, "tls.secret", secret)
     for field, archive in observed.resource.spec.archives.items():
-        if archive.secret not in observed.archive_secrets:
+        if archive.secret not in observed.mountable_secrets:
             result += _not_mountable(observed, field, archive.secret)
     for one in observed.allowed.refused_for_pods(observed.resource.spec, observed.default_image):
         result += _refused(one.field, one.value, one.list_name)
     return result
 
 
-def for_service(observed: Observation) -> Plan:
-    """Report why the client Service of the spec may not be applied."""
+def for_addon(observed: Observation, addon: str) -> Plan:
+    """Report the Secrets that an add-on may not use. ``for_pods`` also applies to it."""
     result = NOTHING
-    for one in observed.allowed.refused_for_service(observed.resource.spec):
-        result += _refused(one.field, one.value, one.list_name)
+    for field, secret in observed.resource.spec.addons[addon].secrets.items():
+        if secret not in observed.mountable_secrets:
+            result += _not_mountable(observed, f"{addon}.{field}", secret)
     return result
 
 
+def for_services(observed: Observation) -> dict[str, Plan]:
+    """Return the Services of the spec that may not be applied, by name, each with its reasons."""
+    spec, refused_for = observed.resource.spec, observed.allowed.refused_for_service
+    found = {names.client_service(observed.name): refused_for("service", spec.service)}
+    if spec.gateway is not None:
+        found[names.addon(observed.name, names.GATEWAY)] = refused_for("gateway.service", spec.gateway.service)
+    return {name: sum((_refused(*one) for one in values), NOTHING) for name, values in found.items() if values}
+
+
 def may_create_pods(observed: Observation) -> bool:
-    """Return whether a StatefulSet may be created now."""
+    """Return whether a StatefulSet or a Deployment may be created now."""
     is_taken = any(key.kind not in _NOT_USED_BY_PODS for key in observed.foreign)
     return not is_taken and not for_pods(observed)
 

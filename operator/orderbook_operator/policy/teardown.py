@@ -18,6 +18,7 @@ from orderbook_operator import names
 from orderbook_operator.actions import Action, DeleteClaim, DeleteObject, DeletePod, SetFinalizer
 from orderbook_operator.from_manifests import is_ours, uid_of
 from orderbook_operator.observation import Identity, ObjectKey, Observation, ObservedPod, ObservedSecret
+from orderbook_operator.policy import addons
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
 
 _REASON = "the group is being deleted"
@@ -31,7 +32,7 @@ def plan(observed: Observation) -> Plan:
         return do(*stateful_set)
     if pods := _pods(observed):
         return _await_pods(pods, orphaned=observed.stateful_set is None)
-    remaining = do(*_delete_others(observed)) + _delete_claims(observed)
+    remaining = do(*_delete_others(observed)) + addons.release_claim(observed, _REASON) + _delete_claims(observed)
     return remaining or do(SetFinalizer(False, metadata.resource_version))
 
 
@@ -76,7 +77,10 @@ def _delete_stateful_set(observed: Observation) -> list[Action]:
 
 
 def _delete_others(observed: Observation) -> list[Action]:
-    credentials = {names.credentials_secret(observed.name): observed.credentials}
+    credentials = {
+        names.credentials_secret(observed.name): observed.credentials,
+        names.addon_secret(observed.name): observed.addon_credentials,
+    }
     return [
         *_delete_owned(observed, observed.objects.keys() - {observed.stateful_set_key}),
         *_delete_secrets(credentials),

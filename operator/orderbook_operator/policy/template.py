@@ -55,7 +55,7 @@ def choose(observed: Observation, rendered: str, requested: str) -> Choice:
     live = observed.stateful_set
     if live is None:
         return Choice(requested=requested)
-    proven = live.template if _is_proven(observed) else _annotation(observed, names.PROVEN_TEMPLATE)
+    proven = live.template if _is_proven(observed) else last_proven(observed)
     failed = _failed(observed)
     failed = failed if failed == rendered else ""
     if live.template == rendered:
@@ -70,6 +70,10 @@ def choose(observed: Observation, rendered: str, requested: str) -> Choice:
         return Choice(kept, proven, failed, wait(Reason.UPDATE_ROLLED_BACK, rolled_back(rendered)), before)
     waits = _why_not_yet(observed, is_upgrade=before in ("", requested))
     return Choice(None, proven, requested=requested) if waits is None else Choice(kept, proven, "", waits, before)
+
+
+def last_proven(observed: Observation) -> str:
+    return _annotation(observed, names.PROVEN_TEMPLATE)
 
 
 def rolled_back(failed: str) -> str:
@@ -114,7 +118,7 @@ def is_being_verified(observed: Observation) -> bool:
     After the last pod of an update was replaced, it still has ``progressDeadline`` to become ready.
     """
     live = observed.stateful_set
-    if live is None or live.template == _annotation(observed, names.PROVEN_TEMPLATE) or _is_proven(observed):
+    if live is None or live.template == last_proven(observed) or _is_proven(observed):
         return False
     newest = max((pod.created for pod in observed.pods), default=_without_pods_since(observed))
     return observed.now - newest <= observed.resource.spec.progress_deadline.seconds

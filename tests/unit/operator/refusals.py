@@ -10,6 +10,8 @@ from typing import Any, NamedTuple
 ETH: dict[str, Any] = {"base": "ETH", "quote": "USDC", "tickSize": "0.01", "lotSize": "0.001"}
 BTC: dict[str, Any] = {"base": "BTC", "quote": "USDC", "tickSize": "0.1", "lotSize": "0.00001"}
 LEGAL: dict[str, Any] = {"replicas": 3, "pairs": [ETH, BTC], "storage": {"size": "4Gi", "storageClass": "fast"}}
+SPOT: dict[str, Any] = {**LEGAL, "accounts": "spot", "assets": [{"name": "USDC", "decimals": 6}]}
+EXCHANGE: dict[str, Any] = {**SPOT, "history": {}, "gateway": {"keysSecret": "api-keys"}}
 
 LABEL_VALUE = "must be a label value: at most 63 letters, digits, '-', '_' and '.', with a letter or digit at both ends"
 KEY_WORDS = "at most 63 letters, digits, '-', '_' and '.', after an optional DNS prefix and '/'"
@@ -68,10 +70,43 @@ def refusals() -> Iterator[Refusal]:
     yield from _pods()
     yield from _changes()
     yield from _archives()
+    yield from _accounts()
+    yield from _addons()
 
 
 def _pair(**change: Any) -> dict[str, Any]:
     return {"pairs": [{**ETH, **change}, BTC]}
+
+
+def _accounts() -> Iterator[Refusal]:
+    yield Refusal("accounts added", {"accounts": "spot"}, "accounts is immutable", is_change=True)
+    for name, change in (("fees", _pair(fees={"taker": 1})), ("assets", {"assets": SPOT["assets"]})):
+        yield Refusal(f"{name} without accounts", change, "assets and the fees of pairs require accounts: spot")
+    for name, change in (
+        ("a base asset", {"assets": [{"name": "BTC", "decimals": 4}]}),
+        ("a quote asset", {"assets": [{"name": "USDC", "decimals": 5}]}),
+        ("an unlisted asset", {"assets": None, **_pair(tickSize="0.000001")}),
+    ):
+        yield Refusal(f"too few decimals of {name}", change, "needs as many decimals as lotSize", before=SPOT)
+    for name, assets, says in (
+        ("removed", None, "assets cannot be removed or changed"),
+        ("changed", [{"name": "USDC", "decimals": 7}], "assets cannot be removed or changed"),
+        ("listed late", [*SPOT["assets"], {"name": "ETH", "decimals": 9}], "keeps its 8 decimals"),
+    ):
+        yield Refusal(f"an asset {name}", {"assets": assets}, says, is_change=True, before=SPOT)
+
+
+def _addons() -> Iterator[Refusal]:
+    closed = {"history": {"databaseSecret": "database"}, "networkPolicy": {"egressTo": []}}
+    for name, change, says in (
+        ("a gateway without history", {"history": None}, "gateway requires accounts: spot, and history"),
+        ("a gateway without accounts", {"accounts": None, "assets": None}, "gateway requires accounts: spot"),
+        ("an unreachable gateway", {"gateway": {"service": {"type": "NodePort"}}}, "ipBlock in gateway.clientsFrom"),
+        ("two pods for SQLite", {"history": {"replicas": 2}}, "replicas must be 1 with SQLite"),
+        ("an unreachable database", closed, "egressTo must include the database of the history"),
+    ):
+        yield Refusal(name, change, says, before=EXCHANGE)
+    yield Refusal("a smaller history", {"history": {"size": "1Gi"}}, "history.size cannot be reduced", True, EXCHANGE)
 
 
 def _group() -> Iterator[Refusal]:

@@ -256,7 +256,7 @@ async def test_the_secrets_of_archives_must_be_labelled(world: World, observer: 
     world.put_secret("reader", {}, labels={})
     source = {"restore": {"url": "s3://old", "secret": "reader"}}
     snapshot = await observer.observe(raw_group(archive={"url": "s3://new", "secret": "writer"}, bootstrap=source))
-    assert snapshot.observed.archive_secrets == {"writer"}
+    assert snapshot.observed.mountable_secrets == {"writer"}
 
 
 async def test_errors_of_missing_pods_and_volumes_are_read_from_events(world: World, observer: Observer) -> None:

@@ -214,9 +214,7 @@ def test_two_members_can_have_the_same_name() -> None:
         Status(members=(member("eth-1", "18"), member("eth-1", "18")))
 
 
-@pytest.mark.parametrize(
-    "sample", ["orderbook.yaml", "orderbook-full.yaml", "orderbook-archive.yaml", "orderbook-standby.yaml"]
-)
+@pytest.mark.parametrize("sample", sorted(file.name for file in SAMPLES.glob("orderbook*.yaml")))
 def test_the_examples_are_valid(sample: str) -> None:
     raw = yaml.safe_load((SAMPLES / sample).read_text())
     raw["metadata"]["namespace"] = "trading"

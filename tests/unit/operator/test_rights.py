@@ -24,7 +24,7 @@ USED: dict[str, set[str]] = {
     f"{c.GROUP.plural}/finalizers": {"update"},  # required for owner references with blockOwnerDeletion
     c.POD.plural: {"list", "delete"},
     f"{c.POD.plural}/eviction": {"create"},
-    c.CLAIM.plural: {"get", "list", "patch", "delete"},
+    c.CLAIM.plural: {"get", "list", "create", "patch", "delete"},  # it creates that of the history
     c.REVISION.plural: {"list"},
     c.SECRET.plural: {"get", "create", "update", "delete"},
     c.EVENT.plural: {"get", "list", "create", "patch"},

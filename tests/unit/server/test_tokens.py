@@ -42,6 +42,20 @@ def test_a_minted_token_is_accepted(role: str) -> None:
     assert claims == ("alice", Role[role.upper()], NOW + 60, key_id(KEY.public_key()))
 
 
+def test_a_key_with_roles_signs_only_for_them() -> None:
+    keys = TokenKeys.parse(public_jwks([KEY], [(OTHER, ["trader"])]))
+    assert keys.verify(mint(OTHER, "alice", "trader", "g", 60, NOW), "g", NOW).role is Role.TRADER
+    assert keys.verify(mint(KEY, "alice", "admin", "g", 60, NOW), "g", NOW).role is Role.ADMIN
+    assert refused(mint(OTHER, "alice", "admin", "g", 60, NOW), keys) is Refusal.WRONG_CLAIMS
+
+
+@pytest.mark.parametrize("roles", [[], "trader", ["root"], [[]], None])
+def test_invalid_roles_of_a_key_are_rejected(roles: Any) -> None:
+    [row] = json.loads(public_jwks([KEY]))["keys"]
+    with pytest.raises(ValueError, match='"roles" must be a list'):
+        TokenKeys.parse(json.dumps({"keys": [{**row, "roles": roles}]}))
+
+
 def test_a_token_expires_exactly() -> None:
     token = mint(KEY, "alice", "trader", "g", 60, NOW)
     assert KEYS.verify(token, "g", NOW + 59.9).subject == "alice"
