@@ -129,11 +129,47 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              accounts:
+                description: With spot, traders have balances, and orders need funds and pay fees. It is immutable. A restored
+                  group or a standby needs the value of the archived group.
+                type: string
+                enum:
+                - none
+                - spot
+                default: none
+              assets:
+                description: 'Assets with other than 8 decimals; only with accounts: spot. Add an asset before or with its
+                  first pair.'
+                type: array
+                items:
+                  description: An asset of the accounts.
+                  type: object
+                  properties:
+                    name:
+                      description: Name of the asset, such as USDC.
+                      type: string
+                      maxLength: 32
+                      x-kubernetes-validations:
+                      - message: 'must be the name of an asset: 1 to 32 letters, digits, ''.'', ''-'' and ''_'''
+                        rule: self.matches('^[A-Za-z0-9._-]{1,32}$')
+                    decimals:
+                      description: Number of digits after the point in a balance. With 6, the unit of the asset is 0.000001.
+                      type: integer
+                      format: int32
+                      maximum: 18
+                      minimum: 0
+                  required:
+                  - name
+                  - decimals
+                maxItems: 64
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               pairs:
                 description: Trading pairs. Pairs can be added at any time but not removed; halt a pair instead.
                 type: array
                 items:
-                  description: A trading pair. Only its limits can be changed.
+                  description: A trading pair. Only its limits and fees can be changed.
                   type: object
                   properties:
                     base:
@@ -202,10 +238,48 @@ spec:
                           default: 9007199254740991
                           maximum: 9007199254740991
                           minimum: 1
+                        maxValue:
+                          description: 'Largest value of an order: in units of the quote asset, or without accounts in ticks
+                            times lots.'
+                          type: integer
+                          format: int64
+                          maximum: 4000000000000000000
+                          minimum: 1
+                        collarBps:
+                          description: 'Largest distance of an order''s price from the last trade, in basis points: 500 is
+                            5 %.'
+                          type: integer
+                          format: int32
+                          maximum: 10000
+                          minimum: 1
+                        referencePrice:
+                          description: Price in ticks around which the collar lies until the first trade.
+                          type: integer
+                          format: int64
+                          maximum: 9007199254740991
+                          minimum: 1
                       x-kubernetes-validations:
                       - fieldPath: .minPrice
                         message: minPrice must not be above maxPrice
                         rule: self.minPrice <= self.maxPrice
+                    fees:
+                      description: 'Fees in millionths of what an order receives: 1000 is 0.1 %. They require accounts: spot.'
+                      type: object
+                      properties:
+                        maker:
+                          description: Fee of the resting order.
+                          type: integer
+                          format: int32
+                          default: 0
+                          maximum: 1000000
+                          minimum: 0
+                        taker:
+                          description: Fee of the incoming order.
+                          type: integer
+                          format: int32
+                          default: 0
+                          maximum: 1000000
+                          minimum: 0
                   required:
                   - base
                   - quote
@@ -431,6 +505,454 @@ spec:
                 - message: restore and standby cannot be exchanged; to promote a standby, set standby.promote
                   reason: FieldValueForbidden
                   rule: has(self.standby) == has(oldSelf.standby)
+              history:
+                description: Database of past trades, orders and candles. Adding or removing it starts a rolling update.
+                type: object
+                properties:
+                  databaseSecret:
+                    description: Name of a Secret with a postgresql:// URL in the key uri. It must have the label orderbook.dev/mountable=true.
+                      By default the history is a SQLite file on a volume.
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - message: 'must be an object name: at most 253 lower-case letters, digits, ''-'' and ''.'''
+                      rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                  size:
+                    description: Size of the volume for SQLite. storage.storageClass and storage.retention also apply to it.
+                    default: 4Gi
+                    anyOf:
+                    - type: integer
+                    - type: string
+                    maxLength: 32
+                    x-kubernetes-int-or-string: true
+                    x-kubernetes-validations:
+                    - message: must be a quantity from 1Gi to 64Ti, such as 4Gi
+                      rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('1Gi')) >= 0 && quantity(string(self)).compareTo(quantity('64Ti'))
+                        <= 0
+                  replicas:
+                    description: Number of pods. More than one need PostgreSQL.
+                    type: integer
+                    format: int32
+                    default: 1
+                    maximum: 64
+                    minimum: 1
+                  resources:
+                    description: CPU and memory of each pod. To catch up from the archive, a pod needs as much memory as a
+                      node.
+                    type: object
+                    default:
+                      requests:
+                        cpu: 100m
+                        memory: 256Mi
+                    properties:
+                      requests:
+                        description: Amounts that the scheduler reserves for a pod.
+                        type: object
+                        default:
+                          cpu: 100m
+                          memory: 256Mi
+                        properties:
+                          cpu:
+                            description: CPU cores.
+                            default: 100m
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity from 1m to 1024, such as 500m or 2
+                              rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('1m')) >= 0 && quantity(string(self)).compareTo(quantity('1024'))
+                                <= 0
+                          memory:
+                            description: Memory in bytes.
+                            default: 256Mi
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity from 64Mi to 16Ti, such as 2Gi
+                              rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('64Mi')) >= 0 &&
+                                quantity(string(self)).compareTo(quantity('16Ti')) <= 0
+                      limits:
+                        description: 'Largest amounts that a pod can use. By default unlimited. The pod with the least memory
+                          limits the number of open orders: about 1.2 million with 2Gi. When the book is full, new orders
+                          are rejected.'
+                        type: object
+                        properties:
+                          cpu:
+                            description: CPU cores.
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity from 1m to 1024, such as 500m or 2
+                              rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('1m')) >= 0 && quantity(string(self)).compareTo(quantity('1024'))
+                                <= 0
+                          memory:
+                            description: Memory in bytes.
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity from 64Mi to 16Ti, such as 2Gi
+                              rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('64Mi')) >= 0 &&
+                                quantity(string(self)).compareTo(quantity('16Ti')) <= 0
+                    x-kubernetes-validations:
+                    - fieldPath: .requests.cpu
+                      message: requests.cpu must not exceed limits.cpu
+                      rule: '!has(self.limits) || !has(self.limits.cpu) || !(isQuantity(string(self.limits.cpu)) && isQuantity(string(self.requests.cpu)))
+                        || quantity(string(self.requests.cpu)).compareTo(quantity(string(self.limits.cpu))) <= 0'
+                    - fieldPath: .requests.memory
+                      message: requests.memory must not exceed limits.memory
+                      rule: '!has(self.limits) || !has(self.limits.memory) || !(isQuantity(string(self.limits.memory)) &&
+                        isQuantity(string(self.requests.memory))) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory)))
+                        <= 0'
+                x-kubernetes-validations:
+                - fieldPath: .replicas
+                  message: replicas must be 1 with SQLite; for more, set databaseSecret
+                  rule: self.replicas == 1 || has(self.databaseSecret)
+                - fieldPath: .size
+                  message: history.size cannot be reduced
+                  reason: FieldValueForbidden
+                  rule: '!(isQuantity(string(self.size))) || quantity(string(self.size)).compareTo(quantity(string(oldSelf.size)))
+                    >= 0'
+              gateway:
+                description: 'Gateway for programs that use the spot API of Binance. It requires history and accounts: spot.'
+                type: object
+                properties:
+                  keysSecret:
+                    description: Name of a Secret with the API keys in keys.toml. It must have the label orderbook.dev/mountable=true.
+                      Changes of its content need no restart.
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - message: 'must be an object name: at most 253 lower-case letters, digits, ''-'' and ''.'''
+                      rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                  tlsSecret:
+                    description: 'Name of a Secret of type kubernetes.io/tls with the label orderbook.dev/mountable=true.
+                      By default the group''s CA issues the certificate, or with tls.auto: false there is none.'
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - message: 'must be an object name: at most 253 lower-case letters, digits, ''-'' and ''.'''
+                      rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                  replicas:
+                    description: Number of pods.
+                    type: integer
+                    format: int32
+                    default: 2
+                    maximum: 64
+                    minimum: 1
+                  requestWeight:
+                    description: Request weight that a client may use in a minute, on each pod.
+                    type: integer
+                    format: int32
+                    default: 6000
+                    maximum: 1000000000
+                    minimum: 1
+                  orders:
+                    description: Number of orders that a trader may place in ten seconds, on each pod.
+                    type: integer
+                    format: int32
+                    default: 100
+                    maximum: 1000000000
+                    minimum: 1
+                  service:
+                    description: The Service of the gateway.
+                    type: object
+                    default:
+                      type: ClusterIP
+                    properties:
+                      type:
+                        description: Type of the Service. NodePort and LoadBalancer make the group reachable from outside
+                          the cluster.
+                        type: string
+                        enum:
+                        - ClusterIP
+                        - NodePort
+                        - LoadBalancer
+                        default: ClusterIP
+                      nodePort:
+                        description: Port on every cluster node. By default Kubernetes chooses one.
+                        type: integer
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                      annotations:
+                        description: Annotations of the Service, for example for the load balancer of a cloud. The chart of
+                          the operator must allow their keys.
+                        type: object
+                        additionalProperties:
+                          type: string
+                          maxLength: 4096
+                        maxProperties: 32
+                        x-kubernetes-validations:
+                        - message: annotation keys must have at most 63 letters, digits, '-', '_' and '.', after an optional
+                            DNS prefix and '/'
+                          rule: self.all(k, size(k) <= 317 && k.matches('^([a-z0-9][-a-z0-9.]{0,251}[a-z0-9]/|[a-z0-9]/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
+                        - message: 'annotations must not use reserved keys: orderbook.dev/*, kubectl.kubernetes.io/*'
+                          rule: self.all(k, !k.startsWith('orderbook.dev/') && !k.startsWith('kubectl.kubernetes.io/'))
+                    x-kubernetes-validations:
+                    - fieldPath: .nodePort
+                      message: nodePort requires type NodePort or LoadBalancer
+                      rule: '!has(self.nodePort) || self.type != ''ClusterIP'''
+                  clientsFrom:
+                    description: Clients that the NetworkPolicy of the gateway admits. By default the pods of the group's
+                      namespace.
+                    type: array
+                    default:
+                    - podSelector: {}
+                    items:
+                      description: Pods or IP addresses that may connect.
+                      type: object
+                      properties:
+                        namespaceSelector:
+                          description: Selects pods by the labels of their namespace; {} selects all namespaces. By default
+                            the group's namespace.
+                          type: object
+                          properties:
+                            matchLabels:
+                              description: Labels that an object must have, with these values.
+                              type: object
+                              additionalProperties:
+                                type: string
+                                maxLength: 63
+                                x-kubernetes-validations:
+                                - message: 'must be a label value: at most 63 letters, digits, ''-'', ''_'' and ''.'', with
+                                    a letter or digit at both ends'
+                                  rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$')
+                              maxProperties: 32
+                              x-kubernetes-validations:
+                              - message: label keys must have at most 63 letters, digits, '-', '_' and '.', after an optional
+                                  DNS prefix and '/'
+                                rule: self.all(k, size(k) <= 317 && k.matches('^([a-z0-9][-a-z0-9.]{0,251}[a-z0-9]/|[a-z0-9]/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
+                            matchExpressions:
+                              description: Additional conditions. An object must meet all of them.
+                              type: array
+                              items:
+                                description: A condition on a label.
+                                type: object
+                                properties:
+                                  key:
+                                    description: Key of the label.
+                                    type: string
+                                    maxLength: 317
+                                    x-kubernetes-validations:
+                                    - message: 'must be a label key: at most 63 letters, digits, ''-'', ''_'' and ''.'', after
+                                        an optional DNS prefix and ''/'''
+                                      rule: self.matches('^([a-z0-9][-a-z0-9.]{0,251}[a-z0-9]/|[a-z0-9]/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                  operator:
+                                    description: How the label is compared with the values.
+                                    type: string
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                  values:
+                                    description: Values for In and NotIn.
+                                    type: array
+                                    items:
+                                      type: string
+                                      maxLength: 63
+                                      x-kubernetes-validations:
+                                      - message: 'must be a label value: at most 63 letters, digits, ''-'', ''_'' and ''.'',
+                                          with a letter or digit at both ends'
+                                        rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$')
+                                    maxItems: 32
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                x-kubernetes-validations:
+                                - fieldPath: .values
+                                  message: values is required with In and NotIn, and not allowed with Exists and DoesNotExist
+                                  rule: (self.operator in ['In', 'NotIn']) == (has(self.values) && size(self.values) > 0)
+                              maxItems: 8
+                              x-kubernetes-list-type: atomic
+                        podSelector:
+                          description: Selects pods by their labels; {} selects all pods.
+                          type: object
+                          properties:
+                            matchLabels:
+                              description: Labels that an object must have, with these values.
+                              type: object
+                              additionalProperties:
+                                type: string
+                                maxLength: 63
+                                x-kubernetes-validations:
+                                - message: 'must be a label value: at most 63 letters, digits, ''-'', ''_'' and ''.'', with
+                                    a letter or digit at both ends'
+                                  rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$')
+                              maxProperties: 32
+                              x-kubernetes-validations:
+                              - message: label keys must have at most 63 letters, digits, '-', '_' and '.', after an optional
+                                  DNS prefix and '/'
+                                rule: self.all(k, size(k) <= 317 && k.matches('^([a-z0-9][-a-z0-9.]{0,251}[a-z0-9]/|[a-z0-9]/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
+                            matchExpressions:
+                              description: Additional conditions. An object must meet all of them.
+                              type: array
+                              items:
+                                description: A condition on a label.
+                                type: object
+                                properties:
+                                  key:
+                                    description: Key of the label.
+                                    type: string
+                                    maxLength: 317
+                                    x-kubernetes-validations:
+                                    - message: 'must be a label key: at most 63 letters, digits, ''-'', ''_'' and ''.'', after
+                                        an optional DNS prefix and ''/'''
+                                      rule: self.matches('^([a-z0-9][-a-z0-9.]{0,251}[a-z0-9]/|[a-z0-9]/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                  operator:
+                                    description: How the label is compared with the values.
+                                    type: string
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                  values:
+                                    description: Values for In and NotIn.
+                                    type: array
+                                    items:
+                                      type: string
+                                      maxLength: 63
+                                      x-kubernetes-validations:
+                                      - message: 'must be a label value: at most 63 letters, digits, ''-'', ''_'' and ''.'',
+                                          with a letter or digit at both ends'
+                                        rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$')
+                                    maxItems: 32
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                x-kubernetes-validations:
+                                - fieldPath: .values
+                                  message: values is required with In and NotIn, and not allowed with Exists and DoesNotExist
+                                  rule: (self.operator in ['In', 'NotIn']) == (has(self.values) && size(self.values) > 0)
+                              maxItems: 8
+                              x-kubernetes-list-type: atomic
+                        ipBlock:
+                          description: A range of IP addresses, for clients outside the cluster.
+                          type: object
+                          properties:
+                            cidr:
+                              description: The range, such as 10.0.0.0/8.
+                              type: string
+                              maxLength: 49
+                              x-kubernetes-validations:
+                              - message: must be a CIDR range, such as 10.0.0.0/8 or 2001:db8::/32
+                                rule: isCIDR(self)
+                            except:
+                              description: Smaller ranges inside it that are excluded.
+                              type: array
+                              items:
+                                type: string
+                                maxLength: 49
+                                x-kubernetes-validations:
+                                - message: must be a CIDR range, such as 10.0.0.0/8 or 2001:db8::/32
+                                  rule: isCIDR(self)
+                              maxItems: 16
+                              x-kubernetes-list-type: atomic
+                          required:
+                          - cidr
+                          x-kubernetes-validations:
+                          - fieldPath: .except
+                            message: except may contain only ranges that are smaller than cidr and inside it
+                            rule: '!has(self.except) || !isCIDR(self.cidr) || self.except.all(e, !isCIDR(e) || (cidr(self.cidr).containsIP(cidr(e).ip())
+                              && cidr(e).prefixLength() > cidr(self.cidr).prefixLength()))'
+                      x-kubernetes-validations:
+                      - message: a peer must have either an ipBlock, or a namespaceSelector, a podSelector or both
+                        rule: has(self.ipBlock) != (has(self.namespaceSelector) || has(self.podSelector))
+                    maxItems: 16
+                    x-kubernetes-list-type: atomic
+                  resources:
+                    description: CPU and memory of each pod.
+                    type: object
+                    default:
+                      requests:
+                        cpu: 100m
+                        memory: 256Mi
+                    properties:
+                      requests:
+                        description: Amounts that the scheduler reserves for a pod.
+                        type: object
+                        default:
+                          cpu: 100m
+                          memory: 256Mi
+                        properties:
+                          cpu:
+                            description: CPU cores.
+                            default: 100m
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity from 1m to 1024, such as 500m or 2
+                              rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('1m')) >= 0 && quantity(string(self)).compareTo(quantity('1024'))
+                                <= 0
+                          memory:
+                            description: Memory in bytes.
+                            default: 256Mi
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity from 64Mi to 16Ti, such as 2Gi
+                              rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('64Mi')) >= 0 &&
+                                quantity(string(self)).compareTo(quantity('16Ti')) <= 0
+                      limits:
+                        description: 'Largest amounts that a pod can use. By default unlimited. The pod with the least memory
+                          limits the number of open orders: about 1.2 million with 2Gi. When the book is full, new orders
+                          are rejected.'
+                        type: object
+                        properties:
+                          cpu:
+                            description: CPU cores.
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity from 1m to 1024, such as 500m or 2
+                              rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('1m')) >= 0 && quantity(string(self)).compareTo(quantity('1024'))
+                                <= 0
+                          memory:
+                            description: Memory in bytes.
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity from 64Mi to 16Ti, such as 2Gi
+                              rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('64Mi')) >= 0 &&
+                                quantity(string(self)).compareTo(quantity('16Ti')) <= 0
+                    x-kubernetes-validations:
+                    - fieldPath: .requests.cpu
+                      message: requests.cpu must not exceed limits.cpu
+                      rule: '!has(self.limits) || !has(self.limits.cpu) || !(isQuantity(string(self.limits.cpu)) && isQuantity(string(self.requests.cpu)))
+                        || quantity(string(self.requests.cpu)).compareTo(quantity(string(self.limits.cpu))) <= 0'
+                    - fieldPath: .requests.memory
+                      message: requests.memory must not exceed limits.memory
+                      rule: '!has(self.limits) || !has(self.limits.memory) || !(isQuantity(string(self.limits.memory)) &&
+                        isQuantity(string(self.requests.memory))) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory)))
+                        <= 0'
+                required:
+                - keysSecret
               raft:
                 description: Timing and snapshots of the Raft consensus.
                 type: object
@@ -555,7 +1077,9 @@ spec:
                     default: true
                   secret:
                     description: Name of a Secret of type kubernetes.io/tls with your own certificate for the client port.
-                      It must be in the namespace of the group and have the label orderbook.dev/mountable=true.
+                      It must be in the namespace of the group and have the label orderbook.dev/mountable=true. Gateway and
+                      history verify it with its ca.crt, for the first of auth.hostNames or else for the full name of the
+                      Service.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
@@ -2322,6 +2846,47 @@ spec:
               message: bootstrap cannot be added to an existing group; create another group instead
               reason: FieldValueForbidden
               rule: has(oldSelf.bootstrap) || !has(self.bootstrap)
+            - fieldPath: .accounts
+              message: accounts is immutable, because all orders must have the same rules; create another group instead
+              reason: FieldValueForbidden
+              rule: self.accounts == oldSelf.accounts
+            - fieldPath: .accounts
+              message: 'assets and the fees of pairs require accounts: spot'
+              rule: self.accounts == 'spot' || ((!has(self.assets) || size(self.assets) == 0) && (!has(self.pairs) || self.pairs.all(p,
+                !has(p.fees))))
+            - fieldPath: .pairs
+              message: the base asset of each pair needs as many decimals as lotSize, and the quote asset as many as tickSize
+                and lotSize together; an asset has 8 unless it is listed in assets
+              rule: 'self.accounts != ''spot'' || !has(self.pairs) || self.pairs.all(p, (has(self.assets) && self.assets.exists(a,
+                a.name == p.base) ? self.assets.exists(a, a.name == p.base && (p.lotSize.contains(''.'') ? size(p.lotSize)
+                - p.lotSize.indexOf(''.'') - 1 : 0) <= a.decimals) : (p.lotSize.contains(''.'') ? size(p.lotSize) - p.lotSize.indexOf(''.'')
+                - 1 : 0) <= 8) && (has(self.assets) && self.assets.exists(a, a.name == p.quote) ? self.assets.exists(a, a.name
+                == p.quote && (p.lotSize.contains(''.'') ? size(p.lotSize) - p.lotSize.indexOf(''.'') - 1 : 0) + (p.tickSize.contains(''.'')
+                ? size(p.tickSize) - p.tickSize.indexOf(''.'') - 1 : 0) <= a.decimals) : (p.lotSize.contains(''.'') ? size(p.lotSize)
+                - p.lotSize.indexOf(''.'') - 1 : 0) + (p.tickSize.contains(''.'') ? size(p.tickSize) - p.tickSize.indexOf(''.'')
+                - 1 : 0) <= 8))'
+            - fieldPath: .assets
+              message: assets cannot be removed or changed, because balances use their decimals
+              reason: FieldValueForbidden
+              rule: '!has(oldSelf.assets) || oldSelf.assets.all(o, has(self.assets) && self.assets.exists(a, a.name == o.name
+                && a.decimals == o.decimals))'
+            - fieldPath: .assets
+              message: an asset of an existing pair keeps its 8 decimals, because balances use them
+              reason: FieldValueForbidden
+              rule: '!has(self.assets) || !has(oldSelf.pairs) || self.assets.all(a, a.decimals == 8 || (has(oldSelf.assets)
+                && oldSelf.assets.exists(o, o.name == a.name)) || oldSelf.pairs.all(p, p.base != a.name && p.quote != a.name))'
+            - fieldPath: .gateway
+              message: 'gateway requires accounts: spot, and history, which may be {}'
+              rule: '!has(self.gateway) || (self.accounts == ''spot'' && has(self.history))'
+            - fieldPath: .gateway.service.type
+              message: a gateway with the service.type NodePort or LoadBalancer needs an ipBlock in gateway.clientsFrom (0.0.0.0/0
+                for all)
+              rule: '!has(self.gateway) || self.gateway.service.type == ''ClusterIP'' || !self.networkPolicy.enabled || self.gateway.clientsFrom.exists(p,
+                has(p.ipBlock))'
+            - fieldPath: .networkPolicy.egressTo
+              message: networkPolicy.egressTo must include the database of the history
+              rule: '!has(self.history) || !has(self.history.databaseSecret) || !self.networkPolicy.enabled || !has(self.networkPolicy.egressTo)
+                || size(self.networkPolicy.egressTo) > 0'
           status:
             description: The observed state of the group.
             type: object
@@ -2346,7 +2911,8 @@ spec:
                 - Deleting
               conditions:
                 description: The conditions Ready, Quorate, Progressing, Degraded and Paused. With spec.archive also Archiving
-                  and ArchiveGap, and with spec.bootstrap Restored or Promoted.
+                  and ArchiveGap, with spec.bootstrap Restored or Promoted, and with add-ons GatewayReady and HistoryReady.
+                  VersionRaisePending appears when a node supports newer matching rules.
                 type: array
                 items:
                   description: A condition of the group, in the usual form of Kubernetes.
@@ -2365,6 +2931,9 @@ spec:
                       - ArchiveGap
                       - Restored
                       - Promoted
+                      - GatewayReady
+                      - HistoryReady
+                      - VersionRaisePending
                     status:
                       description: True, False or Unknown.
                       type: string

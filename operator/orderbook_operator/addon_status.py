@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 
 from orderbook_operator import names
 from orderbook_operator.observation import Observation
-from orderbook_operator.policy import bootstrap
+from orderbook_operator.policy import bootstrap, permissions
 from orderbook_operator.policy.decision import Reason, Wait
 from orderbook_operator.resource import Condition, ConditionType
 
@@ -36,6 +36,8 @@ def waits(observed: Observation) -> tuple[Wait, ...]:
 def _why_not_ready(observed: Observation, addon: str) -> Wait | None:
     key, wanted = observed.deployment_key(addon), observed.resource.spec.addons[addon].replicas
     live = observed.objects.get(key)
+    if live is None and (refused := permissions.for_addon(observed, addon)):
+        return refused.waits[0]
     if live is None or key in observed.foreign:
         return Wait(Reason.ADDON_STARTING, f"the {addon} starts when all members are up with the present spec")
     status = live.get("status") or {}

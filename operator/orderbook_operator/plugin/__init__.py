@@ -33,10 +33,12 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
         ("archive", ("archive",)),
         ("diagnose", ("diagnose",)),
     ),
-    "Trade": (("client_commands", ("place", "cancel", "amend", "orders")),),
+    "Trade": (("client_commands", ("place", "oco", "cancel", "cancel-after", "amend", "orders")),),
+    "Accounts": (("client_commands", ("balances", "deposit", "withdraw", "assets")),),
     "Market data": (("client_commands", ("book", "fills", "pairs", "watch")),),
     "Administer a group": (
         ("client_commands", ("halt", "resume", "transfer-leader", "snapshot", "set-log-time-back", "configuration")),
+        ("client_commands", ("suspend", "reinstate")),
     ),
     "Access": (("token", ("token",)), ("connect", ("connect",))),
     "Test the operator": (("smoke_test", ("smoke-test",)),),

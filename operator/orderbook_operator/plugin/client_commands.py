@@ -9,10 +9,10 @@ import inspect
 from collections.abc import Callable
 from typing import Any
 
-from orderbook.cli import admin, market
+from orderbook.cli import accounts, admin, market
+from orderbook.cli import configuration as settings
 from orderbook.cli import orders as trading
 from orderbook.cli import place as placing
-from orderbook.cli.configuration import configuration as configure
 from orderbook.cli.connection import use_credentials
 from orderbook.cli.watch.command import watch as watch_market
 from orderbook_operator.plugin.endpoints import group_endpoints
@@ -59,6 +59,8 @@ def for_group(command: Callable[..., Any], role: str, example: str) -> Callable[
 
 
 place = for_group(placing.place, "admin", "place eth bid ETH/USDC 1.5 3005.00 --trader bob")
+oco = for_group(placing.oco, "admin", "oco eth ask ETH/USDC 1.5 3100 --stop 2900 --trader bob")
+cancel_after = for_group(trading.cancel_after, "admin", "cancel-after eth 60 --trader bob")
 cancel = for_group(trading.cancel, "admin", "cancel eth 17 --quantity 0.5")
 amend = for_group(trading.amend, "admin", "amend eth 17 --price 3004.50 --quantity 2")
 orders = for_group(trading.orders, "admin", "orders eth ETH/USDC --trader bob")
@@ -69,6 +71,12 @@ watch = for_group(watch_market, "observer", "watch eth ETH/USDC --depth 8")
 transfer_leader = for_group(admin.transfer, "admin", "transfer-leader eth eth-2")
 snapshot = for_group(admin.snapshot, "admin", "snapshot eth --all")
 set_log_time_back = for_group(admin.set_log_time_back, "admin", "set-log-time-back eth")
-configuration = for_group(configure, "admin", "configuration eth max_open_orders=500 --trader bob")
+configuration = for_group(settings.configuration, "admin", "configuration eth max_open_orders=500 --trader bob")
 halt = for_group(admin.halt, "admin", "halt eth ETH/USDC --cancel")
 resume = for_group(admin.resume, "admin", "resume eth ETH/USDC")
+suspend = for_group(settings.suspend, "admin", "suspend eth bob --cancel")
+reinstate = for_group(settings.reinstate, "admin", "reinstate eth bob")
+balances = for_group(accounts.balances, "admin", "balances eth --trader bob")
+deposit = for_group(accounts.deposit, "admin", "deposit eth bob 2500.50 USDC")
+withdraw = for_group(accounts.withdraw, "admin", "withdraw eth bob 0.5 ETH")
+assets = for_group(accounts.assets, "admin", "assets eth")

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from orderbook import tokens
-from orderbook_operator import credentials, manifests, names, status
+from orderbook_operator import addon_status, credentials, manifests, names, status
 from orderbook_operator.actions import ApplyObject, CreateSecret, DeleteObject, GrowClaim, ReplaceSecret
 from orderbook_operator.observation import ObjectKey, Observation, ObservedClaim, ObservedSecret
 from orderbook_operator.policy import addons, objects, permissions, teardown
@@ -79,7 +79,9 @@ def test_nothing_is_deployed_for_a_standby_or_with_the_objects_of_another_owner(
     ("addon", "field"), [("gateway", "keysSecret"), ("gateway", "tlsSecret"), ("history", "databaseSecret")]
 )
 def test_a_secret_needs_the_consent_of_its_owner(addon: str, field: str) -> None:
-    plan = addons.plan(exchange(**{addon: {field: "passwords"}}))
+    observed = exchange(**{addon: {field: "passwords"}})
+    plan = addons.plan(observed)
+    assert "NotAllowed" in [one.reason for one in addon_status.conditions(observed)]
     assert f"Deployment eth-{addon}" not in applied(plan)
     assert [wait.message.partition(":")[0] for wait in plan.waits] == [f"{addon}.{field}"]
 
@@ -91,9 +93,8 @@ def test_annotations_of_the_gateways_service_must_be_allowed() -> None:
 
 
 def test_the_claim_grows_with_the_spec() -> None:
-    assert addons.plan(deployed(exchange(history={"size": "8Gi"}))).actions == (
-        GrowClaim(CLAIM.name, CLAIM.uid, "8Gi"),
-    )
+    larger = replace(deployed(exchange()), resource=exchange(history={"size": "8Gi"}).resource)
+    assert addons.plan(larger).actions == (GrowClaim(CLAIM.name, CLAIM.uid, "8Gi"),)
 
 
 @pytest.mark.parametrize("retention", ["Retain", "Delete"])

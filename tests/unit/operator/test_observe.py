@@ -291,7 +291,7 @@ async def test_secrets_are_read_by_name(world: World, observer: Observer) -> Non
     await observer.observe(raw_group())
     asked = [path for _, path, _ in world.server.requests if "/secrets" in path]
     front = f"/api/v1/namespaces/{NAMESPACE}/secrets"
-    assert sorted(asked) == [f"{front}/eth-authority", f"{front}/eth-credentials", f"{front}/eth-identity"]
+    assert sorted(asked) == [f"{front}/eth-{name}" for name in ("addons", "authority", "credentials", "identity")]
 
 
 async def test_an_invalid_identity_is_an_error_unless_the_group_is_being_deleted(

@@ -31,6 +31,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[PluginC
 
 def test_all_commands_exist() -> None:
     assert set(COMMANDS) == {
+        *("oco", "cancel-after", "balances", "deposit", "withdraw", "assets", "suspend", "reinstate"),
         *("status", "top", "place", "cancel", "amend", "orders", "book", "fills", "pairs", "watch", "transfer-leader"),
         *("snapshot", "halt", "resume", "set-log-time-back", "configuration"),
         *("token", "connect", "archive", "diagnose", "smoke-test"),

@@ -154,7 +154,7 @@ async def test_a_kind_missing_from_the_first_discovery_is_watched_later(
     kinds = server.objects["/apis/apps/v1"]
     server.objects["/apis/apps/v1"] = {"resources": []}
     async with watching(cluster, woken, "trading") as opened:
-        await until(lambda: "no statefulsets were asked for" in opened.why_broken())
+        await until(lambda: "no deployments, statefulsets were asked for" in opened.why_broken())
         server.objects["/apis/apps/v1"] = kinds
         await until(lambda: not opened.why_broken())
 
