@@ -168,6 +168,11 @@ class Feed(Generic[T]):
         return self._live
 
     @property
+    def buffered(self) -> int:
+        """The number of items that the iteration can return without waiting."""
+        return len(self._items)
+
+    @property
     def token(self) -> ResumeToken | None:
         """The position after the last item that the iteration has returned.
 

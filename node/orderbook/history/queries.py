@@ -1,0 +1,86 @@
+"""What a node asks the history for. It posts a ``Request`` as JSON to ``PATH``.
+
+The node has authenticated its client and validated the parameters. The history answers only requests with the header
+that ``authorization`` derives from the group's key.
+"""
+
+from __future__ import annotations
+
+import hmac
+
+from msgspec import Struct
+
+PATH = "/v1/query"
+WAIT_SECONDS = 2.0  # for ``min_index``
+ANSWER_SECONDS = 4.0  # less than a client waits for a node
+
+
+class Page(Struct, frozen=True):
+    """Selects rows. With a lower bound, these are the first ``limit`` ones, and otherwise the last."""
+
+    limit: int = 500
+    since: tuple[int, int] | None = None
+    before: tuple[int, int] | None = None
+    from_id: int | None = None
+    start_ms: int | None = None
+    end_ms: int | None = None
+
+    @property
+    def has_lower_bound(self) -> bool:
+        return (self.since, self.from_id, self.start_ms) != (None, None, None)
+
+
+class Status(Struct, frozen=True, tag=True):
+    pass
+
+
+class Fills(Struct, frozen=True, tag=True):
+    """The answer has the name and the fees only of ``viewer``; None shows all. ``order_id`` requires ``trader``."""
+
+    page: Page
+    viewer: str | None
+    pair: str | None = None
+    trader: str | None = None
+    order_id: int | None = None
+
+
+class Aggregates(Struct, frozen=True, tag=True):
+    page: Page
+    pair: str
+
+
+class Candles(Struct, frozen=True, tag=True):
+    page: Page
+    pair: str
+    interval: str
+
+
+class Statistics(Struct, frozen=True, tag=True):
+    pair: str | None
+    window_ms: int
+    start_ms: int | None = None
+
+
+class Orders(Struct, frozen=True, tag=True):
+    page: Page
+    trader: str
+    pair: str | None = None
+    id: int | None = None
+    client_order_id: str | None = None
+    finished: bool | None = None
+
+
+Query = Status | Fills | Aggregates | Candles | Statistics | Orders
+
+
+class Request(Struct, frozen=True):
+    """The answer must be from the history of ``incarnation``, and include the entry at ``min_index``."""
+
+    query: Query
+    incarnation: str
+    now_ms: int
+    min_index: int = 0
+
+
+def authorization(group_key: str) -> str:
+    return "Bearer " + hmac.digest(group_key.encode(), b"orderbook history", "sha256").hex()
