@@ -10,7 +10,12 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from process.processes import SECONDS, Finished, command, finish, is_free, start_command, until
+import aiohttp
+
+from orderbook.asyncio_runtime import AsyncioRuntime
+from orderbook.client.api import ApiClient
+from orderbook.client.history import HistoryClient
+from process.processes import SECONDS, Finished, command, finish, is_free, raise_it, start_command, until
 
 
 @asynccontextmanager
@@ -49,6 +54,16 @@ async def test_the_group_restarts_with_its_data(tmp_path: Path) -> None:
         assert status.code == 0 and "auth is none" in status.err
         assert [node["name"] for node in json.loads(status.out)] == ["node-1", "node-2", "node-3"]
     assert ended[0].code == 0
+
+
+async def test_simulated_traders_fill_the_history(tmp_path: Path) -> None:
+    async with local(tmp_path, "--nodes", 1, "--population", 50) as (node, ended), aiohttp.ClientSession() as http:
+        history = HistoryClient(ApiClient(AsyncioRuntime(raise_it), http, [node], patience=SECONDS))
+        async with asyncio.timeout(SECONDS):
+            while not (fills := (await history.fills())["fills"]):  # noqa: ASYNC110
+                await asyncio.sleep(0.1)
+        assert fills[0]["pair"] == "ETH/USDC" and fills[0]["bid_trader"].startswith("sim-")
+    assert ended[0].code == 0 and "exited" not in ended[0].err
 
 
 async def test_a_failed_start_can_be_retried(tmp_path: Path) -> None:

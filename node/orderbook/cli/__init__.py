@@ -32,7 +32,7 @@ from orderbook.cli.program import Command, Subcommands, build
 
 # heading of --help -> (module, its commands)
 _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
-    "Run a group": (("local", ("local",)), ("node", ("node",)), ("demo", ("demo",))),
+    "Run a group": (("local", ("local",)), ("node", ("node",)), ("history", ("history",)), ("demo", ("demo",))),
     "Trade": (
         ("place", ("place", "oco")),
         ("orders", ("cancel", "cancel-after", "amend", "orders")),
@@ -45,7 +45,12 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
         ("configuration", ("configuration", "suspend", "reinstate")),
         ("archive.command", ("archive",)),
     ),
-    "Test and measure": (("match.command", ("match",)), ("soak", ("soak",)), ("bench", ("bench",))),
+    "Test and measure": (
+        ("match.command", ("match",)),
+        ("population", ("population",)),
+        ("soak", ("soak",)),
+        ("bench", ("bench",)),
+    ),
     "Access": (("tokens", ("token", "keys")),),
 }
 _CLIENTS = (
@@ -58,6 +63,8 @@ _CLIENTS = (
     "admin",
     "configuration",
     "soak",
+    "history",
+    "population",
 )  # connect to a group
 
 

@@ -129,6 +129,10 @@ def use_credentials(credentials: ClientCredentials) -> None:
     _credentials.set(credentials)
 
 
+def used_credentials() -> ClientCredentials:
+    return _credentials.get()
+
+
 async def connect(addresses: list[str], job: Callable[[Connection], Awaitable[T]], *, patience: float = 15.0) -> T:
     """Run ``job`` with a client for these nodes.
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import secrets
+import sys
 import tempfile
 from collections.abc import Awaitable
 from contextlib import AsyncExitStack, suppress
@@ -20,7 +21,7 @@ import typer
 from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.book import Fill, Order, Side
 from orderbook.book.events import Accepted
-from orderbook.cli.connection import EXIT_REJECTED
+from orderbook.cli.connection import DEFAULT_NODES, EXIT_REJECTED
 from orderbook.client.api import ApiClient
 from orderbook.server.local_group import LocalGroup, NodeDied, NodeProcess
 from orderbook.sessions.errors import GroupError
@@ -65,6 +66,9 @@ def demo(
         except (DemoFailed, GroupError, NodeDied, TimeoutError, OSError) as error:
             typer.echo(f"Error: {error or type(error).__name__}", err=True)
             raise typer.Exit(EXIT_REJECTED) from error
+    program = "orderbook" if sys.argv[0].endswith(".py") else sys.argv[0]  # after `make demo`, it is not in PATH
+    typer.echo(f"next, a market with simulated traders: {program} local --auth none --accounts spot --population 50")
+    typer.echo(f"its web page: http://{DEFAULT_NODES}/")
 
 
 async def _run(directory: Path) -> None:

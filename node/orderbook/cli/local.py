@@ -18,6 +18,7 @@ from orderbook.cli.connection import EXIT_REJECTED, EXIT_USAGE
 from orderbook.cli.node import AccountsOption, AssetsOption, PairsOption
 from orderbook.cli.output import make_output_optional
 from orderbook.client.api import ApiClient
+from orderbook.population.traders import MAX_TRADERS, MIN_TRADERS
 from orderbook.server.api import patterns
 from orderbook.server.initial_market import order_book
 from orderbook.server.local_group import LocalGroup, NodeDied, NodeProcess, ServiceProcess, last_lines
@@ -25,8 +26,15 @@ from orderbook.sessions.errors import GroupError
 
 KEY_FILE = "group.key"
 ONLINE_SECONDS = 60.0
+DEFAULT_PAIR = "ETH/USDC:tick=0.01:lot=0.001"
 
 Services = dict[str, list[str]]  # name: arguments of ``orderbook``
+PopulationSize = Annotated[
+    int | None,
+    typer.Option(
+        help="Run this many simulated traders; without --pair, in ETH/USDC.", min=MIN_TRADERS, max=MAX_TRADERS
+    ),
+]
 
 
 def local(
@@ -53,6 +61,8 @@ def local(
     standby: Annotated[
         str | None, typer.Option(metavar="URL", help="Follow the archive of another group until a promotion.")
     ] = None,
+    no_history: Annotated[bool, typer.Option("--no-history", help="Don't keep trades and orders in SQLite.")] = False,
+    population: PopulationSize = None,
 ) -> None:
     """Run a group of nodes on this machine.
 
@@ -72,16 +82,25 @@ def local(
             err=True,
         )
         raise typer.Exit(EXIT_USAGE)
+    services: Services = {}
+    if population:
+        services["population"] = ["population", "--traders", str(population), "--fund", "admin"]
+    pairs = pair or ([DEFAULT_PAIR] if services else [])
+    environment = _archives(archive, standby) | _market(accounts or "none", asset or [], pairs)
+    make_output_optional()  # a closed pipe must not stop the group
+    running = _run(directory, nodes, pairs, port, environment, services, tls=tls, history=not no_history)
+    raise typer.Exit(asyncio.run(running))
+
+
+def _archives(archive: str | None, standby: str | None) -> dict[str, str]:
+    """Return the nodes' variables for their own archive and the followed one. Raises typer.BadParameter."""
     for url in (archive, standby):
         if url is not None and not re.fullmatch(patterns.ARCHIVE, url):
             raise typer.BadParameter(f"{patterns.MEANINGS[patterns.ARCHIVE]}, not {url!r}")
     environment = {"ORDERBOOK_ARCHIVE__URL": archive} if archive else {}
-    environment |= _market(accounts or "none", asset or [], pair or [])
     if standby:
         environment |= {"ORDERBOOK_BOOTSTRAP__MODE": "standby", "ORDERBOOK_BOOTSTRAP__URL": standby}
-    make_output_optional()  # a closed pipe must not stop the group
-    services: Services = {}
-    raise typer.Exit(asyncio.run(_run(directory, nodes, pair or [], port, environment, services, tls=tls)))
+    return environment
 
 
 def _market(accounts: str, assets: list[str], pairs: list[str]) -> dict[str, str]:
@@ -102,13 +121,14 @@ async def _run(
     services: Services,
     *,
     tls: bool,
+    history: bool,
 ) -> int:
     stop = asyncio.Event()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         asyncio.get_running_loop().add_signal_handler(number, stop.set)
     runtime = AsyncioRuntime(_raise)
     options = [part for pair in pairs for part in ("--pair", pair)]
-    group = LocalGroup(runtime, directory, size, options, port, tls=tls)
+    group = LocalGroup(runtime, directory, size, options, port, tls=tls, history=history)
     try:
         await _until_stopped(group.start({"ORDERBOOK_KEY": _key(directory), **environment}), stop)
         if not stop.is_set():

@@ -13,6 +13,8 @@ from rich.table import Table
 from orderbook.cli.connection import DEFAULT_NODES, AsJson, Connection, Nodes, Patience, run
 from orderbook.cli.increments import Increments, all_increments, increments_of
 from orderbook.cli.tables import PlainTable, show
+from orderbook.client.api import ApiRejected
+from orderbook.client.history import MAX_ROWS, NO_HISTORY, HistoryClient
 from orderbook.strict import whole_number
 
 Weak = Annotated[bool, typer.Option("--weak", help="Read the node's own state, which may be stale.")]
@@ -57,6 +59,7 @@ def fills(
         str | None, typer.Option(metavar="INDEX,ORDINAL", help="Show the first fills after this sequence.")
     ] = None,
     limit: Annotated[int, typer.Option(help="Show at most this many fills.", min=1, max=10_000)] = 100,
+    recent: Annotated[bool, typer.Option("--recent", help="Read only the fills that nodes keep.")] = False,
     weak: Weak = False,
     node: Nodes = DEFAULT_NODES,
     patience: Patience = 15.0,
@@ -64,7 +67,7 @@ def fills(
 ) -> None:
     """List the latest fills, oldest first.
 
-    With --json, prices are in ticks and quantities in lots.
+    They come from the history if the group has one. With --json, prices are in ticks and quantities in lots.
 
     Exit codes: 0 done, 1 unknown pair, 2 invalid arguments, 3 unavailable.
 
@@ -74,7 +77,8 @@ def fills(
     after = None if since is None else _sequence(since)
 
     async def job(connection: Connection) -> tuple[dict[str, Increments], dict[str, Any]]:
-        document = await connection.api.fills(pair, after, limit, consistency=consistency(weak))
+        document = None if recent else await _from_history(connection, pair, after, limit, weak)
+        document = document or await connection.api.fills(pair, after, limit, consistency=consistency(weak))
         return await all_increments(connection), document
 
     known, document = run(node, job, patience=patience, as_json=as_json)
@@ -89,6 +93,29 @@ def fills(
         ids = (str(fill["bid_order_id"]), str(fill["ask_order_id"]))
         table.add_row(sequence, time_of(fill["time_ms"]), fill["pair"], fill["taker_side"], *numbers, *ids)
     show(table)
+
+
+async def _from_history(
+    connection: Connection, pair: str | None, after: tuple[int, int] | None, limit: int, weak: bool
+) -> dict[str, Any] | None:
+    """Read fills page by page. Return None if the group has no history."""
+    found: list[dict[str, Any]] = []
+    cursor = {"since": after}
+    while True:
+        size = min(limit - len(found), MAX_ROWS)
+        try:
+            page = await HistoryClient(connection.api).fills(pair, limit=size, consistency=consistency(weak), **cursor)
+        except ApiRejected as error:
+            if error.code == NO_HISTORY:
+                return None
+            raise
+        found = page["fills"] + found if after is None else found + page["fills"]
+        if len(found) == limit or not page["more"]:
+            break
+        cursor = {"before": found[0]["sequence"]} if after is None else {"since": found[-1]["sequence"]}
+    if page["gaps"]:
+        typer.echo("Warning: the history has gaps; GET /v1/history lists them", err=True)
+    return {"index": page["index"], "fills": found, "more": page["more"], "gap": page["gaps"] > 0}
 
 
 def pairs(

@@ -14,6 +14,7 @@ from typing import Any
 from orderbook.client.api import ApiClient, Document
 
 NO_HISTORY = "no_history"
+MAX_ROWS = 1000  # in an answer
 
 
 class HistoryClient:

@@ -41,6 +41,7 @@ CLIENT_VARIABLES = (  # read by the commands that connect to nodes
     "ORDERBOOK_TOKEN",
     "ORDERBOOK_TOKEN_FILE",
     "ORDERBOOK_CA",
+    "ORDERBOOK_DATABASE",
     "ORDERBOOK_SERVER_NAME",
 )
 FLAGS = {
@@ -190,6 +191,12 @@ class PageSection(_Section):
     nodes: tuple[Annotated[str, Field(pattern=patterns.ORIGIN)], ...] = ()
 
 
+class HistorySection(_Section):
+    """``url`` is the address of ``orderbook history``. With it, the node serves /v1/history."""
+
+    url: Annotated[str, Field(pattern=patterns.ORIGIN)] | None = None
+
+
 class TracingSection(_Section):
     """Traces of orders, sent to an OpenTelemetry collector with OTLP over HTTP.
 
@@ -277,6 +284,7 @@ class NodeConfiguration(_Section):
     tls: TlsSection = TlsSection()
     auth: AuthSection = AuthSection()
     page: PageSection = PageSection()
+    history: HistorySection = HistorySection()
     tracing: TracingSection = TracingSection()
     archive: ArchiveSection = ArchiveSection()
     bootstrap: BootstrapSection = BootstrapSection()
@@ -319,6 +327,13 @@ class NodeConfiguration(_Section):
     def _archives_differ(self) -> Self:
         if self.archive.url and self.archive.url.rstrip("/") == (self.bootstrap.url or "").rstrip("/"):
             raise ValueError("archive.url must differ from bootstrap.url, which holds the archive of another group")
+        return self
+
+    @model_validator(mode="after")
+    def _history_has_the_tls_of_peers(self) -> Self:
+        scheme = "https://" if self.tls.mode == "mutual" else "http://"
+        if self.history.url is not None and not self.history.url.startswith(scheme):
+            raise ValueError(f"with tls.mode = {self.tls.mode!r}, history.url must begin with {scheme}")
         return self
 
     @property

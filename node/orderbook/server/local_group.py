@@ -73,6 +73,7 @@ class LocalGroup:
     The client port of node-1 is ``client_port``, and the other nodes use the ports after it. With 0, the operating
     system selects them. ``tls`` creates certificates for this group when it starts. Set ``alone`` if the machine runs
     nothing else: the scheduler then doesn't let nodes interrupt each other, which costs latency beside other programs.
+    ``history`` adds the service of this name, by default with a SQLite file below ``root``.
     """
 
     def __init__(
@@ -85,6 +86,7 @@ class LocalGroup:
         *,
         tls: bool = False,
         alone: bool = False,
+        history: bool = False,
     ) -> None:
         self.nodes = [NodeProcess(f"node-{number}", root / f"node-{number}") for number in range(1, size + 1)]
         self.services: dict[str, ServiceProcess] = {}
@@ -95,6 +97,7 @@ class LocalGroup:
         self._client_port = client_port
         self._environment: dict[str, str] = {}
         self._alone = alone
+        self._history_port = self.reserve_port() if history else 0
         self._certificates = (root / TLS_DIRECTORY).resolve() if tls else None
 
     @property
@@ -119,6 +122,9 @@ class LocalGroup:
         down = [node for node in self.nodes if not node.running]
         if self._client_port:
             self._environment["ORDERBOOK_PAGE__NODES"] = ",".join(self._origins())
+        if self._history_port:
+            self._environment["ORDERBOOK_HISTORY__URL"] = self._url(self._history_port)
+            self._environment.setdefault("ORDERBOOK_DATABASE", str(self._root / "history.sqlite"))
         if self._certificates is not None:
             if len(down) == len(self.nodes):
                 local_tls.write_certificates(self._certificates, self._runtime.wall_ms() / 1000)
@@ -131,11 +137,15 @@ class LocalGroup:
         for error in started:
             if error is not None:
                 raise error
+        if self._history_port and not ("history" in self.services and self.services["history"].running):
+            await self.start_service("history", ["history", "--port", str(self._history_port), "--probe-port", "0"])
 
     def _origins(self) -> list[str]:
         """Return the addresses of the nodes' web pages."""
-        scheme = "http" if self._certificates is None else "https"
-        return [f"{scheme}://127.0.0.1:{self._client_port + number}" for number in range(len(self.nodes))]
+        return [self._url(self._client_port + number) for number in range(len(self.nodes))]
+
+    def _url(self, port: int) -> str:
+        return f"{'http' if self._certificates is None else 'https'}://127.0.0.1:{port}"
 
     async def start_node(self, node: NodeProcess) -> None:
         """Start a node and wait until it listens. Raises NodeDied and TimeoutError."""

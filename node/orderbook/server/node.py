@@ -32,6 +32,7 @@ from orderbook.network.types import NetworkOptions
 from orderbook.server import logs
 from orderbook.server.api.access import Access, OpenAccess, TokenAccess
 from orderbook.server.api.application import HTTP_STATISTICS, client_application
+from orderbook.server.api.history_link import HistoryLink
 from orderbook.server.api.order_stream import ORDER_STREAM_STATISTICS
 from orderbook.server.api.websockets import ClientSockets
 from orderbook.server.archiving import source_of, start_archiver, with_unarchived_log
@@ -112,6 +113,7 @@ class Node:
         self._tracing = _tracing(configuration)
         self._health.tracing = self._tracing
         self._state_logger: StateLogger | None = None
+        self._history: HistoryLink | None = None
         self._servers: list[HttpServer] = []
         self._logged_refusals: dict[tuple[str, str, str], None] = {}
 
@@ -173,6 +175,8 @@ class Node:
         channel = self._peers.channel(stream_channel_id(configuration.network), configuration.key.encode())
         topics = TopicBroker(self._runtime, channel, configuration.name)
         feeds = Feeds(self._runtime, group, _feed_options(configuration.streams))
+        if configuration.history.url is not None:
+            self._history = HistoryLink(configuration.history.url, configuration.key, self._credentials.peer_client)
         application = client_application(
             self._runtime,
             group,
@@ -185,6 +189,7 @@ class Node:
             names=self._peers.names,
             page_nodes=configuration.page.nodes,
             archiver=self._health.archiver,
+            history=self._history,
         )
         self._health.feeds = feeds
         self._health.http = application[HTTP_STATISTICS]
@@ -214,6 +219,8 @@ class Node:
             await server.stop_listening()
         for server in self._servers:
             await server.close()
+        if self._history is not None:
+            await self._history.close()
         if self._state_logger is not None:
             self._state_logger.close()
         if group is not None:

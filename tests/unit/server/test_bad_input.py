@@ -407,6 +407,7 @@ def test_random_paths_and_queries_get_a_documented_response(tmp_path: Path) -> N
                     "unknown_pair",
                     "unknown_order",
                     "no_accounts",
+                    "no_history",
                     "not_found",
                 )
 

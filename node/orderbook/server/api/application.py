@@ -43,6 +43,7 @@ from orderbook.server.api.calls import (
 from orderbook.server.api.errors import ApiError, error_response, invalid, invalid_by
 from orderbook.server.api.feeds import add_relay_route, add_stream_routes
 from orderbook.server.api.fields import NoParameters, Parameters
+from orderbook.server.api.history_link import HistoryLink
 from orderbook.server.api.order_stream import ORDER_STREAM_STATISTICS, order_stream
 from orderbook.server.api.request_turns import RequestTurns
 from orderbook.server.api.routes import ROUTES
@@ -100,6 +101,7 @@ def client_application(
     body_seconds: float = BODY_SECONDS,
     page_nodes: Sequence[str] = (),
     archiver: Archiver | None = None,
+    history: HistoryLink | None = None,
 ) -> web.Application:
     """Create the application. By default, every client is an admin, and the order stream is the only WebSocket.
 
@@ -111,7 +113,7 @@ def client_application(
     access = access if access is not None else OpenAccess()
     sockets = sockets if sockets is not None else ClientSockets(runtime, access)
     turns = RequestTurns(runtime)
-    node = NodeParts(access, turns, credentials, names, archiver)
+    node = NodeParts(access, turns, credentials, names, archiver, history)
     statistics = HttpStatistics()
     middlewares = [outer_middleware(runtime, statistics, page_nodes)]
     application = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=middlewares)

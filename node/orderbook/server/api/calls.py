@@ -27,6 +27,7 @@ from orderbook.roles import Role
 from orderbook.server.api.access import Access, Grant
 from orderbook.server.api.errors import ApiError
 from orderbook.server.api.fields import NoParameters, Parameters, Reading
+from orderbook.server.api.history_link import HistoryLink
 from orderbook.server.api.request_turns import RequestTurns
 from orderbook.server.credentials import CredentialReport
 from orderbook.sessions.envelope import EntryType, Request
@@ -72,6 +73,7 @@ class NodeParts(Struct, frozen=True):
     credentials: Callable[[], CredentialReport]
     names: NameOwnership | None  # None if this node has no peers
     archiver: Archiver | None
+    history: HistoryLink | None
 
 
 class Response(Struct, frozen=True):

@@ -31,7 +31,7 @@ ERROR_CODES = (
     "body_too_large", "unsupported_media_type", "unknown_pair", "unknown_order", "unknown_member", "rejected",
     "key_reused", "not_leader", "membership_rejected", "transfer_rejected", "not_transferred",
     "recovery_refused", "snapshot_failed", "unavailable", "outcome_unknown", "upgrade_required", "internal",
-    "too_many_requests", "not_standby", "no_accounts",
+    "too_many_requests", "not_standby", "no_accounts", "no_history",
 )  # fmt: skip
 
 
@@ -151,9 +151,7 @@ class OrderResults(f.Document):
     events_omitted: Omitted
 
 
-class OrderState(f.Document):
-    """An order with the terms of `NewOrder`. A larger `arrival` means a later arrival."""
-
+class OrderFields(f.Document):
     id: int
     client_order_id: Annotated[str, Field(description="empty if it has none")]
     pair: f.PairName
@@ -183,6 +181,11 @@ class OrderState(f.Document):
     trailing_ticks: int | None
     trailing_bps: int | None
     linked_order_id: Annotated[int | None, Field(description="the other order, if one cancels the other")]
+
+
+class OrderState(OrderFields):
+    """An order with the terms of `NewOrder`. A larger `arrival` means a later arrival."""
+
     arrival: Annotated[int, Field(ge=0)]
 
 

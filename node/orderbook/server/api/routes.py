@@ -5,6 +5,7 @@ from __future__ import annotations
 from orderbook.roles import Role
 from orderbook.server.api import accounts, admin, archive, fields, group, market, orders, responses
 from orderbook.server.api.calls import Route
+from orderbook.server.api.history import HISTORY_ROUTES
 
 _NO_ORDER = "The order is neither open nor among the finished orders that are kept."
 _NO_ACCOUNTS = "The group has no accounts."
@@ -235,6 +236,7 @@ ROUTES: tuple[Route, ...] = (
         query_model=market.FillsReading,
         missing="The pair is not defined.",
     ),
+    *HISTORY_ROUTES,
     Route(
         "GET",
         "/v1/pairs",

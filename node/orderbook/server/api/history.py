@@ -1,0 +1,261 @@
+"""The routes of /v1/history. The node decides what a client may see, and the history process computes the answer."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any, Literal
+
+from pydantic import BeforeValidator, Field
+
+from orderbook.book import OrderCount
+from orderbook.history import queries
+from orderbook.history.candles import DAY, INTERVALS
+from orderbook.roles import Role
+from orderbook.server.api import fields as f
+from orderbook.server.api import responses
+from orderbook.server.api.calls import INDEX_HEADER, Call, Response, Route
+from orderbook.server.api.errors import ApiError
+from orderbook.server.api.fields import NoParameters
+from orderbook.strict import whole_number
+
+Milliseconds = Annotated[int, Field(ge=0, le=f.MAX_MEMBER_ID), BeforeValidator(whole_number)]
+RowLimit = Annotated[int, Field(ge=1, le=1000, description="maximum number of rows"), BeforeValidator(whole_number)]
+Flag = Literal["true", "false"]
+
+
+class HistoryReading(f.Reading):
+    consistency: f.QueryConsistency = "weak"
+
+
+class TimeRange(HistoryReading):
+    start_ms: Annotated[Milliseconds | None, Field(description="return the first rows from this time on")] = None
+    end_ms: Annotated[Milliseconds | None, Field(description="return rows up to this time")] = None
+    limit: RowLimit = 500
+
+
+class Paging(TimeRange):
+    since: f.QuerySequence | None = None
+    before: Annotated[f.QuerySequence | None, Field(description="end before this sequence, index,ordinal")] = None
+    from_id: Annotated[f.QueryIndex | None, Field(description="return the first rows from this id on")] = None
+
+    def page(self) -> queries.Page:
+        since, before = _sequence(self.since), _sequence(self.before)
+        return queries.Page(self.limit, since, before, self.from_id, self.start_ms, self.end_ms)
+
+
+class PastFillsReading(Paging):
+    pair: f.QueryPair | None = None
+    own: Annotated[Flag, Field(description="only the fills of one trader; implied by `trader` and `order_id`")] = (
+        "false"
+    )
+    trader: f.QueryTrader | None = None
+    order_id: f.PathId | None = None
+
+
+class AggregatesReading(Paging):
+    pair: f.PairName
+
+
+class CandlesReading(TimeRange):
+    pair: f.PairName
+    interval: Literal[tuple(INTERVALS)]  # type: ignore[valid-type]  # mypy doesn't accept a constant here
+
+
+class StatisticsReading(HistoryReading):
+    pair: f.QueryPair | None = None
+    window_ms: Annotated[Milliseconds, Field(description="length of the window, which ends now")] = DAY
+    start_ms: Annotated[Milliseconds | None, Field(description="start of the window, instead of its length")] = None
+
+
+class PastOrdersReading(Paging):
+    trader: f.QueryTrader | None = None
+    pair: f.QueryPair | None = None
+    id: f.PathId | None = None
+    client_order_id: f.ClientOrderId | None = None
+    finished: Flag | None = None
+
+
+async def get_status(call: Call[NoParameters, HistoryReading, None]) -> Response:
+    return await _ask(call, queries.Status())
+
+
+async def list_fills(call: Call[NoParameters, PastFillsReading, None]) -> Response:
+    query, role, trader = call.query, call.principal.role, None
+    if query.own == "true" or query.trader is not None or query.order_id is not None:
+        if role is Role.OBSERVER:
+            raise call.node.access.forbidden("this requires the role trader, not observer")
+        trader = call.trader(query.trader)
+    viewer = {Role.ADMIN: None, Role.TRADER: call.principal.name, Role.OBSERVER: ""}[role]
+    return await _ask(call, queries.Fills(query.page(), viewer, query.pair, trader, query.order_id), query.pair)
+
+
+async def list_aggregates(call: Call[NoParameters, AggregatesReading, None]) -> Response:
+    return await _ask(call, queries.Aggregates(call.query.page(), call.query.pair), call.query.pair)
+
+
+async def list_candles(call: Call[NoParameters, CandlesReading, None]) -> Response:
+    query = call.query
+    page = queries.Page(query.limit, start_ms=query.start_ms, end_ms=query.end_ms)
+    return await _ask(call, queries.Candles(page, query.pair, query.interval), query.pair)
+
+
+async def get_statistics(call: Call[NoParameters, StatisticsReading, None]) -> Response:
+    query = call.query
+    return await _ask(call, queries.Statistics(query.pair, query.window_ms, query.start_ms), query.pair)
+
+
+async def list_orders(call: Call[NoParameters, PastOrdersReading, None]) -> Response:
+    query, trader = call.query, call.trader(call.query.trader)
+    finished = None if query.finished is None else query.finished == "true"
+    wanted = queries.Orders(query.page(), trader, query.pair, query.id, query.client_order_id, finished)
+    return await _ask(call, wanted, query.pair)
+
+
+async def _ask(call: Call[NoParameters, Any, None], query: queries.Query, pair: str | None = None) -> Response:
+    """Read the node's state with the requested consistency, and then the history with the same."""
+    reading: HistoryReading = call.query
+    if call.node.history is None or call.group.standby_state is not None:
+        raise ApiError(404, "no_history", "this node has no history: history.url is not set, or it is a standby")
+    _, index = await call.ask(OrderCount(), reading)
+    call.check_pair(pair, index)
+    min_index = index if reading.consistency == "strong" else reading.min_index or 0
+    now_ms = max(call.group.setup.runtime.wall_ms(), call.group.state.now_ms)  # log time stops in an idle group
+    incarnation = call.group.identity.incarnation.hex()
+    document = await call.node.history.ask(queries.Request(query, incarnation, now_ms, min_index))
+    return Response(document, headers={INDEX_HEADER: bytes(document["index"]).decode()})
+
+
+def _sequence(text: str | None) -> tuple[int, int] | None:
+    if text is None:
+        return None
+    index, ordinal = text.split(",")
+    return int(index), int(ordinal)
+
+
+# --- responses --------------------------------------------------------------------------------------------------------
+
+
+class FromHistory(f.Document):
+    index: Annotated[f.Index, Field(description="the history is written through this log index")]
+    gaps: Annotated[int, Field(description="number of missing ranges of entries; /v1/history lists them")]
+
+
+class MissingEntries(f.Document):
+    first: f.Index
+    last: f.Index
+    reason: Literal["no_archive", "not_archived"]
+
+
+class HistoryResponse(FromHistory):
+    """The position of the history, and the entries that it lacks."""
+
+    missing: list[MissingEntries]
+
+
+class _Traded(f.Document):
+    sequence: f.Sequence
+    time_ms: int
+    price: f.Price
+    quantity: int
+    taker_side: f.SideName
+
+
+class PastFill(_Traded):
+    """A fill. The name of another trader is empty, and its fee is null."""
+
+    trade_id: int
+    pair: f.PairName
+    bid_order_id: int
+    ask_order_id: int
+    bid_trader: str
+    ask_trader: str
+    bid_fee: f.Amount | None
+    ask_fee: f.Amount | None
+
+
+class PastFillsResponse(FromHistory):
+    """The fills, oldest first."""
+
+    fills: list[PastFill]
+    more: bool
+
+
+class Aggregate(_Traded):
+    """Consecutive fills of one taker at one price in one log entry."""
+
+    first_id: int
+    last_id: int
+
+
+class AggregatesResponse(FromHistory):
+    """The aggregates, oldest first."""
+
+    aggregates: list[Aggregate]
+    more: bool
+
+
+class Period(f.Document):
+    """The trades of a period. Values are sums of ticks times lots. Without trades, all prices are the last one."""
+
+    start_ms: int
+    end_ms: int
+    open: f.Price
+    high: f.Price
+    low: f.Price
+    close: f.Price
+    quantity: int
+    value: int
+    taker_bid_quantity: int
+    taker_bid_value: int
+    trades: int
+    first_id: int
+    last_id: int
+
+
+class CandlesResponse(FromHistory):
+    """The candles, oldest first."""
+
+    candles: list[Period]
+
+
+class Window(Period):
+    pair: f.PairName
+    previous_close: f.Price | None
+    last_quantity: int
+    last_time_ms: int
+
+
+class StatisticsResponse(FromHistory):
+    """The window of each pair that has ever traded."""
+
+    statistics: list[Window]
+
+
+class PastOrder(responses.OrderFields):
+    sequence: f.Sequence
+    complete: Annotated[bool, Field(description="false if the order may have changed in missing entries")]
+
+
+class PastOrdersResponse(FromHistory):
+    """The orders, oldest first."""
+
+    orders: list[PastOrder]
+    more: bool
+
+
+def _route(path: str, summary: str, handler: Any, query: Any, response: Any, role: Role = Role.OBSERVER) -> Route:
+    missing = "The node has no history, or the pair is not defined."
+    return Route(
+        "GET", f"/v1/history{path}", summary, handler, {200: response}, role, query_model=query, missing=missing
+    )
+
+
+HISTORY_ROUTES = (
+    _route("", "Get the position and the gaps of the history", get_status, HistoryReading, HistoryResponse),
+    _route("/fills", "List fills of any time", list_fills, PastFillsReading, PastFillsResponse),
+    _route("/aggregates", "List fills by taker and price", list_aggregates, AggregatesReading, AggregatesResponse),
+    _route("/candles", "List the candles of a pair", list_candles, CandlesReading, CandlesResponse),
+    _route(
+        "/statistics", "Get the figures of the last 24 hours", get_statistics, StatisticsReading, StatisticsResponse
+    ),
+    _route("/orders", "List all orders of a trader", list_orders, PastOrdersReading, PastOrdersResponse, Role.TRADER),
+)
