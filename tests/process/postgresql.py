@@ -21,7 +21,8 @@ USER = "nobody" if os.geteuid() == 0 else None  # PostgreSQL refuses to run as r
 
 
 class PostgreSql:
-    def __init__(self, programs: Path, directory: Path) -> None:
+    def __init__(self, programs: Path, directory: Path, fsync: bool) -> None:
+        self._fsync = fsync
         self._programs = programs
         self._directory = directory
         self._log = directory / "log"
@@ -32,7 +33,7 @@ class PostgreSql:
 
     def start(self) -> None:
         """Wait until the server accepts connections. After a kill, it exits until all old processes have ended."""
-        options = ("-h", "", "-k", str(self._directory), "-F")  # no fsync: a kill doesn't lose the kernel's cache
+        options = ("-h", "", "-k", str(self._directory), f"--fsync={self._fsync}")
         deadline = time.monotonic() + SECONDS
         self._server = self._run("postgres", *options)
         while True:
@@ -74,14 +75,15 @@ class PostgreSql:
 
 
 @contextmanager
-def running_postgresql() -> Iterator[PostgreSql]:
+def running_postgresql(fsync: bool = False) -> Iterator[PostgreSql]:
+    """Tests need no ``fsync``, because a kill doesn't lose the kernel's cache."""
     initdb = shutil.which("initdb") or max(Path("/usr/lib/postgresql").glob("*/bin/initdb"), default=None)
     if initdb is None:
         pytest.skip("PostgreSQL is not installed (on Debian: apt install postgresql)")
     with tempfile.TemporaryDirectory(prefix="postgresql-", dir="/tmp") as directory:  # a short path that USER can reach
         if USER is not None:
             shutil.chown(directory, USER)
-        server = PostgreSql(Path(initdb).parent, Path(directory))
+        server = PostgreSql(Path(initdb).parent, Path(directory), fsync)
         try:
             yield server
         finally:

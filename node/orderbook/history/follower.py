@@ -24,7 +24,7 @@ from orderbook.backoff import Backoff
 from orderbook.client.api import ApiRejected, Document
 from orderbook.history import writer
 from orderbook.history.database import Database, DatabaseError
-from orderbook.history.records import Position
+from orderbook.history.records import Batch, Position
 from orderbook.history.source import Source
 from orderbook.runtime import Conditions, Runtime
 from orderbook.sessions.errors import GroupError, Unavailable
@@ -72,6 +72,9 @@ class Follower:
         incarnation = status["incarnation"]
         if self.position.incarnation != incarnation:
             await self._change_incarnation(status)
+        if status["origin"] is not None and status["origin"]["index"] == self.position.log_index:
+            unused = self.position.log_index + 1  # the first snapshot of a restored group has this index, and no entry
+            self.position = await self._database.write(writer.append, incarnation, Batch(unused, unused, []))
         async with aclosing(self._source.batches(incarnation, self.position.log_index)) as batches:
             async for batch in batches:
                 self.position = await self._database.write(writer.append, incarnation, batch)

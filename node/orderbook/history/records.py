@@ -277,9 +277,23 @@ def _after(order: Order | None, entry: Entry, ordinal: int) -> Order | None:
 
 
 def _new_order(index: int, ordinal: int, time_ms: int, event: Accepted | Report) -> Order:
-    kind = _SIDES[event.side], _TYPES[event.type], _TIMES_IN_FORCE[event.time_in_force], _SELF_TRADES[event.self_trade]
-    terms = event.price or None, event.quantity, event.quantity, event.expires or None, event.post_only
-    return Order(index, ordinal, time_ms, event.order_id, event.pair, event.trader, *kind, *terms)
+    return Order(
+        log_index=index,
+        ordinal=ordinal,
+        time_ms=time_ms,
+        id=event.order_id,
+        pair=event.pair,
+        trader=event.trader,
+        side=_SIDES[event.side],
+        type=_TYPES[event.type],
+        time_in_force=_TIMES_IN_FORCE[event.time_in_force],
+        self_trade=_SELF_TRADES[event.self_trade],
+        price=event.price or None,
+        quantity=event.quantity,
+        open=event.quantity,
+        expires=event.expires or None,
+        post_only=event.post_only,
+    )
 
 
 def _filled(order: Order, fill: Filled) -> Order | None:

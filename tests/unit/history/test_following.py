@@ -248,7 +248,8 @@ async def test_a_restore_removes_the_later_trades(tmp_path: Path, stack: AsyncEx
     assert await lost_prices(database) == [3]
     async with restored.following(stack.enter_context(closing(Database(str(tmp_path / "empty")))), new_bucket):
         assert await restored.prices() == [4]
-        assert (await restored.history.status())["missing"] == [{"first": 1, "last": index, "reason": "not_archived"}]
+        [gap] = (await restored.history.status())["missing"]
+        assert gap == {"first": 1, "last": index + 1, "reason": "not_archived"}
 
 
 @pytest.mark.parametrize("shared", [[1, 2], []], ids=["with a shared fill", "with a shared order only"])
