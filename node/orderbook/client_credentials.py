@@ -11,6 +11,7 @@ from __future__ import annotations
 import ssl
 from collections.abc import Callable
 from contextlib import suppress
+from copy import copy
 from pathlib import Path
 from typing import Any
 
@@ -74,6 +75,12 @@ class ClientCredentials:
     def renewable(self) -> bool:
         """Whether a later request can have another token, so that a retry after a rejection makes sense."""
         return self._file is not None or self._mint is not None
+
+    def with_token(self, mint: Callable[[], str]) -> ClientCredentials:
+        """Return credentials for another principal. They share the TLS context, and so the connections."""
+        other = copy(self)
+        other._file, other._mint, other._token = None, mint, mint()
+        return other
 
     def request_options(self, headers: dict[str, str] | None = None) -> dict[str, Any]:
         """Return the options for a request or a WebSocket of aiohttp, with the present token and authorities."""

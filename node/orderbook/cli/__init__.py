@@ -51,7 +51,7 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
         ("soak", ("soak",)),
         ("bench", ("bench",)),
     ),
-    "Access": (("tokens", ("token", "keys")),),
+    "Access": (("tokens", ("token", "keys")), ("gateway", ("gateway",))),
 }
 _CLIENTS = (
     "replay.command",

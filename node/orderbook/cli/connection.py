@@ -42,23 +42,25 @@ Nodes = Annotated[
 ]
 AsJson = Annotated[bool, typer.Option("--json", help="Print JSON.")]
 Patience = Annotated[float, typer.Option(help="Give up after this time without an answer.", min=0.0)]
+Authorities = Annotated[
+    Path | None, typer.Option(envvar="ORDERBOOK_CA", help="CA certificates (PEM) that verify the nodes.")
+]
+ServerName = Annotated[
+    str | None,
+    typer.Option(
+        envvar="ORDERBOOK_SERVER_NAME",
+        metavar="HOST",
+        help="Host name in the nodes' certificates, if their URLs have another one (as with a port-forward).",
+    ),
+]
 _CREDENTIAL_OPTIONS: dict[str, Any] = {
     "token": Annotated[str | None, typer.Option(envvar="ORDERBOOK_TOKEN", help="Access token (JWT).")],
     "token_file": Annotated[
         Path | None,
         typer.Option(envvar="ORDERBOOK_TOKEN_FILE", help="File with the access token; read again if it changes."),
     ],
-    "ca": Annotated[
-        Path | None, typer.Option(envvar="ORDERBOOK_CA", help="CA certificates (PEM) that verify the nodes.")
-    ],
-    "server_name": Annotated[
-        str | None,
-        typer.Option(
-            envvar="ORDERBOOK_SERVER_NAME",
-            metavar="HOST",
-            help="Host name in the nodes' certificates, if their URLs have another one (as with a port-forward).",
-        ),
-    ],
+    "ca": Authorities,
+    "server_name": ServerName,
 }
 _credentials: ContextVar[ClientCredentials] = ContextVar("credentials", default=ANONYMOUS)
 
@@ -89,13 +91,13 @@ class Connection(NamedTuple):
     credentials: ClientCredentials
 
 
-def parse_nodes(nodes: str) -> list[str]:
+def parse_nodes(nodes: str, *, mints_tokens: bool = False) -> list[str]:
     """Return the URLs in a comma-separated list. Raises typer.BadParameter."""
     try:
         addresses = node_urls(nodes, _credentials.get())
     except ValueError as error:
         raise typer.BadParameter(str(error)) from error
-    if _credentials.get().has_token:
+    if mints_tokens or _credentials.get().has_token:
         for address in addresses:
             if address.startswith("http://") and urlsplit(address).hostname not in LOOPBACK:
                 raise typer.BadParameter(f"a token is only sent over https:// or to this machine, not to {address}")

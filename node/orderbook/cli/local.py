@@ -15,6 +15,7 @@ import typer
 
 from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.cli.connection import EXIT_REJECTED, EXIT_USAGE
+from orderbook.cli.local_gateway import start_gateway
 from orderbook.cli.node import AccountsOption, AssetsOption, PairsOption
 from orderbook.cli.output import make_output_optional
 from orderbook.client.api import ApiClient
@@ -35,6 +36,10 @@ PopulationSize = Annotated[
         help="Run this many simulated traders; without --pair, in ETH/USDC.", min=MIN_TRADERS, max=MAX_TRADERS
     ),
 ]
+WithGateway = Annotated[
+    bool, typer.Option("--gateway", help="Serve Binance's spot API, with accounts and a funded API key.")
+]
+GatewayPort = Annotated[int, typer.Option(help="Port of the gateway. 0 selects a free one.", min=0, max=65535)]
 
 
 def local(
@@ -63,6 +68,8 @@ def local(
     ] = None,
     no_history: Annotated[bool, typer.Option("--no-history", help="Don't keep trades and orders in SQLite.")] = False,
     population: PopulationSize = None,
+    gateway: WithGateway = False,
+    gateway_port: GatewayPort = 8480,
 ) -> None:
     """Run a group of nodes on this machine.
 
@@ -82,13 +89,16 @@ def local(
             err=True,
         )
         raise typer.Exit(EXIT_USAGE)
+    if gateway and (no_history or standby or accounts == "none"):
+        raise typer.BadParameter("--gateway can't be combined with --no-history, --standby or --accounts none")
     services: Services = {}
     if population:
         services["population"] = ["population", "--traders", str(population), "--fund", "admin"]
-    pairs = pair or ([DEFAULT_PAIR] if services else [])
-    environment = _archives(archive, standby) | _market(accounts or "none", asset or [], pairs)
+    pairs = pair or ([DEFAULT_PAIR] if services or gateway else [])
+    environment = _archives(archive, standby) | _market(accounts or ("spot" if gateway else "none"), asset or [], pairs)
     make_output_optional()  # a closed pipe must not stop the group
-    running = _run(directory, nodes, pairs, port, environment, services, tls=tls, history=not no_history)
+    spot_port = gateway_port if gateway else None
+    running = _run(directory, nodes, pairs, port, environment, services, spot_port, tls=tls, history=not no_history)
     raise typer.Exit(asyncio.run(running))
 
 
@@ -119,6 +129,7 @@ async def _run(
     port: int,
     environment: dict[str, str],
     services: Services,
+    gateway_port: int | None,
     *,
     tls: bool,
     history: bool,
@@ -134,10 +145,12 @@ async def _run(
         if not stop.is_set():
             _print_nodes(group)
             await _until_stopped(_print_leader(runtime, group), stop)
+        if not stop.is_set() and gateway_port is not None:
+            await _until_stopped(start_gateway(runtime, group, directory, gateway_port), stop)
         if not stop.is_set():
             await _until_stopped(_supervise(group, services), stop)
         return 0 if stop.is_set() else EXIT_REJECTED
-    except (NodeDied, TimeoutError, OSError) as error:
+    except (NodeDied, GroupError, TimeoutError, OSError) as error:
         typer.echo(f"Error: {error}", err=True)
         return EXIT_REJECTED
     finally:

@@ -62,7 +62,7 @@ def build(program: str, help: str, commands: Iterable[Command], **options: Any) 
                 cls=_WithDefault, help=_help_text(loaded.help), subcommand_metavar="[COMMAND] [ARGS]..."
             )
             for function in loaded.functions:
-                _add(group, function.__name__.rstrip("_"), function, None)
+                _add(group, function.__name__.rstrip("_").replace("_", "-"), function, None)
             app.add_typer(group, name=command.name, rich_help_panel=command.heading)
         else:
             _add(app, command.name, loaded, command.heading)

@@ -36,7 +36,7 @@ class ConnectionSlots(Generic[Connection]):
 
     def admit(self, connection: Connection, address: str) -> Connection | None:
         """Give a new connection a slot. Return the connection that is evicted for it, which the caller has to end."""
-        holder = _network_of(address)
+        holder = network_of(address)
         evicted = self._unauthenticated.next_to_evict(holder)
         if evicted is not None:
             self._unauthenticated.remove(evicted)
@@ -94,7 +94,8 @@ class _Pool(Generic[Connection]):
             del self._of_one[holder]
 
 
-def _network_of(address: str) -> str:
+def network_of(address: str) -> str:
+    """Return the name under which a client counts: its IPv4 address, or its IPv6 /64."""
     if ":" not in address:
         return address
     return str(int(IPv6Address(address.partition("%")[0])) >> 64)

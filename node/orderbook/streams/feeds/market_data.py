@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Sequence
+from itertools import islice
 from typing import Any, NamedTuple
 
 from sortedcontainers import SortedDict
@@ -94,11 +95,15 @@ class Depth:
             else:
                 levels.pop(price, None)
 
-    def side(self, pair: str, side: int) -> list[tuple[int, int, int]]:
-        """Return the levels of one side as (price, quantity, orders), best first."""
+    def side(self, pair: str, side: int, limit: int | None = None) -> list[tuple[int, int, int]]:
+        """Return up to ``limit`` levels of one side as (price, quantity, orders), best first."""
         levels = self._levels[pair, side]
         prices = reversed(levels) if side == c.BID else levels
-        return [(price, *levels[price]) for price in prices]
+        return [(price, *levels[price]) for price in islice(prices, limit)]
+
+    def quantity(self, pair: str, side: int, price: int) -> int:
+        """Return the quantity of a level, or 0 if there is none at this price."""
+        return int(self._levels[pair, side].get(price, (0, 0))[0])
 
 
 class FeedBroken(Exception):

@@ -1,0 +1,61 @@
+"""``orderbook local --gateway``: a gateway with a funded API key, so that a trading program can start at once."""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+from contextlib import suppress
+from pathlib import Path
+
+import aiohttp
+import typer
+
+from orderbook.book.constants import MAX_AMOUNT
+from orderbook.client.api import ApiClient
+from orderbook.gateway.keys import Keys
+from orderbook.runtime import Runtime
+from orderbook.server.local_group import START_SECONDS, LocalGroup, NodeDied, last_lines
+from orderbook.server.local_tls import write_private
+
+KEYS_FILE = "keys.toml"
+TRADER = "admin"  # the web page and the commands act under this name too, so they show the program's orders
+FUNDS = 1_000_000  # of each asset
+_POLL_SECONDS = 0.1
+
+
+async def start_gateway(runtime: Runtime, group: LocalGroup, directory: Path, port: int) -> None:
+    """Start the gateway, and print its address and the key. Raises NodeDied and GroupError."""
+    file, port = directory / KEYS_FILE, port or group.reserve_port()
+    if not file.exists():
+        key = f'key = "{secrets.token_hex(16)}"\nsecret = "{secrets.token_hex(32)}"'
+        write_private(file, f'[[keys]]\n{key}\ntrader = "{TRADER}"\nrights = ["read", "trade"]\n')
+    url, probe_port = f"http://127.0.0.1:{port}", group.reserve_port()
+    options = [f"--keys={file}", f"--port={port}", f"--probe-port={probe_port}"]
+    gateway = await group.start_service("gateway", ["gateway", "spot-api", *options])
+    async with group.http_session() as http:
+        while not await _is_ready(http, probe_port):
+            if not gateway.running:
+                raise NodeDied(f"the gateway did not start: {last_lines(gateway.log_file, 1)}")
+            await asyncio.sleep(_POLL_SECONDS)
+        await _fund(ApiClient(runtime, http, group.addresses(), patience=START_SECONDS))
+    typer.echo(f"gateway: {url}, probes http://127.0.0.1:{probe_port}, keys in {file}")
+    for found in Keys.parse(file.read_text()):
+        if found.trader == TRADER and found.secret:
+            typer.echo(f"export API_KEY={found.key} API_SECRET={found.secret}")
+
+
+async def _is_ready(http: aiohttp.ClientSession, probe_port: int) -> bool:
+    with suppress(aiohttp.ClientConnectionError):
+        async with http.get(f"http://127.0.0.1:{probe_port}/readyz") as response:
+            return response.ok
+    return False
+
+
+async def _fund(api: ApiClient) -> None:
+    """Deposit each asset of which the trader has had no transfer yet."""
+    while not (market := await api.pairs())["pairs"]:  # noqa: ASYNC110 - a new group is still defining them
+        await asyncio.sleep(_POLL_SECONDS)
+    funded = {transfer["asset"] for transfer in (await api.transfers(TRADER))["transfers"]}
+    missing = sorted(market["decimals"].keys() - funded)
+    for number, asset in enumerate(missing, (await api.balances(TRADER))["next_transfer"]):
+        await api.deposit(TRADER, asset, min(FUNDS * 10 ** market["decimals"][asset], MAX_AMOUNT // 4), number)

@@ -1,0 +1,71 @@
+"""The WebSocket of a client, with a bounded queue, so that a slow reader delays no other client."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+
+from aiohttp import WSCloseCode, WSMsgType, web
+
+from orderbook.gateway.errors import Code, SpotError
+from orderbook.gateway.keys import ApiKey
+from orderbook.network.http_server import mark_authenticated
+
+MAX_MESSAGE_BYTES = 32 << 10
+MAX_QUEUED_BYTES = 4 << 20
+MAX_SUBSCRIPTIONS = 1024
+PING_SECONDS = 60.0  # the pong is due after half of it, which is longer than a request can take
+
+
+class ClientSocket:
+    """Messages can be queued before ``serve`` accepts the connection. ``keys`` are those that it has used."""
+
+    def __init__(self, request: web.Request) -> None:
+        self.request = request
+        self.keys: dict[str, ApiKey] = {}
+        self.response = web.WebSocketResponse(max_msg_size=MAX_MESSAGE_BYTES, heartbeat=PING_SECONDS, compress=False)
+        if not self.response.can_prepare(request):
+            raise SpotError(Code.UNSUPPORTED, "this path requires a WebSocket", 426)
+        self._queue: asyncio.Queue[bytes | None] = asyncio.Queue()
+        self._queued_bytes = 0
+        self._close_reason = ""
+
+    def authenticate(self, key: ApiKey) -> None:
+        """Record that the connection depends on a key, and protect it from eviction."""
+        self.keys[key.key] = key
+        mark_authenticated(self.request, key.trader)
+
+    def send(self, message: bytes) -> None:
+        if self._queued_bytes > MAX_QUEUED_BYTES:
+            self.close("the client reads too slowly")
+        if not self._close_reason:
+            self._queued_bytes += len(message)
+            self._queue.put_nowait(message)
+
+    def close(self, reason: str) -> None:
+        """End the connection after the queued messages. Clients then reconnect and query the present state."""
+        if not self._close_reason:
+            self._close_reason = reason
+            self._queue.put_nowait(None)
+
+    async def serve(self, answer: Callable[[str], Awaitable[bytes]]) -> None:
+        """Accept the connection, and answer its messages one after the other until it ends."""
+        await self.response.prepare(self.request)
+        writing = asyncio.create_task(self._write())
+        try:
+            async for message in self.response:
+                if message.type is not WSMsgType.TEXT:
+                    self.close("messages must be text")
+                elif not self._close_reason:
+                    self.send(await answer(message.data))
+        finally:
+            self.close("closed")
+            await writing
+
+    async def _write(self) -> None:
+        with suppress(ConnectionError):  # the reading side ends too
+            while (message := await self._queue.get()) is not None:
+                self._queued_bytes -= len(message)
+                await self.response.send_frame(message, WSMsgType.TEXT)
+            await self.response.close(code=WSCloseCode.GOING_AWAY, message=self._close_reason.encode())

@@ -1,0 +1,182 @@
+"""The handlers that place and cancel orders.
+
+Two kinds of retries are safe. If a node fails, ``ApiClient`` repeats the request under its idempotency key, and the
+client notices nothing. If the gateway fails, the client repeats the order under its client order id, at any gateway;
+the group rejects a second one, and the error contains the first.
+
+No handler reads from the group after it has changed something: a failed read would be reported as "not executed".
+"""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Awaitable
+from typing import Any
+
+from orderbook.client.api import ApiRejected, Document
+from orderbook.gateway import account, new_orders, reports
+from orderbook.gateway.calls import Call
+from orderbook.gateway.errors import UNKNOWN_ORDER, Code, SpotError, translate
+from orderbook.gateway.symbols import Symbol
+from orderbook.sessions.errors import GroupError, OutcomeUnknown
+
+SWEPT_LEVELS = 1000
+
+
+async def place(call: Call) -> Document:
+    symbol = call.symbol()
+    return await _place(call, symbol, _new_order(call, symbol))
+
+
+async def check(call: Call) -> Document:
+    """Check the parameters and the fixed filters of an order, without sending it to the group."""
+    with_rates = call.parameters.flag("computeCommissionRates")
+    _new_order(call, call.symbol())
+    if not with_rates:
+        return {}
+    rates = await account.commission(call)
+    names = ("standardCommission", "specialCommission", "taxCommission")
+    return {f"{name}ForOrder": rates[name] for name in names} | {"discount": rates["discount"]}
+
+
+async def place_list(call: Call) -> Document:
+    symbol = call.symbol()
+    linked = new_orders.new_order_list(call.parameters, symbol, (_new_id(), _new_id()))
+    _end_of_parameters(call)
+    linked["order"]["trader"] = call.key.trader
+    answer = await _unless_duplicate(call, call.api.place_oco(linked))
+    orders = {report["id"]: report for report in reports.reports_in(answer["events"])}
+    return reports.list_document(symbol, [orders[answer["order_id"]], orders[answer["stop_order_id"]]])
+
+
+async def cancel(call: Call) -> Document:
+    symbol, id = call.symbol(), account.order_id(call.parameters, "orderId", "origClientOrderId")
+    call.parameters.client_id("newClientOrderId")  # a cancel has no id of its own
+    call.parameters.reject_unread()
+    return await _cancel(call, symbol, id)
+
+
+async def cancel_list(call: Call) -> Document:
+    symbol = call.symbol()
+    named = await account.read_order(call, account.order_id(call.parameters, "orderListId", "listClientOrderId"))
+    other = await account.read_order(call, named["linked_order_id"]) if named and named["linked_order_id"] else None
+    if named is None or other is None or named["pair"] != symbol.pair:
+        raise SpotError(Code.CANCEL_REJECTED, UNKNOWN_ORDER)
+    answer = await call.api.cancel((named if reports.is_open(named) else other)["id"], trader=call.key.trader)
+    cancelled = _cancelled_orders(call, answer, {})
+    return reports.list_document(symbol, [cancelled.get(order["id"], order) for order in (named, other)])
+
+
+async def cancel_all(call: Call) -> list[Document]:
+    symbol = call.symbol()
+    before = await account.read_open_orders(call, symbol.pair)
+    if not before:
+        raise SpotError(Code.CANCEL_REJECTED, UNKNOWN_ORDER)
+    answer = await call.api.cancel_all(call.key.trader, symbol.pair)
+    return [reports.cancelled_document(symbol, order) for order in _cancelled_orders(call, answer, before).values()]
+
+
+async def cancel_replace(call: Call) -> Document:
+    """Cancel an order, and then place another one. The two steps are not atomic."""
+    symbol, id = call.symbol(), account.order_id(call.parameters, "cancelOrderId", "cancelOrigClientOrderId")
+    mode = call.parameters.choice("cancelReplaceMode", ("STOP_ON_FAILURE", "ALLOW_FAILURE"))
+    call.parameters.client_id("cancelNewClientOrderId")
+    order = _new_order(call, symbol)
+    cancel_result, cancelled = await _step(_cancel(call, symbol, id), is_first=True)
+    place_result, placed = "NOT_ATTEMPTED", None
+    if cancel_result == "SUCCESS" or mode == "ALLOW_FAILURE":
+        place_result, placed = await _step(_place(call, symbol, order), is_first=False)
+    results = {
+        "cancelResult": cancel_result,
+        "cancelResponse": cancelled,
+        "newOrderResult": place_result,
+        "newOrderResponse": placed,
+    }
+    if "SUCCESS" not in (cancel_result, place_result):
+        raise SpotError(Code.REPLACE_FAILED, "no order was cancelled or placed", data=results)
+    if cancel_result != place_result:
+        raise SpotError(Code.REPLACE_PARTLY_FAILED, "only one of the two steps was executed", 409, data=results)
+    return results
+
+
+async def _step(step: Awaitable[Document], *, is_first: bool) -> tuple[str, Any]:
+    """Return the result and the response of one half of a cancel-replace."""
+    try:
+        return "SUCCESS", await step
+    except SpotError as error:
+        return "FAILURE", error.document()
+    except GroupError as error:
+        if isinstance(error, OutcomeUnknown) or (is_first and translate(error).status != 400):
+            raise
+        return "FAILURE", translate(error).document()
+
+
+def _new_order(call: Call, symbol: Symbol) -> Document:
+    order = new_orders.new_order(call.parameters, symbol, _new_id())
+    _end_of_parameters(call)
+    return order | {"trader": call.key.trader}
+
+
+def _end_of_parameters(call: Call) -> None:
+    call.parameters.choice("newOrderRespType", ("ACK", "RESULT", "FULL"), "FULL")  # FULL contains the other two
+    call.parameters.reject_unread()
+
+
+def _new_id() -> str:
+    """Return a client order id. Only an order that has one gets execution reports from its start."""
+    return secrets.token_hex(11)
+
+
+async def _place(call: Call, symbol: Symbol, order: Document) -> Document:
+    placing = _place_market_bid(call, symbol, order) if new_orders.needs_worst_price(order) else call.api.place(order)
+    answer = await _unless_duplicate(call, placing)
+    own = [report for report in reports.reports_in(answer["events"]) if report["id"] == answer["order_id"]]
+    return reports.placed_document(symbol, own)
+
+
+async def _place_market_bid(call: Call, symbol: Symbol, order: Document) -> Document:
+    """Place a bid with a worst price somewhat above the expected one, or with the highest that the balance covers."""
+    if "trigger_price" in order:
+        expected = order["trigger_price"]
+    elif "trailing_bps" in order:
+        expected = (await call.venue.last_prices())[symbol.pair]
+        if not expected:
+            raise SpotError(Code.ORDER_REJECTED, "before the first trade, a trailing stop to buy needs a limit price")
+        expected = new_orders.raised(symbol, expected, order["trailing_bps"])
+    else:
+        book = await call.api.book(symbol.pair, SWEPT_LEVELS, consistency="strong")
+        expected = new_orders.sweep_price(symbol, book["asks"], order["quantity"])
+    balances = (await call.api.balances(call.key.trader, consistency="strong"))["balances"]
+    free = sum(int(balance["free"]) for balance in balances if balance["asset"] == symbol.quote)
+    return await call.api.place(
+        order | {"worst_price": new_orders.worst_price(symbol, expected, order["quantity"], free)}
+    )
+
+
+async def _unless_duplicate(call: Call, placing: Awaitable[Document]) -> Document:
+    """Return the group's answer. If the client order id is in use, raise an error that contains its order."""
+    try:
+        return await placing
+    except ApiRejected as error:
+        if error.reason != "duplicate_client_order_id":
+            raise
+        duplicate, first = translate(error), reports.reports_in(error.document["events"])[-1]
+        if symbol := call.venue.symbols.by_pair.get(first["pair"]):
+            duplicate.data = reports.order_document(symbol, first)
+        raise duplicate from error
+
+
+async def _cancel(call: Call, symbol: Symbol, id: int | str) -> Document:
+    order = await account.read_order(call, id)
+    if order is None or order["pair"] != symbol.pair:
+        raise SpotError(Code.CANCEL_REJECTED, UNKNOWN_ORDER)
+    answer = await call.api.cancel(order["id"], trader=call.key.trader)
+    return reports.cancelled_document(symbol, _cancelled_orders(call, answer, {order["id"]: order})[order["id"]])
+
+
+def _cancelled_orders(call: Call, answer: Document, before: dict[int, Document]) -> dict[int, Document]:
+    """Return the orders that a request has cancelled. One without a report has no fills, and is taken from before."""
+    end = {"status": "cancelled", "reason": "requested", "updated_ms": call.venue.runtime.wall_ms()}
+    ids = [event["order_id"] for event in answer["events"] if event["event"] == "cancelled"]
+    unreported = {id: before[id] | end for id in ids if id in before}
+    return unreported | {report["id"]: report for report in reports.reports_in(answer["events"])}
