@@ -13,7 +13,7 @@ import pytest
 from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.client.api import ApiClient
 from orderbook.server.local_group import LocalGroup
-from process.processes import KEY, SECONDS, end_group, raise_it
+from process.processes import KEY, SECONDS, end_group, finish, raise_it, start_command
 from unit.cli.run import json_lines, run
 from unit.client.test_tutorial import run as run_python
 
@@ -24,10 +24,15 @@ async def check_console(block: str) -> None:
     """Run the commands of a block. In the documented output, three dots stand for any text."""
     for command, documented in re.findall(r"^\$ orderbook (.*)\n((?:[^$].*\n)*)", block, re.MULTILINE):
         patience = [] if command.startswith("match") else ["--patience", SECONDS]
-        result = await asyncio.to_thread(run, *shlex.split(command), *patience)
+        arguments = [*shlex.split(command), *patience]
+        if command.startswith("replay"):  # its signal handlers need a main thread
+            code, output, _ = await finish(await start_command(*arguments))
+        else:
+            result = await asyncio.to_thread(run, *arguments)
+            code, output = result.exit_code, result.output
         pattern = ".*".join(map(re.escape, " ".join(documented.split()).split("...")))
-        assert re.fullmatch(pattern, " ".join(result.output.split())), f"{command} printed:\n{result.output}"
-        assert result.exit_code == documented.startswith("Error"), command
+        assert re.fullmatch(pattern, " ".join(output.split())), f"{command} printed:\n{output}"
+        assert code == (1 if documented.startswith("Error") else 0), command
 
 
 async def test_the_examples_and_their_audit_trail(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

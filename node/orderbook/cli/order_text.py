@@ -86,6 +86,8 @@ def _report(report: dict[str, Any], units: Increments) -> str:
     verb = {"new": "accepted", "ended": report["status"]}.get(execution, execution)
     what = f"{units.quantity(report['quantity'])} {units.pair}" if report["quantity"] else units.pair
     order = f"{verb} {name}: {report['side']} {what} at {_price(report, units)}"
+    if report["filled"]:
+        order += f", {units.quantity(report['filled'])} filled"
     return ", ".join([order, *_terms(report, units)]) + _reason(report)
 
 

@@ -153,7 +153,7 @@ async def test_status_fails_if_a_law_is_broken(venue: Venue) -> None:
         return result.exit_code, result.stdout.splitlines()[-1].split(": ")[1]
 
     assert await status("root") == (0, "all hold")
-    venue.group.machine._book.accounts.assets["ETH"].supply += 1
+    venue.group.machine._book.ledger.assets["ETH"].supply += 1
     assert await status("root") == (1, "BROKEN")
     assert await status("eve") == (0, "not checked")
 
