@@ -13,7 +13,8 @@ import pytest
 from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.client.api import ApiClient
 from orderbook.server.local_group import LocalGroup
-from process.processes import KEY, SECONDS, end_group, finish, raise_it, start_command
+from process.processes import KEY, SECONDS, end_group, raise_it
+from process.processes import command as run_process
 from unit.cli.run import json_lines, run
 from unit.client.test_tutorial import run as run_python
 
@@ -26,7 +27,7 @@ async def check_console(block: str) -> None:
         patience = [] if command.startswith("match") else ["--patience", SECONDS]
         arguments = [*shlex.split(command), *patience]
         if command.startswith("replay"):  # its signal handlers need a main thread
-            code, output, _ = await finish(await start_command(*arguments))
+            code, output, _ = await run_process(*arguments)
         else:
             result = await asyncio.to_thread(run, *arguments)
             code, output = result.exit_code, result.output

@@ -442,6 +442,7 @@ def _one_or_all(pair: str | None, every: bool) -> None:
 
 
 def _print_executed(document: dict[str, Any], done: str, as_json: bool) -> None:
-    cancelled = sum(event["event"] == "cancelled" for event in document["events"]) + document["events_omitted"]
-    text = f"{done}; orders cancelled: {cancelled}" if cancelled else done
+    cancelled = sum(event["event"] == "cancelled" for event in document["events"])
+    bound = "at least " if document["events_omitted"] else ""
+    text = f"{done}; orders cancelled: {bound}{cancelled}" if cancelled else done
     typer.echo(json.dumps(document) if as_json else text)

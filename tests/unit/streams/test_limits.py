@@ -7,6 +7,7 @@ import msgpack
 import pytest
 from msgspec import Raw
 
+from orderbook.book import Order, OrderType, PlaceOco, PlaceOrder, Side
 from orderbook.book import constants as c
 from orderbook.roles import Role
 from orderbook.streams.feeds.frames import FeedKind
@@ -114,9 +115,16 @@ def test_5000_orders_are_copied_in_each_second():
     assert [copy.allow(3000) for clock.now in (0, 0.5, 0.99, 1, 1.5, 1.99)] == [3000, 2000, 0] * 2
 
 
-def test_a_copied_order_has_6_to_12_fields():
-    row = (c.PLACE, 1, PAIR, c.BID, 100, 1, *[None] * 9)
-    assert [length for length in range(15) if order_of(row[:length], "bob")] == list(range(6, 13))
+def test_a_copied_order_has_6_to_20_fields():
+    row = (c.PLACE, 1, PAIR, c.BID, 100, 1, *[None] * 17)
+    assert [length for length in range(23) if order_of(row[:length], "bob")] == list(range(6, 21))
+
+
+def test_a_copied_order_keeps_its_terms():
+    stop = Order(None, PAIR, Side.BID, None, 0, "bob", OrderType.MARKET, funds=2**61, trailing_bps=5)
+    iceberg = Order(1, PAIR, Side.ASK, 100, 9, "bob", client_order_id="a", display=3)
+    assert order_of(PlaceOrder(stop).encoded(), "admin") == stop
+    assert order_of(PlaceOco(iceberg, 90).encoded(), "admin") == iceberg
 
 
 @pytest.mark.parametrize(("size", "kind"), [(8192, str), (8193, bytes)])

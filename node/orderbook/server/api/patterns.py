@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from orderbook.book.constants import MAX_AMOUNT
+
 
 def up_to(largest: int) -> str:
     """Return an expression for the whole numbers from 1 to ``largest`` without leading zeros."""
@@ -21,7 +23,7 @@ ASSET = r"^[A-Za-z0-9._-]{1,32}$"
 PAIR = r"^[A-Za-z0-9._-]{1,32}/[A-Za-z0-9._-]{1,32}$"
 DECIMAL = r"^[0-9]+(\.[0-9]+)?$"
 MEMBER_ID = f"^({up_to((1 << 63) - 1)})$"
-AMOUNT = f"^(0|{up_to((1 << 62) - 1)})$"
+AMOUNT = f"^(0|{up_to(MAX_AMOUNT)})$"
 CLIENT_ORDER_ID = r"^[A-Za-z0-9.:/_-]{1,36}$"
 CURSOR = r"^[1-9][0-9]{0,15},[1-9][0-9]{0,15}$"
 SEQUENCE = r"^[0-9]{1,18},[0-9]{1,18}$"
@@ -38,7 +40,7 @@ MEANINGS = {
     PAIR: "expected a pair BASE/QUOTE, each of 1 to 32 characters from A-Z a-z 0-9 . _ -",
     DECIMAL: "expected a decimal number such as 12.5",
     MEMBER_ID: "expected a whole number from 1 to 2^63-1",
-    AMOUNT: "expected a whole number of the asset's smallest units, below 2^62, as a string",
+    AMOUNT: f"expected a whole number of the asset's smallest units, up to {MAX_AMOUNT}, as a string",
     CLIENT_ORDER_ID: "expected 1 to 36 characters from A-Z a-z 0-9 . : / _ -",
     CURSOR: "expected id,arrival",
     SEQUENCE: "expected a sequence, index,ordinal",

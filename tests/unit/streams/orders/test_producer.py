@@ -160,7 +160,20 @@ async def test_the_book_assigns_missing_ids():
     future = producing.orders.send(bid(None))
     producing.turn()
     producing.session.answer()
-    assert (await future).order_id == 1 << 52
+    assert (await future).order_id == 900_000_000_000_000
+
+
+async def test_an_outcome_has_no_fills_or_reports_of_the_stops_that_it_triggered():
+    producing = Producing()
+    producing.orders.send(Order(1, PAIR, Side.ASK, 300, 50))
+    producing.orders.send(Order(2, PAIR, Side.BID, 300, 5, trigger_price=300))
+    future = producing.orders.send(Order(3, PAIR, Side.BID, 300, 7, client_order_id="mine"))
+    producing.turn()
+    producing.session.answer()
+    outcome = await future
+    assert [event.document()["event"] for event in outcome.events].count("fill") == 2
+    assert [fill.quantity for fill in outcome.fills] == [7]
+    assert [(report.order_id, report.filled) for report in outcome.reports] == [(3, 0), (3, 7)]
 
 
 async def test_the_error_of_a_batch_is_raised_for_each_command():

@@ -1,0 +1,46 @@
+"""A line of a command file means the same as the command of the library."""
+
+from __future__ import annotations
+
+import json
+from itertools import zip_longest
+from typing import Any
+
+import pytest
+
+from orderbook import book
+from orderbook.cli.match.files import INVALID, read_json_lines
+
+ASK = {"pair": "A/B", "side": "ask", "price": 9, "quantity": 4}
+ORDER = (None, "A/B", book.Side.ASK, 9, 4)
+TRANSFER = {"trader": "bob", "asset": "A", "number": 2}
+
+
+@pytest.mark.parametrize(
+    ("op", "keys", "command"),
+    [
+        (
+            "place",
+            {**ASK, "display": 2, "trailing_bps": 7},
+            book.PlaceOrder(book.Order(*ORDER, display=2, trailing_bps=7)),
+        ),
+        ("oco", {**ASK, "trigger_price": 5, "stop_limit_price": 3}, book.PlaceOco(book.Order(*ORDER), 5, 3)),
+        ("amend", {"client_order_id": "7", "price": 3}, book.AmendOrder("7", 3)),
+        ("cancel", {"client_order_id": 7}, book.CancelOrder(INVALID)),
+        ("cancel", {"id": "7"}, book.CancelOrder(INVALID)),
+        ("cancel_all", {"trader": "bob", "pair": "A/B"}, book.CancelAll("bob", "A/B")),
+        ("change_pair", {"pair": "A/B", "max_value": "8"}, book.ChangePair("A/B", max_value=8)),
+        ("deposit", {**TRANSFER, "amount": "1.5"}, book.Deposit("bob", "A", INVALID, 2)),
+        ("withdraw", {**TRANSFER, "amount": 2**61}, book.Withdraw("bob", "A", 2**61, 2)),
+        ("suspend", {"trader": "bob", "cancel": True}, book.Suspend("bob", cancel=True)),
+        ("reinstate", {"trader": "bob"}, book.Reinstate("bob")),
+    ],
+)
+def test_each_key_reaches_its_field(op: str, keys: dict[str, Any], command: book.Command) -> None:
+    [line] = read_json_lines([json.dumps({"op": op, **keys}).encode()])
+    assert all(read == expected for read, expected in zip_longest(line.row, command.encoded())), line.row
+
+
+def test_a_plain_order_has_no_more_fields_than_version_1_accepts() -> None:
+    [line] = read_json_lines([json.dumps({"op": "place", **ASK}).encode()])
+    assert len(line.row) == 12
