@@ -20,8 +20,9 @@ event_writer                  writes the events as bytes
 state                         ``Book``: the whole state, and the operations that change it
 pairs                         pairs, their levels sorted by price, and their newest fills
 orders, order_index           orders, the lists that contain them, and their index by id
+order_table                   finished orders in a compact form
 stops, timers                 waiting stops; the deadlines of "cancel all after"
-ledger, amounts               assets, balances and transfers; exact arithmetic
+ledger, amounts               assets and kept transfers; exact arithmetic
 pending_cancels               the remaining work of mass cancels
 state_hash, snapshots         the state as a number, and as bytes (with ``order_rows``)
 constants, _compiled          limits and codes; the choice of the compiled or interpreted form

@@ -44,6 +44,7 @@ COMPILED = (
     "order_index",
     "order_reader",
     "order_rows",
+    "order_table",
     "orders",
     "pairs",
     "pending_cancels",

@@ -11,31 +11,32 @@ from mypy_extensions import i64
 
 from orderbook.book import constants as c
 from orderbook.book.amounts import capped_sum, fee_of, product
-from orderbook.book.ledger import Balance
 from orderbook.book.orders import LiveOrder, Trader
 from orderbook.book.pairs import maker_rate, taker_rate
 from orderbook.book.state import Book
 
 
-def balance_of(book: Book, trader: Trader, asset: i64) -> Balance:
-    """Return a trader's balance of the asset with this place. Add an empty one if there is none."""
-    return trader.balance(asset) or _add_balance(book, trader, asset)
+def change_balance(book: Book, trader: Trader, asset: i64, free: i64, held: i64) -> None:
+    """Add to both parts of a trader's balance of the asset with this place."""
+    if asset >= trader.count_assets():
+        _extend_account(book, trader, asset)
+    trader.balances[2 * asset] += free
+    trader.balances[2 * asset + 1] += held
+    if not trader.is_dirty:
+        book.touch(trader)
 
 
-def _add_balance(book: Book, trader: Trader, asset: i64) -> Balance:
-    while len(trader.balances) <= asset:
-        trader.balances = append(trader.balances, None)
-    balance = Balance(trader.text, asset)
-    trader.balances[asset] = balance
-    book.size += c.BALANCE_BYTES
+def _extend_account(book: Book, trader: Trader, asset: i64) -> None:
     book.register(trader)
-    return balance
+    while trader.count_assets() <= asset:
+        trader.balances = append(append(trader.balances, 0), 0)
+        book.size += c.BALANCE_BYTES
 
 
 def can_hold(order: LiveOrder, price: i64, quantity: i64) -> bool:
     """Return whether the trader could pay for the order with this price and open quantity."""
-    balance = order.trader.balance(order.side.gives)
-    return balance is not None and _cost(order, price, quantity) - order.held <= balance.free
+    free, _held = order.trader.balance(order.side.gives)
+    return _cost(order, price, quantity) - order.held <= free
 
 
 def _cost(order: LiveOrder, price: i64, quantity: i64) -> i64:
@@ -69,7 +70,7 @@ def _pay(book: Book, order: LiveOrder, amount: i64) -> None:
     """Take an amount from the hold of an order, and then adjust the hold to its need."""
     change = need(order) - order.held
     order.held += change
-    book.ledger.change(balance_of(book, order.trader, order.side.gives), -change - amount, change)
+    change_balance(book, order.trader, order.side.gives, -change - amount, change)
 
 
 def settle(book: Book, order: LiveOrder, quantity: i64, value: i64, is_maker: bool) -> i64:
@@ -84,10 +85,10 @@ def settle(book: Book, order: LiveOrder, quantity: i64, value: i64, is_maker: bo
     else:
         fee, details.taker_carry = fee_of(received, taker_rate(order.fee_rates), details.taker_carry)
     asset = side.opposite().gives
-    book.ledger.change(balance_of(book, order.trader, asset), received - fee, 0)
+    change_balance(book, order.trader, asset, received - fee, 0)
     if fee:
         details.fee = capped_sum(details.fee, fee)
-        book.ledger.change(balance_of(book, book.trader_of(book.fee_account), asset), fee, 0)
+        change_balance(book, book.trader_of(book.fee_account), asset, fee, 0)
     return fee
 
 
@@ -99,14 +100,14 @@ def broken_laws(book: Book) -> list[str]:
     totals = [0] * len(assets)
     broken: list[str] = []
     for trader in book.traders.values():
-        needs = _needs_of(trader)
-        for balance in trader.all_balances():
-            free, held, name = int(balance.free), int(balance.held), assets[balance.asset].name
-            totals[balance.asset] += free + held
+        for place, needed in enumerate(_needs_of(trader)):
+            free, held = trader.balance(place)
+            name = assets[place].name
+            totals[place] += int(free) + int(held)
             if free < 0 or held < 0:
                 broken.append(f"{trader.name} has a negative balance of {name}: {free} free, {held} held")
-            if held != needs[balance.asset]:
-                broken.append(f"{trader.name} holds {held} of {name}, but its orders need {needs[balance.asset]}")
+            if int(held) != needed:
+                broken.append(f"{trader.name} holds {held} of {name}, but its orders need {needed}")
     for asset, total in zip(assets, totals, strict=True):
         if total != int(asset.supply):
             broken.append(f"the balances of {asset.name} are {total}, but its supply is {asset.supply}")
@@ -115,7 +116,7 @@ def broken_laws(book: Book) -> list[str]:
 
 def _needs_of(trader: Trader) -> list[int]:
     """Return what the open orders of a trader need, by the place of the asset."""
-    needs = [0] * len(trader.balances)
+    needs = [0] * trader.count_assets()
     order = trader.first
     while order is not None:
         needs[order.side.gives] += int(need(order))

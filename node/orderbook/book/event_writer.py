@@ -27,6 +27,7 @@ _MAX_EVENT_BYTES: Final = 200  # on average; the limits for stored events count 
 _REPORT_FIELDS: Final = 36
 _NO_TRADE: Final = bytes([0, 0, 0, 0, c.FALSE])  # the fields of a report from ``trade_id`` to ``is_maker``
 _NO_TRIGGER: Final = bytes([0, c.FALSE, 0, 0])  # and from ``trigger_price`` to ``trailing_bps``
+_NO_DETAILS: Final = bytes(3) + _NO_TRIGGER + bytes(1)  # and from ``display`` on
 _shared: Final = lru_cache(maxsize=4096)(str)
 
 
@@ -174,7 +175,7 @@ class EventWriter:
             self._out.append(c.FIXSTR)
         self._two_bytes(order.kind, order.time_in_force)
         self._code(execution)
-        self._two_bytes(int(order.status), int(order.reason))
+        self._two_bytes(i64(order.status), i64(order.reason))
         self._integer(order.filled())
         self._integer(order.value)
         self._integer(details.fee)
@@ -183,6 +184,9 @@ class EventWriter:
 
     def _report_terms(self, order: LiveOrder, details: Details) -> None:
         self._terms(order)
+        if not details.has_terms():
+            self._out.write(_NO_DETAILS)
+            return
         self._integer(details.display)
         self._integer(details.funds)
         self._integer(details.worst_price)
@@ -236,7 +240,12 @@ class EventWriter:
         """Write an integer from -32 on."""
         if value <= c.MAX_FIXINT:
             self._out.append(u8(value & 0xFF))
-        elif value <= 0x7FFFFFFF:
+        else:
+            self._wide_integer(value)
+
+    def _wide_integer(self, value: i64) -> None:
+        """Write an integer above MAX_FIXINT. This is separate so that the C compiler inlines ``_integer``."""
+        if value <= 0x7FFFFFFF:
             self._out.append(c.UINT_32)
             write_i32_be(self._out, i32(value))
         else:

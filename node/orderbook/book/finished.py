@@ -1,7 +1,8 @@
 """Keep finished orders for queries, and reserve their client order ids for retries.
 
-A finished order is *kept* in a list of its trader. If it has a client order id, it is also *reserved* for two minutes,
-in one queue for all traders. The id becomes free when the order has left both.
+The last finished orders of each trader are *kept*: plain ones in the ``order_table``, and the others as objects in a
+list of the trader. An order with a client order id is also *reserved* for two minutes, in one queue for all traders.
+The id becomes free when the order is neither.
 """
 
 from __future__ import annotations
@@ -12,8 +13,9 @@ from mypy_extensions import i64
 
 from orderbook.book import constants as c
 from orderbook.book.orders import Details, LiveOrder, Trader
+from orderbook.book.pairs import Pair
 from orderbook.book.state import Book
-from orderbook.book.state_hash import HASH_MASK, mix_integers
+from orderbook.book.state_hash import HASH_MASK
 
 _DROPS: Final = 2  # for each new order; more than one, so that a lowered limit is reached
 _RESERVED_BYTES: Final = c.ORDER_BYTES + c.DETAILS_BYTES
@@ -21,7 +23,7 @@ _RESERVED_BYTES: Final = c.ORDER_BYTES + c.DETAILS_BYTES
 
 def remember(book: Book, order: LiveOrder) -> None:
     """Store an order that has just finished, and drop older ones that exceed the limits."""
-    order.session = None
+    book.finished_hash = (book.finished_hash + order.mixed_when_finished()) & HASH_MASK
     keep(book, order)
     details = order.details
     if details is not None and details.client_order_id:
@@ -40,32 +42,40 @@ def remember(book: Book, order: LiveOrder) -> None:
 def keep(book: Book, order: LiveOrder) -> None:
     """Append an order to the finished orders of its trader."""
     trader = order.trader
-    last = trader.last_finished
-    if last is None:
-        trader.first_finished = order
+    if trader.finished == 0:
         book.register(trader)
         book.keepers.append(trader)
-    else:
-        last.trader_next = order
-    trader.last_finished = order
     trader.finished += 1
     book.finished += 1
-    order.is_kept = True
-    order.contribution = order.mixed_when_finished()
-    book.finished_hash = (book.finished_hash + order.contribution) & HASH_MASK
+    details = order.details
+    if details is None or not details.has_terms():
+        book.table.add(order, trader.dropped + trader.finished, book.finished)
+        return
+    details.serial = trader.dropped + trader.finished
+    order.is_kept, order.session = True, None
+    if trader.last_finished is None:
+        trader.first_finished = order
+    else:
+        trader.last_finished.trader_next = order
+    trader.last_finished = order
 
 
 def _drop_oldest(book: Book, trader: Trader) -> None:
-    order = trader.first_finished
-    assert order is not None
-    trader.first_finished = order.trader_next
-    order.trader_next = None
+    trader.dropped += 1
     trader.finished -= 1
     book.finished -= 1
-    order.is_kept = False
-    book.finished_hash = (book.finished_hash - order.contribution) & HASH_MASK
-    details = order.details
-    if details is not None and details.client_order_id and details.reserved_until == 0:
+    if trader.first_finished is not None:
+        _unlink_if_dropped(trader, trader.first_finished, book.details_of(trader.first_finished))
+
+
+def _unlink_if_dropped(trader: Trader, first: LiveOrder, details: Details) -> None:
+    if details.serial > trader.dropped:
+        return
+    trader.first_finished = first.trader_next
+    if trader.first_finished is None:
+        trader.last_finished = None
+    first.is_kept, first.trader_next = False, None
+    if details.client_order_id and details.reserved_until == 0:
         _free_id(trader, details)
 
 
@@ -75,14 +85,13 @@ def _drop_in_turn(book: Book) -> None:
     if trader.finished:
         book.keepers.append(trader)
     else:
-        trader.last_finished = None
         book.forget_idle(trader)
 
 
 def can_reserve(book: Book, trader: Trader) -> bool:
-    """Return whether a trader may use another client order id."""
+    """Return whether a trader may use another client order id. Those of open orders will be reserved, so they count."""
     most = book.room // c.ROOM_PER_RESERVED
-    return len(book.reserved) < most and trader.reserved < most // 4
+    return len(book.reserved) < most and trader.reserved + trader.named < most // 4
 
 
 def reserve(book: Book, order: LiveOrder, until: i64) -> None:
@@ -90,7 +99,6 @@ def reserve(book: Book, order: LiveOrder, until: i64) -> None:
     book.reserved.append(order)
     order.trader.reserved += 1
     book.size += _RESERVED_BYTES
-    book.finished_hash = (book.finished_hash + mix_integers([order.mixed_when_finished(), until])) & HASH_MASK
 
 
 def end_reservations(book: Book, most: i64) -> None:
@@ -98,15 +106,13 @@ def end_reservations(book: Book, most: i64) -> None:
     while most > 0 and book.reserved:
         order = book.reserved[0]
         details = book.details_of(order)
-        until = details.reserved_until
-        if until > book.elapsed:
+        if details.reserved_until > book.elapsed:
             return
         most -= 1
         details.reserved_until = 0
         book.reserved.popleft()
         order.trader.reserved -= 1
         book.size -= _RESERVED_BYTES
-        book.finished_hash = (book.finished_hash - mix_integers([order.mixed_when_finished(), until])) & HASH_MASK
         if not order.is_kept:
             _free_id(order.trader, details)
             book.forget_idle(order.trader)
@@ -118,8 +124,8 @@ def _free_id(trader: Trader, details: Details) -> None:
         trader.by_client_id.clear()  # deleting keys does not free the table
 
 
-def kept_orders(trader: Trader) -> list[LiveOrder]:
-    """Return the kept orders of a trader, oldest first."""
+def kept_objects(trader: Trader) -> list[LiveOrder]:
+    """Return those kept orders of a trader that are not in the table, oldest first."""
     orders: list[LiveOrder] = []
     order = trader.first_finished
     while order is not None:
@@ -128,11 +134,28 @@ def kept_orders(trader: Trader) -> list[LiveOrder]:
     return orders
 
 
-def find_kept(traders: list[Trader], number: i64) -> LiveOrder | None:
+def kept_orders(book: Book, trader: Trader) -> list[LiveOrder]:
+    """Return the kept orders of a trader, oldest first."""
+    orders = _by_serial(book, trader, list(book.pairs.values()), 0)
+    return [orders[serial] for serial in sorted(orders)]
+
+
+def find_kept(book: Book, traders: list[Trader], number: i64) -> LiveOrder | None:
     """Return the last kept order with this id among those of the traders."""
+    pairs = list(book.pairs.values())
     found: LiveOrder | None = None
     for trader in traders:
-        for order in kept_orders(trader):
-            if order.number == number and (found is None or found.trader is trader or found.updated < order.updated):
-                found = order
+        orders = _by_serial(book, trader, pairs, number)
+        if orders and (found is None or found.updated < orders[max(orders)].updated):
+            found = orders[max(orders)]
     return found
+
+
+def _by_serial(book: Book, trader: Trader, pairs: list[Pair], number: i64) -> dict[int, LiveOrder]:
+    """Return the kept orders of a trader. Unless ``number`` is 0, return only those with that id."""
+    objects = kept_objects(trader)
+    orders = book.table.orders_of(trader, trader.finished - len(objects), pairs, number)
+    for order in objects:
+        if number in (0, order.number):
+            orders[book.details_of(order).serial] = order
+    return orders

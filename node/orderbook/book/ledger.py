@@ -1,17 +1,16 @@
-"""The state of accounts: assets, balances and kept transfers. ``accounts`` and ``transfers`` change it."""
+"""The assets of a book with accounts, and the kept transfers. Balances belong to their traders."""
 
 from __future__ import annotations
 
 from typing import Final, NamedTuple, final
 
-from mypy_extensions import i64, mypyc_attr
+from mypy_extensions import i64
 
 from orderbook.book.constants import TRANSFER_BYTES, TRANSFERS_KEPT
 from orderbook.book.state_hash import HASH_MASK, mix_integers, mix_text
 
 _ASSET_SEED: Final = 21
 _TRANSFER_SEED: Final = 22
-_MANY_DIRTY: Final = 4096
 
 
 class Transfer(NamedTuple):
@@ -24,22 +23,6 @@ class Transfer(NamedTuple):
     free: int
     held: int
     time_ms: int
-
-
-@final
-@mypyc_attr(acyclic=True)
-class Balance:
-    """The units of one asset that a trader owns. ``owner`` is the hash of its name, and ``asset`` a place."""
-
-    __slots__ = ("asset", "contribution", "free", "held", "is_dirty", "owner")
-
-    def __init__(self, owner: i64, asset: i64) -> None:
-        self.free: i64 = 0
-        self.held: i64 = 0
-        self.is_dirty = False
-        self.owner = owner
-        self.asset = asset
-        self.contribution: i64 = 0  # to the state hash
 
 
 @final
@@ -56,31 +39,18 @@ class Asset:
 
 @final
 class Ledger:
-    """Assets and transfers, and the hash of all balances. The balances themselves belong to their traders."""
-
-    __slots__ = ("_dirty", "_hash", "assets", "transfers")
+    __slots__ = ("_hash", "assets", "transfers")
 
     def __init__(self) -> None:
         self.assets: Final[dict[str, Asset]] = {}
         self.transfers: Final[dict[str, list[Transfer]]] = {}  # by trader, oldest first
         self._hash: i64 = 0
-        self._dirty: Final[list[Balance]] = []  # changed since ``_hash`` was updated
 
     def define(self, name: str, decimals: i64) -> Asset:
         """Return the asset with this name. If there is none, add it with ``decimals``."""
         if name not in self.assets:
             self.assets[name] = Asset(name, len(self.assets), decimals)
         return self.assets[name]
-
-    def change(self, balance: Balance, free: i64, held: i64) -> None:
-        """Add to both parts of a balance."""
-        balance.free += free
-        balance.held += held
-        if not balance.is_dirty:
-            balance.is_dirty = True
-            self._dirty.append(balance)
-            if len(self._dirty) >= _MANY_DIRTY:
-                self._rehash()
 
     def next_number(self, trader: str) -> int:
         kept = self.transfers.get(trader)
@@ -98,19 +68,10 @@ class Ledger:
 
     def mixed(self) -> i64:
         """Return this part of the state hash."""
-        self._rehash()
         total = self._hash
         for asset in self.assets.values():
             total = (total + mix_integers([asset.text, asset.place, asset.decimals, asset.supply])) & HASH_MASK
         return total
-
-    def _rehash(self) -> None:
-        for balance in self._dirty:
-            contribution = mix_integers([balance.owner, balance.asset, balance.free, balance.held])
-            self._hash = (self._hash - balance.contribution + contribution) & HASH_MASK
-            balance.contribution = contribution
-            balance.is_dirty = False
-        self._dirty.clear()
 
 
 def _mix_transfer(trader: str, transfer: Transfer) -> i64:

@@ -21,7 +21,7 @@ from orderbook.book.codec import encode_commands, holds_commands
 from orderbook.book.commands import Command, DefineAsset, DefinePair, EnableAccounts, PairSpec
 from orderbook.book.constants import NEVER, VERSION
 from orderbook.book.events import Event
-from orderbook.book.finished import kept_orders
+from orderbook.book.finished import kept_objects
 from orderbook.book.mass_cancel import clear_session
 from orderbook.book.orders import LiveOrder, release
 from orderbook.book.queries import Statistics, answer, statistics
@@ -167,7 +167,7 @@ def _release(book: Book) -> Iterator[None]:
     while book.keepers or book.reserved:  # kept orders first, because ``release`` clears the lists of a trader
         orders: list[LiveOrder] = []
         while (book.keepers or book.reserved) and len(orders) < _RELEASED_PER_SLICE:
-            orders += kept_orders(book.keepers.pop()) if book.keepers else [book.reserved.pop()]
+            orders += kept_objects(book.keepers.pop()) if book.keepers else [book.reserved.pop()]
         release(orders)
         yield
     while book.orders or book.expiries:

@@ -94,7 +94,7 @@ def _check_market_order(book: Book, order: LiveOrder) -> i64:
 
 
 def _check_value(book: Book, pair: Pair, value: i64) -> i64:
-    most: i64 = pair.max_value or c.MAX_AMOUNT
+    most = pair.max_value or i64(c.MAX_AMOUNT)
     if value <= most or book.version == 1:
         return c.OK
     return book.explain(c.VALUE_ABOVE_LIMIT, f"the value of an order can be at most {most} units")

@@ -18,14 +18,13 @@ from mypy_extensions import i64, mypyc_attr
 from orderbook.book import constants as c
 from orderbook.book._compiled import u8
 from orderbook.book.amounts import points_up
-from orderbook.book.ledger import Balance
-from orderbook.book.state_hash import HASH_MASK, mix_integers, mix_order, mix_text, stir
+from orderbook.book.state_hash import HASH_MASK, mix_chain, mix_integers, mix_order, mix_text, stir
 
 if TYPE_CHECKING:
     from orderbook.book.pairs import BookSide
 
 _TRADER_SEED = 2
-_DETAILS_SEED: Final = 0x2545F4914F6CDD1D
+_DETAILS_SEED: Final = 4
 NO_TIME: Final = -1  # version 1 does not record when an order was created or changed
 
 
@@ -43,23 +42,30 @@ class Trader:
     """The orders, balances, limits and timers of a trader. The book removes idle traders."""
 
     __slots__ = (
-        "balances", "by_client_id", "contribution", "deadline", "finished", "first", "first_finished", "is_dirty",
-        "is_registered", "is_suspended", "last", "last_finished", "max_open_orders", "max_stops", "name", "open_orders",
-        "packed_name", "rate_commands", "rate_window_ms", "reserved", "stops", "text", "window_count", "window_end",
+        "balances", "by_client_id", "contribution", "deadline", "detailed", "dropped", "finished", "first",
+        "first_finished", "is_dirty", "is_registered", "is_suspended", "last", "last_finished", "last_row",
+        "max_open_orders", "max_stops", "name", "named", "open_orders", "packed_name", "rate_commands",
+        "rate_window_ms", "reserved", "stops", "text", "window_count", "window_end",
     )  # fmt: skip
 
     def __init__(self, name: str) -> None:
+        # The fields that every order needs come first, to reduce cache misses.
+        self.is_registered = False
+        self.is_suspended = False
+        self.is_dirty = False
         self.name: Final = name
         self.packed_name: Final = pack_text(name)
         self.text: i64 = mix_text(name, _TRADER_SEED)
         self.open_orders: i64 = 0
+        self.detailed: i64 = 0  # open orders with details
         self.first: LiveOrder | None = None
         self.last: LiveOrder | None = None
-        self.finished: i64 = 0  # kept orders, linked through ``trader_next``
-        self.first_finished: LiveOrder | None = None
+        self.finished: i64 = 0  # kept orders; see ``finished``
+        self.dropped: i64 = 0  # orders that are no longer kept; not replicated
+        self.last_row: i64 = 0  # see ``order_table``
+        self.first_finished: LiveOrder | None = None  # kept orders that are not plain, linked by ``trader_next``
         self.last_finished: LiveOrder | None = None
-        self.balances = vec[Balance | None]()  # by the place of the asset
-        self.is_suspended = False
+        self.balances = vec[i64]()  # free and held units of each asset, up to the last one that it has received
         self.max_open_orders: i64 = -1  # individual limits; -1 selects the default
         self.rate_commands: i64 = -1
         self.rate_window_ms: i64 = -1
@@ -68,11 +74,10 @@ class Trader:
         self.window_count: i64 = 0
         self.deadline: i64 = 0  # see ``timers``
         self.stops: i64 = 0  # open orders that are waiting
-        self.reserved: i64 = 0  # see ``finished``
+        self.named: i64 = 0  # open orders with a client order id
+        self.reserved: i64 = 0
         self.by_client_id: Final[dict[str, LiveOrder]] = {}  # open, kept and reserved orders
         self.contribution: i64 = 0  # to the state hash
-        self.is_dirty = False
-        self.is_registered = False
 
     def has_limits(self) -> bool:
         return self.max_open_orders >= 0 or self.rate_commands >= 0 or self.rate_window_ms >= 0
@@ -85,14 +90,25 @@ class Trader:
             return False
         return self.window_end == 0 and not self.has_limits() and not self.has_controls()
 
-    def balance(self, asset: i64) -> Balance | None:
-        return self.balances[asset] if asset < len(self.balances) else None
+    def count_assets(self) -> i64:
+        return len(self.balances) >> 1
 
-    def all_balances(self) -> list[Balance]:
-        return [balance for balance in self.balances if balance is not None]
+    def balance(self, asset: i64) -> tuple[i64, i64]:
+        """Return the free and the held units of the asset with this place."""
+        if asset >= self.count_assets():
+            return 0, 0
+        return self.balances[2 * asset], self.balances[2 * asset + 1]
 
     def mixed(self) -> i64:
-        """Return the trader's part of the state hash, without its orders and balances."""
+        """Return the trader's part of the state hash, without its orders."""
+        total = self._mix_limits()
+        for asset in range(self.count_assets()):
+            free, held = self.balance(asset)
+            if free or held:
+                total = mix_chain(total, self.text, asset, free, held)
+        return total
+
+    def _mix_limits(self) -> i64:
         if self.window_end == 0 and not self.has_limits() and not self.has_controls():
             return 0
         limits: list[int] = [self.max_open_orders + 1, self.rate_commands + 1, self.rate_window_ms + 1]
@@ -231,8 +247,9 @@ class Trigger:
         """Move a trailing trigger to its distance from the price of a fill, unless it is nearer."""
         distance = self.ticks or points_up(price, self.points)
         if self.on_rise:
-            nearest: i64 = self.price or c.MAX_INTEGER + 1
-            self.price = min(nearest, price + distance)
+            if self.price == 0:
+                self.price = c.MAX_INTEGER + 1
+            self.price = min(self.price, price + distance)
         else:
             self.price = max(self.price, price - distance)
 
@@ -244,7 +261,7 @@ class Details:
 
     __slots__ = (
         "client_order_id", "display", "fee", "funds", "hidden", "linked_id", "maker_carry", "partner", "reserved_until",
-        "taker_carry", "terms_hash", "trigger", "worst_price",
+        "serial", "taker_carry", "terms_hash", "trigger", "worst_price",
     )  # fmt: skip
 
     def __init__(self) -> None:
@@ -263,6 +280,10 @@ class Details:
         self.maker_carry: i64 = 0  # see ``amounts.fee_of``
         self.taker_carry: i64 = 0
         self.reserved_until: i64 = 0  # see ``finished``
+        self.serial: i64 = 0
+
+    def has_terms(self) -> bool:
+        return self.terms_hash != _DETAILS_SEED
 
     def hash_terms(self) -> None:
         terms: list[int] = [self.display, self.funds, self.worst_price, self.linked_id]
@@ -361,6 +382,11 @@ class LiveOrder:
             return 0
         return self.details.funds
 
+    def fee(self) -> i64:
+        if self.details is None:
+            return 0
+        return self.details.fee
+
     def unfilled(self) -> i64:
         """Return the open quantity, including a hidden part."""
         return self.open if self.details is None else self.open + self.details.hidden
@@ -412,19 +438,19 @@ class LiveOrder:
         return mix_order(self.number, self.price, self.open, self.quantity, self.arrival, self.expiry, number, rest)
 
     def mixed_when_finished(self) -> i64:
-        """Return the part of the state hash for a finished order. It no longer trades, so a weaker hash is enough."""
-        numbers = self.number + 31 * self.price + 61 * self.open + 127 * self.quantity
-        return stir(stir(self._mix_rest(), numbers), int(self.status) * 256 + int(self.reason))
+        """Hash how an order ended. The rest of a stored order is in its last ``contribution``."""
+        end = self.updated + 31 * self.open + 61 * self.number + 127 * (i64(self.status) + 8 * i64(self.reason))
+        return stir(self.contribution ^ self.value ^ self.trader.text, end & HASH_MASK)
 
     def _mix_rest(self) -> i64:
-        terms: i64 = self.self_trade + (8 if self.post_only else 0) + (16 if self.side.is_bid else 32)
+        terms: i64 = self.self_trade + 8 * i64(self.post_only) + 16 * self.side.code
         rest: i64 = ((self.side.text + self.trader.text) & HASH_MASK) ^ terms
         if self.updated == NO_TIME:
             return rest
         rest = stir(rest ^ self.value, (self.created + 31 * self.updated + 61 * self.fee_rates) & HASH_MASK)
         if self.details is None:
             return rest
-        codes: i64 = self.kind + 4 * self.time_in_force + 32 * int(self.status)
+        codes: i64 = self.kind + 4 * self.time_in_force + 32 * i64(self.status)
         return stir(rest ^ codes, self.details.mixed())
 
 

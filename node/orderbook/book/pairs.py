@@ -15,7 +15,7 @@ from mypy_extensions import i64, mypyc_attr
 from orderbook.book.amounts import points_down, product
 from orderbook.book.constants import ASK, BID, FILL, MAX_INTEGER, MAX_LEVEL_TOTAL
 from orderbook.book.orders import Level, pack_text
-from orderbook.book.state_hash import mix_fill, mix_integers, mix_text
+from orderbook.book.state_hash import mix_chain, mix_integers, mix_text
 from orderbook.book.stops import Stops
 
 _PAIR_SEED = 1
@@ -386,7 +386,7 @@ class FillRing:
 
     def commit(self, trade: Trade) -> None:
         self.count += 1
-        self.chain = mix_fill(self.chain, trade.bid, trade.ask, trade.price, trade.quantity)
+        self.chain = mix_chain(self.chain, trade.bid, trade.ask, trade.price, trade.quantity)
 
     def last_price(self) -> int:
         """Return the price of the newest kept fill, or 0."""

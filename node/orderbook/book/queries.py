@@ -366,11 +366,9 @@ def _about_accounts(book: Book, query: Assets | Balances | Transfers | BrokenLaw
     assets = list(book.ledger.assets.values())
     if isinstance(query, Assets):
         return [AssetView(asset.name, asset.decimals, asset.supply) for asset in assets]
-    balances = [
-        BalanceView(assets[balance.asset].name, assets[balance.asset].decimals, balance.free, balance.held)
-        for balance in book.trader_named(query.trader).all_balances()
-        if balance.free or balance.held
-    ]
+    trader = book.trader_named(query.trader)
+    views = (BalanceView(asset.name, asset.decimals, *trader.balance(asset.place)) for asset in assets)
+    balances = [view for view in views if view.free or view.held]
     return AccountView(query.trader, sorted(balances), book.ledger.next_number(query.trader))
 
 
@@ -423,7 +421,7 @@ def _orders(book: Book, query: Orders | FinishedOrders) -> list[LiveOrder]:
     if limit is not None and (type(limit) is not int or limit < 1):
         raise ValueError(f"limit must be an integer from 1, not {limit!r}")
     if isinstance(query, FinishedOrders):
-        kept = reversed(kept_orders(book.trader_named(query.trader)))
+        kept = reversed(kept_orders(book, book.trader_named(query.trader)))
         return [order for order in kept if query.pair in (None, order.side.pair.name)][:limit]
     after = query.after
     if after is not None and [*map(_is_positive, after)] != [True, True]:
@@ -443,7 +441,7 @@ def _find_order(book: Book, query: OrderById | FindOrder) -> LiveOrder | None:
     order = book.orders.get(query.id)
     if order is not None and query.trader in ("", order.trader.name):
         return order
-    return find_kept([trader] if query.trader else list(book.keepers), query.id)
+    return find_kept(book, [trader] if query.trader else list(book.keepers), query.id)
 
 
 def _is_positive(value: object) -> bool:

@@ -5,7 +5,7 @@ release can read the snapshots of its group. Version 1 lacks the chunks with a s
 
 ===  ================================================================================================================
 b    once, without rows: version, arrivals, next id, is halted, max open orders, rate commands, rate window; max
-     stops, finished kept, has accounts
+     stops, finished kept, hash of finished orders, has accounts
 a *  assets: name, decimals, supply
 p    pairs: name, tick, lot, fills kept, max quantity, min price, max price, is halted, fills, chain; last price,
      controls
@@ -38,7 +38,7 @@ from typing import Any
 import msgpack
 from mypy_extensions import i64
 
-from orderbook.book.accounts import balance_of, need
+from orderbook.book.accounts import change_balance, need
 from orderbook.book.constants import OK, STATUS_WAITING, VERSION
 from orderbook.book.finished import keep, kept_orders, reserve
 from orderbook.book.ledger import Transfer
@@ -61,7 +61,7 @@ _CANCELS_PER_CHUNK = 50
 def dump(book: Book) -> Iterator[bytes]:
     """Yield the state in chunks of at most 64 KiB. The book must not change meanwhile."""
     settings = [book.max_open_orders, book.rate_commands, book.rate_window_ms]
-    newer = _since_version_2(book, book.max_stops, book.finished_kept, book.has_accounts)
+    newer = _since_version_2(book, book.max_stops, book.finished_kept, book.finished_hash, book.has_accounts)
     yield _packed("b", [book.version, book.arrivals, book.next_id, book.is_halted, *settings, *newer])
     assets = [(asset.name, asset.decimals, asset.supply) for asset in book.ledger.assets.values()]
     yield from _chunks("a", [], assets, _SHORT_ROWS_PER_CHUNK)
@@ -78,7 +78,7 @@ def dump(book: Book) -> Iterator[bytes]:
     yield from _chunks("d", [], _transfer_rows(book, places), _SHORT_ROWS_PER_CHUNK)
     per_chunk = _ORDERS_PER_CHUNK if book.version > 1 else _SHORT_ROWS_PER_CHUNK
     yield from _chunks("o", [], _order_rows(book, book.orders.by_arrival(), places), per_chunk)
-    kept = [order for trader in book.keepers for order in kept_orders(trader)]
+    kept = [order for trader in book.keepers for order in kept_orders(book, trader)]
     yield from _chunks("k", [], _order_rows(book, kept, places), _ORDERS_PER_CHUNK)
     yield from _chunks("r", [], _reservation_rows(book, places), _ORDERS_PER_CHUNK)
     yield from _chunks("c", [], _cancel_rows(book), _CANCELS_PER_CHUNK)
@@ -147,7 +147,7 @@ class _Loader:
             trader, asset, free, held = row
             if not 0 <= asset < len(book.ledger.assets):
                 raise _contradiction(f"a balance has asset number {asset}, of {len(book.ledger.assets)}")
-            book.ledger.change(balance_of(book, self.traders[trader], asset), free, held)
+            change_balance(book, self.traders[trader], asset, free, held)
         elif letter == "d":
             book.size += book.ledger.keep(self.traders[row[0]].name, Transfer(*row[1:]))
         elif letter == "p":
@@ -217,8 +217,8 @@ def _reservation_rows(book: Book, places: dict[str, int]) -> Iterator[tuple[Any,
 
 def _balance_rows(book: Book) -> Iterator[tuple[Any, ...]]:
     for place, trader in enumerate(book.traders.values()):
-        for balance in trader.all_balances():
-            yield (place, balance.asset, balance.free, balance.held)
+        for asset in range(trader.count_assets()):
+            yield (place, asset, *trader.balance(asset))
 
 
 def _transfer_rows(book: Book, places: dict[str, int]) -> Iterator[tuple[Any, ...]]:
@@ -238,7 +238,7 @@ def _load_settings(book: Book, rows: list[Any]) -> None:
     book.version, book.arrivals, book.next_id, book.is_halted = rows[:4]
     book.max_open_orders, book.rate_commands, book.rate_window_ms = rows[4:7]
     if book.version > 1:
-        book.max_stops, book.finished_kept, book.has_accounts = rows[7:]
+        book.max_stops, book.finished_kept, book.finished_hash, book.has_accounts = rows[7:]
 
 
 def _pair_row(book: Book, pair: Pair) -> tuple[Any, ...]:

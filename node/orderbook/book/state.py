@@ -21,6 +21,7 @@ from orderbook.book.command_reader import CommandReader, Name
 from orderbook.book.event_writer import EventWriter
 from orderbook.book.ledger import Ledger
 from orderbook.book.order_index import OrderIndex
+from orderbook.book.order_table import OrderTable
 from orderbook.book.orders import NO_TIME, Details, Level, LiveOrder, Session, Trader
 from orderbook.book.pairs import Pair
 from orderbook.book.pending_cancels import PendingCancels
@@ -41,7 +42,7 @@ class Book:
         "ledger", "matches_left", "matches_limit", "max_open_orders", "max_stops", "message", "next_id", "now",
         "orders", "orders_hash", "overdue", "pairs", "pending", "principal", "rate_commands", "rate_window_ms",
         "rejected", "reserved", "role", "room", "search_steps_left", "session", "sessions", "size", "stale", "stamp",
-        "timers", "traders", "traders_hash", "unfinished", "version", "windows",
+        "table", "timers", "traders", "traders_hash", "unfinished", "version", "windows",
     )  # fmt: skip
 
     def __init__(self) -> None:
@@ -60,7 +61,8 @@ class Book:
         self.timers: Final = Timers()
         self.finished: i64 = 0  # kept orders of all traders; see ``finished``
         self.finished_kept: i64 = c.DEFAULT_FINISHED_KEPT
-        self.finished_hash: i64 = 0
+        self.finished_hash: i64 = 0  # of all orders that ever finished, including dropped ones
+        self.table: Final = OrderTable()
         self.keepers: Final[deque[Trader]] = deque()  # the traders with kept orders, in the turn to lose one
         self.reserved: Final[deque[LiveOrder]] = deque()
         self.windows: list[tuple[int, str]] = []  # heap of (end of a rate window, trader)
@@ -147,7 +149,8 @@ class Book:
         counters: list[int] = [self.arrivals, self.next_id, 1 if self.is_halted else 0]
         if self.version > 1:
             settings += [self.version, int(self.has_accounts), self.max_stops, self.finished_kept]
-            counters += [self.finished_hash, self.ledger.mixed(), *[pair.place for pair in self.busy.values()]]
+            counters += [self.finished, self.finished_hash, len(self.reserved), self.ledger.mixed()]
+            counters += [pair.place for pair in self.busy.values()]
         total = (self.orders_hash + self.traders_hash) & HASH_MASK
         total = (total + mix_integers(settings + counters)) & HASH_MASK
         for pair in self.pairs.values():
@@ -181,6 +184,7 @@ class Book:
             details = order.details = Details()
             if order.is_stored:
                 self.size += c.DETAILS_BYTES
+                order.trader.detailed += 1
         return details
 
     def add(self, order: LiveOrder) -> None:
@@ -291,6 +295,9 @@ class Book:
         details = order.details
         if details is not None:
             self.size += change * c.DETAILS_BYTES
+            order.trader.detailed += change
+            if details.client_order_id:
+                order.trader.named += change
             if details.display or details.linked_id:
                 order.side.irregular += change
 
@@ -404,7 +411,7 @@ class Book:
         self.forget_idle(trader)
 
     def touch(self, trader: Trader) -> None:
-        """Record that a trader's limits, timer or rate window changed. The hash is updated later."""
+        """Record that a trader's balances, limits, timer or rate window changed. The hash is updated later."""
         self.register(trader)
         if not trader.is_dirty:
             trader.is_dirty = True
@@ -446,7 +453,9 @@ class Book:
         orders = trader.open_orders + companions
         if limit > 0:
             return c.TOO_MANY_OPEN_ORDERS if orders >= limit else c.OK
-        return c.SHARE_OF_BOOK_FULL if orders * (4 * c.ORDER_BYTES) >= self.room else c.OK
+        if 4 * (orders * c.ORDER_BYTES + trader.detailed * c.DETAILS_BYTES) >= self.room:
+            return c.SHARE_OF_BOOK_FULL
+        return c.OK
 
     def close_windows(self) -> None:
         """Close a limited number of rate windows that have ended."""

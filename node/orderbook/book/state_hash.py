@@ -61,22 +61,22 @@ def stir(mixed: i64, value: i64) -> i64:
     return ((mixed >> 31) * (mixed & _P) + mixed) & HASH_MASK
 
 
-def mix_fill(chain: i64, bid: i64, ask: i64, price: i64, quantity: i64) -> i64:
-    """Extend the hash of a sequence of fills by one fill."""
+def mix_chain(chain: i64, first: i64, second: i64, third: i64, fourth: i64) -> i64:
+    """Extend the hash of a sequence, such as the fills of a pair, by four values."""
     p = (
         (chain >> 31) * 268435399
-        + bid % _P * 179424673
-        + ask % _P * 86028121
-        + price % _P * 217645177
-        + quantity % _P * 141650939
+        + first % _P * 179424673
+        + second % _P * 86028121
+        + third % _P * 217645177
+        + fourth % _P * 141650939
         + 1
     ) % _P
     q = (
         (chain & _P) * 198491317
-        + bid % _Q * 236887691
-        + ask % _Q * 122949823
-        + price % _Q * 67867967
-        + quantity % _Q * 32452843
+        + first % _Q * 236887691
+        + second % _Q * 122949823
+        + third % _Q * 67867967
+        + fourth % _Q * 32452843
         + 1
     ) % _Q
     return finish(p, q)

@@ -17,7 +17,7 @@ from typing import Final
 from mypy_extensions import i64
 
 from orderbook.book import constants as c
-from orderbook.book.accounts import balance_of
+from orderbook.book.accounts import change_balance
 from orderbook.book.command_reader import CommandReader
 from orderbook.book.ledger import Asset, Transfer
 from orderbook.book.orders import Trader
@@ -124,19 +124,18 @@ def transfer(book: Book, command: CommandReader, is_deposit: bool) -> i64:
 
 
 def _move(book: Book, trader: Trader, asset: Asset, amount: i64, is_deposit: bool) -> i64:
-    known = trader.balance(asset.place)
-    if not is_deposit and (known is None or known.free < amount):
+    free, held = trader.balance(asset.place)
+    if not is_deposit and free < amount:
         return c.INSUFFICIENT_FUNDS
     if is_deposit and asset.supply + amount > c.MAX_AMOUNT:
         return book.explain(c.SUPPLY_ABOVE_LIMIT, f"all accounts together can have at most {c.MAX_AMOUNT} units")
     if is_deposit and book.size >= book.room:
         return c.BOOK_FULL
     change = amount if is_deposit else -amount
-    balance = balance_of(book, trader, asset.place)
-    book.ledger.change(balance, change, 0)
+    change_balance(book, trader, asset.place, change, 0)
     asset.supply += change
     number = book.ledger.next_number(trader.name)
-    done = Transfer(number, asset.name, amount, is_deposit, balance.free, balance.held, book.now)
+    done = Transfer(number, asset.name, amount, is_deposit, free + change, held, book.now)
     book.size += book.ledger.keep(trader.name, done)
     book.events.write(c.TRANSFERRED, trader.name, *done, True)
     return c.OK

@@ -184,13 +184,14 @@ def feed(
 def engine(
     commands: Annotated[int, typer.Option(help="Number of commands.", min=1)] = 1_000_000,
     batch: Batch = 1000,
+    accounts: Annotated[bool, typer.Option("--accounts", help="Hold funds, settle fills and charge fees.")] = False,
     as_json: AsJson = False,
 ) -> None:
     """Measure only the matching engine, on one core.
 
     Example: orderbook bench engine --json
     """
-    _print(engine_bench.measure(commands, batch), as_json)
+    _print(engine_bench.measure(commands, batch, accounts), as_json)
 
 
 def failover(
