@@ -77,7 +77,7 @@ class EventWriter:
         self._integer(shown)
         self._resting(shown)
         self._out.write(order.trader.packed_name)
-        self._two_bytes(order.kind, order.time_in_force)
+        self._two_bytes(i64(order.kind), i64(order.time_in_force))
         if with_terms:
             self._terms(order)
 
@@ -106,19 +106,19 @@ class EventWriter:
 
     def fill(self, trade: Trade, bid: LiveOrder, ask: LiveOrder) -> None:
         self._begin(c.FILL, 14 if trade.number else 13)
-        self._integer(bid.number)
-        self._integer(ask.number)
+        self._wide_integer(bid.number)
+        self._wide_integer(ask.number)
         self._out.write(bid.side.pair.packed_name)
         self._integer(trade.price)
         self._integer(trade.quantity)
         self._code(trade.taker_side)
         self._integer(trade.bid_open)
         self._integer(trade.ask_open)
-        self._integer(trade.time_ms)
+        self._wide_integer(trade.time_ms)
         self._out.write(bid.trader.packed_name)
         self._out.write(ask.trader.packed_name)
         if trade.number:
-            self._integer(trade.number)
+            self._wide_integer(trade.number)
 
     def cancelled(self, order: LiveOrder, quantity: i64, open: i64, reason: i64) -> None:
         self._begin(c.CANCELLED, 10)
@@ -155,7 +155,7 @@ class EventWriter:
         details = order.details
         if details is not None:
             self._report_state(order, details, c.EXECUTION_TRADE)
-            self._integer(trade.number)
+            self._wide_integer(trade.number)
             self._integer(trade.price)
             self._integer(trade.quantity)
             self._integer(fee)
@@ -173,14 +173,14 @@ class EventWriter:
             self._out.write(pack_text(details.client_order_id))
         else:
             self._out.append(c.FIXSTR)
-        self._two_bytes(order.kind, order.time_in_force)
+        self._two_bytes(i64(order.kind), i64(order.time_in_force))
         self._code(execution)
         self._two_bytes(i64(order.status), i64(order.reason))
         self._integer(order.filled())
-        self._integer(order.value)
+        self._wide_integer(order.value)
         self._integer(details.fee)
-        self._integer(order.created)
-        self._integer(order.updated)
+        self._wide_integer(order.created)
+        self._wide_integer(order.updated)
 
     def _report_terms(self, order: LiveOrder, details: Details) -> None:
         self._terms(order)
@@ -201,9 +201,9 @@ class EventWriter:
         self._integer(details.linked_id)
 
     def _terms(self, order: LiveOrder) -> None:
-        self._integer(0 if order.expiry == c.NEVER else order.expiry)
+        self._integer(i64(0) if order.expiry == c.NEVER else order.expiry)
         self._boolean(order.post_only)
-        self._code(order.self_trade)
+        self._out.append(order.self_trade)
 
     def _begin(self, kind: i64, length: i64) -> None:
         self.count += 1
@@ -217,7 +217,7 @@ class EventWriter:
         self._integer(self.offset)
 
     def _order(self, order: LiveOrder) -> None:
-        self._integer(order.number)
+        self._wide_integer(order.number)
         self._out.write(order.side.packed_name)
         self._integer(order.limit_price())
 
@@ -244,7 +244,7 @@ class EventWriter:
             self._wide_integer(value)
 
     def _wide_integer(self, value: i64) -> None:
-        """Write an integer above MAX_FIXINT. This is separate so that the C compiler inlines ``_integer``."""
+        """Write an integer from 0 on that is rarely small enough for one byte."""
         if value <= 0x7FFFFFFF:
             self._out.append(c.UINT_32)
             write_i32_be(self._out, i32(value))

@@ -145,7 +145,7 @@ def check_liquidity(book: Book, order: LiveOrder, price: i64, wanted: i64) -> i6
     if order.post_only:
         crosses = fillable(book, side, price, 1, order.trader, c.ALLOW)
         return c.WOULD_CROSS if crosses > 0 else -crosses
-    found = fillable(book, side, price, wanted, order.trader, order.self_trade)
+    found = fillable(book, side, price, wanted, order.trader, i64(order.self_trade))
     if found < 0:
         return -found
     return c.WOULD_NOT_FILL if found < wanted else c.OK

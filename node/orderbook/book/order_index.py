@@ -66,7 +66,7 @@ class OrderIndex:
         places = vec[i64]([place for place in places if buckets[place] is not None])
         orders: list[LiveOrder] = [buckets[place] for place in places]
         for order in orders:
-            self._loaded ^= order.number ^ order.expiry ^ order.kind ^ order.fee_rates  # one in each cache line
+            self._loaded ^= order.number ^ order.expiry ^ order.arrival ^ order.fee_rates  # one in each cache line
         for order in orders:
             self._load(order.previous)
             self._load(order.next)

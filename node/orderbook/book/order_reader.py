@@ -18,6 +18,7 @@ from typing import Final
 from mypy_extensions import i64
 
 from orderbook.book import constants as c
+from orderbook.book._compiled import u8
 from orderbook.book.command_reader import ABSENT, NO, YES, CommandReader, Name
 from orderbook.book.orders import LiveOrder, Trigger
 from orderbook.book.state import Book
@@ -80,13 +81,13 @@ def _read_id(book: Book, order: LiveOrder, number: i64) -> bool:
 
 def _read_terms(book: Book, order: LiveOrder, command: CommandReader) -> i64:
     """Read type, time in force, expiry, post only and self-trade mode, and check their combination."""
-    order.kind = command.field_or(7, c.LIMIT)
-    if order.kind != c.LIMIT and order.kind != c.MARKET:
+    kind = command.field_or(7, c.LIMIT)
+    if kind != c.LIMIT and kind != c.MARKET:
         return c.INVALID_TYPE
-    order.time_in_force = command.field_or(8, c.GTC)
-    if not c.GTC <= order.time_in_force <= c.GTD:
+    time_in_force = command.field_or(8, c.GTC)
+    if not c.GTC <= time_in_force <= c.GTD:
         return c.INVALID_TIME_IN_FORCE
-    if order.time_in_force == c.GTD:
+    if time_in_force == c.GTD:
         order.expiry = command.field(9)
         if not 1 <= order.expiry <= c.MAX_EXPIRY:
             return c.INVALID_EXPIRY
@@ -96,9 +97,10 @@ def _read_terms(book: Book, order: LiveOrder, command: CommandReader) -> i64:
     if post_only not in (NO, YES):
         return c.INVALID_POST_ONLY
     order.post_only = post_only == YES
-    order.self_trade = command.field_or(11, c.ALLOW)
-    if not c.ALLOW <= order.self_trade <= (c.DECREMENT if book.version > 1 else c.CANCEL_BOTH):
+    self_trade = command.field_or(11, c.ALLOW)
+    if not c.ALLOW <= self_trade <= (c.DECREMENT if book.version > 1 else c.CANCEL_BOTH):
         return c.INVALID_SELF_TRADE
+    order.kind, order.time_in_force, order.self_trade = u8(kind), u8(time_in_force), u8(self_trade)
     if _count_triggers(command):
         order.status = c.STATUS_WAITING
     elif order.kind == c.MARKET and order.time_in_force == c.GTD:

@@ -86,7 +86,7 @@ class OrderTable:
 
 
 def _pack_codes(order: LiveOrder) -> i64:
-    terms = order.kind | order.time_in_force << 4 | order.self_trade << 8 | i64(order.post_only) << 12
+    terms = i64(order.kind | order.time_in_force << 4) | i64(order.self_trade) << 8 | i64(order.post_only) << 12
     end = i64(order.status) << 16 | i64(order.reason) << 24
     return terms | end | i64(order.side.is_bid) << 32 | order.side.pair.place << 33
 
@@ -94,7 +94,7 @@ def _pack_codes(order: LiveOrder) -> i64:
 def _unpack_codes(codes: i64, trader: Trader, pairs: list[Pair]) -> LiveOrder:
     pair = pairs[codes >> 33]
     order = LiveOrder(pair.bids if codes >> 32 & 1 else pair.asks, trader)
-    order.kind, order.time_in_force, order.self_trade = codes & 0xF, codes >> 4 & 0xF, codes >> 8 & 0xF
+    order.kind, order.time_in_force, order.self_trade = u8(codes & 0xF), u8(codes >> 4 & 0xF), u8(codes >> 8 & 0xF)
     order.post_only = codes >> 12 & 1 == 1
     order.status, order.reason = u8(codes >> 16 & 0xFF), u8(codes >> 24 & 0xFF)
     return order

@@ -336,9 +336,9 @@ class LiveOrder:
         self.session_previous: LiveOrder | None = None
         self.session_next: LiveOrder | None = None
         self.arrival: i64 = 0
-        self.kind: i64 = c.LIMIT
-        self.time_in_force: i64 = c.GTC
-        self.self_trade: i64 = c.ALLOW
+        self.kind: u8 = c.LIMIT
+        self.time_in_force: u8 = c.GTC
+        self.self_trade: u8 = c.ALLOW
         self.post_only = False
         self.status: u8 = c.STATUS_OPEN
         self.reason: u8 = c.OK  # for its cancellation
@@ -443,14 +443,14 @@ class LiveOrder:
         return stir(self.contribution ^ self.value ^ self.trader.text, end & HASH_MASK)
 
     def _mix_rest(self) -> i64:
-        terms: i64 = self.self_trade + 8 * i64(self.post_only) + 16 * self.side.code
+        terms: i64 = i64(self.self_trade) + 8 * i64(self.post_only) + 16 * self.side.code
         rest: i64 = ((self.side.text + self.trader.text) & HASH_MASK) ^ terms
         if self.updated == NO_TIME:
             return rest
         rest = stir(rest ^ self.value, (self.created + 31 * self.updated + 61 * self.fee_rates) & HASH_MASK)
         if self.details is None:
             return rest
-        codes: i64 = self.kind + 4 * self.time_in_force + 32 * i64(self.status)
+        codes = i64(self.kind + 4 * self.time_in_force + 32 * self.status)
         return stir(rest ^ codes, self.details.mixed())
 
 

@@ -97,6 +97,11 @@ class Market:
     def do(self, *commands: Command) -> list[str]:
         return described(self.entry(self.machine.encode(commands), len(commands)))
 
+    def in_same_entry(self) -> Market:
+        """Let the next batch share the entry of the last one."""
+        self.context.index -= 1
+        return self
+
     def as_trader(self, name: str) -> Market:
         """Send the following commands as a trader."""
         return self._as(name, Role.TRADER)

@@ -40,15 +40,15 @@ def test_events_are_tuples_with_the_documented_fields() -> None:
     assert some_events() == [
         (1, 0, 1, PAIR, 2, 300, 10, 10, "alice", 1, 1),
         (1, 1, 2, PAIR, 1, 300, 4, 0, "bob", 1, 1),
-        (3, 1, 2, 1, PAIR, 300, 4, 1, 0, 6, 0, "bob", "alice"),
+        (3, 1, 2, 1, PAIR, 300, 4, 1, 0, 6, 0, "bob", "alice", 1),
         (5, 2, 1, PAIR, 2, 301, 9, 5, 5, "alice", 300, 10, 6, False),
         (4, 3, 1, PAIR, 2, 301, 2, 3, "alice", 1),
         (1, 4, 3, PAIR, 1, 0, 1, 0, "bob", 2, 3),
-        (3, 4, 3, 1, PAIR, 301, 1, 1, 0, 2, 0, "bob", "alice"),
+        (3, 4, 3, 1, PAIR, 301, 1, 1, 0, 2, 0, "bob", "alice", 2),
         (1, 5, 4, PAIR, 1, 0, 9, 0, "bob", 2, 1),
-        (3, 5, 4, 1, PAIR, 301, 2, 1, 7, 0, 0, "bob", "alice"),
+        (3, 5, 4, 1, PAIR, 301, 2, 1, 7, 0, 0, "bob", "alice", 3),
         (4, 5, 4, PAIR, 1, 0, 7, 0, "bob", 12),
-        (1, 6, 5, PAIR, 1, 7, 9, 9, "bob", 1, 4),
+        (1, 6, 5, PAIR, 1, 7, 9, 9, "bob", 1, 4, 5, False, 1),
         (2, 7, 77, 7, "bob", "", 0),
         (4, 8, 5, PAIR, 1, 7, 9, 0, "bob", 1),
         (13, 8, "bob", "", 1, False),
@@ -64,7 +64,7 @@ def test_events_contain_only_plain_integers_strings_and_booleans() -> None:
 def test_every_kind_has_field_names() -> None:
     assert set(VIEWS) == {int(kind) for kind in EventKind}
     for event in some_events():
-        assert tuple(view(event)) == event  # type: ignore[arg-type]
+        assert tuple(view(event))[: len(event)] == event  # type: ignore[arg-type]
 
 
 def test_json_has_names_instead_of_codes() -> None:
@@ -72,7 +72,7 @@ def test_json_has_names_instead_of_codes() -> None:
     assert documents[2] == {
         "event": "fill", "line": 17, "sequence": [5, 2], "bid_order_id": 2, "ask_order_id": 1, "pair": PAIR,
         "price": 300, "quantity": 4, "taker_side": "bid", "bid_open": 0, "ask_open": 6, "time_ms": 0,
-        "bid_trader": "bob", "ask_trader": "alice",
+        "bid_trader": "bob", "ask_trader": "alice", "trade_id": 1,
     }  # fmt: skip
     assert documents[7]["price"] is None, "a market order"
     assert (documents[7]["type"], documents[7]["time_in_force"], documents[7]["side"]) == ("market", "gtc", "bid")

@@ -74,6 +74,7 @@ def test_omitted_limits_are_unchanged() -> None:
 
 def test_an_idle_trader_is_removed() -> None:
     market = Market()
+    market.context.machine_bytes = 4_000  # too little to keep a finished order
     market.do(Configure(rate_commands=10, rate_window_ms=100))
     market.buy(1, 10, at=300)
     market.cancel(1)
@@ -86,6 +87,7 @@ def test_an_idle_trader_is_removed() -> None:
 def test_many_traders_are_hashed_during_their_window_and_removed_after_it() -> None:
     """Changed traders are hashed in groups, and an entry closes a limited number of windows."""
     market = Market()
+    market.context.machine_bytes = 4_000  # too little to keep a finished order
     market.do(Configure(rate_commands=10, rate_window_ms=100))
     count = 4 * EXPIRIES_PER_BATCH + 100
     for first in range(1, count, 1_000):

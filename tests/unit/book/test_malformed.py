@@ -39,7 +39,7 @@ def test_prices_quantities_and_times(position: int, reason: str, value: object) 
         (7, "invalid_type", [0, 3, True, "limit", 1.0]),
         (8, "invalid_time_in_force", [0, 5, True, "gtc", 1.0]),
         (10, "invalid_post_only", [0, 1, "yes", 1.0]),
-        (11, "invalid_self_trade", [0, 5, True, "allow", 1.0]),
+        (11, "invalid_self_trade", [0, 6, True, "allow", 1.0]),
     ],
 )
 def test_all_other_fields(position: int, reason: str, values: list[object]) -> None:
@@ -55,13 +55,13 @@ def test_the_unmodified_command_is_valid() -> None:
     "row",
     [
         None, 5, "place", {}, [], [None], ["place"], [True], [1.0], [-1], [0], [5], [9], [17], [2**63], [[1]],
-        [1], [1, 7, PAIR, 1, 300], [*PLACE, None],
+        [1], [1, 7, PAIR, 1, 300], [*PLACE, *[None] * 9],
         [2], [2, 7, 1, "bob", None],
         [3], [3, 7, 300, 10, "bob", None],
         [4, "bob", PAIR, None],
-        [10], [10, PAIR, "1", "1", 5, 5, 5, 5, None], [11], [11, PAIR, 5, 5, 5, None],
+        [10], [10, PAIR, "1", "1", 5, 5, 5, 5, *[None] * 6], [11], [11, PAIR, 5, 5, 5, *[None] * 6],
         [12], [12, PAIR, 1], [12, PAIR, True, None], [13], [13, PAIR, None],
-        [14], [14, None, 5, 5, 5, 5], [15, 1], [15, True, None], [16, None],
+        [14], [14, None, *[5] * 6], [15, 1], [15, True, None], [16, None],
     ],
 )  # fmt: skip
 def test_unknown_operations_and_wrong_lengths_are_malformed(row: object) -> None:
@@ -75,7 +75,7 @@ def test_unknown_operations_and_wrong_lengths_are_malformed(row: object) -> None
 @pytest.mark.parametrize(
     ("row", "reason"),
     [
-        ([2, 0], "invalid_id"), ([2, "7"], "invalid_id"), ([2, None], "invalid_id"),
+        ([2, 0], "invalid_id"), ([2, "7 "], "invalid_id"), ([2, None], "invalid_id"),
         ([2, 7, 0], "invalid_quantity"), ([2, 7, 1.5], "invalid_quantity"), ([2, 7, 2**53], "invalid_quantity"),
         ([2, 7, None, 5], "invalid_trader"), ([2, 8], "unknown_order"),
         ([3, 0], "invalid_id"), ([3, 8], "unknown_order"),

@@ -58,13 +58,25 @@ def test_a_fill_contains_both_remainders_the_takers_side_and_the_time() -> None:
     market.context.now_ms = 77
     market.buy(4, 15, at=300)
     assert market.machine.query(Fills()) == [
-        Fill(4, 1, PAIR, 300, 10, Side.BID, bid_open=5, ask_open=0, time_ms=77, sequence=(market.context.index, 1))
+        Fill(
+            4,
+            1,
+            PAIR,
+            300,
+            10,
+            Side.BID,
+            bid_open=5,
+            ask_open=0,
+            time_ms=77,
+            sequence=(market.context.index, 1),
+            trade_id=1,
+        )
     ]
     assert str(market.machine.query(Fills())[0]) == "Fill(bid=4, ask=1, ETH/USDC@300, qty=10)"
 
 
-def test_the_largest_prices_and_quantities_match() -> None:
-    market = Market()
+def test_the_largest_prices_and_quantities_match_in_version_1() -> None:
+    market = Market(version=1)
     market.sell(1, MAX_INTEGER, at=MAX_INTEGER)
     reported = market.buy(2, MAX_INTEGER, at=MAX_INTEGER)
     assert reported == ["accepted 2 rests 0", f"fill 2x1 {MAX_INTEGER}@{MAX_INTEGER}"]

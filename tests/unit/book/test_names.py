@@ -7,6 +7,7 @@ from unit.book.market import Market, restored
 
 def test_a_full_table_is_cleared_and_traders_keep_their_orders() -> None:
     market = Market()
+    market.context.machine_bytes = 4_000  # too little to keep a finished order
     market.as_trader("bob").buy(1, 5, at=100)
     market.rows(*[(CANCEL, 9, None, f"{number:2000}") for number in range(2_000)])
     market.buy(2, 5, at=100)

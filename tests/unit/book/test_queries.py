@@ -47,6 +47,8 @@ def test_a_depth_is_a_positive_integer(market: Market, depth: int) -> None:
 def test_orders(market: Market) -> None:
     one = OrderView(1, PAIR, Side.BID, 300, 10, 6, "bob", TimeInForce.GTC, None, False, 1)
     three = OrderView(3, PAIR, Side.BID, 299, 7, 7, "bob", TimeInForce.GTD, 50, False, 3)
+    one = one._replace(filled=4, value=1200, average_price=300, created_ms=0, updated_ms=0)
+    three = three._replace(created_ms=0, updated_ms=0)
     assert market.machine.query(OrderById(1)) == one
     for other in (5, 0, -1, 2**70, "1", None):
         assert market.machine.query(OrderById(other)) is None

@@ -19,12 +19,16 @@ RANGES = [
     ((c.PLACE, 2, PAIR, c.BID, X, 1), 1, TOP, "invalid_price", "invalid_price"),
     ((c.PLACE, 2, PAIR, c.BID, 100, X), 1, TOP, "invalid_quantity", "invalid_quantity"),
     ((*BID, None, None, c.GTD, X), 1, 253402300799999, "invalid_expiry", "invalid_expiry"),
-    ((*BID, *[None] * 5, X), c.ALLOW, c.CANCEL_BOTH, "invalid_self_trade", "invalid_self_trade"),
+    ((*BID, *[None] * 5, X), c.ALLOW, c.DECREMENT, "invalid_self_trade", "invalid_self_trade"),
     ((c.CANCEL, X), 1, 1, "invalid_id", "unknown_order"),
     ((c.CANCEL, 1, X), 1, TOP, "invalid_quantity", "invalid_quantity"),
     ((c.AMEND, X, 99), 1, 1, "invalid_id", "unknown_order"),
     ((c.AMEND, 1, X), 1, TOP, "invalid_price", "invalid_price"),
     ((c.AMEND, 1, None, X), 1, TOP, "invalid_quantity", "invalid_quantity"),
+    ((c.CANCEL_ALL_AFTER, X), 0, 86_400_000, "invalid_timeout", "invalid_timeout"),
+    ((*BID[:5], 500, *[None] * 7, X), 5, 500, "invalid_display", "invalid_display"),
+    ((*BID, *[None] * 10, X), 1, TOP, "invalid_trigger", "invalid_trigger"),
+    ((*BID, *[None] * 13, X), 1, 9_999, "invalid_trigger", "invalid_trigger"),
 ]
 LIMITS = [
     ((*DEFINE, X), 0, 100_000),
@@ -36,6 +40,8 @@ LIMITS = [
     ((c.CONFIGURE, None, X), 0, 10**9),
     ((c.CONFIGURE, None, None, X), 0, 10**9),
     ((c.CONFIGURE, None, None, None, X), 1, 86_400_000),
+    ((c.CONFIGURE, *[None] * 5, X), 1, 10_000),
+    ((c.CHANGE_PAIR, PAIR, *[None] * 4, X), 0, 10_000),
 ]
 
 
@@ -75,21 +81,26 @@ def test_a_text_is_accepted_up_to_its_length(row, longest, why):
 @pytest.mark.parametrize(
     ("shortest", "most"),
     [
-        (BID, 12),
+        (BID, 20),
+        ((c.CANCEL_ALL_AFTER, 1), 3),
+        ((c.SUSPEND, "bob"), 3),
+        ((c.REINSTATE, "bob"), 2),
+        ((c.PLACE_OCO, *BID[1:], *[None] * 14, 200), 25),
+        ((c.DEPOSIT, "bob", "A", 1, 1), 5),
         ((c.CANCEL, 1), 4),
         ((c.AMEND, 1), 5),
         ((c.CANCEL_ALL,), 3),
-        ((c.DEFINE_PAIR, "A/B"), 8),
-        ((c.CHANGE_PAIR, PAIR), 5),
+        ((c.DEFINE_PAIR, "A/B"), 13),
+        ((c.CHANGE_PAIR, PAIR), 10),
         ((c.HALT_PAIR, PAIR), 3),
         ((c.RESUME_PAIR, PAIR), 2),
         ((c.HALT,), 2),
-        ((c.CONFIGURE, None), 5),
+        ((c.CONFIGURE, None), 7),
     ],
 )
 def test_a_command_has_a_limited_number_of_fields(shortest, most):
-    row = (*shortest, *[None] * 15)
-    accepted = [length for length in range(16) if rejection(row[:length]) != "malformed"]
+    row = (*shortest, *[None] * 30)
+    accepted = [length for length in range(30) if rejection(row[:length]) != "malformed"]
     assert accepted == list(range(len(shortest), most + 1))
 
 

@@ -119,8 +119,8 @@ def test_the_size_of_chunks_is_bounded() -> None:
     [
         lambda chunks: chunks[:-1],
         lambda chunks: [],
-        lambda chunks: [*chunks[:-2], chunks[-1]],
-        lambda chunks: [msgpack.packb(["b", 2, 0, 0, False, 0, 0, 1])],
+        lambda chunks: [chunk for chunk in chunks if msgpack.unpackb(chunk)[0] != "o"],
+        lambda chunks: [msgpack.packb(["b", 3, 0, 0, False, 0, 0, 1])],
         lambda chunks: [msgpack.packb(["z"])],
     ],
 )

@@ -5,7 +5,7 @@ from collections.abc import Callable
 import pytest
 
 from orderbook.book import ChangePair, Configure, DefinePair, Halt, HaltPair, PairSpec, SelfTrade
-from orderbook.book.state_hash import HASH_MASK, mix_fill, mix_integers, mix_order, mix_text
+from orderbook.book.state_hash import HASH_MASK, mix_chain, mix_integers, mix_order, mix_text
 from unit.book.market import PAIR, Market
 
 Change = Callable[[Market], object]
@@ -86,11 +86,12 @@ def test_the_order_in_the_queue_is_in_the_hash() -> None:
 
 
 def test_a_rate_window_is_in_the_hash_while_it_counts() -> None:
-    def market(orders: int) -> Market:
+    def market(amends: int) -> Market:
         market = Market()
+        market.buy(1, 1, at=300)
         market.do(Configure(rate_commands=9, rate_window_ms=100))
-        for _ in range(orders):
-            market.buy(1, 1, at=300, tif="ioc")
+        for _ in range(amends):
+            market.amend(1, quantity=1)
         return market
 
     one, two = market(1), market(2)
@@ -100,8 +101,8 @@ def test_a_rate_window_is_in_the_hash_while_it_counts() -> None:
     assert one.machine.state_hash == two.machine.state_hash
 
 
-def test_an_undone_change_affects_only_the_arrival_number() -> None:
-    one, other = Market(), Market()
+def test_in_version_1_an_undone_change_affects_only_the_arrival_number() -> None:
+    one, other = Market(version=1), Market(version=1)
     one.buy(1, 10, at=300)
     one.cancel(1)
     other.sell(2, 99, at=400, trader="carol")
@@ -119,5 +120,18 @@ def test_the_hash_functions_are_the_same_in_every_form_and_version() -> None:
     assert mix_order(1, 300, 10, 10, 1, 2**62 - 1, 0, mix_text("bob", 2)) == 4200548948568448938
     most = 2**53 - 1
     assert mix_order(most, most, most, most, 2**53, 2**62 - 1, 2**62, 2**62 - 1) == 940671235508036206
-    assert mix_fill(2**62 - 1, most, most, most, most) == 4353345493303487150
+    assert mix_chain(2**62 - 1, most, most, most, most) == 4353345493303487150
     assert mix_integers([0, 1, 2**62 - 1]) == 3079158011408446492
+
+
+def test_every_term_of_an_order_is_in_the_hash() -> None:
+    variants = [{}, {"client_order_id": "a"}, {"client_order_id": "b"}, {"trigger_price": 5, "take_profit": True}]
+    variants += [{name: n} for name in ("display", "trigger_price", "trailing_ticks", "trailing_bps") for n in (5, 6)]
+    hashes = set()
+    for terms in variants:
+        market = Market()
+        market.buy(1, 10, at=300, **terms)
+        hashes.add(market.machine.state_hash)
+        market.cancel(1)
+        hashes.add(market.machine.state_hash)
+    assert len(hashes) == 2 * len(variants)

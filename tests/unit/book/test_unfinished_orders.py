@@ -65,10 +65,17 @@ def test_a_busy_pair_rejects_new_orders_and_amends() -> None:
         PlaceOrder(order(11, Side.BID, 1, 100, "carol", pair=OTHER)),
     )
     assert reported[-2:] == ["rejected 10 pair_busy", "accepted 11 rests 1"]
-    assert market.amend(7, quantity=2) == ["rejected 7 pair_busy"]
-    assert market.cancel(7) == ["cancelled 7 1 requested"]
+    assert market.in_same_entry().amend(7, quantity=2) == ["rejected 7 pair_busy"]
+    assert market.in_same_entry().cancel(7) == ["cancelled 7 1 requested"]
     assert market.tick(0) == [fill(3), fill(4)]
     assert market.buy(10, 1, at=100) == ["accepted 10 rests 1"]
+
+
+def test_the_remainder_runs_before_the_commands_of_the_next_entry() -> None:
+    market = asks(4)
+    market.buy(9, 4, at=300)
+    assert market.buy(10, 1, at=100) == [fill(3), fill(4), "accepted 10 rests 1"]
+    assert [event.offset for event in market.events] == [-1, -1, 0]
 
 
 def unfinished() -> Market:
@@ -81,13 +88,13 @@ def unfinished() -> Market:
 def test_an_unfinished_order_can_be_cancelled() -> None:
     market = unfinished()
     assert market.machine.query(OrderById(9)).open == 3
-    assert market.cancel(9, 1) == ["cancelled 9 1 while_matching leaves 2"]
-    assert market.cancel(9) == ["cancelled 9 2 while_matching"]
+    assert market.in_same_entry().cancel(9, 1) == ["cancelled 9 1 while_matching leaves 2"]
+    assert market.in_same_entry().cancel(9) == ["cancelled 9 2 while_matching"]
     assert market.buy(10, 1, at=200) == ["accepted 10 rests 1"]
 
 
 def test_cancel_all_includes_an_unfinished_order() -> None:
-    assert unfinished().do(CancelAll("bob")) == ["cancelled 9 3 while_matching", "cancelled_all bob 1"]
+    assert unfinished().in_same_entry().do(CancelAll("bob")) == ["cancelled 9 3 while_matching", "cancelled_all bob 1"]
 
 
 def test_an_unfinished_order_expires() -> None:
@@ -104,7 +111,7 @@ def test_an_unfinished_order_is_cancelled_with_its_session() -> None:
 def test_an_unfinished_order_waits_while_its_pair_is_halted() -> None:
     market = asks(4)
     market.buy(9, 5, at=300)
-    market.do(HaltPair(PAIR))
+    market.in_same_entry().do(HaltPair(PAIR))
     assert market.machine.next_deadline() is None
     assert market.tick(0) == []
     market.do(ResumePair(PAIR))
@@ -113,16 +120,19 @@ def test_an_unfinished_order_waits_while_its_pair_is_halted() -> None:
 
 def test_an_unfinished_order_is_cancelled_by_a_halt_that_cancels() -> None:
     market = unfinished()
-    assert market.do(HaltPair(PAIR, cancel=True))[:2] == [f"halted {PAIR}", "cancelled 9 3 while_matching"]
+    assert market.in_same_entry().do(HaltPair(PAIR, cancel=True))[:2] == [
+        f"halted {PAIR}",
+        "cancelled 9 3 while_matching",
+    ]
     assert market.asks == []
 
 
 def test_an_order_with_a_pending_cancel_stops_matching() -> None:
     market = unfinished()
-    market.buy(8, 1, at=200, pair=OTHER)
-    market.amend(8, price=201)
+    market.in_same_entry().buy(8, 1, at=200, pair=OTHER)
+    market.in_same_entry().amend(8, price=201)
     market.machine._book.pending.limit = 0
-    market.do(CancelAll("bob"))
+    market.in_same_entry().do(CancelAll("bob"))
     assert market.tick(0) == ["cancelled 9 3 while_matching"]
 
 
@@ -130,7 +140,7 @@ def test_pairs_take_turns() -> None:
     market = asks(4, limit=1)
     market.do(*(PlaceOrder(order(id, Side.ASK, 1, 300, "alice", pair=OTHER)) for id in (11, 12)))
     market.buy(9, 4, at=300)
-    market.buy(19, 2, at=300, pair=OTHER)
+    market.in_same_entry().buy(19, 2, at=300, pair=OTHER)
     fills = [line for _ in range(4) for line in market.tick(0) if line.startswith("fill")]
     assert fills == [fill(2), fill(12, 19), fill(3), fill(4)]
 
