@@ -23,7 +23,7 @@ from orderbook.streams.websockets import WebSocketFeedSource
 from process.postgresql import running_postgresql
 from process.processes import SECONDS, Running, running_group
 
-COMMANDS = 100_000
+COMMANDS = 50_000
 BATCH = 100
 
 
