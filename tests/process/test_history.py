@@ -63,7 +63,8 @@ async def test_the_history_is_complete_and_has_no_duplicates(tmp_path: Path, rou
             candles = (await HistoryClient(api).candles(PAIR, interval, start_ms=0, limit=1000))["candles"]
             check_candles(candles, interval, fills)
             assert sum(candle["trades"] for candle in candles) == len(fills) > 1000
-        listed = await command("fills", "--json", "--limit", 10_000, "--node", api.address, "--ca", group.ca)
+        connection = "--node", api.address, "--ca", group.ca, "--patience", SECONDS
+        listed = await command("fills", "--json", "--limit", 10_000, *connection)
         assert [fill["trade_id"] for fill in json.loads(listed.out)["fills"]] == [*range(1, len(fills) + 1)][-10_000:]
         assert group.services["second"].running, group.services["second"].log_file.read_text()
 

@@ -105,7 +105,7 @@ class Follower:
         shared = await self._last_shared_index(status) if old.log_index else 0
         self.position = await self._database.write(writer.rewind, old.incarnation, status["incarnation"], shared)
         if old.incarnation:
-            fields = {"old": old.incarnation, "new": status["incarnation"], "old_index": old.log_index}
+            fields = {"new": status["incarnation"], "shared_index": shared, "undone_entries": old.log_index - shared}
             logger.warning("continuing with a new incarnation of the group", extra={"fields": fields})
 
     async def _last_shared_index(self, status: Document) -> int:

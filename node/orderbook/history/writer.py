@@ -122,7 +122,7 @@ def last_shared_fill(connection: Connection, fills: list[dict[str, Any]]) -> int
 
 
 def count_shared_entries(connection: Connection, entries: list[Entry]) -> int:
-    """Return the position after the last of these entries that the history has too, or 0."""
+    """Count these entries through the last one that the history has too."""
     if not entries:
         return 0
     stored = {entry.log_index: entry for entry in _entries(connection, entries[0].log_index, entries[-1].log_index)}

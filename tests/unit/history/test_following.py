@@ -230,6 +230,17 @@ async def test_it_waits_for_the_archive_and_catches_up(
         assert (await venue.history.status())["gaps"] == 0
 
 
+async def test_the_archive_of_an_idle_group_suffices(tmp_path: Path, stack: AsyncExitStack, database: Database) -> None:
+    """Such an archive ends with the last change, and so before the entries that a restarted node has."""
+    bucket = FaultyBucket()
+    venue = await alone(tmp_path, stack, bucket=bucket)
+    await venue.archived(await venue.trade(1))
+    venue.feeds["a"].recent.restart(venue.groups["a"].state.index + 1)
+    async with venue.following(database, bucket):
+        assert await venue.prices() == [1]
+        assert (await venue.history.status())["gaps"] == 0
+
+
 async def test_a_restore_removes_the_later_trades(tmp_path: Path, stack: AsyncExitStack, database: Database) -> None:
     bucket, new_bucket = FaultyBucket(), FaultyBucket()
     venue = await alone(tmp_path / "old", stack, bucket=bucket)

@@ -74,11 +74,11 @@ class PastOrdersReading(Paging):
     finished: Flag | None = None
 
 
-async def get_status(call: Call[NoParameters, HistoryReading, None]) -> Response:
+async def get_history(call: Call[NoParameters, HistoryReading, None]) -> Response:
     return await _ask(call, queries.Status())
 
 
-async def list_fills(call: Call[NoParameters, PastFillsReading, None]) -> Response:
+async def list_past_fills(call: Call[NoParameters, PastFillsReading, None]) -> Response:
     query, role, trader = call.query, call.principal.role, None
     if query.own == "true" or query.trader is not None or query.order_id is not None:
         if role is Role.OBSERVER:
@@ -103,7 +103,7 @@ async def get_statistics(call: Call[NoParameters, StatisticsReading, None]) -> R
     return await _ask(call, queries.Statistics(query.pair, query.window_ms, query.start_ms), query.pair)
 
 
-async def list_orders(call: Call[NoParameters, PastOrdersReading, None]) -> Response:
+async def list_past_orders(call: Call[NoParameters, PastOrdersReading, None]) -> Response:
     query, trader = call.query, call.trader(call.query.trader)
     finished = None if query.finished is None else query.finished == "true"
     wanted = queries.Orders(query.page(), trader, query.pair, query.id, query.client_order_id, finished)
@@ -251,12 +251,14 @@ def _route(path: str, summary: str, handler: Any, query: Any, response: Any, rol
 
 
 HISTORY_ROUTES = (
-    _route("", "Get the position and the gaps of the history", get_status, HistoryReading, HistoryResponse),
-    _route("/fills", "List fills of any time", list_fills, PastFillsReading, PastFillsResponse),
+    _route("", "Get the position and the gaps of the history", get_history, HistoryReading, HistoryResponse),
+    _route("/fills", "List fills of any time", list_past_fills, PastFillsReading, PastFillsResponse),
     _route("/aggregates", "List fills by taker and price", list_aggregates, AggregatesReading, AggregatesResponse),
     _route("/candles", "List the candles of a pair", list_candles, CandlesReading, CandlesResponse),
     _route(
         "/statistics", "Get the figures of the last 24 hours", get_statistics, StatisticsReading, StatisticsResponse
     ),
-    _route("/orders", "List all orders of a trader", list_orders, PastOrdersReading, PastOrdersResponse, Role.TRADER),
+    _route(
+        "/orders", "List all orders of a trader", list_past_orders, PastOrdersReading, PastOrdersResponse, Role.TRADER
+    ),
 )
