@@ -85,7 +85,7 @@ def _page(
 ) -> tuple[list[Any], bool]:
     """Return a page of the rows that meet any of the alternatives, and whether there are more.
 
-    Each alternative is a statement of its own, since the databases would sort all rows that match an OR.
+    Each alternative is a separate statement, since the databases would sort all rows that match an OR.
     """
     order = [table.c.log_index, table.c.ordinal]
     bounds = []

@@ -74,7 +74,7 @@ class PopulationRun:
         except Unavailable as error:
             self._note("unavailable", f"skipping steps while the group is unavailable: {error}")
         except OutcomeUnknown as error:
-            self._note("outcome_unknown", f"continuing after a step whose outcome is unknown: {error}")
+            self._note("outcome_unknown", f"continuing after a step with an unknown outcome: {error}")
 
     async def _step(self, population: Population) -> None:
         book = await self._api.book(population.terms.pair, 1, consistency="weak")

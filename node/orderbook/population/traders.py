@@ -1,6 +1,6 @@
 """The decisions of simulated traders in one pair. The same seed and the same quotes give the same commands.
 
-Time is counted in steps. A fair price follows a random walk whose volatility rises and falls, with rare jumps. It also
+Time is counted in steps. A fair price follows a random walk with changing volatility and rare jumps. It also
 moves towards the middle of the book, so large orders of real clients have a lasting effect.
 
 ==============  ================================================================================================
