@@ -1,0 +1,71 @@
+"""Rebuilds the displayed book from public events, and checks that they contain nothing private."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from orderbook.book import CancelReason, EventKind, OrderStatus, SelfTrade, Side, view
+from orderbook.book.events import Event, public
+
+OF_ORDERS = {EventKind[name] for name in ("ACCEPTED", "AMENDED", "CONTINUED", "CANCELLED", "EXPIRED")}
+OF_THE_VENUE = {
+    EventKind[name]
+    for name in (
+        "PAIR_DEFINED", "PAIR_CHANGED", "HALTED", "RESUMED", "KILLED", "CONFIGURED", "ACCOUNTS_ENABLED",
+        "ASSET_DEFINED",
+    )
+}  # fmt: skip
+PUBLIC_REASONS = {CancelReason[name] for name in ("REQUESTED", "SELF_TRADE", "SESSION_CLOSED", "TRADING_HALTED")}
+QUANTITIES = ("quantity", "open", "resting", "old_quantity", "old_open")
+
+
+class MarketData:
+    def __init__(self) -> None:
+        self.orders: dict[int, list[Any]] = {}  # by id: pair, side, price, quantity; each level is in its order
+        self._reports: dict[int, Any] = {}  # the last private report of each open order
+
+    def follow(self, events: list[Event]) -> None:
+        for event, following in zip(events, [*events[1:], None], strict=False):
+            if event[0] == EventKind.ACCEPTED:
+                self._reports.pop(event[2], None)
+                if following and following[0] == EventKind.REPORT:
+                    self._reports[event[2]] = view(following)
+            elif event[0] == EventKind.REPORT and view(event).status == OrderStatus.OPEN:
+                self._reports[event[2]] = view(event)
+            if (published := public(event)) is not None:
+                self._check_privacy(view(published), view(event))
+                self._apply(view(published))
+
+    def _check_privacy(self, event: Any, original: Any) -> None:
+        if event.kind in OF_THE_VENUE:
+            assert not getattr(original, "trader", ""), event
+        elif event.kind == EventKind.FILL:
+            assert event.bid_trader == event.ask_trader == "", event
+            self._check_order(event.bid_order_id, event.bid_open)
+            self._check_order(event.ask_order_id, event.ask_open)
+        else:
+            assert event.kind in OF_ORDERS and not event.trader, event
+            assert event.kind != EventKind.CANCELLED or (event.reason in PUBLIC_REASONS and event.quantity), event
+            assert event.kind != EventKind.ACCEPTED or event[-3:] == (0, False, SelfTrade.ALLOW), event
+            self._check_order(event.order_id, max(getattr(event, name, 0) for name in QUANTITIES))
+
+    def _check_order(self, id: int, quantity: int) -> None:
+        if report := self._reports.get(id):
+            assert report.status != OrderStatus.WAITING, f"market data shows a waiting stop: {report}"
+            assert not report.display or quantity <= report.display, f"market data shows hidden quantity: {report}"
+
+    def _apply(self, event: Any) -> None:
+        if event.kind == EventKind.FILL:
+            self._reduce(event.ask_order_id if event.taker_side == Side.BID else event.bid_order_id, event.quantity)
+        elif event.kind in (EventKind.CANCELLED, EventKind.EXPIRED):
+            self._reduce(event.order_id, event.quantity)
+        elif event.kind in OF_ORDERS:
+            if event.kind == EventKind.AMENDED and not event.kept_place:
+                del self.orders[event.order_id]
+            if event.resting:
+                self.orders[event.order_id] = [event.pair, Side(event.side).name.lower(), event.price, event.resting]
+
+    def _reduce(self, id: int, quantity: int) -> None:
+        self.orders[id][-1] -= quantity
+        if not self.orders[id][-1]:
+            del self.orders[id]

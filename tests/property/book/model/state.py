@@ -1,0 +1,318 @@
+"""The state of the model. Whatever can be derived, such as levels, holds, fees and memory, is computed when needed."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from dataclasses import dataclass, field
+from fractions import Fraction
+from math import ceil, floor
+from typing import Any, NamedTuple
+
+MAX_INTEGER = 2**53 - 1
+MAX_AMOUNT = 2**62 - 1
+ASSIGNED_IDS = range(900_000_000_000_000, 10**15)
+DAY_MS = 86_400_000
+FEES = "@fees"
+
+
+class Rejected(Exception):
+    """The argument is the reason. If there are several, the rules allow each of them."""
+
+
+def require(condition: object, reason: str) -> None:
+    if not condition:
+        raise Rejected(reason)
+
+
+def within(value: int | None, lowest: int = 1, highest: int = MAX_INTEGER) -> bool:
+    """Return whether a value is missing or in range."""
+    return value is None or lowest <= value <= highest
+
+
+@dataclass(eq=False)
+class Pair:
+    name: str
+    tick: str
+    lot: str
+    fills_kept: int
+    max_quantity: int = MAX_INTEGER
+    min_price: int = 1
+    max_price: int = MAX_INTEGER
+    max_value: int = 0
+    collar_bps: int = 0
+    reference_price: int = 0
+    maker_fee: int = 0
+    taker_fee: int = 0
+    base_units: int = 1
+    quote_units: int = 1
+    halted: bool = False
+    last_price: int = 0
+    trades: int = 0
+
+    @property
+    def assets(self) -> list[str]:
+        return self.name.split("/")
+
+    def collar(self) -> tuple[int, int] | None:
+        centre = self.last_price or self.reference_price
+        width = Fraction(centre * self.collar_bps, 10_000)
+        return (ceil(centre - width), floor(centre + width)) if width else None
+
+    def in_band(self, price: int) -> bool:
+        return self.min_price <= price <= self.max_price
+
+    def in_collar(self, price: int) -> bool:
+        return within(price, *self.collar() or ())
+
+
+class Fill(NamedTuple):
+    price: int
+    quantity: int
+    is_maker: bool
+
+
+@dataclass(eq=False)
+class Order:
+    id: Any
+    pair: Pair
+    side: str
+    price: Any
+    quantity: int
+    trader: str
+    type: str
+    time_in_force: str
+    expires: int | None
+    self_trade: str
+    post_only: bool = False
+    client_order_id: str = ""
+    display: int | None = None
+    funds: int | None = None
+    worst_price: int | None = None
+    trigger_price: int | None = None
+    take_profit: bool = False
+    trailing_ticks: int | None = None
+    trailing_bps: int | None = None
+    # The fields above are those of the command.
+    phase: str = "matching"  # or waiting, resting, unfinished; at its end filled, cancelled or expired
+    reason: str | None = None
+    open: int = 0  # of a bid by amount: the lots that it may still buy
+    part: int = 0  # the displayed quantity while it rests
+    limit: int = 0  # the price up to which it trades
+    arrival: int = 0
+    session: int = 0
+    linked: Order | None = field(default=None, repr=False)
+    fills: list[Fill] = field(default_factory=list)
+    maker_fee: int = 0
+    taker_fee: int = 0
+    has_reports: bool = False
+    created_ms: int | None = None
+    updated_ms: int | None = None
+
+    @property
+    def is_bid(self) -> bool:
+        return self.side == "bid"
+
+    @property
+    def is_trailing(self) -> bool:
+        return self.trailing_ticks is not None or self.trailing_bps is not None
+
+    @property
+    def is_stop(self) -> bool:
+        return self.trigger_price is not None or self.is_trailing
+
+    @property
+    def can_rest(self) -> bool:
+        return self.type == "limit" and self.time_in_force in ("gtc", "gtd")
+
+    @property
+    def is_finished(self) -> bool:
+        return self.phase in ("filled", "cancelled", "expired")
+
+    @property
+    def status(self) -> str:
+        return self.phase if self.is_finished or self.phase == "waiting" else "open"
+
+    @property
+    def partner(self) -> Order | None:
+        """The linked order, while it is open."""
+        return None if self.linked is None or self.linked.is_finished else self.linked
+
+    @property
+    def reported_open(self) -> int:
+        return 0 if self.funds else self.open
+
+    @property
+    def shown(self) -> int:
+        return self.part if self.phase == "resting" else min(self.reported_open, self.display or self.open)
+
+    @property
+    def shown_total(self) -> int:
+        return self.shown if self.display else self.quantity
+
+    @property
+    def filled(self) -> int:
+        return sum(fill.quantity for fill in self.fills)
+
+    @property
+    def value(self) -> int:
+        return sum(fill.price * fill.quantity for fill in self.fills) * self.pair.quote_units
+
+    @property
+    def fee(self) -> int:
+        as_maker = sum(self.received(fill) for fill in self.fills if fill.is_maker)
+        as_taker = sum(self.received(fill) for fill in self.fills if not fill.is_maker)
+        return as_maker * self.maker_fee // 10**6 + as_taker * self.taker_fee // 10**6
+
+    @property
+    def gives(self) -> str:
+        return self.pair.assets[self.is_bid]
+
+    @property
+    def need(self) -> int:
+        if self.funds:
+            return self.funds - self.value
+        return self.open * (self.limit * self.pair.quote_units if self.is_bid else self.pair.base_units)
+
+    def received(self, fill: Fill) -> int:
+        return fill.quantity * (self.pair.base_units if self.is_bid else fill.price * self.pair.quote_units)
+
+    def wanted_at(self, price: int) -> int:
+        return min(self.open, self.need // (price * self.pair.quote_units)) if self.funds else self.open
+
+    def limit_now(self) -> int:
+        """Return the price up to which the order would trade if it began to match now."""
+        if self.type == "limit":
+            return self.price
+        low, high = self.pair.collar() or (1, MAX_INTEGER)
+        if self.is_bid:
+            return min(self.pair.max_price, high, self.worst_price or high)
+        return max(self.pair.min_price, low, self.worst_price or low)
+
+    def is_triggered_by(self, price: int) -> bool:
+        if not self.trigger_price or not price:
+            return False
+        return price >= self.trigger_price if self.is_bid != self.take_profit else price <= self.trigger_price
+
+    def trail(self, price: int) -> None:
+        distance = self.trailing_ticks or ceil(Fraction(price * (self.trailing_bps or 0), 10_000))
+        if self.is_bid:
+            self.trigger_price = min(self.trigger_price or 2**53, price + distance)
+        else:
+            self.trigger_price = max(self.trigger_price or 0, price - distance)
+
+
+@dataclass
+class Scan:
+    """The rest of a trader's mass cancels."""
+
+    next: Order | None
+    through: dict[str | None, int] = field(default_factory=dict)  # the last covered arrival of a pair, or of all
+    reason: str = "requested"
+    again: bool = False
+
+    def reason_for(self, order: Order) -> str | None:
+        if order.arrival <= self.through.get(None, 0):
+            return self.reason
+        return "requested" if order.arrival <= self.through.get(order.pair.name, 0) else None
+
+
+class State:
+    def __init__(self) -> None:
+        self.version = 1
+        self.pairs: dict[str, Pair] = {}
+        self.halted = False
+        self.orders: list[Order] = []  # by arrival
+        self.arrivals = 0
+        self.next_id = 2**52
+        self.triggered: list[Order] = []
+        self.busy: list[Pair] = []  # in the order of their turns
+        self.closing_pairs: list[Pair] = []  # these three are the pending mass cancels
+        self.closing_sessions: list[int] = []
+        self.scans: dict[str, Scan] = {}
+        self.kept: dict[str, list[Order]] = {}  # by trader, in the order of their turns
+        self.finished_kept = 100
+        self.reserved: dict[Order, int] = {}  # until this elapsed time
+        self.limits = {"": {"max_open_orders": 0, "rate_commands": 0, "rate_window_ms": 1000, "max_stops": 0}}
+        self.windows: dict[str, tuple[int, int]] = {}  # end, commands
+        self.timers: dict[str, int] = {}
+        self.suspended: set[str] = set()
+        self.has_accounts = False
+        self.decimals: dict[str, int] = {}
+        self.owned: Counter[tuple[str, str]] = Counter()  # free and held units, by trader and asset
+        self.transfers: defaultdict[str, list[tuple[Any, ...]]] = defaultdict(list)
+        # The batch that is running
+        self.index = self.now = self.elapsed = self.room = self.session = self.matches = self.cancels = 0
+        self.principal = self.role = ""
+        self.offset = -1
+        self.events: list[list[Any]] = []
+
+    def emit(self, kind: str, *fields: Any) -> list[Any]:
+        self.events.append([kind, self.offset, *fields])
+        return self.events[-1]
+
+    def orders_of(self, trader: str) -> list[Order]:
+        return [order for order in self.orders if order.trader == trader]
+
+    def orders_in(self, pair: Pair, phase: str) -> list[Order]:
+        return [order for order in self.orders if order.pair is pair and order.phase == phase]
+
+    def queue(self, pair: Pair, side: str) -> list[Order]:
+        """Return the resting orders of a side by priority."""
+        resting = [order for order in self.orders_in(pair, "resting") if order.side == side]
+        return sorted(resting, key=lambda order: -order.price if order.is_bid else order.price)
+
+    def makers_for(self, taker: Order) -> list[Order]:
+        if taker.is_bid:
+            return [order for order in self.queue(taker.pair, "ask") if order.price <= taker.limit]
+        return [order for order in self.queue(taker.pair, "bid") if order.price >= taker.limit]
+
+    def named(self, trader: str, client_order_id: str) -> Order | None:
+        known = (*self.orders, *self.kept.get(trader, ()), *self.reserved)
+        return next((each for each in known if each.client_order_id == client_order_id and each.trader == trader), None)
+
+    def is_busy(self, pair: Pair) -> bool:
+        return bool(self.orders_in(pair, "unfinished")) or any(stop.pair is pair for stop in self.triggered)
+
+    def pending_cancel(self, order: Order) -> str | None:
+        """Return the reason for which an open order can no longer trade."""
+        if order.pair in self.closing_pairs:
+            return "trading_halted"
+        if order.session in self.closing_sessions:
+            return "session_closed"
+        if order.trader in self.scans and (reason := self.scans[order.trader].reason_for(order)):
+            return reason
+        return "linked_order" if order.linked in self.triggered else None
+
+    def level_has_room(self, order: Order) -> bool:
+        level = [each for each in self.orders if each.price == order.price and each.pair is order.pair]
+        others = [each for each in level if each.side == order.side and each.phase == "resting" and each.id != order.id]
+        return sum(each.open for each in others) + order.open < 2**63
+
+    def limit_of(self, trader: str, name: str) -> int:
+        return self.limits.get(trader, {}).get(name, self.limits[""][name])
+
+    def held(self, trader: str, asset: str) -> int:
+        linked = {frozenset((each, each.partner or each)) for each in self.orders_of(trader) if each.gives == asset}
+        return sum(max(order.need for order in orders) for orders in linked)
+
+    def free(self, trader: str, asset: str) -> int:
+        return self.owned[trader, asset] - self.held(trader, asset)
+
+    def supply(self, asset: str) -> int:
+        return sum(units for (_, each), units in self.owned.items() if each == asset)
+
+    def traders(self) -> set[str]:
+        """Return the traders of which the book has any state."""
+        owners = {order.trader for order in (*self.orders, *self.reserved)} | {trader for trader, _ in self.owned}
+        return owners.union(self.kept, self.limits, self.windows, self.timers, self.suspended) - {""}
+
+    def size(self) -> int:
+        levels = {(each.pair, each.side, each.price) for each in self.orders if each.phase == "resting"}
+        return (
+            sum(700 if order.has_reports else 300 for order in (*self.orders, *self.reserved))
+            + 140 * sum(order.expires is not None for order in self.orders)
+            + 180 * (len(levels) + sum(order.phase == "unfinished" for order in self.orders))
+            + 230 * len(self.traders())
+            + 100 * len(self.owned)
+            + 250 * sum(min(len(transfers), 1000) for transfers in self.transfers.values())
+        )
