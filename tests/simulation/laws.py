@@ -10,7 +10,8 @@
 - Log time decreases only at the command of an administrator. ``clock_laws`` has further laws about time.
 - A request that failed with Unavailable is never executed.
 - The version of the state machine is raised only when all members support it.
-- After every entry, an order book is well formed and its quantities add up.
+- After every entry, an order book is well formed and its quantities add up. Trade ids have no gaps, and the laws of
+  accounts hold (``property.book.laws``).
 
 A recovery from a lost majority starts a new incarnation. Only the entries in the survivor's log remain binding.
 """
@@ -23,7 +24,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from orderbook.book import CancelReason, EventKind, OrderBook, RejectReason, view
+from orderbook.book import BrokenLaws, OrderBook
 from orderbook.groups.replica import Phase, Replica
 from orderbook.groups.state import Applied, ReplicatedState
 from orderbook.raft import Configuration, Entry, EntryKind, Outgoing, RaftRole, RawNode, Ready, decode_configuration
@@ -31,6 +32,7 @@ from orderbook.raft.messages import AppendReply, Vote, VoteReply
 from orderbook.sessions.envelope import COMMAND_TYPES, EntryType, Proposal
 from orderbook.sessions.errors import GroupError, Unavailable
 from orderbook.sessions.state import Result, digest_of
+from property.book.laws import Audit, name_of
 from simulation.clock_laws import ClockLaws, LawBroken
 from simulation.machine import Observe
 from simulation.runtime import Clock
@@ -103,6 +105,7 @@ class Laws:
         self._recovery_index = 0  # index of the configuration that the recovery appended
         self._version_of = version_of
         self._ledger: Ledger | None = Ledger()
+        self._audit = Audit()
         self.leaders: dict[int, int] = {}  # term -> member
         self.committed: dict[int, int] = {}  # index -> term of the entry
         self._committed_in: dict[int, int] = {}  # index -> term in which it was committed
@@ -380,10 +383,13 @@ class Laws:
         machine = getattr(watched.replica.state.machine, "inner", None)
         if isinstance(machine, OrderBook):
             check_structure(machine)
-            self.events.update(map(_name_of, applied.events))
+            if broken := machine.query(BrokenLaws()):
+                raise LawBroken(f"at {applied.log_index}: {broken}")
+            self.events.update(map(name_of, applied.events))
             if self._ledger is not None:
                 self._ledger.follow([tuple(event) for event in applied.events])
                 self._ledger.check(machine)
+                self._audit.check(machine, applied.events, watched.replica.state.machine_version)
 
     def _version_is_known(self, watched: WatchedReplica, index: int) -> None:
         version = watched.replica.state.machine_version
@@ -418,17 +424,6 @@ def _packed(applied: Applied, results: list[Result]) -> bytes:
     return msgspec.msgpack.encode(
         [msgspec.structs.replace(each, events=list(each.events)) for each in (applied, *results)]
     )
-
-
-def _name_of(event: Any) -> str:
-    """Return the kind of an event, with its reason if it has one."""
-    kind = EventKind(event[0])
-    named: Any = view(event)
-    if kind is EventKind.REJECTED:
-        return f"rejected {RejectReason(named.reason).name.lower()}"
-    if kind is EventKind.CANCELLED:
-        return f"cancelled {CancelReason(named.reason).name.lower()}"
-    return kind.name.lower()
 
 
 def _describe(configuration: Configuration) -> str:

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 import msgpack
 
 from linearizability.models import BookModel, RegisterModel
-from orderbook.book import Fills, Limits, OrderBook, OrderCount, Orders, Pairs, TopOfBook
+from orderbook.book import Balances, FinishedOrders, Fills, Limits, OrderBook, OrderCount, Orders, Pairs, TopOfBook
 from orderbook.roles import Role
 from orderbook.sessions.state import HASH_MASK, digest_of, mix
 from orderbook.state_machine import ApplyContext, Event, StateMachine
@@ -82,6 +82,10 @@ class RecordingMachine(StateMachine):
     def next_deadline(self) -> int | None:
         deadline: int | None = self.inner.next_deadline()
         return deadline
+
+    def next_timeout(self) -> int | None:
+        timeout: int | None = self.inner.next_timeout()
+        return timeout
 
     def session_closed(self, context: ApplyContext, cancel: bool) -> list[Event]:
         events: list[Event] = self.inner.session_closed(context, cancel)
@@ -187,6 +191,7 @@ class Workload(NamedTuple):
     name_of: Callable[[Any], str]  # of a command, for statistics
     adapter: ModelAdapter | None = None
     roles: bool = False  # the state machine checks the permissions of traders
+    version: int = 1  # that all nodes support, unless the world has two versions
 
 
 def register_batches(random: Random, client: int, role: Role, *, leases: bool = True) -> MakeBatch:
@@ -215,6 +220,7 @@ def _observe_book(machine: OrderBook) -> Any:
     seen = [machine.query(OrderCount()), machine.query(Pairs()), machine.query(Limits(TRADERS[0]))]
     seen += [machine.query(TopOfBook(pair, SEEN_LEVELS)) for pair in PAIRS]
     seen += [machine.query(Orders(TRADERS[0], limit=5)), machine.query(Fills(PAIR))[-SEEN_FILLS:]]
+    seen += [machine.query(FinishedOrders(TRADERS[0], limit=2)), machine.query(Balances(TRADERS[0]))]
     return msgpack.unpackb(msgpack.packb(seen))
 
 
@@ -246,8 +252,8 @@ def _registers(version: int) -> RecordingMachine:
     return RecordingMachine(RegisterMachine(version), _observe_registers)
 
 
-def _book(version: int) -> RecordingMachine:
-    return RecordingMachine(SteppingBook(PAIRS), _observe_book)
+def _book(version: int, accounts: bool = False) -> RecordingMachine:
+    return RecordingMachine(SteppingBook(version, accounts), _observe_book)
 
 
 def _plain_book(version: int) -> RecordingMachine:
@@ -259,7 +265,8 @@ def _verb_of(command: Any) -> str:
 
 
 REGISTERS = Workload(_registers, register_batches, _verb_of)
-BOOK = Workload(_book, Trading, name_of_order_command, roles=True)
+BOOK = Workload(_book, Trading, name_of_order_command, roles=True, version=OrderBook.version)
+ACCOUNTS = BOOK._replace(machine=partial(_book, accounts=True), batches=partial(Trading, accounts=True))
 PLAIN_REGISTERS = Workload(
     _registers,
     partial(register_batches, leases=False),
@@ -271,4 +278,5 @@ PLAIN_BOOK = Workload(
     partial(Trading, plain=True),
     name_of_order_command,
     ModelAdapter(BookModel(SEEN_LEVELS), _book_call, _book_answer, _book_seen),
+    version=OrderBook.version,
 )

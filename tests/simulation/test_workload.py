@@ -4,20 +4,28 @@ from collections import Counter
 
 import pytest
 
-from orderbook.book import CancelReason, EventKind, RejectReason
+from orderbook.book import RejectReason
 from orderbook.book import commands as all_commands
 from orderbook.sessions.envelope import EntryType
+from property.book.laws import EVENT_NAMES
 from simulation.client import Status, WriteMode
-from simulation.machine import BOOK
-from simulation.trading import MalformedCommand
+from simulation.machine import ACCOUNTS, BOOK
+from simulation.trading import TERMS, MalformedCommand
 from simulation.world import World, draw_shape
 
-SEEDS = 60  # at most; the test ends when it has seen everything
-BEYOND_SMALL_WORLDS = {  # these need huge books, and are tested in unit/book
+SEEDS = 200  # at most; the test ends when it has seen everything
+BEYOND_SMALL_WORLDS = {  # these need huge books or unusual values; the streams of property/book reach them
     RejectReason.LEVEL_FULL,
     RejectReason.TOO_MANY_PAIRS,
     RejectReason.INVALID_LIMIT,
     RejectReason.INVALID_INCREMENT,
+    RejectReason.INVALID_ASSET,
+    RejectReason.UNKNOWN_ASSET,
+    RejectReason.ASSET_EXISTS,
+    RejectReason.TOO_MANY_ASSETS,
+    RejectReason.TOO_FEW_DECIMALS,
+    RejectReason.INVALID_AMOUNT,
+    RejectReason.SUPPLY_ABOVE_LIMIT,
 }
 
 
@@ -25,7 +33,7 @@ BEYOND_SMALL_WORLDS = {  # these need huge books, and are tested in unit/book
 def test_every_command_is_sent_and_every_event_seen():
     seen: Counter[object] = Counter()
     for seed in range(SEEDS):
-        world = World(seed, shape=draw_shape(seed)._replace(workload=BOOK, clients=6, versions=False))
+        world = World(seed, shape=draw_shape(seed)._replace(workload=(BOOK, ACCOUNTS)[seed % 2], clients=6, versions=False))
         report = world.run()
         seen += report.commands + report.events + report.entries
         seen.update((write.mode, write.status) for client in world.clients for write in client.writes)
@@ -45,10 +53,9 @@ def _wanted() -> set[object]:
 
 def _places() -> set[str]:
     limits = {f"place limit {in_force}" for in_force in ("gtc", "ioc", "fok", "gtd")}
-    return limits | {f"place market {in_force}" for in_force in ("gtc", "ioc", "fok")}
+    terms = {f"place with {term}" for term in TERMS}
+    return limits | terms | {f"place market {in_force}" for in_force in ("gtc", "ioc", "fok")}
 
 
 def _events() -> set[str]:
-    kinds = {kind.name.lower() for kind in EventKind if kind not in (EventKind.REJECTED, EventKind.CANCELLED)}
-    cancels = {f"cancelled {reason.name.lower()}" for reason in CancelReason}
-    return kinds | cancels | {f"rejected {reason.name.lower()}" for reason in set(RejectReason) - BEYOND_SMALL_WORLDS}
+    return EVENT_NAMES - {f"rejected {reason.name.lower()}" for reason in BEYOND_SMALL_WORLDS}

@@ -26,7 +26,7 @@ from simulation.client import Behaviour, Client
 from simulation.copies import Copies, OutsideGuarantee
 from simulation.history import check_histories
 from simulation.laws import LawBroken, Laws
-from simulation.machine import BOOK, PLAIN_BOOK, PLAIN_REGISTERS, REGISTERS, Workload
+from simulation.machine import ACCOUNTS, BOOK, PLAIN_BOOK, PLAIN_REGISTERS, REGISTERS, Workload
 from simulation.membership import Membership
 from simulation.node import Environment, Node
 from simulation.observer import Consumers
@@ -128,6 +128,8 @@ def draw_shape(seed: int) -> Shape:
         initial_size > 1 and random.random() < 0.25,
         tight,
     )
+    if workload is BOOK:
+        shape = random.choice((shape, shape._replace(versions=True), *[shape._replace(workload=ACCOUNTS)] * 2))
     if seed in COPY_SEEDS:
         size = max(initial_size, 3)
         shape = shape._replace(options=shape.options._replace(initial_size=size))
