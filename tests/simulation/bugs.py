@@ -6,6 +6,7 @@ They show that the checks can fail. Each one is a plausible mistake.
 from __future__ import annotations
 
 import errno
+import itertools
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
@@ -42,7 +43,7 @@ from orderbook.streams.feeds.client import Feed
 from orderbook.streams.feeds.frames import FeedRequest
 from orderbook.streams.feeds.publisher import Feeds, Subscription
 from simulation import trading
-from simulation.machine import BOOK, REGISTERS, RegisterMachine
+from simulation.machine import ACCOUNTS, BOOK, REGISTERS, RegisterMachine
 from simulation.runtime import EPOCH_MS
 from simulation.schedule import COPY_SEEDS, Fault, draw_schedule
 from simulation.world import World, draw_shape
@@ -368,78 +369,81 @@ def take_a_used_up_quota_for_a_broken_disk(patch: Patch) -> None:
 
 
 class Hunt(NamedTuple):
-    """How to search for a bug: the most seeds to try, changes to their shape, and faults to add."""
+    """How to search for a bug: the first seed, faults to add, and changes to the shape of the worlds.
 
-    seeds: int
-    shape: dict[str, Any] = {}  # noqa: RUF012 - never changed
+    To save time, ``first`` is the seed that last found the bug. If a change of the code shifts that run, the search
+    goes on, and the test prints the new seed. Worlds have registers unless they need a book, so that a change of the
+    book shifts few runs.
+    """
+
+    first: int
     often: tuple[str, ...] = ()
-    copies: bool = False
+    shape: dict[str, Any] = {}  # noqa: RUF012 - never changed
 
     def worlds(self) -> Iterator[World]:
-        for seed in COPY_SEEDS[: self.seeds] if self.copies else range(self.seeds):
-            shape = draw_shape(seed)._replace(**self.shape)
+        seeds = (seed for seed in itertools.count(self.first) if (seed in COPY_SEEDS) == (self.first in COPY_SEEDS))
+        for seed in itertools.islice(seeds, HUNTED_SEEDS):
+            shape = draw_shape(seed)._replace(**{"workload": REGISTERS, **self.shape})
             faults = draw_schedule(seed, shape.seconds)
             for kind in self.often:
                 faults += [Fault(at, kind, f"{seed} {kind} {at}") for at in range(2, int(shape.seconds), 2)]
             yield World(seed, faults, shape)
 
 
-USUAL = Hunt(50)
-VERSIONS = Hunt(50, {"workload": REGISTERS, "versions": True})
-HALTS = Hunt(50, {"workload": BOOK, "clients": 6}, ("lose_power_everywhere",))
-RECOVERY = Hunt(100, {"recovers": True, "clients": 6}, ("partition", "lose_a_majority"))
-COPIES = Hunt(50, copies=True)
-OLD_DISKS = Hunt(50, {}, ("put_an_old_disk_back",))
+HUNTED_SEEDS = 500
+VERSIONS = {"versions": True}
+BOOKS = {"workload": BOOK, "clients": 6, "versions": False}
+MONEY = BOOKS | {"workload": ACCOUNTS}
 
 BUGS: dict[Callable[[Patch], None], Hunt] = {
-    count_the_leaders_own_unwritten_entry: USUAL,
-    vote_before_the_vote_is_written: Hunt(60, {}, ("lose_power_in_an_election",)),
-    confirm_entries_before_they_are_written: USUAL,
-    lose_hard_state_at_a_restart: USUAL,
-    forget_the_vote_when_a_segment_begins: USUAL,
-    come_back_under_the_old_id_without_a_disk: USUAL,
-    let_log_time_go_back: USUAL,
-    vote_for_a_shorter_log: Hunt(50, {}, ("block_one_way", "partition")),
-    commit_an_old_term_by_counting: USUAL,
-    answer_a_strong_read_without_a_quorum: Hunt(60, {}, ("pause_the_leader",)),
-    answer_a_strong_read_from_what_is_here: USUAL,
-    change_members_without_a_joint_state: USUAL,
-    skip_the_sync: USUAL,
-    run_a_repeat_twice: USUAL,
-    forget_a_session_in_a_snapshot: USUAL,
-    forget_results_in_a_snapshot: USUAL,
-    forget_idempotency_keys_in_a_snapshot: USUAL,
-    run_a_repeat_under_a_key_twice: USUAL,
-    forget_what_is_left_of_a_mass_cancel_in_a_snapshot: HALTS,
-    say_unavailable_for_what_may_be_in_a_log: USUAL,
-    skip_the_sync_of_whole_files: USUAL,
-    accept_a_torn_record: USUAL,
-    accept_a_damaged_snapshot: Hunt(50, {}, ("damage_a_snapshot",)),
-    let_a_learner_vote: USUAL,
-    lose_a_queue_place_in_a_snapshot: USUAL,
-    resume_one_event_late: USUAL,
-    resume_one_entry_early: USUAL,
-    raise_the_machines_version_before_all_know_it: VERSIONS,
-    apply_by_the_rules_that_this_member_knows: VERSIONS,
-    keep_sessions_over_a_recovery: RECOVERY,
-    read_the_state_within_an_entry: Hunt(50, {"clients": 6}),
-    number_the_events_of_each_request_from_zero: USUAL,
-    take_part_with_an_old_disk: OLD_DISKS,
-    forget_acknowledgements_at_a_restart: Hunt(100, {}, ("put_an_old_disk_back", "lose_power_everywhere")),
-    verify_the_log_only_at_a_restart: COPIES,
-    let_the_newest_process_take_the_name: COPIES,
-    own_the_name_at_the_first_connection: COPIES,
-    believe_the_leaders_clock: Hunt(50, {}, ("jump_a_clock",)),
-    count_the_time_in_which_the_group_was_suspended: Hunt(50, {}, ("suspend_everything",)),
-    measure_durations_by_the_wall_clock: Hunt(50, {}, ("jump_all_clocks",)),
-    begin_elapsed_time_anew_with_each_leader: USUAL,
-    end_sessions_by_log_time: USUAL,
-    take_a_used_up_quota_for_a_broken_disk: Hunt(50, {}, ("refuse_growth",)),
+    count_the_leaders_own_unwritten_entry: Hunt(0),
+    vote_before_the_vote_is_written: Hunt(9, ("lose_power_in_an_election",)),
+    confirm_entries_before_they_are_written: Hunt(0),
+    lose_hard_state_at_a_restart: Hunt(6),
+    forget_the_vote_when_a_segment_begins: Hunt(7),
+    come_back_under_the_old_id_without_a_disk: Hunt(0),
+    let_log_time_go_back: Hunt(1),
+    vote_for_a_shorter_log: Hunt(22, ("block_one_way", "partition")),
+    commit_an_old_term_by_counting: Hunt(7),
+    answer_a_strong_read_without_a_quorum: Hunt(2, ("pause_the_leader",)),
+    answer_a_strong_read_from_what_is_here: Hunt(7),
+    change_members_without_a_joint_state: Hunt(1),
+    skip_the_sync: Hunt(1),
+    run_a_repeat_twice: Hunt(1),
+    forget_a_session_in_a_snapshot: Hunt(1),
+    forget_results_in_a_snapshot: Hunt(1),
+    forget_idempotency_keys_in_a_snapshot: Hunt(1),
+    run_a_repeat_under_a_key_twice: Hunt(1),
+    forget_what_is_left_of_a_mass_cancel_in_a_snapshot: Hunt(31, ("lose_power_everywhere",), BOOKS),
+    say_unavailable_for_what_may_be_in_a_log: Hunt(1),
+    skip_the_sync_of_whole_files: Hunt(3),
+    accept_a_torn_record: Hunt(0),
+    accept_a_damaged_snapshot: Hunt(7, ("damage_a_snapshot",)),
+    let_a_learner_vote: Hunt(40),
+    lose_a_queue_place_in_a_snapshot: Hunt(6, shape=BOOKS),
+    resume_one_event_late: Hunt(7),
+    resume_one_entry_early: Hunt(7),
+    raise_the_machines_version_before_all_know_it: Hunt(0, shape=VERSIONS),
+    apply_by_the_rules_that_this_member_knows: Hunt(0, shape=VERSIONS),
+    keep_sessions_over_a_recovery: Hunt(0, ("partition", "lose_a_majority"), {"recovers": True, "clients": 6}),
+    read_the_state_within_an_entry: Hunt(47, shape={"clients": 6}),
+    number_the_events_of_each_request_from_zero: Hunt(0),
+    take_part_with_an_old_disk: Hunt(0, ("put_an_old_disk_back",)),
+    forget_acknowledgements_at_a_restart: Hunt(1, ("put_an_old_disk_back", "lose_power_everywhere")),
+    verify_the_log_only_at_a_restart: Hunt(239),
+    let_the_newest_process_take_the_name: Hunt(219),
+    own_the_name_at_the_first_connection: Hunt(259),
+    believe_the_leaders_clock: Hunt(2, ("jump_a_clock",)),
+    count_the_time_in_which_the_group_was_suspended: Hunt(0, ("suspend_everything",)),
+    measure_durations_by_the_wall_clock: Hunt(0, ("jump_all_clocks",)),
+    begin_elapsed_time_anew_with_each_leader: Hunt(3),
+    end_sessions_by_log_time: Hunt(0),
+    take_a_used_up_quota_for_a_broken_disk: Hunt(1, ("refuse_growth",)),
 }
 
 
 def row_of(bug: Callable[[Patch], None]) -> str:
-    """Return the start of the bug's row in docs/reliability.md."""
+    """Return the bug's row in docs/reliability.md."""
     hunt = BUGS[bug]
     worlds = []
     if hunt.shape.get("versions"):
@@ -448,8 +452,10 @@ def row_of(bug: Callable[[Patch], None]) -> str:
         worlds.append("a majority that is lost")
     if hunt.shape.get("workload") is BOOK:
         worlds.append("order books with many clients")
-    if hunt.copies:
+    if hunt.shape.get("workload") is ACCOUNTS:
+        worlds.append("accounts")
+    if hunt.first in COPY_SEEDS:
         worlds.append("a copy of a member")
     if hunt.often:
         worlds.append("more of " + ", ".join(kind.replace("_", " ") for kind in hunt.often))
-    return f"| {bug.__name__.replace('_', ' ')} | {hunt.seeds} | {'; '.join(worlds)} |"
+    return f"| {bug.__name__.replace('_', ' ')} | {'; '.join(worlds)} |"

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 import msgpack
 
 from linearizability.models import BookModel, RegisterModel
-from orderbook.book import Balances, FinishedOrders, Fills, Limits, OrderBook, OrderCount, Orders, Pairs, TopOfBook
+from orderbook.book import Balances, Fills, FinishedOrders, Limits, OrderBook, OrderCount, Orders, Pairs, TopOfBook
 from orderbook.roles import Role
 from orderbook.sessions.state import HASH_MASK, digest_of, mix
 from orderbook.state_machine import ApplyContext, Event, StateMachine

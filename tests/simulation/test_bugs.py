@@ -1,29 +1,28 @@
-"""The simulator finds each planted bug within the stated number of seeds."""
+"""The simulator finds each planted bug."""
 
 from pathlib import Path
 
 import pytest
 
-from simulation.bugs import BUGS, row_of
+from simulation.bugs import BUGS, HUNTED_SEEDS, row_of
 from simulation.world import World
 
 
+@pytest.mark.timeout(1800)
 @pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.__name__)
 def test_the_simulator_finds(bug, monkeypatch):
     bug(monkeypatch)
-    for tried, world in enumerate(BUGS[bug].worlds(), 1):
+    for world in BUGS[bug].worlds():
         try:
             world.run()
         except Exception as error:  # noqa: BLE001 - any failure counts
-            print(f"found after {tried} seeds: {error!r:.200}")
+            print(f"found with seed {world.seed}: {error!r:.200}")
             monkeypatch.undo()
             World(world.seed, world.schedule, world.shape).run()  # the failure must be caused by the bug
             return
-    pytest.fail(f"not found within {BUGS[bug].seeds} seeds")
+    pytest.fail(f"not found within {HUNTED_SEEDS} seeds")
 
 
 def test_the_table_in_the_docs_lists_all_bugs():
     text = (Path(__file__).parents[2] / "docs" / "reliability.md").read_text()
-    for bug in BUGS:
-        assert any(line.startswith(row_of(bug)) for line in text.splitlines())
-    assert sum(text.count(f"| {seeds} |") for seeds in {hunt.seeds for hunt in BUGS.values()}) == len(BUGS)
+    assert "\n".join(["| --- | --- |", *map(row_of, BUGS), "\n"]) in text

@@ -7,6 +7,8 @@ from orderbook.groups.membership import Membership
 from orderbook.groups.options import ReplicaOptions
 from orderbook.groups.replica import Phase
 from orderbook.groups.snapshots import SnapshotSender
+from orderbook.network.messages import Reason
+from orderbook.network.peers import Peers
 from orderbook.storage import Store
 from simulation.machine import REGISTERS
 from simulation.node import End
@@ -164,9 +166,35 @@ def test_a_version_waits_for_the_outgoing_voters_of_a_joint_configuration(seed):
 
 def test_a_leader_on_a_slow_network_does_not_append_faster_than_it_commits():
     """Requests timed out in the log and were repeated. The log grew, and in the end every request timed out."""
-    World(70121, []).run()
+    options = ReplicaOptions(proposal_timeout=1.0, max_append_bytes=300, max_inflight_bytes=300)
+    world = small_world(0, [], seconds=14.0, clients=6, options=options, observers=0)
+    uncommitted = []
+
+    def slow_down():
+        for name in world.nodes:
+            world.peers.slow(world.leader().name, name, 0.3)
+
+    def measure():
+        raft = world.leader().replica.node
+        uncommitted.append(raft.last_index - raft.commit)
+
+    world.later(4.0, slow_down)
+    for at in range(5, 14):
+        world.later(at, measure)
+    world.run()
+    assert 5 < max(uncommitted) < 30
 
 
-def test_a_dial_that_ends_during_its_handshake_does_not_block_later_connections():
+def test_a_dial_that_ends_during_its_handshake_does_not_block_later_connections(monkeypatch):
     """It stayed registered as the dial in progress, so both peers refused all further ones as duplicates."""
-    World(73829).run()
+    wait, ended = Peers.wait_for_previous, set()
+
+    async def end_the_first_dial(peers, link):
+        await wait(peers, link)
+        if link.dialled and (peers, link.name) not in ended:
+            ended.add((peers, link.name))
+            link.end(Reason.LOST)
+
+    monkeypatch.setattr(Peers, "wait_for_previous", end_the_first_dial)
+    small_world(0, [], seconds=4.0, copies=True).run()
+    assert len(ended) >= 3

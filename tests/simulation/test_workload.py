@@ -33,7 +33,9 @@ BEYOND_SMALL_WORLDS = {  # these need huge books or unusual values; the streams 
 def test_every_command_is_sent_and_every_event_seen():
     seen: Counter[object] = Counter()
     for seed in range(SEEDS):
-        world = World(seed, shape=draw_shape(seed)._replace(workload=(BOOK, ACCOUNTS)[seed % 2], clients=6, versions=False))
+        world = World(
+            seed, shape=draw_shape(seed)._replace(workload=(BOOK, ACCOUNTS)[seed % 2], clients=6, versions=False)
+        )
         report = world.run()
         seen += report.commands + report.events + report.entries
         seen.update((write.mode, write.status) for client in world.clients for write in client.writes)

@@ -187,7 +187,9 @@ class Stream:
         if self._uses("client id"):
             order = replace(order, client_order_id=self._client_id())
         if order.price and self._uses("iceberg"):
-            return replace(order, display=max(1, order.quantity // self._pick(1, 2, 3, 3, 5, 100) + self._pick(0, 0, 1)))
+            return replace(
+                order, display=max(1, order.quantity // self._pick(1, 2, 3, 3, 5, 100) + self._pick(0, 0, 1))
+            )
         if not order.price and self._chance(0.6):
             order = replace(order, worst_price=self._price(2 if order.side is Side.BID else -2))
         if not order.price and order.side is Side.BID and (self._uses("funds") or self._chance(0.2)):

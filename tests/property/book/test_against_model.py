@@ -27,7 +27,9 @@ def run_streams(seeds: range, entries: int) -> Counter[str]:
             try:
                 stream.run(entries)
             except Exception as error:
-                error.add_note(f"at index {stream.comparison.context.index} of Stream({seed}, **{venue}).run({entries})")
+                error.add_note(
+                    f"at index {stream.comparison.context.index} of Stream({seed}, **{venue}).run({entries})"
+                )
                 raise
             seen += stream.comparison.seen
     return seen

@@ -275,7 +275,7 @@ def cancel_session(state: State, session: int) -> None:
     _set_pending(state.closing_sessions, session, _examine(state, orders, "session_closed"))
 
 
-def _set_pending[T](pending: list[T], subject: T, rest: Order | None) -> None:
+def _set_pending(pending: list[Any], subject: Pair | int, rest: Order | None) -> None:
     if subject not in pending:
         pending.append(subject)
     if not rest:
