@@ -84,7 +84,7 @@ class Stream:
             self.comparison.close_session()
         else:
             for batch in range(self._pick(1, 1, 1, 2)):
-                context.role = self._random.choices(list(Role), (1, 15, 84))[0]
+                context.role = self._random.choices(list(Role), (1, 10, 89))[0]
                 context.principal = "root" if context.role is Role.ADMIN else self._pick(*TRADERS)
                 self.comparison.batch([self.command() for _ in range(self._pick(1, 2, 4, 8))], joined=batch > 0)
 
@@ -168,12 +168,13 @@ class Stream:
     def _order(self, *, linked: bool = False) -> Order:
         side, is_market = self._pick(*Side), not linked and self._uses("market")
         in_force = self._random.choices(list(TimeInForce), (30, 1, 1, 8) if linked else (10, 1, 2, 2))[0]
+        spread = -2 if in_force in (TimeInForce.IOC, TimeInForce.FOK) else 1
         modes = [mode for mode in SelfTrade if self._is_new or mode is not SelfTrade.DECREMENT]
         return Order(
             self._pick(None, self._any_id()),
             self._pair(),
             side,
-            None if is_market else self._price(-1 if side is Side.BID else 1),
+            None if is_market else self._price(-spread if side is Side.BID else spread),
             self._quantity(),
             self._trader(),
             OrderType.MARKET if is_market else OrderType.LIMIT,
@@ -186,15 +187,15 @@ class Stream:
     def _with_details(self, order: Order) -> Order:
         if self._uses("client id"):
             order = replace(order, client_order_id=self._client_id())
-        if order.price and self._uses("iceberg"):
+        if order.price and order.time_in_force in (TimeInForce.GTC, TimeInForce.GTD) and self._uses("iceberg"):
             return replace(
-                order, display=max(1, order.quantity // self._pick(1, 2, 3, 3, 5, 100) + self._pick(0, 0, 1))
+                order, display=max(1, order.quantity // self._pick(2, 2, 3, 3, 5, 100) + self._pick(0, 0, 1))
             )
         if not order.price and self._chance(0.6):
             order = replace(order, worst_price=self._price(2 if order.side is Side.BID else -2))
         if not order.price and order.side is Side.BID and (self._uses("funds") or self._chance(0.2)):
             value = order.quantity * self._price() * self._state.pairs[order.pair].quote_units
-            order = replace(order, quantity=0, funds=value + self._pick(-1, 0, 1))
+            order = replace(order, quantity=0, funds=min(value, 2**62) + self._pick(-1, 0, 1))
         return order
 
     # --- kinds of commands --------------------------------------------------------------------------------------------
@@ -203,6 +204,8 @@ class Stream:
         if not self._is_new:
             return book.PlaceOrder(self._order())
         order = self._with_details(self._order())
+        if order.post_only or order.time_in_force is TimeInForce.FOK:
+            return book.PlaceOrder(order)
         if self._uses("stop"):
             take_profit = self._chance(0.3)
             trigger = self._trigger(order.pair, (order.side is Side.BID) != take_profit)
@@ -242,19 +245,19 @@ class Stream:
 
     def _change_band(self) -> Command:
         narrow = (self._most // 2, self._price(-5), self._price(5))
-        return book.ChangePair(self._pair(), *(narrow if self._chance(0.25) else (MAX_INTEGER, 1, MAX_INTEGER)))
+        return book.ChangePair(self._pair(), *(narrow if self._chance(0.15) else (MAX_INTEGER, 1, MAX_INTEGER)))
 
     def _change_controls(self) -> Command:
         pair = self._pair()
-        value = self._centre * self._most // 2 * self._state.pairs[pair].quote_units
-        collar, reference = self._pick(0, 0, 250, 500, 10_000), self._pick(0, self._price())
-        return book.ChangePair(pair, None, None, None, self._pick(0, 0, value), collar, reference)
+        value = min(self._centre * self._most // 2 * self._state.pairs[pair].quote_units, MAX_AMOUNT)
+        collar, reference = self._pick(0, 0, 0, 250, 500, 10_000), self._pick(0, self._price())
+        return book.ChangePair(pair, None, None, None, self._pick(0, 0, 0, 0, value), collar, reference)
 
     def _change_fees(self) -> Command:
         return book.ChangePair(self._pair(), maker_fee=self._pick(*FEE_RATES), taker_fee=self._pick(*FEE_RATES))
 
     def _configure(self) -> Command:
-        limits = self._pick((), (0, 0), (0, 0), (6,), (None, 4, 30))
+        limits = self._pick((), *[(0, 0)] * 5, (6,), (None, 4, 30))
         return book.Configure(*limits, trader=self._pick("", "bob"))
 
     def _configure_stops_and_history(self) -> Command:

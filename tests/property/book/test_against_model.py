@@ -63,14 +63,15 @@ def run_batches(*batches: list[book.Command]) -> Counter[str]:
     return comparison.seen
 
 
-def test_hidden_quantity_counts_towards_a_full_level() -> None:
-    ask = Order(None, PAIR, Side.ASK, 2, MAX_INTEGER, "alice", display=2**52)
+def test_a_full_level_has_room_for_the_next_part_of_an_iceberg() -> None:
+    ask = Order(None, PAIR, Side.ASK, 2, MAX_INTEGER, "alice")
+    bid = Order(None, PAIR, Side.BID, 2, 2**52 - 1, "bob", time_in_force=TimeInForce.FOK)
     seen = run_batches(
-        [DefinePair(PairSpec(PAIR)), PlaceOrder(replace(ask, trigger_price=2))],
-        [PlaceOrder(ask)] * 1025,
-        [PlaceOrder(Order(None, PAIR, Side.BID, 2, 1, "bob", time_in_force=TimeInForce.FOK))],
+        [DefinePair(PairSpec(PAIR)), PlaceOrder(replace(ask, display=2**52)), PlaceOrder(replace(ask, trigger_price=2))],
+        [PlaceOrder(ask)] * 1022 + [PlaceOrder(replace(ask, quantity=2**52))] * 2,
+        [PlaceOrder(bid), PlaceOrder(replace(bid, quantity=1))],
     )
-    assert seen["rejected level_full"] == seen["cancelled price_limit"] == 1
+    assert seen["rejected level_full"] == seen["cancelled price_limit"] == seen["continued"] == 1
 
 
 def test_the_numbers_of_pairs_and_assets_are_bounded() -> None:

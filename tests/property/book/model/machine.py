@@ -76,8 +76,6 @@ class Model:
         state.version, state.next_id = 2, ASSIGNED_IDS[0]
         for pair in state.pairs.values():
             pair.last_price = pair.last_price if pair.fills_kept else 0
-        for order in state.orders:
-            order.fills = [fill._replace(price=0) for fill in order.fills]
 
     def _pass_time(self) -> None:
         state = self.state

@@ -196,7 +196,7 @@ def _fill(state: State, taker: Order, maker: Order) -> None:
 def _receive(state: State, order: Order, other: Order, fill: Fill) -> int:
     """Move what ``order`` receives from ``other``, and return the fee."""
     charged = order.fee
-    order.fills.append(fill)
+    order.fills.append(fill if state.version > 1 else fill._replace(price=0))
     order.open -= fill.quantity
     fee = order.fee - charged
     if state.has_accounts:
@@ -217,8 +217,7 @@ def start_stops(state: State, pair: Pair) -> None:
         take_out(state, stop)
         stop.limit = stop.limit_now()
         report(state, stop, "triggered")
-        is_outside = stop.price and not (pair.in_band(stop.price) and pair.in_collar(stop.price))
-        if is_outside or (stop.can_rest and not state.level_has_room(stop)):
+        if stop.price and not (pair.in_band(stop.price) and pair.in_collar(stop.price) and state.level_has_room(stop)):
             end(state, stop, "price_limit")
         elif execute(state, stop):
             _continued(state, stop, stop.part)

@@ -284,9 +284,10 @@ class State:
         return "linked_order" if order.linked in self.triggered else None
 
     def level_has_room(self, order: Order) -> bool:
-        level = [each for each in self.orders if each.price == order.price and each.pair is order.pair]
-        others = [each for each in level if each.side == order.side and each.phase == "resting" and each.id != order.id]
-        return sum(each.open for each in others) + order.open < 2**63
+        side = [each for each in self.orders if each.pair is order.pair and each.side == order.side]
+        level = [each for each in side if each.price == order.price and each.phase == "resting" and each.id != order.id]
+        reserve = MAX_INTEGER if any(each.display or each.linked for each in side) else 0
+        return sum(each.part for each in level) + order.open + reserve < 2**63
 
     def limit_of(self, trader: str, name: str) -> int:
         return self.limits.get(trader, {}).get(name, self.limits[""][name])

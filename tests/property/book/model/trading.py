@@ -247,6 +247,8 @@ def _search(state: State, taker: Order) -> tuple[bool, int]:
 def _open_order(state: State, id: int | str | None, trader: str) -> Order | None:
     for order in state.orders:
         if order.id == id or (order.client_order_id == id and order.trader == trader):
+            if state.pending_cancel(order) == "linked_order":
+                return order
             return None if matching.remove_if_cancelled(state, order) else order
     return None
 
@@ -272,8 +274,9 @@ def cancel_order(state: State, id: int | str, quantity: int | None, trader: str)
 def amend_order(state: State, id: int | str, price: int | None, quantity: int | None, trader: str) -> None:
     order = _own_order(state, id, trader)
     require(order.phase != "waiting" and not order.partner, "not_amendable")
-    price = (order.price or 0) if price is None else price
-    quantity = order.quantity if quantity is None else quantity
+    require(within((order.price or 0) if price is None else price), "invalid_price")
+    require(within(quantity), "invalid_quantity")
+    price, quantity = price or order.price, quantity or order.quantity
     keeps_place = price == order.price and quantity <= order.quantity
     new = replace(order, price=price, limit=price, quantity=quantity, open=quantity - order.filled)
     _check_amend(state, order, new, keeps_place)
@@ -291,8 +294,6 @@ def amend_order(state: State, id: int | str, price: int | None, quantity: int | 
 
 def _check_amend(state: State, old: Order, new: Order, keeps_place: bool) -> None:
     pair = old.pair
-    require(within(new.price), "invalid_price")
-    require(within(new.quantity), "invalid_quantity")
     _check_halts(state, old)
     require(not state.is_busy(pair), "pair_busy")
     require(new.open > 0, "quantity_below_filled")
@@ -303,7 +304,7 @@ def _check_amend(state: State, old: Order, new: Order, keeps_place: bool) -> Non
         require(pair.in_collar(new.price), "price_outside_collar")
         _check_value(state, new, new.price)
     _check_rate(state, old.trader)
-    require(state.level_has_room(new), "level_full")
+    require(keeps_place or state.level_has_room(new), "level_full")
     require(not state.has_accounts or new.need - old.need <= state.free(old.trader, old.gives), "insufficient_funds")
     _check_liquidity(state, new)
 
