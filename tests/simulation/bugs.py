@@ -17,7 +17,7 @@ import pytest
 from msgspec import structs
 
 from faults.disk import FaultyFile
-from orderbook.book import OrderBook
+from orderbook.book import FEE_ACCOUNT, OrderBook
 from orderbook.groups import log_verification, state
 from orderbook.groups import membership as group_membership
 from orderbook.groups.leadership import LeaderClocks, MemberReports
@@ -253,6 +253,45 @@ def lose_a_queue_place_in_a_snapshot(patch: Patch) -> None:
     patch.setattr(OrderBook, "snapshot", dump_shuffled)
 
 
+def keep_the_holds_of_a_closed_session(patch: Patch) -> None:
+    close = OrderBook.session_closed
+
+    def close_without_accounts(self: OrderBook, context: ApplyContext, cancel: bool) -> Any:
+        had_accounts, self._book.has_accounts = self._book.has_accounts, False
+        events = close(self, context, cancel)
+        self._book.has_accounts = had_accounts
+        return events
+
+    patch.setattr(OrderBook, "session_closed", close_without_accounts)
+
+
+def credit_fees_to_the_wrong_account(patch: Patch) -> None:
+    """All sums stay right, so the book's own check of its laws cannot find this."""
+    apply = OrderBook.apply
+
+    def apply_and_divert(self: OrderBook, *batch: Any) -> Any:
+        events, book = apply(self, *batch), self._book
+        for fees in book.trader_named(FEE_ACCOUNT).all_balances():
+            if other := book.trader_named(trading.TRADERS[0]).balance(fees.asset):
+                book.ledger.change(other, fees.free, 0)
+                book.ledger.change(fees, -fees.free, 0)
+        return events
+
+    patch.setattr(OrderBook, "apply", apply_and_divert)
+
+
+def count_trades_from_one_after_a_raise(patch: Patch) -> None:
+    apply = OrderBook.apply
+
+    def apply_with_new_counts(self: OrderBook, context: ApplyContext, *batch: Any) -> Any:
+        if context.machine_version > self._book.version:
+            for pair in self._book.pairs.values():
+                pair.fills.items, pair.fills.count, pair.fills.oldest = [], 0, 0
+        return apply(self, context, *batch)
+
+    patch.setattr(OrderBook, "apply", apply_with_new_counts)
+
+
 def resume_one_event_late(patch: Patch) -> None:
     subscribe = Feeds.subscribe
 
@@ -421,6 +460,9 @@ BUGS: dict[Callable[[Patch], None], Hunt] = {
     accept_a_damaged_snapshot: Hunt(7, ("damage_a_snapshot",)),
     let_a_learner_vote: Hunt(40),
     lose_a_queue_place_in_a_snapshot: Hunt(6, shape=BOOKS),
+    keep_the_holds_of_a_closed_session: Hunt(0, shape=MONEY),
+    credit_fees_to_the_wrong_account: Hunt(0, shape=MONEY),
+    count_trades_from_one_after_a_raise: Hunt(0, shape=BOOKS | VERSIONS),
     resume_one_event_late: Hunt(7),
     resume_one_entry_early: Hunt(7),
     raise_the_machines_version_before_all_know_it: Hunt(0, shape=VERSIONS),

@@ -9,7 +9,8 @@
 - The state hash, the answer and the result of a query depend only on the index.
 - Log time decreases only at the command of an administrator. ``clock_laws`` has further laws about time.
 - A request that failed with Unavailable is never executed.
-- The version of the state machine is raised only when all members support it.
+- The version of the state machine is raised only when all members support it. A new group starts with that of
+  its first leader.
 - After every entry, an order book is well formed and its quantities add up. Trade ids have no gaps, and the laws of
   accounts hold (``property.book.laws``).
 
@@ -24,7 +25,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from orderbook.book import BrokenLaws, OrderBook
+from orderbook.book import Assets, BrokenLaws, OrderBook, Pairs
 from orderbook.groups.replica import Phase, Replica
 from orderbook.groups.state import Applied, ReplicatedState
 from orderbook.raft import Configuration, Entry, EntryKind, Outgoing, RaftRole, RawNode, Ready, decode_configuration
@@ -378,11 +379,13 @@ class Laws:
     def _check_machine(self, watched: WatchedReplica, applied: Applied) -> None:
         """Check the state machine. One member is enough, because all states are equal."""
         self.entries[EntryType(applied.type).name.lower()] += 1
-        if applied.type == EntryType.SET_MACHINE_VERSION:
+        if applied.type == EntryType.SET_MACHINE_VERSION and len(self.answers) > 1:
             self._version_is_known(watched, applied.log_index)
         machine = getattr(watched.replica.state.machine, "inner", None)
         if isinstance(machine, OrderBook):
             check_structure(machine)
+            if machine.accounts and machine.query(Assets()) is None and machine.query(Pairs()):
+                raise LawBroken("the group has defined a pair before it enabled its accounts")
             if broken := machine.query(BrokenLaws()):
                 raise LawBroken(f"at {applied.log_index}: {broken}")
             self.events.update(map(name_of, applied.events))

@@ -148,7 +148,7 @@ def test_a_version_waits_for_the_outgoing_voters_of_a_joint_configuration(seed):
     """The leader asked only the incoming voters. An outgoing voter could then not apply the entry."""
     world = small_world(seed, [])
     newest = world.nodes["n1"]
-    newest.version = 2
+    world.later(2.0, newest.upgrade, 0.0)
 
     def lead() -> None:
         if (leader := world.leader()) is not newest:
@@ -159,7 +159,7 @@ def test_a_version_waits_for_the_outgoing_voters_of_a_joint_configuration(seed):
         for node in world.nodes.values():
             node.runtime.stalled_until = world.scheduler.now + (0.0 if node is newest else 2.0)
 
-    world.later(3.0, lead)
+    world.later(4.0, lead)
     world.later(5.0, leave_the_others)
     assert world.run().counts["versions raised"] == 1
 

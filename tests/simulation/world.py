@@ -467,7 +467,8 @@ class World:
         counts.update(self.checked)
         counts["reads"] = sum(read.index >= 0 for client in self.clients for read in client.reads)
         leader = self.leader()
-        counts["versions raised"] = int(leader is not None and _version_in_force(leader) > 1)
+        first_version = 1 if self.shape.versions else self.shape.workload.version
+        counts["versions raised"] = int(leader is not None and _version_in_force(leader) > first_version)
         counts["starts"] = sum(node.starts for node in self.nodes.values())
         counts["terms"] = len(self.laws.leaders)
         counts["entries"] = self.laws.last_committed

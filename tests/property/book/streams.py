@@ -280,7 +280,7 @@ class Stream:
             number, asset, amount, *_ = self._pick(*done)
             return self._pick(book.Deposit, book.Withdraw)(trader, asset, amount, number)
         kind = self._pick(book.Deposit, book.Deposit, book.Withdraw)
-        most = MAX_AMOUNT - state.supply(asset) if kind is book.Deposit else state.free(trader, asset)
+        most = MAX_AMOUNT - state.supply(asset) if kind is book.Deposit else max(0, state.free(trader, asset))
         amount = self._pick(most, most + 1) if self._chance(0.2) else min(most, state.supply(asset)) // 4
         return kind(trader, asset, amount, len(done) + self._pick(*[1] * 8, 0, 2))
 
