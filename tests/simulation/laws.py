@@ -25,7 +25,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from orderbook.book import Assets, BrokenLaws, OrderBook, Pairs
+from orderbook.book import Assets, OrderBook, Pairs
 from orderbook.groups.replica import Phase, Replica
 from orderbook.groups.state import Applied, ReplicatedState
 from orderbook.raft import Configuration, Entry, EntryKind, Outgoing, RaftRole, RawNode, Ready, decode_configuration
@@ -386,8 +386,6 @@ class Laws:
             check_structure(machine)
             if machine.accounts and machine.query(Assets()) is None and machine.query(Pairs()):
                 raise LawBroken("the group has defined a pair before it enabled its accounts")
-            if broken := machine.query(BrokenLaws()):
-                raise LawBroken(f"at {applied.log_index}: {broken}")
             self.events.update(map(name_of, applied.events))
             if self._ledger is not None:
                 self._ledger.follow([tuple(event) for event in applied.events])

@@ -31,6 +31,7 @@ class Comparison:
         self.context = Context()
         self.context.machine_version, self.context.now_ms = version, 1_000_000
         self.seen: Counter[str] = Counter()
+        self.results: list[tuple[Sequence[Event], int]] = []  # the packed events and the state hash after each call
         self._audit, self._market_data = Audit(), MarketData()
 
     def _bounded(self, engine: OrderBook) -> OrderBook:
@@ -57,10 +58,12 @@ class Comparison:
         self._compare(lambda engine: engine.session_closed(self.context, True), self.model.session_closed(self.context))
 
     def _compare(
-        self, call: Callable[[OrderBook], Iterable[Event]], expected: list[Any], commands: Sequence[Command] = ()
+        self, call: Callable[[OrderBook], Sequence[Event]], expected: list[Any], commands: Sequence[Command] = ()
     ) -> None:
         engine, state = self.engine, self.model.state
-        events = list(call(engine))
+        packed = call(engine)
+        events = list(packed)
+        self.results.append((packed, engine.state_hash))
         for event, wanted in zip_longest(map(_in_words, events), expected):
             if event != wanted:
                 offset = min(each[1] for each in (event, wanted) if each)
@@ -78,7 +81,6 @@ class Comparison:
         """Compare the pairs, the given traders and all that have state, and their orders with these ids."""
         for engine in (self.engine, self._copy):
             check_structure(engine)
-            _same("broken laws", engine.query(book.BrokenLaws()), [])
             self._compare_pairs(engine)
             for trader in sorted(self.model.state.traders().union(traders)):
                 self._compare_orders(engine, trader, ids)

@@ -1,7 +1,8 @@
 """A naive matcher that scans lists. It shares no code with the engine.
 
 It takes commands in their positional form and returns events in the format of ``unit.book.market.short``. It supports
-orders, cancels, mass cancels, amends and expiry, but not permissions, limits or halts.
+orders, cancels, mass cancels, amends and expiry, but not permissions, limits or halts. That keeps it fast enough
+for the checks of histories; ``model`` has all rules.
 """
 
 from __future__ import annotations

@@ -46,7 +46,8 @@ class Stream:
         self._chances = {feature: random.choice((0.03, 0.2, 0.45)) for feature in FEATURES}
         self._weights = {kind: weight * random.choice((0.2, 1, 2)) for kind, weight in (OLD_KINDS | NEW_KINDS).items()}
         self._weights[Stream._place] = OLD_KINDS[Stream._place]
-        self._rooms = random.choice(((2**40,), (2**40,), (2**40, 150_000, 60_000, 30_000, 9_000)))
+        self._rooms = random.choice(((2**40,), (2**40,), (2**40, 150_000, 60_000, 30_000, 15_000, 9_000)))
+        self._busiest = random.choice(((), (), ("bob",) * 12))  # one trader can then reach its share of the book
         self._open_the_venue()
 
     def _open_the_venue(self) -> None:
@@ -138,7 +139,7 @@ class Stream:
         return PAIRS[self._chance(0.25)]
 
     def _trader(self) -> str:
-        return self._pick(*TRADERS) if self._context.role == Role.ADMIN or self._chance(0.1) else ""
+        return self._pick(*TRADERS, *self._busiest) if self._context.role == Role.ADMIN or self._chance(0.1) else ""
 
     def _price(self, shift: int = 0) -> int:
         return max(1, min(self._centre + shift + self._random.randint(-4, 4), MAX_INTEGER))

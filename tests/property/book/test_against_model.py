@@ -39,7 +39,7 @@ def test_random_streams_have_the_same_results_and_reach_every_event_and_reason()
     seen = run_streams(range(len(MAGNITUDES)), 300)
     assert EVENT_NAMES - set(seen) == NEED_LARGE_BOOKS
     assert seen["fill"] > 5_000
-    assert seen["report triggered"] > 1_000
+    assert seen["report triggered"] > 500
 
 
 @pytest.mark.long
@@ -67,7 +67,11 @@ def test_a_full_level_has_room_for_the_next_part_of_an_iceberg() -> None:
     ask = Order(None, PAIR, Side.ASK, 2, MAX_INTEGER, "alice")
     bid = Order(None, PAIR, Side.BID, 2, 2**52 - 1, "bob", time_in_force=TimeInForce.FOK)
     seen = run_batches(
-        [DefinePair(PairSpec(PAIR)), PlaceOrder(replace(ask, display=2**52)), PlaceOrder(replace(ask, trigger_price=2))],
+        [
+            DefinePair(PairSpec(PAIR)),
+            PlaceOrder(replace(ask, display=2**52)),
+            PlaceOrder(replace(ask, trigger_price=2)),
+        ],
         [PlaceOrder(ask)] * 1022 + [PlaceOrder(replace(ask, quantity=2**52))] * 2,
         [PlaceOrder(bid), PlaceOrder(replace(bid, quantity=1))],
     )

@@ -19,7 +19,7 @@ _values = st.recursive(
     lambda inner: st.lists(inner, max_size=5) | st.dictionaries(st.text(max_size=3), inner, max_size=3),
     max_leaves=12,
 )
-_rows = st.builds(lambda operation, rest: [operation, *rest], st.integers(0, 17), st.lists(_values, max_size=12))
+_rows = st.builds(lambda operation, rest: [operation, *rest], st.integers(0, 23), st.lists(_values, max_size=12))
 
 
 def check(market: Market, body: bytes, count: int) -> None:

@@ -16,6 +16,7 @@ from orderbook.book.codec import pack
 from orderbook.cli.match.files import read_json_lines
 from orderbook.cli.match.matcher import Matcher
 from property.book.flows import random_row
+from property.book.streams import MAGNITUDES, Stream
 from unit.book.market import PAIR, Context
 
 
@@ -27,6 +28,7 @@ def random_run(seed: int, note: Callable[[bytes], None]) -> int:
     )
     for _ in range(400):
         context.index += 1
+        context.machine_version = 1 if context.index < 200 else 2
         context.now_ms += random.randint(0, 40)
         context.session = random.choice([0, 0, 5, 6])
         context.role = random.choice([3, 3, 3, 2])
@@ -46,6 +48,14 @@ def random_run(seed: int, note: Callable[[bytes], None]) -> int:
     return machine.state_hash
 
 
+def stream_run(seed: int, note: Callable[[bytes], None]) -> int:
+    stream = Stream(seed, accounts=seed % 3 > 0)
+    stream.run(60)
+    note(repr([(list(events), state_hash) for events, state_hash in stream.comparison.results]).encode())
+    note(b"".join(stream.comparison.engine.snapshot()))
+    return stream.comparison.engine.state_hash
+
+
 def recorded_run(path: Path, note: Callable[[bytes], None]) -> int:
     matcher = Matcher(None)
     with path.open("rb") as lines:
@@ -57,6 +67,7 @@ def recorded_run(path: Path, note: Callable[[bytes], None]) -> int:
 def main(flows: list[str]) -> None:
     fingerprint = sha256()
     hashes = [random_run(seed, fingerprint.update) for seed in range(3)]
+    hashes += [stream_run(seed, fingerprint.update) for seed in range(3, len(MAGNITUDES))]
     hashes += [recorded_run(Path(flow), fingerprint.update) for flow in flows]
     print(FORM, fingerprint.hexdigest(), *hashes)
 
