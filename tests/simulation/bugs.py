@@ -18,6 +18,7 @@ from msgspec import structs
 
 from faults.disk import FaultyFile
 from orderbook.book import FEE_ACCOUNT, OrderBook
+from orderbook.book.accounts import change_balance
 from orderbook.groups import log_verification, state
 from orderbook.groups import membership as group_membership
 from orderbook.groups.leadership import LeaderClocks, MemberReports
@@ -271,10 +272,11 @@ def credit_fees_to_the_wrong_account(patch: Patch) -> None:
 
     def apply_and_divert(self: OrderBook, *batch: Any) -> Any:
         events, book = apply(self, *batch), self._book
-        for fees in book.trader_named(FEE_ACCOUNT).all_balances():
-            if other := book.trader_named(trading.TRADERS[0]).balance(fees.asset):
-                book.ledger.change(other, fees.free, 0)
-                book.ledger.change(fees, -fees.free, 0)
+        venue = book.trader_named(FEE_ACCOUNT)
+        for asset in range(venue.count_assets()):
+            fees, _ = venue.balance(asset)
+            change_balance(book, book.trader_named(trading.TRADERS[0]), asset, fees, 0)
+            change_balance(book, venue, asset, -fees, 0)
         return events
 
     patch.setattr(OrderBook, "apply", apply_and_divert)

@@ -35,6 +35,7 @@ def run_streams(seeds: range, entries: int) -> Counter[str]:
     return seen
 
 
+@pytest.mark.timeout(900)
 def test_random_streams_have_the_same_results_and_reach_every_event_and_reason() -> None:
     seen = run_streams(range(len(MAGNITUDES)), 300)
     assert EVENT_NAMES - set(seen) == NEED_LARGE_BOOKS

@@ -45,7 +45,7 @@ def define_pair(state: State, spec: dict[str, Any]) -> None:
     require((pair.tick, pair.lot) == (new.tick, new.lot), "pair_exists")
     require(len({*state.pairs, pair.name}) <= 1024, "too_many_pairs")
     if state.has_accounts:
-        decimals = dict.fromkeys(pair.assets, 8) | state.decimals
+        decimals = state.decimals | {asset: state.decimals.get(asset, 8) for asset in pair.assets}
         require(len(decimals) <= 2048, "too_many_assets")
         base, quote = (Fraction(pair.lot) * 10 ** decimals[asset] for asset in pair.assets)
         quote *= Fraction(pair.tick)

@@ -173,6 +173,10 @@ class Order:
             return self.funds - self.value
         return self.open * (self.limit * self.pair.quote_units if self.is_bid else self.pair.base_units)
 
+    @property
+    def size(self) -> int:
+        return 700 if self.has_reports else 300
+
     def received(self, fill: Fill) -> int:
         return fill.quantity * (self.pair.base_units if self.is_bid else fill.price * self.pair.quote_units)
 
@@ -309,11 +313,13 @@ class State:
 
     def size(self) -> int:
         levels = {(each.pair, each.side, each.price) for each in self.orders if each.phase == "resting"}
+        assets = list(self.decimals)
+        slots = {(trader, place) for trader, asset in self.owned for place in range(assets.index(asset) + 1)}
         return (
-            sum(700 if order.has_reports else 300 for order in (*self.orders, *self.reserved))
+            sum(order.size for order in (*self.orders, *self.reserved))
             + 140 * sum(order.expires is not None for order in self.orders)
             + 180 * (len(levels) + sum(order.phase == "unfinished" for order in self.orders))
             + 230 * len(self.traders())
-            + 100 * len(self.owned)
+            + 16 * len(slots)
             + 250 * sum(min(len(transfers), 1000) for transfers in self.transfers.values())
         )

@@ -137,7 +137,8 @@ def _check_client_order_id(state: State, order: Order) -> None:
     if order.client_order_id:
         if first := state.named(order.trader, order.client_order_id):
             raise Duplicate(first)
-        allowed, own = state.room // 2048, sum(each.trader == order.trader for each in state.reserved)
+        allowed = state.room // 2048
+        own = sum(each.trader == order.trader for each in (*state.reserved, *state.orders) if each.client_order_id)
         require(len(state.reserved) < allowed and own < allowed // 4, "too_many_client_order_ids")
 
 
@@ -191,7 +192,7 @@ def _check_capacity(state: State, order: Order, earlier: int) -> None:
     if most := state.limit_of(order.trader, "max_open_orders"):
         require(len(own) + earlier < most, "too_many_open_orders")
     else:
-        require((len(own) + earlier) * 300 < state.room / 4, "share_of_book_full")
+        require(sum(each.size for each in own) + 300 * earlier < state.room / 4, "share_of_book_full")
     if not order.is_stop:
         require(state.level_has_room(order), "level_full")
         return
