@@ -98,9 +98,10 @@ def broken_laws(book: Book) -> list[str]:
         return []
     assets = list(book.ledger.assets.values())
     totals = [0] * len(assets)
+    needs = _sum_needs(book)
     broken: list[str] = []
     for trader in book.traders.values():
-        for place, needed in enumerate(_needs_of(trader)):
+        for place, needed in enumerate(needs[trader.name]):
             free, held = trader.balance(place)
             name = assets[place].name
             totals[place] += int(free) + int(held)
@@ -114,11 +115,10 @@ def broken_laws(book: Book) -> list[str]:
     return broken
 
 
-def _needs_of(trader: Trader) -> list[int]:
-    """Return what the open orders of a trader need, by the place of the asset."""
-    needs = [0] * trader.count_assets()
-    order = trader.first
-    while order is not None:
-        needs[order.side.gives] += int(need(order))
-        order = order.trader_next
+def _sum_needs(book: Book) -> dict[str, list[int]]:
+    """Return what the open orders need, by trader and by the place of the asset."""
+    needs = {name: [0] * trader.count_assets() for name, trader in book.traders.items()}
+    for orders in book.orders.in_groups():
+        for order in orders:
+            needs[order.trader.name][order.side.gives] += int(need(order))
     return needs

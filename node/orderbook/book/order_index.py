@@ -10,6 +10,7 @@ seed of the process, like that of strings. The order of the buckets never affect
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any, Final, final
 
 from librt.vecs import vec
@@ -65,8 +66,7 @@ class OrderIndex:
         places = vec[i64]([self._bucket_of(number) for number in numbers])
         places = vec[i64]([place for place in places if buckets[place] is not None])
         orders: list[LiveOrder] = [buckets[place] for place in places]
-        for order in orders:
-            self._loaded ^= order.number ^ order.expiry ^ order.arrival ^ order.fee_rates  # one in each cache line
+        self._load_whole(orders)
         for order in orders:
             self._load(order.previous)
             self._load(order.next)
@@ -100,6 +100,15 @@ class OrderIndex:
         order.index_next = None
         self.count -= 1
 
+    def in_groups(self) -> Iterator[list[LiveOrder]]:
+        """Yield all orders, unsorted, in small groups that are already in the processor's cache."""
+        for first in range(0, len(self._buckets), _STEP):
+            heads: list[Any] = self._buckets[first : first + _STEP]
+            while orders := [order for order in heads if order is not None]:
+                self._load_whole(orders)
+                yield orders
+                heads = _following(orders)
+
     def by_arrival(self) -> list[LiveOrder]:
         """Return all orders, oldest first. This is too slow for the event loop; snapshots run in a child process."""
         orders: list[LiveOrder] = []
@@ -120,6 +129,10 @@ class OrderIndex:
                 order = order.index_next
         self.count -= len(taken)
         return taken
+
+    def _load_whole(self, orders: list[LiveOrder]) -> None:
+        for order in orders:
+            self._loaded ^= order.number ^ order.expiry ^ order.arrival ^ order.fee_rates  # one in each cache line
 
     def _load(self, order: LiveOrder | None) -> None:
         if order is not None:
@@ -156,6 +169,10 @@ class OrderIndex:
             after = order.index_next
             self._insert(order)
             order = after
+
+
+def _following(orders: list[LiveOrder]) -> list[LiveOrder | None]:
+    return [order.index_next for order in orders]
 
 
 def _arrival(order: LiveOrder) -> int:

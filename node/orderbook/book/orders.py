@@ -434,24 +434,21 @@ class LiveOrder:
         number: i64 = 0
         if session is not None:
             number = session.id
-        rest = self._mix_rest()
-        return mix_order(self.number, self.price, self.open, self.quantity, self.arrival, self.expiry, number, rest)
+        terms: i64 = i64(self.self_trade) + 8 * i64(self.post_only) + 16 * self.side.code
+        rest: i64 = ((self.side.text + self.trader.text) & HASH_MASK) ^ terms
+        if self.updated == NO_TIME:
+            return mix_order(self.number, self.price, self.open, self.quantity, self.arrival, self.expiry, number, rest)
+        mixed = stir(stir(rest, self.number + 251 * self.price), self.open + 241 * self.quantity)
+        mixed = stir(mixed ^ self.expiry, (self.arrival + 239 * self.created + 233 * self.updated) & HASH_MASK)
+        mixed = stir(stir(mixed, self.value ^ self.fee_rates), number & HASH_MASK)
+        if self.details is None:
+            return mixed
+        return stir(mixed ^ i64(self.kind + 4 * self.time_in_force + 32 * self.status), self.details.mixed())
 
     def mixed_when_finished(self) -> i64:
         """Hash how an order ended. The rest of a stored order is in its last ``contribution``."""
         end = self.updated + 31 * self.open + 61 * self.number + 127 * (i64(self.status) + 8 * i64(self.reason))
         return stir(self.contribution ^ self.value ^ self.trader.text, end & HASH_MASK)
-
-    def _mix_rest(self) -> i64:
-        terms: i64 = i64(self.self_trade) + 8 * i64(self.post_only) + 16 * self.side.code
-        rest: i64 = ((self.side.text + self.trader.text) & HASH_MASK) ^ terms
-        if self.updated == NO_TIME:
-            return rest
-        rest = stir(rest ^ self.value, (self.created + 31 * self.updated + 61 * self.fee_rates) & HASH_MASK)
-        if self.details is None:
-            return rest
-        codes = i64(self.kind + 4 * self.time_in_force + 32 * self.status)
-        return stir(rest ^ codes, self.details.mixed())
 
 
 def release(orders: list[LiveOrder]) -> None:

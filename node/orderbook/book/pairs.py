@@ -21,6 +21,7 @@ from orderbook.book.stops import Stops
 _PAIR_SEED = 1
 _INCREMENT_SEED = 3
 _BLOCK_SIZE: Final = 40
+_PREFETCHED: Final = 16  # fills
 _RATE_BITS: Final = 20
 
 FillRow = tuple[Any, ...]  # (log index, ordinal, event)
@@ -363,7 +364,7 @@ class Trade:
 class FillRing:
     """The newest ``capacity`` fills of a pair. ``chain`` is a hash of all fills, including dropped ones."""
 
-    __slots__ = ("capacity", "chain", "count", "items", "oldest")
+    __slots__ = ("_loaded", "capacity", "chain", "count", "items", "oldest")
 
     def __init__(self, capacity: i64) -> None:
         self.capacity = capacity
@@ -371,6 +372,7 @@ class FillRing:
         self.oldest: i64 = 0  # position in ``items``
         self.count: i64 = 0  # including dropped fills
         self.chain: i64 = 0
+        self._loaded: i64 = 0  # keeps the C compiler from removing the reads of ``_prefetch``
 
     def next_slot(self) -> Trade:
         """Return the object for a new fill, which is reused in a full ring. Set its fields, then call ``commit``."""
@@ -379,10 +381,18 @@ class FillRing:
         if self.count < self.capacity:
             self.items.append(Trade())
             return self.items[-1]
+        if self.oldest % _PREFETCHED == 0:
+            self._prefetch()
         trade = self.items[self.oldest]
         trade.row = None
         self.oldest = (self.oldest + 1) % self.capacity
         return trade
+
+    def _prefetch(self) -> None:
+        """Load the objects for the next fills together, so that their cache misses overlap."""
+        for place in range(self.oldest, min(self.oldest + _PREFETCHED, self.capacity)):
+            trade = self.items[place]
+            self._loaded ^= trade.bid ^ trade.time_ms
 
     def commit(self, trade: Trade) -> None:
         self.count += 1

@@ -3,6 +3,7 @@
 The values of an object are reduced modulo two 31-bit primes, which together distinguish all integers below 2^61. They
 are combined linearly and then squared twice. Without the squares, swapping the prices of two orders would not change
 the sum. All intermediate values fit into 63 bits, so the compiled and the interpreted form compute the same result.
+Orders change most often, so from version 2 on they use the cheaper ``stir``.
 
 The hash detects divergence caused by bugs or faulty memory. It does not resist deliberate collisions.
 """
@@ -12,8 +13,6 @@ from __future__ import annotations
 from typing import Final
 
 from mypy_extensions import i64
-
-from orderbook.book.constants import NEVER
 
 HASH_MASK: Final = 4611686018427387903  # 2^62 - 1
 _P: Final = 2147483647  # 2^31 - 1
@@ -32,31 +31,35 @@ def finish(p: i64, q: i64) -> i64:
 def mix_order(
     number: i64, price: i64, open: i64, total: i64, arrival: i64, expiry: i64, session: i64, rest: i64
 ) -> i64:
-    """Hash a resting order. ``rest`` is the hash of its pair, trader, side and terms.
+    """Hash an order of version 1. ``rest`` is the hash of its pair, trader, side and terms.
 
-    Factors are below 2^28 and the other operands below 2^31, so the sum of seven products is below 2^62.
+    Factors are below 2^28 and residues below 2^31, so the sum of seven products is below 2^62.
     """
-    p = number % _P * 268435399 + session % _P * 49979687 + (rest >> 31)
-    q = number % _Q * 198491317 + session % _Q * 104395301 + (rest & _P)
-    if expiry == NEVER and (price | open | total | arrival) >> 31 == 0:  # the same result, with ten divisions less
-        p += _weigh_p(price, open, total, arrival, NEVER % _P)
-        q += _weigh_q(price, open, total, arrival, NEVER % _Q)
-    else:
-        p += _weigh_p(price % _P, open % _P, total % _P, arrival % _P, expiry % _P)
-        q += _weigh_q(price % _Q, open % _Q, total % _Q, arrival % _Q, expiry % _Q)
-    return finish(p % _P, q % _Q)
-
-
-def _weigh_p(price: i64, open: i64, total: i64, arrival: i64, expiry: i64) -> i64:
-    return price * 179424673 + open * 86028121 + total * 217645177 + arrival * 141650939 + expiry * 256203161
-
-
-def _weigh_q(price: i64, open: i64, total: i64, arrival: i64, expiry: i64) -> i64:
-    return price * 236887691 + open * 122949823 + total * 67867967 + arrival * 32452843 + expiry * 160481183
+    p = (
+        number % _P * 268435399
+        + price % _P * 179424673
+        + open % _P * 86028121
+        + total % _P * 217645177
+        + arrival % _P * 141650939
+        + expiry % _P * 256203161
+        + session % _P * 49979687
+        + (rest >> 31)
+    ) % _P
+    q = (
+        number % _Q * 198491317
+        + price % _Q * 236887691
+        + open % _Q * 122949823
+        + total % _Q * 67867967
+        + arrival % _Q * 32452843
+        + expiry % _Q * 160481183
+        + session % _Q * 104395301
+        + (rest & _P)
+    ) % _Q
+    return finish(p, q)
 
 
 def stir(mixed: i64, value: i64) -> i64:
-    """Extend a hash by a value below 2^62. This is weaker than ``mix_integers``, but needs no division."""
+    """Extend a hash by a value below 2^62. Multiplying its halves makes it nonlinear without a division."""
     mixed ^= value
     return ((mixed >> 31) * (mixed & _P) + mixed) & HASH_MASK
 

@@ -17,6 +17,7 @@ from orderbook.sessions.envelope import (
     Proposal,
     Request,
     decode_entry,
+    encode_entry,
     encode_proposal,
 )
 from orderbook.storage import Store
@@ -34,13 +35,16 @@ class Disk:
 
 
 class Scene:
-    """The leader of three members. It has no reports yet."""
+    """The leader of three members. It has no reports yet. Unless the group is new, its log has an unapplied entry."""
 
-    def __init__(self) -> None:
+    def __init__(self, is_new: bool = False) -> None:
         self.runtime = VirtualRuntime()
         self.cluster = Cluster([1, 2, 3])
         self.cluster.campaign(1)
         self.cluster.stabilize()
+        if not is_new:
+            self.cluster[1].propose([encode_entry(ENTRY, 0, 0)])
+            self.cluster.stabilize()
         self.state = ReplicatedState(Counter())
         self.disk = Disk()
         self.leadership = Leadership(
@@ -115,6 +119,12 @@ def test_it_reports_how_far_log_time_is_ahead(scene: Scene) -> None:
     assert scene.leadership.log_time_ahead_ms() == 0
     scene.cluster[1].step_down()
     assert scene.leadership.log_time_ahead_ms() is None
+
+
+@pytest.mark.parametrize("is_new", [True, False])
+def test_only_a_new_group_gets_the_newest_version_at_once(is_new: bool) -> None:
+    """After a restart, the state of an old group is empty too, until its log is applied."""
+    assert Scene(is_new).proposed() == ([EntryType.SET_MACHINE_VERSION] if is_new else [])
 
 
 def test_a_machine_version_is_raised_when_all_have_run_it_for_long_enough(scene: Scene) -> None:

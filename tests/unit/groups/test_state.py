@@ -162,6 +162,12 @@ def test_the_minimum_timeout_cannot_exceed_the_maximum(state, log):
 # --- machine versions -------------------------------------------------------------------------------------------------
 
 
+def test_a_timeout_of_the_machine_is_due_by_elapsed_time(state, monkeypatch):
+    monkeypatch.setattr(state.machine, "next_timeout", lambda: 50)
+    assert not state.is_due(now_ms=1_000, elapsed_ms=49)
+    assert state.is_due(now_ms=0, elapsed_ms=50)
+
+
 def test_a_new_version_applies_to_the_next_entries(state, log):
     log.plain(["add", 1])
     log.by_admin(EntryType.SET_MACHINE_VERSION, 2)
