@@ -15,7 +15,7 @@ from orderbook.book import constants as c
 from orderbook.book.orders import Details, LiveOrder, Trader
 from orderbook.book.pairs import Pair
 from orderbook.book.state import Book
-from orderbook.book.state_hash import HASH_MASK
+from orderbook.book.state_hash import HASH_MASK, mix_chain
 
 _DROPS: Final = 2  # for each new order; more than one, so that a lowered limit is reached
 _RESERVED_BYTES: Final = c.ORDER_BYTES + c.DETAILS_BYTES
@@ -99,6 +99,11 @@ def reserve(book: Book, order: LiveOrder, until: i64) -> None:
     book.reserved.append(order)
     order.trader.reserved += 1
     book.size += _RESERVED_BYTES
+    book.reserved_hash = (book.reserved_hash + _mix_reservation(order, book.details_of(order))) & HASH_MASK
+
+
+def _mix_reservation(order: LiveOrder, details: Details) -> i64:
+    return mix_chain(details.terms_hash, order.trader.text, order.number, order.value, details.reserved_until)
 
 
 def end_reservations(book: Book, most: i64) -> None:
@@ -109,6 +114,7 @@ def end_reservations(book: Book, most: i64) -> None:
         if details.reserved_until > book.elapsed:
             return
         most -= 1
+        book.reserved_hash = (book.reserved_hash - _mix_reservation(order, details)) & HASH_MASK
         details.reserved_until = 0
         book.reserved.popleft()
         order.trader.reserved -= 1

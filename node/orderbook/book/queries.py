@@ -11,7 +11,6 @@ from orderbook.book.accounts import broken_laws
 from orderbook.book.commands import OrderType, SelfTrade, Side, TimeInForce
 from orderbook.book.events import CancelReason, Event, OrderStatus, fill_of
 from orderbook.book.finished import find_kept, kept_orders
-from orderbook.book.ledger import Transfer
 from orderbook.book.orders import NO_TIME, Details, LiveOrder, Trigger
 from orderbook.book.pairs import BookSide, FillRing, Pair
 from orderbook.book.state import Book
@@ -104,7 +103,7 @@ class Balances(NamedTuple):
 
 
 class Transfers(NamedTuple):
-    """Get the kept transfers of a trader as a list of TransferView, oldest first."""
+    """Get the kept transfers of a trader as a list of ``ledger.Transfer``, oldest first."""
 
     trader: str
 
@@ -235,9 +234,6 @@ class AccountView(NamedTuple):
     trader: str
     balances: list[BalanceView]
     next_transfer: int
-
-
-TransferView = Transfer
 
 
 class LimitsView(NamedTuple):

@@ -41,8 +41,8 @@ class Book:
         "finished", "finished_hash", "finished_kept", "has_accounts", "has_run_batch", "index", "is_halted", "keepers",
         "ledger", "matches_left", "matches_limit", "max_open_orders", "max_stops", "message", "next_id", "now",
         "orders", "orders_hash", "overdue", "pairs", "pending", "principal", "rate_commands", "rate_window_ms",
-        "rejected", "reserved", "role", "room", "search_steps_left", "session", "sessions", "size", "stale", "stamp",
-        "table", "timers", "traders", "traders_hash", "unfinished", "version", "windows",
+        "rejected", "reserved", "reserved_hash", "role", "room", "search_steps_left", "session", "sessions", "size",
+        "stale", "stamp", "table", "timers", "traders", "traders_hash", "unfinished", "version", "windows",
     )  # fmt: skip
 
     def __init__(self) -> None:
@@ -65,6 +65,7 @@ class Book:
         self.table: Final = OrderTable()
         self.keepers: Final[deque[Trader]] = deque()  # the traders with kept orders, in the turn to lose one
         self.reserved: Final[deque[LiveOrder]] = deque()
+        self.reserved_hash: i64 = 0
         self.windows: list[tuple[int, str]] = []  # heap of (end of a rate window, trader)
         self.size: i64 = 0  # approximate memory of orders, price levels, traders and accounts, in bytes
         self.arrivals: i64 = 0
@@ -149,7 +150,7 @@ class Book:
         counters: list[int] = [self.arrivals, self.next_id, 1 if self.is_halted else 0]
         if self.version > 1:
             settings += [self.version, int(self.has_accounts), self.max_stops, self.finished_kept]
-            counters += [self.finished, self.finished_hash, len(self.reserved), self.ledger.mixed()]
+            counters += [self.finished, self.finished_hash, self.reserved_hash, self.ledger.mixed()]
             counters += [pair.place for pair in self.busy.values()]
         total = (self.orders_hash + self.traders_hash) & HASH_MASK
         total = (total + mix_integers(settings + counters)) & HASH_MASK

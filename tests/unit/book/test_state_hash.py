@@ -135,3 +135,13 @@ def test_every_term_of_an_order_is_in_the_hash() -> None:
         market.cancel(1)
         hashes.add(market.machine.state_hash)
     assert len(hashes) == 2 * len(variants)
+
+
+def test_the_id_and_the_end_of_a_reservation_are_in_the_hash() -> None:
+    hashes = set()
+    for client_order_id, elapsed_ms in (("a", 0), ("b", 0), ("a", 1)):
+        market = Market()
+        market.context.elapsed_ms = elapsed_ms
+        market.buy(1, 10, at=300, tif="ioc", client_order_id=client_order_id)
+        hashes.add(market.machine.state_hash)
+    assert len(hashes) == 3

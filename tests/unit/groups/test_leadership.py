@@ -140,6 +140,7 @@ def test_a_machine_version_is_raised_when_all_have_run_it_for_long_enough(scene:
 
 
 def test_a_raise_is_announced_when_all_support_the_version_unless_it_is_held(scene: Scene) -> None:
+    scene.state.now_ms = scene.runtime.wall_ms()
     scene.tick()
     scene.receive_report(2, version=2)
     assert scene.leadership.version_raise() is None
