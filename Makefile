@@ -19,6 +19,9 @@ DETERMINISTIC := tests/unit/raft tests/unit/book tests/property tests/unit/group
 # These tests need helm, so they run with the cluster tests.
 CHART_TESTS := tests/unit/dashboards/test_chart.py tests/unit/operator/test_chart_smoke_test.py tests/observability/test_chart.py
 
+# Trading programs that test the gateway. Their dependencies conflict, so each gets a virtual environment of its own.
+CLIENTS := ccxt python-binance freqtrade nautilus-trader
+
 # Parallel test workers: one more than the number of cores, because many tests wait for processes and disks.
 WORKERS ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
 
@@ -26,7 +29,7 @@ BIN := $(VENV)/bin
 unexport PYTHONDONTWRITEBYTECODE  # otherwise every subprocess of the tests recompiles all modules
 export RECORDED_FLOW LOCAL_CLUSTER IMAGE
 
-.PHONY: demo test test-node test-cluster test-long new-examples simulate simulate-coverage check format generate dashboards pictures bench build image install-operator kind lock clean
+.PHONY: demo test test-node test-cluster test-clients test-long new-examples simulate simulate-coverage check format generate dashboards pictures bench build image install-operator kind lock clean
 
 ## Run three durable nodes, two traders and an observer, then kill the leader.
 demo: build
@@ -36,7 +39,7 @@ demo: build
 ## Cluster tests run sequentially; they need KUBECONFIG and an IMAGE that the cluster nodes have.
 test: test-node test-cluster
 
-test-node: build
+test-node: build $(VENV)/clients/ccxt/installed
 	PYTHONHASHSEED=1 $(BIN)/pytest -n $(WORKERS) --dist worksteal -m "not long" --ignore tests/cluster tests
 	PYTHONHASHSEED=2 $(BIN)/pytest -n $(WORKERS) --dist worksteal -m "not long" -q $(DETERMINISTIC)
 
@@ -46,8 +49,12 @@ test-cluster: build
 ## Run all cluster tests, including the slow variants of scaling, rolling updates and failures.
 ## Before them, run the slow tests of the archive.
 test-long: build
-	$(BIN)/pytest -m long --ignore tests/cluster tests
+	$(BIN)/pytest -m long --ignore tests/cluster --ignore tests/clients tests
 	$(BIN)/pytest tests/cluster
+
+## Let ccxt, python-binance, freqtrade and NautilusTrader trade through gateways. `make test` includes only ccxt.
+test-clients: build $(CLIENTS:%=$(VENV)/clients/%/installed)
+	$(BIN)/pytest -rsP tests/clients
 
 ## Run property tests with random examples until one fails or MINUTES have passed. `make test` uses fixed examples.
 new-examples: build
@@ -103,6 +110,11 @@ $(VENV)/installed: pyproject.toml requirements-dev.lock
 	$(PYTHON) -m venv $(VENV)
 	$(BIN)/pip install --quiet --require-hashes -r requirements-dev.lock
 	$(BIN)/pip install --quiet --no-deps --no-build-isolation -e .
+	touch $@
+
+$(VENV)/clients/%/installed: tests/clients/requirements/%.txt
+	$(PYTHON) -m venv --clear $(@D)
+	$(@D)/bin/pip install --quiet --no-deps -r $<
 	touch $@
 
 ## Build the image of node and operator with `docker`.

@@ -26,6 +26,8 @@ from orderbook.gateway import service
 from orderbook.gateway.endpoints import ENDPOINTS
 from orderbook.server import local_tls
 from orderbook.server.local_group import LocalGroup
+from orderbook.streams.feeds.client import Feed
+from orderbook.streams.feeds.market_data import Gap
 from orderbook.tokens import new_private_key, private_pem, read_private_key
 from unit.gateway.spot_client import SpotClient, check, key_entry, key_of, signature, stamped
 from unit.server.tokens import Minter
@@ -136,6 +138,7 @@ async def test_a_trade_is_the_same_in_the_answer_the_queries_and_the_account(spo
 
     order = await spot.alice("GET order", orderId=placed["orderId"])
     check(placed, **order)
+    check(order, avgPrice="100.50000000")
     assert await spot.alice("GET openOrders") == await spot.alice("GET allOrders") == [order]
     (trade,) = await spot.bob("GET myTrades", fromId=2)
     check(trade, id=2, isBuyer=False, isMaker=True, commission="0.10100000", commissionAsset="USD")
@@ -174,6 +177,14 @@ async def test_a_market_bid_can_spend_the_whole_balance(spot: Spot) -> None:
     check(await spot.alice("POST order", side="BUY", type="MARKET", quantity=10), status="FILLED")
     trailing = await spot.bob("POST order", side="BUY", type="STOP_LOSS", quantity=1, trailingDelta=100)
     check(trailing, status="NEW", isWorking=False, stopPrice="1010.00", trailingDelta=100)
+
+
+async def test_a_market_ask_by_amount_receives_at_most_that_amount(spot: Spot) -> None:
+    for price in (100, 50, 1):
+        await spot.bob.limit("BUY", 1, price)
+    check(await spot.alice("POST order", side="SELL", type="MARKET", quoteOrderQty=9), status="EXPIRED")
+    sold = await spot.alice("POST order", side="SELL", type="MARKET", quoteOrderQty=124)
+    check(sold, status="FILLED", executedQty="1.4", cummulativeQuoteQty="120.00000000")
 
 
 async def test_cancel_replace_reports_both_steps(spot: Spot) -> None:
@@ -348,6 +359,25 @@ async def test_depth_updates_of_one_gateway_continue_the_snapshot_of_another(spo
             assert update["U"] <= last + 1
             asks, last = asks | dict(update["a"]), update["u"]
     assert asks == {"100.00": "0.0", "101.00": "0.7", "200.00": "1.0"}
+
+
+async def test_missing_events_close_the_streams_and_new_ones_work(spot: Spot, monkeypatch: pytest.MonkeyPatch) -> None:
+    def lose_entry(feed: Feed[Any], index: int, *_others: Any) -> None:
+        feed._continue_at((index + 1, 0), Gap((index, 0), (index + 1, 0)))
+
+    market, own = await spot.socket("/ws/*@trade"), await spot.user_data()
+    with monkeypatch.context() as patch:
+        patch.setattr(Feed, "_on_entry", lose_entry)
+        await spot.alice.limit("BUY", 1, 100)
+        for socket in (market, own):
+            while (message := await socket.receive(SECONDS)).type is aiohttp.WSMsgType.TEXT:
+                pass
+            assert message.extra.endswith("data was interrupted")
+
+    market, own = await spot.socket("/ws/*@bookTicker"), await spot.user_data()
+    await spot.bob.limit("SELL", 0.4, 100)
+    check(await first(market), b="100.00", B="0.6")
+    check(await first(own, x="TRADE"), z="0.4")
 
 
 async def test_a_halt_reaches_the_symbol(spot: Spot) -> None:

@@ -35,7 +35,11 @@ async def test_local_prints_a_funded_key_that_sees_only_its_own_orders(tmp_path:
             client = SpotClient(http, url, "ETHUSDC", key, secret)
             check((await answered(client, "GET account"))["balances"][0], asset="ETH", free="1000000.00000000")
             listen_key = (await client("POST userDataStream"))["listenKey"]
-            async with http.ws_connect(f"{url}/ws/{listen_key}") as stream:
+            async with http.ws_connect(f"{url}/ws") as stream:
+                subscribed: dict[str, Any] = {}
+                while "result" not in subscribed:  # fails while the machine stalls
+                    await stream.send_json({"method": "SUBSCRIBE", "params": [listen_key]})
+                    subscribed = await stream.receive_json()
                 api = ApiClient(AsyncioRuntime(print), http, [node], patience=120)
                 await api.deposit("bob", "ETH", 10**8, 1)
                 ask = {"pair": "ETH/USDC", "side": "ask", "price": 100, "quantity": 10, "client_order_id": "other"}
@@ -44,7 +48,7 @@ async def test_local_prints_a_funded_key_that_sees_only_its_own_orders(tmp_path:
                 check(await answered(client, "DELETE order", orderId=id), code=-2011)
                 await answered(client, "POST order", side="BUY", type="MARKET", quantity=0.001, newClientOrderId="own")
                 assert [trade["isBuyer"] for trade in await answered(client, "GET myTrades")] == [True]
-                while (event := await stream.receive_json())["e"] != "executionReport":
+                while (event := await stream.receive_json()).get("e") != "executionReport":
                     pass
                 check(event, c="own")
     finally:

@@ -61,6 +61,7 @@ import sys
 from importlib import import_module
 from pkgutil import iter_modules
 import orderbook.client
+import orderbook.gateway.service
 for module in iter_modules(orderbook.client.__path__):
     import_module(f"orderbook.client.{module.name}")
 print(*{name.split(".")[1] for name in sys.modules if name.startswith("orderbook.")})

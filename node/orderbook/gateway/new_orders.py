@@ -15,13 +15,11 @@ _SIDES = {"BUY": "bid", "SELL": "ask"}
 
 
 def new_order(parameters: Parameters, symbol: Symbol, default_id: str) -> Document:
-    """Return an order. A market bid by quantity still needs its worst price. Raises SpotError."""
+    """Return an order. A market bid by quantity still needs its worst price, and an ask by amount its quantity."""
     kind = parameters.choice("type", ORDER_TYPES, code=Code.INVALID_TYPE)
     order = _shared_terms(parameters, symbol)
     order["client_order_id"] = parameters.client_id("newClientOrderId") or default_id
     if kind == "MARKET" and "quoteOrderQty" in parameters:
-        if order["side"] != "bid":
-            raise SpotError(Code.INVALID_COMBINATION, "quoteOrderQty is supported only with side BUY; send quantity")
         order["funds"] = str(symbol.quote_unit.read(parameters, "quoteOrderQty", "NOTIONAL", 1, symbol.max_value))
     else:
         order["quantity"] = symbol.read_quantity(parameters, "quantity")
@@ -78,6 +76,17 @@ def sweep_price(symbol: Symbol, asks: Iterable[Sequence[int]], quantity: int) ->
         if quantity <= 0:
             break
     return price
+
+
+def quantity_to_sell(symbol: Symbol, bids: Iterable[Sequence[int]], amount: int) -> int:
+    """Return the most lots for which these levels pay no more than ``amount`` quote units."""
+    quantity = 0
+    for price, available, *_ in bids:
+        lots = min(available, amount // (price * symbol.quote_units))
+        quantity, amount = quantity + lots, amount - lots * price * symbol.quote_units
+        if lots < available:
+            break
+    return quantity
 
 
 def worst_price(symbol: Symbol, expected: int, quantity: int, free: int) -> int:

@@ -6,6 +6,7 @@ An *order* here is a document of the group's API or of the history. ``order_of``
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from fractions import Fraction
 
 from orderbook.client.api import Document
 from orderbook.gateway.symbols import SELF_TRADE_MODES, Symbol
@@ -106,6 +107,8 @@ def order_document(symbol: Symbol, order: Document) -> Document:
         "workingTime": -1 if order["status"] == "waiting" else order["created_ms"],
         "selfTradePreventionMode": _MODES[order["self_trade"]],
     }
+    if order["filled"]:  # not a field of the spot API, but NautilusTrader needs it for a fill that it has missed
+        document["avgPrice"] = symbol.average_price(Fraction(int(order["value"]), order["filled"] * symbol.quote_units))
     return document | ({"trailingDelta": order["trailing_bps"]} if order["trailing_bps"] else {})
 
 

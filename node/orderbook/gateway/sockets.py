@@ -51,7 +51,11 @@ class ClientSocket:
 
     async def serve(self, answer: Callable[[str], Awaitable[bytes]]) -> None:
         """Accept the connection, and answer its messages one after the other until it ends."""
-        await self.response.prepare(self.request)
+        with suppress(ConnectionError):  # the client has left during the handshake, or directly after a ping
+            await self.response.prepare(self.request)
+            await self._read(answer)
+
+    async def _read(self, answer: Callable[[str], Awaitable[bytes]]) -> None:
         writing = asyncio.create_task(self._write())
         try:
             async for message in self.response:

@@ -1,6 +1,9 @@
 """The WebSockets of streams: ``/ws/NAME/NAME`` sends plain events, and ``/stream?streams=NAME/NAME`` adds their name.
 
 A name is that of a market data stream, or a listen key. Messages of the client change its subscriptions.
+
+ccxt needs ``/stream`` in the URL, appends the number of its connection, and expects plain events. So ``/stream/0`` is
+the same as ``/ws``.
 """
 
 from __future__ import annotations
@@ -39,14 +42,13 @@ class StreamConnection:
         self._dispatcher = dispatcher
         self._streams = streams
         self._user_data = user_data
-        self._is_combined = socket.request.path.startswith("/stream")
+        self._is_combined = socket.request.path.rstrip("/") == "/stream"
         self._subscriptions: dict[str, Callable[[], None]] = {}  # name: the function that ends it
 
     async def serve(self) -> None:
         request = self._socket.request
         names = (request.query.get("streams") or request.match_info.get("names", "")).split("/")
         try:
-            # ccxt appends the number of its connection to the path.
             await self._subscribe([name for name in names if name and not name.isdecimal()])
             await self._socket.serve(self._answer)
         finally:

@@ -68,11 +68,10 @@ def book_ticker(symbol: Symbol, books: Books) -> Document:
 def _ticker(symbol: Symbol, figures: Document) -> Document:
     change = figures["close"] - figures["open"]
     average = Fraction(figures["value"], figures["quantity"]) if figures["trades"] else figures["close"]
-    decimals = max(symbol.tick.decimals, 8)
     return {
         "priceChange": symbol.tick.text(change),
         "priceChangePercent": decimal_text(round(Fraction(100_000 * change, figures["open"] or 1)), 3),
-        "weightedAvgPrice": decimal_text(round(average * symbol.tick.size * 10**decimals), decimals),
+        "weightedAvgPrice": symbol.average_price(average),
         "prevClosePrice": symbol.tick.text(figures.get("previous_close") or figures["open"]),
         "lastPrice": symbol.tick.text(figures["close"]),
         "lastQty": symbol.lot.text(figures.get("last_quantity", 0)),

@@ -80,6 +80,10 @@ class Symbol:
     def value(self, ticks_times_lots: int) -> str:
         return self.quote_unit.text(ticks_times_lots * self.quote_units)
 
+    def average_price(self, ticks: Fraction | int) -> str:
+        decimals = max(self.tick.decimals, 8)
+        return decimal_text(round(ticks * self.tick.size * 10**decimals), decimals)
+
     def levels(self, levels: Iterable[Sequence[int]]) -> list[tuple[str, str]]:
         return [(self.tick.text(level[0]), self.lot.text(level[1])) for level in levels]
 

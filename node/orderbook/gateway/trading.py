@@ -4,7 +4,7 @@ Two kinds of retries are safe. If a node fails, ``ApiClient`` repeats the reques
 client notices nothing. If the gateway fails, the client repeats the order under its client order id, at any gateway;
 the group rejects a second one, and the error contains the first.
 
-No handler reads from the group after it has changed something: a failed read would be reported as "not executed".
+Handlers read from the group before their change, because a failed read is reported as "not executed".
 """
 
 from __future__ import annotations
@@ -128,14 +128,20 @@ def _new_id() -> str:
 
 
 async def _place(call: Call, symbol: Symbol, order: Document) -> Document:
-    placing = _place_market_bid(call, symbol, order) if new_orders.needs_worst_price(order) else call.api.place(order)
-    answer = await _unless_duplicate(call, placing)
+    if new_orders.needs_worst_price(order):
+        order["worst_price"] = await _worst_price(call, symbol, order)
+    elif order["side"] == "ask" and "funds" in order:  # the group only buys by amount
+        book = await call.api.book(symbol.pair, SWEPT_LEVELS, consistency="strong")
+        order["quantity"] = new_orders.quantity_to_sell(symbol, book["bids"], int(order.pop("funds")))
+        if not order["quantity"]:  # it must expire, but still reach the group, which alone recognises a retry
+            order |= {"quantity": 1, "worst_price": symbol.settings["max_price"]}
+    answer = await _unless_duplicate(call, call.api.place(order))
     own = [report for report in reports.reports_in(answer["events"]) if report["id"] == answer["order_id"]]
     return reports.placed_document(symbol, own)
 
 
-async def _place_market_bid(call: Call, symbol: Symbol, order: Document) -> Document:
-    """Place a bid with a worst price somewhat above the expected one, or with the highest that the balance covers."""
+async def _worst_price(call: Call, symbol: Symbol, order: Document) -> int:
+    """Return the worst price of a market bid, from the price that it can expect and from the balance."""
     if "trigger_price" in order:
         expected = order["trigger_price"]
     elif "trailing_bps" in order:
@@ -148,9 +154,7 @@ async def _place_market_bid(call: Call, symbol: Symbol, order: Document) -> Docu
         expected = new_orders.sweep_price(symbol, book["asks"], order["quantity"])
     balances = (await call.api.balances(call.key.trader, consistency="strong"))["balances"]
     free = sum(int(balance["free"]) for balance in balances if balance["asset"] == symbol.quote)
-    return await call.api.place(
-        order | {"worst_price": new_orders.worst_price(symbol, expected, order["quantity"], free)}
-    )
+    return new_orders.worst_price(symbol, expected, order["quantity"], free)
 
 
 async def _unless_duplicate(call: Call, placing: Awaitable[Document]) -> Document:

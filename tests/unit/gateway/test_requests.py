@@ -67,7 +67,7 @@ def test_orders_are_translated_exactly(query: str, terms: dict[str, Any]) -> Non
         ("stopPrice=90", -1104, "stopPrice"),
         ("type=PEGGED", -1116, "LIMIT_MAKER"),
         ("side=buy", -1117, "BUY, SELL"),
-        ("type=MARKET&side=SELL&quoteOrderQty=1", -1014, "BUY"),
+        ("type=MARKET&quoteOrderQty=1", -1104, "quantity"),
         ("type=STOP_LOSS_LIMIT&stopPrice=1&trailingDelta=1", -1014, "stopPrice"),
     ],
 )
