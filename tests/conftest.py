@@ -10,7 +10,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
-pytest.register_assert_rewrite("faults", "linearizability", "process", "property", "simulation", "unit")
+pytest.register_assert_rewrite("clients", "faults", "linearizability", "process", "property", "simulation", "unit")
 
 settings.register_profile(
     "fixed examples",
