@@ -11,7 +11,7 @@ from sqlalchemy import ColumnElement, Connection, Select, Table, func, select, t
 
 from orderbook.history import queries
 from orderbook.history.candles import END_OF_TIME, INTERVALS, SECOND, Candle, cover, series
-from orderbook.history.database import CANDLES, GAPS, ORDERS, POSITION, TRADES
+from orderbook.history.database import CANDLES, ENTRIES, GAPS, ORDERS, POSITION, TRADES
 from orderbook.history.records import Order, Position, Trade
 
 MAX_GAPS = 1000  # in an answer
@@ -35,7 +35,9 @@ def answer(connection: Connection, request: queries.Request) -> Document:
         raise Behind(f"it has not reached the incarnation {request.incarnation}")
     if at.log_index < request.min_index:
         raise Behind(f"it has reached index {at.log_index}, but not yet {request.min_index}")
-    return {"index": at.log_index, "gaps": at.gaps, **_answer(connection, request.query, request.now_ms)}
+    last_ms = connection.scalar(select(ENTRIES.c.time_ms).order_by(ENTRIES.c.log_index.desc()).limit(1))
+    now_ms = max(request.now_ms, last_ms or 0)  # the candles must include all trades through the index
+    return {"index": at.log_index, "gaps": at.gaps, **_answer(connection, request.query, now_ms)}
 
 
 def _answer(connection: Connection, query: queries.Query, now_ms: int) -> Document:

@@ -106,6 +106,8 @@ async def test_candles_and_windows_equal_those_of_the_fills(database: Database, 
         assert window.items() >= figures(fills[len(earlier) :]).items()
         assert window["previous_close"] == (earlier[-1] if earlier else None)
     assert (await ask(database, Candles(Page(start_ms=1 << 62), PAIR, "1M"), now_ms))["candles"] == []
+    days = (await ask(database, Candles(Page(), PAIR, "1d"), START_MS))["candles"]  # asked before the trades
+    assert sum(day["trades"] for day in days) == len(fills)
     quiet = (await ask(database, Statistics(None, DAY), now_ms + 2 * DAY))["statistics"]
     assert [(each["trades"], each["open"]) for each in quiet] == [(0, log.fills(pair)[-1]["price"]) for pair in PAIRS]
 

@@ -118,8 +118,7 @@ async def _ask(call: Call[NoParameters, Any, None], query: queries.Query, pair: 
     _, index = await call.ask(OrderCount(), reading)
     call.check_pair(pair, index)
     min_index = index if reading.consistency == "strong" else reading.min_index or 0
-    assert call.group.state is not None  # it was just read
-    now_ms = max(call.group.setup.runtime.wall_ms(), call.group.state.now_ms)  # log time stops in an idle group
+    now_ms = call.group.setup.runtime.wall_ms()  # log time stops in an idle group
     incarnation = call.group.identity.incarnation.hex()
     document = await call.node.history.ask(queries.Request(query, incarnation, now_ms, min_index))
     return Response(document, headers={INDEX_HEADER: bytes(document["index"]).decode()})
