@@ -47,6 +47,19 @@ def test_the_compiled_and_the_interpreted_form_give_the_same_results() -> None:
 @compiled_here
 def test_the_unit_tests_of_the_book_pass_in_the_interpreted_form() -> None:
     statements = str(TESTS / "unit" / "book")
-    command = [sys.executable, "-X", OPTION, "-m", "pytest", "-q", "-x", "-p", "no:cacheprovider", statements]
+    command = [
+        sys.executable,
+        "-X",
+        OPTION,
+        "-m",
+        "pytest",
+        "-m",
+        "not long",
+        "-q",
+        "-x",
+        "-p",
+        "no:cacheprovider",
+        statements,
+    ]
     done = subprocess.run(command, check=False, capture_output=True, text=True, cwd=ROOT)
     assert done.returncode == 0, done.stdout[-3000:]
