@@ -165,6 +165,9 @@ async def test_an_idempotency_key_returns_the_first_answer_after_the_order_is_go
         first = [await shell.answered(*words) for words in changes]
         await shell("amend", 1, "--quantity", 2, "--pair", "C/D", code=2)
         await shell("cancel", 1)
+        assert [await shell.answered(*words) for words in changes] == first  # the finished order names its pair
+        await shell("configuration", "finished_kept=1")
+        await shell("place", "bid", "A/B", 5, 10, "--tif", "ioc")  # replaces it
         for words, answer in zip(changes, first, strict=True):
             assert await shell.answered(*words, "--pair", "A/B") == answer
             assert (
@@ -237,7 +240,7 @@ async def test_administration_commands(tmp_path: Path) -> None:
         await shell("recover", "node-9", "--last-term", 1, "--last-index", 1, code=2)
         while (recovered := await recovery(survivor)).exit_code == 1:  # noqa: ASYNC110 - until the leader times out
             await asyncio.sleep(0.2)
-        assert recovered.exit_code == 0 and "incarnation: " in recovered.stdout
+        assert recovered.exit_code == 0 and "incarnation: " in recovered.stdout, recovered.output
         assert "members --add" in recovered.stderr
         await shell("place", "bid", "A/B", 1, 1)
         left = (await shell.answered("members"))["configuration"]["members"]

@@ -292,7 +292,8 @@ class ApiClient:
     async def recover(self, address: str, name: str, id: str, last_term: int, last_index: int) -> Document:
         """Recover a group that has lost its majority, from the single member at ``address``."""
         body = {"name": name, "id": id, "last_term": last_term, "last_index": last_index}
-        return await self.call("POST", "/v1/recovery", body=body, address=address)
+        timeout = max(self._attempt_timeout, self.patience)  # it can't be retried, so the one attempt gets all the time
+        return await self.call("POST", "/v1/recovery", body=body, address=address, attempt_timeout=timeout)
 
     async def promote(self, source_index: int | None = None) -> Document:
         """Promote a standby; safe to repeat. ``source_index`` is the last known index of the followed group."""

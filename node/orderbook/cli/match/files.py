@@ -23,7 +23,7 @@ import dataclasses
 import json
 import math
 import sys
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import ExitStack
 from enum import StrEnum
 from pathlib import Path
@@ -56,6 +56,12 @@ def _keys(command: Any) -> tuple[str, ...]:
     return tuple(field.name for field in dataclasses.fields(command))
 
 
+def _positions(keys: tuple[str, ...]) -> dict[str, int]:
+    """Return the position of each key in a command. Of the two trigger prices in "oco", this is that of the stop."""
+    positions = {key: position for position, key in enumerate(keys, start=1)}
+    return positions | {"tif": positions["time_in_force"]} if "time_in_force" in positions else positions
+
+
 # For each "op": its code, and its keys in the order of the command's fields
 _COMMANDS: dict[str, tuple[int, tuple[str, ...]]] = {
     "place": (c.PLACE, _keys(Order)),
@@ -73,7 +79,8 @@ _COMMANDS: dict[str, tuple[int, tuple[str, ...]]] = {
     "suspend": (c.SUSPEND, ("trader", "cancel")),
     "reinstate": (c.REINSTATE, ("trader",)),
 }
-_ENUMS = {"side": Side, "type": OrderType, "time_in_force": TimeInForce, "self_trade": SelfTrade}
+_POSITIONS = {op: _positions(keys) for op, (_, keys) in _COMMANDS.items()}
+_ENUMS = {"side": Side, "type": OrderType, "time_in_force": TimeInForce, "tif": TimeInForce, "self_trade": SelfTrade}
 _KEYS = frozenset(("op", "t", "tif", *(key for _, keys in _COMMANDS.values() for key in keys)))
 _SPELLED = {key.replace("_", ""): key for key in _KEYS}
 
@@ -179,25 +186,25 @@ def _milliseconds(seconds: Any) -> int | None:
 
 def _row(document: dict[str, Any]) -> tuple[Any, ...]:
     """Return a command in its positional form."""
-    code, keys = _COMMANDS[document["op"]]
-    value = _values(document)
-    fields = dict.fromkeys(keys) | {key: value(key) for key in document if key in keys}
-    if "time_in_force" in fields and value("tif") is not None:
-        fields["time_in_force"] = value("tif")
-    for key in fields.keys() & _ENUMS:
-        fields[key] = _code(_ENUMS[key], fields[key])
-    for key in fields.keys() & AMOUNT_FIELDS:
-        fields[key] = _amount(fields[key])
-    if fields.get("funds") is not None and fields["quantity"] is None:
-        fields["quantity"] = 0
+    (code, keys), positions = _COMMANDS[document["op"]], _POSITIONS[document["op"]]
+    row: list[Any] = [code] + [None] * len(keys)
+    last = VERSION_1_LENGTHS.get(code, len(row)) - 1  # later fields are left out unless they are used
+    for key, found in document.items():
+        if found is not None and (position := positions.get(key)):
+            row[position] = _field(key, found)
+            if position > last:
+                last = position
     if code in (c.CANCEL, c.AMEND):
-        fields["id"] = _order_id(fields["id"], value("client_order_id"))
-    row = [code, *(fields[key] for key in keys)]
-    if code == c.PLACE_OCO:
-        row[1 + keys.index("trigger_price")] = None  # only the stop has it
-    while row[-1] is None and len(row) > VERSION_1_LENGTHS.get(code, len(row)):
-        row.pop()
-    return tuple(row)
+        row[1] = _order_id(row[1], _value(document.get("client_order_id")))
+    elif code == c.PLACE and document.get("funds") is not None and document.get("quantity") is None:
+        row[positions["quantity"]] = 0
+    return tuple(row[: last + 1])
+
+
+def _field(key: str, found: Any) -> Any:
+    if key in _ENUMS:
+        return _code(_ENUMS[key], found)
+    return _amount(_value(found)) if key in AMOUNT_FIELDS else _value(found)
 
 
 def _order_id(id: Any, client_order_id: Any) -> Any:
@@ -225,18 +232,13 @@ def _check_spelling(number: int, keys: Iterable[str]) -> None:
             raise InvalidLine(number, f'unknown key "{key}"; did you mean "{known}"?')
 
 
-def _values(document: dict[str, Any]) -> Callable[[str], Any]:
-    """Return a function that looks up a key: None if it is missing, INVALID if its value is unsupported."""
-
-    def value(key: str) -> Any:
-        found = document.get(key)
-        if found is None or type(found) is bool:
-            return found
-        if type(found) is int:
-            return found if -INTEGER_LIMIT <= found < INTEGER_LIMIT else INVALID
-        return found if type(found) is str and _is_text(found) else INVALID
-
-    return value
+def _value(found: Any) -> Any:
+    """Return a value of JSON, or INVALID if a command can't contain it."""
+    if found is None or type(found) is bool:
+        return found
+    if type(found) is int:
+        return found if -INTEGER_LIMIT <= found < INTEGER_LIMIT else INVALID
+    return found if type(found) is str and _is_text(found) else INVALID
 
 
 def _differ(one: Any, other: Any) -> bool:
@@ -245,11 +247,9 @@ def _differ(one: Any, other: Any) -> bool:
 
 def _is_text(value: str) -> bool:
     """Return False for text with half a surrogate pair. JSON allows it, but it can't be encoded."""
-    return not any("\ud800" <= character <= "\udfff" for character in value)
+    return value.isascii() or not any("\ud800" <= character <= "\udfff" for character in value)
 
 
 def _code(enum: Any, name: Any) -> Any:
-    if name is None:
-        return None
     member = enum.__members__.get(name.upper()) if type(name) is str and name.islower() else None
     return INVALID if member is None else int(member)
