@@ -124,7 +124,7 @@ image:
 ## Install the operator in kubectl's current cluster. The cluster nodes must have IMAGE or be able to pull it.
 install-operator:
 	helm upgrade --install orderbook-operator charts/orderbook-operator --namespace $(OPERATOR_NAMESPACE) --create-namespace \
-	  --set image.repository="$${IMAGE%:*}",image.tag="$${IMAGE##*:}" \
+	  --set-string image.repository="$${IMAGE%:*}",image.tag="$${IMAGE##*:}" \
 	  $(HELM_OPTIONS) --wait --timeout 5m
 
 ## Create a kind cluster with the operator. Then run `kubectl apply -f k8s/orderbook.yaml`.

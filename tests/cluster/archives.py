@@ -45,7 +45,7 @@ class Store:
 @asynccontextmanager
 async def object_store(kind: str, operator: OperatorRelease, directory: Path) -> AsyncIterator[Store]:
     """Run "moto" or "seaweedfs", and write the Secret that ``archive_of`` names."""
-    host = _own_address((await operator.pods())[0].status.host_ip)
+    host = await own_address(operator)
     with s3_server(kind, directory) as endpoint:
         async with proxy_to(endpoint, host) as proxy:
             store = Store(operator, proxy, write_credentials(directory / "credentials", endpoint))
@@ -82,8 +82,9 @@ async def until_archived(group: GroupUnderTest) -> int:
     return int(archive["index"])
 
 
-def _own_address(towards: str) -> str:
+async def own_address(operator: OperatorRelease) -> str:
     """Return the address under which a cluster node reaches this machine."""
+    towards = (await operator.pods())[0].status.host_ip
     with socket.socket(socket.AF_INET6 if ":" in towards else socket.AF_INET, socket.SOCK_DGRAM) as probe:
         probe.connect((towards, 9))
         return str(probe.getsockname()[0])

@@ -10,6 +10,7 @@ import pytest
 import yaml
 
 from cluster.api import read_until
+from cluster.archives import own_address
 from cluster.client_pod import ClientPod, idle_client
 from cluster.commands import ROOT
 from cluster.figures import Figures
@@ -17,9 +18,12 @@ from cluster.group_under_test import GroupUnderTest, condition
 from cluster.operator_release import OperatorRelease
 from cluster.plugin_commands import answer
 from orderbook_operator import names
+from process.postgresql import running_postgresql
+from process.processes import free_ports
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 
+SPEC = yaml.safe_load((ROOT / "k8s" / "orderbook-exchange.yaml").read_text())["spec"]
 KEY, SECRET = "the-api-key-of-alice", "the-api-secret-of-alice"
 KEYS = f'[[keys]]\nkey = "{KEY}"\nsecret = "{SECRET}"\ntrader = "alice"\nrights = ["read", "trade"]\n'
 SIGNED_REQUEST = """
@@ -65,12 +69,11 @@ async def test_an_order_through_the_gateway_is_in_the_history_and_both_can_be_re
     operator: OperatorRelease, figures: Figures
 ) -> None:
     group = GroupUnderTest(operator, "exchange")
-    spec = yaml.safe_load((ROOT / "k8s" / "orderbook-exchange.yaml").read_text())["spec"]
-    await operator.apply_secret(spec["gateway"]["keysSecret"], {names.API_KEYS: KEYS})
+    await operator.apply_secret(SPEC["gateway"]["keysSecret"], {names.API_KEYS: KEYS})
     bot = idle_client(group)
     try:
         with figures.timed("group of one with gateway and history: apply to ready"):
-            await group.create(replicas=1, **spec)
+            await group.create(replicas=1, **SPEC)
             await group.until("has converged", lambda found: found["status"]["phase"] == "Ready")
         await bot.start()
         await trade(group, bot)
@@ -85,3 +88,24 @@ async def test_an_order_through_the_gateway_is_in_the_history_and_both_can_be_re
     finally:
         await bot.remove()
         await group.delete()
+
+
+@pytest.mark.long
+async def test_both_are_added_to_a_running_group_with_the_history_in_postgresql(operator: OperatorRelease) -> None:
+    group = GroupUnderTest(operator, "extended")
+    bot = idle_client(group)
+    with running_postgresql() as server:
+        url = server.listen(await own_address(operator), free_ports(1))
+        await operator.apply_secret("database", {names.DATABASE_URL: url})
+        await operator.apply_secret(SPEC["gateway"]["keysSecret"], {names.API_KEYS: KEYS})
+        try:
+            await group.create(replicas=1, **{**SPEC, "history": None, "gateway": None})
+            await group.ready(1)
+            await group.change(gateway=SPEC["gateway"], history={"databaseSecret": "database", "replicas": 2})
+            await group.until("has converged", lambda found: found["status"]["phase"] == "Ready")
+            await bot.start()
+            await trade(group, bot)
+            assert list(await group.claims()) == [names.claim(group.name, 0)]
+        finally:
+            await bot.remove()
+            await group.delete()

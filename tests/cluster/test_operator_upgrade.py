@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import pytest
 from kubernetes.aio.client import ApiClient, V1Pod
@@ -98,9 +98,8 @@ async def _upgraded_under_load(release: OperatorRelease, figures: Figures) -> No
         await group.ready(3)
     pods = await groups[0].pods()
     same_image = next(iter(pods.values())).status.container_statuses[0].image_id
-    repository, _, tag = same_image.rpartition(":")
     async with under_load(groups[0], figures, "operator upgrade, rolling update"), updates_watched(groups) as updates:
-        await release.configure(f"image.repository={repository}", f"image.tag={tag}")
+        await replace(release, image=same_image).configure()
         for group in groups:
             await _runs(group, same_image)
             await group.ready(3)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import secrets
 import shutil
 import signal
 import subprocess
@@ -16,6 +17,8 @@ from pathlib import Path
 import psycopg
 import pytest
 
+from orderbook.network.addresses import join_address
+
 SECONDS = 100.0
 USER = "nobody" if os.geteuid() == 0 else None  # PostgreSQL refuses to run as root
 
@@ -26,6 +29,8 @@ class PostgreSql:
         self._programs = programs
         self._directory = directory
         self._log = directory / "log"
+        self._host = ""
+        self._port = 5432  # also a part of the name of the socket
         self._numbers = count()
         initdb = self._run("initdb", "--no-sync", "--auth=trust", "--username=tests", "--encoding=UTF8", "--no-locale")
         assert initdb.wait() == 0, self._log.read_text()
@@ -33,7 +38,7 @@ class PostgreSql:
 
     def start(self) -> None:
         """Wait until the server accepts connections. After a kill, it exits until all old processes have ended."""
-        options = ("-h", "", "-k", str(self._directory), f"--fsync={self._fsync}")
+        options = ("-h", self._host, "-p", str(self._port), "-k", str(self._directory), f"--fsync={self._fsync}")
         deadline = time.monotonic() + SECONDS
         self._server = self._run("postgres", *options)
         while True:
@@ -65,8 +70,20 @@ class PostgreSql:
             connection.execute(f"CREATE DATABASE {name}")
         return self._url(name)
 
+    def listen(self, host: str, port: int) -> str:
+        """Restart the server on a TCP port, and return a URL with a password."""
+        password = secrets.token_hex()
+        with psycopg.connect(self._url("postgres")) as connection:
+            connection.execute(f"ALTER ROLE tests PASSWORD '{password}'")
+        with (self._directory / "data" / "pg_hba.conf").open("a") as rules:
+            rules.write("host all all all scram-sha-256\n")
+        self.stop()
+        self._host, self._port = host, port
+        self.start()
+        return f"postgresql://tests:{password}@{join_address(host, port)}/postgres"
+
     def _url(self, database: str) -> str:
-        return f"postgresql://tests@/{database}?host={self._directory}"
+        return f"postgresql://tests@/{database}?host={self._directory}&port={self._port}"
 
     def _run(self, program: str, *options: str) -> subprocess.Popen[bytes]:
         with self._log.open("ab") as log:
