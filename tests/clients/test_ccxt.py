@@ -54,7 +54,7 @@ async def test_no_order_is_lost_or_doubled_when_the_leader_and_a_gateway_are_kil
         seen = await program.result()
 
         assert seen["orders"] == [[one["client_order_id"], one["id"], one["filled"]] for one in await exchange.orders()]
-        assert seen["duplicates"] >= 1  # the order whose answer was lost
+        assert seen["duplicates"] >= 1  # the order with the lost answer
         print(f"ccxt: {len(seen['orders'])} orders, {seen['retries']} retries")
 
         await exchange.group.kill(exchange.group.services["history"])  # trading does not depend on it

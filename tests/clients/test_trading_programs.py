@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
     [
         pytest.param("python-binance", "python_binance_bot.py", 30, True, id="python-binance"),
         pytest.param("nautilus-trader", "nautilus_bot.py", 12, True, id="nautilus-trader"),
-        # freqtrade does not retry an order whose answer was lost.
+        # freqtrade does not retry an order after a lost answer.
         pytest.param("freqtrade", "freqtrade_bot.py", 3, False, id="freqtrade"),
     ],
 )

@@ -106,4 +106,6 @@ async def _run(settings: Settings) -> None:
         raise failures[0]
 
 
-gateway = Subcommands("Offer a group to existing trading programs.", [spot_api])
+gateway = Subcommands(
+    "Offer a group to existing trading programs.\n\nExample: orderbook gateway spot-api --keys keys.toml", [spot_api]
+)

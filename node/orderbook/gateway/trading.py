@@ -51,7 +51,7 @@ async def place_list(call: Call) -> Document:
 
 async def cancel(call: Call) -> Document:
     symbol, id = call.symbol(), account.order_id(call.parameters, "orderId", "origClientOrderId")
-    call.parameters.client_id("newClientOrderId")  # a cancel has no id of its own
+    call.parameters.client_id("newClientOrderId")  # the group stores no id for a cancel
     call.parameters.reject_unread()
     return await _cancel(call, symbol, id)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -14,8 +15,12 @@ from orderbook.gateway.keys import Keys, check_timestamp
 from orderbook.gateway.parameters import Parameters
 from orderbook.gateway.rate_limits import RateLimit
 from orderbook.gateway.symbols import Symbols
+from orderbook.gateway.venue import Issuer
+from orderbook.roles import Role
 from orderbook.sessions.errors import GroupError, OutcomeUnknown, Unavailable
+from orderbook.tokens import TokenKeys, private_pem
 from unit.gateway.spot_client import SECRET, key_entry
+from unit.server.tokens import Minter
 
 PAIR = {"pair": "ETH/USDC", "tick": "0.05", "lot": "0.001", "quote_units": "50", "halted": False, "collar_bps": 250}
 PAIR |= {"min_price": 2, "max_price": 10**6, "max_quantity": 10**6, "max_value": str(10**11)}
@@ -154,3 +159,16 @@ def test_failures_of_the_group_tell_whether_a_retry_is_safe(error: GroupError, s
 
 def test_the_translated_reasons_exist() -> None:
     assert {*errors._FILTERS, *errors._REJECTIONS} <= {reason.name.lower() for reason in RejectReason}
+
+
+def test_tokens_are_renewed_before_they_expire_and_after_a_new_signing_key() -> None:
+    runtime, old, new = Mock(), Minter(), Minter()
+    issuer = Issuer(runtime, old.audience)
+    issuer.load(private_pem(old.key))
+    for now in range(0, 3600, 100):
+        runtime.wall_ms.return_value = now * 1000
+        claims = TokenKeys.parse(old.jwks).verify(issuer.token("alice"), old.audience, now + 60)
+        assert (claims.subject, claims.role) == ("alice", Role.TRADER)
+    issuer.token(None)
+    issuer.load(private_pem(new.key))
+    assert TokenKeys.parse(new.jwks).verify(issuer.token(None), new.audience, 3600).role == Role.OBSERVER
