@@ -12,6 +12,7 @@ from contextlib import AsyncExitStack
 from itertools import count
 from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock
 from urllib.parse import urlencode
 
 import aiohttp
@@ -26,6 +27,7 @@ from orderbook.gateway import service
 from orderbook.gateway.endpoints import ENDPOINTS
 from orderbook.server import local_tls
 from orderbook.server.local_group import LocalGroup
+from orderbook.sessions.errors import OutcomeUnknown
 from orderbook.streams.feeds.client import Feed
 from orderbook.streams.feeds.market_data import Gap
 from orderbook.tokens import new_private_key, private_pem, read_private_key
@@ -201,6 +203,43 @@ async def test_cancel_replace_reports_both_steps(spot: Spot) -> None:
     check((await replace(2, "ALLOW_FAILURE"))["data"], cancelResult="FAILURE", newOrderResult="SUCCESS")
     assert await spot.alice.limit("BUY", 3, 100, "POST order/test") == {}
     assert [order["origQty"] for order in await spot.alice("GET openOrders")] == ["2.0"]
+
+
+async def test_a_cancel_replace_with_a_used_id_changes_nothing_and_returns_that_order(spot: Spot) -> None:
+    await spot.alice.limit("BUY", 1, 100, newClientOrderId="old")
+
+    async def replace(id: str) -> Any:
+        terms = {"cancelOrigClientOrderId": id, "newClientOrderId": "new", "cancelReplaceMode": "STOP_ON_FAILURE"}
+        return await spot.alice.limit("BUY", 1, 99, "POST order/cancelReplace", **terms)
+
+    placed = (await replace("old"))["newOrderResponse"]
+    for id in ("old", "new"):  # a repeat, and an attempt to keep the id
+        answer = await replace(id)
+        check(answer, code=-2010, msg="Duplicate order sent.")
+        check(answer["data"], orderId=placed["orderId"], status="NEW")
+
+
+async def test_an_unknown_outcome_has_the_id_for_the_repeat(spot: Spot, monkeypatch: pytest.MonkeyPatch) -> None:
+    place = ApiClient.place
+
+    async def lose_answer(api: ApiClient, order: Any) -> None:
+        await place(api, order)
+        raise OutcomeUnknown("no answer")
+
+    replacing = {"route": "POST order/cancelReplace", "cancelOrderId": 1, "cancelReplaceMode": "ALLOW_FAILURE"}
+    monkeypatch.setattr(ApiClient, "place", lose_answer)
+    for terms in ({}, replacing):
+        unknown = await spot.alice.limit("BUY", 1, 100, **terms)
+        check(unknown, code=-1007)
+        repeat = await spot.alice.limit("BUY", 1, 100, newClientOrderId=unknown["data"]["clientOrderId"], **terms)
+        check(repeat, msg="Duplicate order sent.")
+
+
+async def test_an_order_that_ended_in_a_gap_is_not_open(spot: Spot, monkeypatch: pytest.MonkeyPatch) -> None:
+    order = await spot.admin.order((await spot.alice.limit("BUY", 1, 100))["orderId"])
+    outdated = order | {"id": 1, "complete": False}
+    monkeypatch.setattr(HistoryClient, "orders", AsyncMock(return_value={"orders": [outdated]}))
+    check(await spot.alice("GET order", orderId=1), code=-2026)
 
 
 async def test_one_order_of_a_list_ends_the_other(spot: Spot) -> None:

@@ -184,4 +184,6 @@ async def _find(call: Call, id: int | str) -> Document:
         older = []
     if not older:
         raise SpotError(Code.UNKNOWN_ORDER, _NO_SUCH_ORDER)
+    if reports.is_open(older[0]) and not older[0]["complete"]:
+        raise SpotError(Code.ORDER_ARCHIVED, "the order has ended during a gap of the history; its result is unknown")
     return dict(older[0])

@@ -6,7 +6,7 @@ the request        status  code   what a client does
 was rejected       4xx     other  correct it
 exceeds a limit    429     -1003  wait for ``Retry-After``; the code is -1015 for the limit of orders
 was not executed   503     -1001  repeat it
-may be executed    504     -1007  query the order, or repeat it with the same client order id
+may be executed    504     -1007  repeat it with the same client order id
 =================  ======  =====  =====================================================================
 """
 
@@ -56,6 +56,7 @@ class Code(IntEnum):
     KEY_REJECTED = -2015
     REPLACE_PARTLY_FAILED = -2021
     REPLACE_FAILED = -2022
+    ORDER_ARCHIVED = -2026
 
 
 class SpotError(Exception):
@@ -74,8 +75,8 @@ class SpotError(Exception):
 
 # Clients compare these texts to choose an exception, so they are a part of the protocol.
 UNKNOWN_ORDER = "Unknown order sent."
+DUPLICATE_ORDER = "Duplicate order sent."
 _REJECTIONS = {
-    "duplicate_client_order_id": "Duplicate order sent.",
     "insufficient_funds": "Account has insufficient balance for requested action.",
     "would_cross": "Order would immediately match and take.",
     "would_trigger": "Order would trigger immediately.",
@@ -101,7 +102,7 @@ def filter_failure(name: str, detail: str) -> SpotError:
 def translate(error: GroupError) -> SpotError:
     """Return the error for a client. It never contains the addresses of nodes."""
     if isinstance(error, OutcomeUnknown):
-        return SpotError(Code.OUTCOME_UNKNOWN, "outcome unknown; query the order by its client order id", 504)
+        return SpotError(Code.OUTCOME_UNKNOWN, "outcome unknown; repeat it with the same client order id", 504)
     if isinstance(error, Unavailable):
         if error.reason == "over_budget":
             return SpotError(Code.TOO_MANY_REQUESTS, "the trader's budget is used up", 429, retry_ms=RETRY_MS)

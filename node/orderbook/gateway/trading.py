@@ -9,6 +9,7 @@ Handlers read from the group before their change, because a failed read is repor
 
 from __future__ import annotations
 
+import logging
 import secrets
 from collections.abc import Awaitable
 from typing import Any
@@ -16,11 +17,12 @@ from typing import Any
 from orderbook.client.api import ApiRejected, Document
 from orderbook.gateway import account, new_orders, reports
 from orderbook.gateway.calls import Call
-from orderbook.gateway.errors import UNKNOWN_ORDER, Code, SpotError, translate
+from orderbook.gateway.errors import DUPLICATE_ORDER, UNKNOWN_ORDER, Code, SpotError, translate
 from orderbook.gateway.symbols import Symbol
 from orderbook.sessions.errors import GroupError, OutcomeUnknown
 
 SWEPT_LEVELS = 1000
+logger = logging.getLogger("orderbook.gateway")
 
 
 async def place(call: Call) -> Document:
@@ -44,7 +46,7 @@ async def place_list(call: Call) -> Document:
     linked = new_orders.new_order_list(call.parameters, symbol, (_new_id(), _new_id()))
     _end_of_parameters(call)
     linked["order"]["trader"] = call.key.trader
-    answer = await _unless_duplicate(call, call.api.place_oco(linked))
+    answer = await _answer_to(call, linked["order"], call.api.place_oco(linked))
     orders = {report["id"]: report for report in reports.reports_in(answer["events"])}
     return reports.list_document(symbol, [orders[answer["order_id"]], orders[answer["stop_order_id"]]])
 
@@ -77,11 +79,16 @@ async def cancel_all(call: Call) -> list[Document]:
 
 
 async def cancel_replace(call: Call) -> Document:
-    """Cancel an order, and then place another one. The two steps are not atomic."""
+    """Cancel an order, and then place another one. The two steps are not atomic.
+
+    A used client order id is rejected first. Otherwise a repeat would fail at the cancel, and not report its order.
+    """
     symbol, id = call.symbol(), account.order_id(call.parameters, "cancelOrderId", "cancelOrigClientOrderId")
     mode = call.parameters.choice("cancelReplaceMode", ("STOP_ON_FAILURE", "ALLOW_FAILURE"))
     call.parameters.client_id("cancelNewClientOrderId")
     order = _new_order(call, symbol)
+    if "newClientOrderId" in call.parameters and (first := await account.read_order(call, order["client_order_id"])):
+        raise _duplicate(call, first)
     cancel_result, cancelled = await _step(_cancel(call, symbol, id), is_first=True)
     place_result, placed = "NOT_ATTEMPTED", None
     if cancel_result == "SUCCESS" or mode == "ALLOW_FAILURE":
@@ -104,6 +111,8 @@ async def _step(step: Awaitable[Document], *, is_first: bool) -> tuple[str, Any]
     try:
         return "SUCCESS", await step
     except SpotError as error:
+        if error.code is Code.OUTCOME_UNKNOWN:
+            raise
         return "FAILURE", error.document()
     except GroupError as error:
         if isinstance(error, OutcomeUnknown) or (is_first and translate(error).status != 400):
@@ -135,7 +144,7 @@ async def _place(call: Call, symbol: Symbol, order: Document) -> Document:
         order["quantity"] = new_orders.quantity_to_sell(symbol, book["bids"], int(order.pop("funds")))
         if not order["quantity"]:  # it must expire, but still reach the group, which alone recognises a retry
             order |= {"quantity": 1, "worst_price": symbol.settings["max_price"]}
-    answer = await _unless_duplicate(call, call.api.place(order))
+    answer = await _answer_to(call, order, call.api.place(order))
     own = [report for report in reports.reports_in(answer["events"]) if report["id"] == answer["order_id"]]
     return reports.placed_document(symbol, own)
 
@@ -157,17 +166,25 @@ async def _worst_price(call: Call, symbol: Symbol, order: Document) -> int:
     return new_orders.worst_price(symbol, expected, order["quantity"], free)
 
 
-async def _unless_duplicate(call: Call, placing: Awaitable[Document]) -> Document:
-    """Return the group's answer. If the client order id is in use, raise an error that contains its order."""
+async def _answer_to(call: Call, order: Document, placing: Awaitable[Document]) -> Document:
+    """Return the group's answer to a new order. Errors contain what a client needs to avoid a second order."""
     try:
         return await placing
+    except OutcomeUnknown as error:
+        logger.warning("the outcome of the order %s is unknown: %s", order["client_order_id"], error)
+        unknown = translate(error)
+        unknown.data = {"clientOrderId": order["client_order_id"]}  # the gateway may have chosen it
+        raise unknown from error
     except ApiRejected as error:
         if error.reason != "duplicate_client_order_id":
             raise
-        duplicate, first = translate(error), reports.reports_in(error.document["events"])[-1]
-        if symbol := call.venue.symbols.by_pair.get(first["pair"]):
-            duplicate.data = reports.order_document(symbol, first)
-        raise duplicate from error
+        raise _duplicate(call, reports.reports_in(error.document["events"])[-1]) from error
+
+
+def _duplicate(call: Call, first: Document) -> SpotError:
+    symbol = call.venue.symbols.by_pair.get(first["pair"])
+    document = reports.order_document(symbol, first) if symbol else None
+    return SpotError(Code.ORDER_REJECTED, DUPLICATE_ORDER, data=document)
 
 
 async def _cancel(call: Call, symbol: Symbol, id: int | str) -> Document:
