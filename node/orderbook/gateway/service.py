@@ -23,7 +23,7 @@ from orderbook.gateway import rest
 from orderbook.gateway.endpoints import Dispatcher
 from orderbook.gateway.keys import Keys
 from orderbook.gateway.market import Market
-from orderbook.gateway.sockets import ClientSocket
+from orderbook.gateway.sockets import ClientSocket, QueueTotal
 from orderbook.gateway.stream_sockets import StreamConnection
 from orderbook.gateway.summaries import Summaries
 from orderbook.gateway.user_data import UserData
@@ -100,6 +100,7 @@ class Gateway:
         self._runtime = runtime
         self._settings = settings
         self._sockets: set[ClientSocket] = set()
+        self._queued = QueueTotal()
         self._registry = CollectorRegistry()
         self._files: list[_Watched] = []
         self._venue = Venue(runtime, http, settings.nodes, settings.trust, self._issuer(), settings.patience)
@@ -137,7 +138,7 @@ class Gateway:
 
     async def _serve_socket(self, request: web.Request) -> web.StreamResponse:
         self._dispatcher.charge(request)
-        socket = ClientSocket(request)
+        socket = ClientSocket(request, self._queued)
         self._sockets.add(socket)
         try:
             if request.path == "/ws-api/v3":
@@ -146,6 +147,7 @@ class Gateway:
                 streams = self._market.streams
                 await StreamConnection(socket, self._venue, self._dispatcher, streams, self._user_data).serve()
         finally:
+            socket.release()
             self._sockets.remove(socket)
         return socket.response
 

@@ -89,8 +89,9 @@ class StreamConnection:
                 self._streams.subscribe(name, subscriber)
                 self._subscriptions[name] = partial(self._streams.unsubscribe, name, subscriber)
             else:
-                await self._user_data.subscribe(key, subscriber)
-                self._subscriptions[name] = partial(self._user_data.unsubscribe, key.trader, subscriber)
+                current = self._dispatcher.keys.with_listen_key(name)  # keys can change while this loop waits
+                await self._user_data.subscribe(current, subscriber)
+                self._subscriptions[name] = partial(self._user_data.unsubscribe, current.trader, subscriber)
 
     def _check(self, name: str) -> ApiKey | None:
         """Return the key of a user data stream, or None for market data. Raises SpotError for an unknown name."""
