@@ -159,6 +159,23 @@ async def test_each_client_sees_only_its_own_data(tmp_path: Path, stack: AsyncEx
         assert "group key" in (await get("admin", "root", "", 503))["error"]["message"]
 
 
+async def test_only_an_admin_can_scan_all_trades(tmp_path: Path, stack: AsyncExitStack, database: Database) -> None:
+    venue = await alone(tmp_path, stack)
+    async with venue.following(database):
+        await venue.history.status(min_index=await venue.trade(100))
+        for role, query, status in (
+            ("observer", "fills?start_ms=0", 400),
+            ("trader", "fills?from_id=0", 400),
+            ("observer", f"fills?pair={PAIR}&since=0,0&end_ms=0", 400),
+            ("observer", f"aggregates?pair={PAIR}&from_id=0&end_ms=0", 400),
+            ("observer", f"aggregates?pair={PAIR}&start_ms=0&end_ms=0", 200),
+            ("observer", "fills?since=0,0&before=9,0", 200),
+            ("trader", "fills?own=true&from_id=0&end_ms=0", 200),
+            ("admin", "fills?from_id=0&end_ms=0", 200),
+        ):
+            await venue.http.call("GET", f"/v1/history/{query}", None, status, headers=MINTER.header(role, "dan"))
+
+
 async def test_a_client_reads_its_own_writes(
     tmp_path: Path, stack: AsyncExitStack, database: Database, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -13,13 +13,14 @@ from orderbook.roles import Role
 from orderbook.server.api import fields as f
 from orderbook.server.api import responses
 from orderbook.server.api.calls import INDEX_HEADER, Call, Response, Route
-from orderbook.server.api.errors import ApiError
+from orderbook.server.api.errors import ApiError, invalid
 from orderbook.server.api.fields import NoParameters
 from orderbook.strict import whole_number
 
 Milliseconds = Annotated[int, Field(ge=0, le=f.MAX_MEMBER_ID), BeforeValidator(whole_number)]
 RowLimit = Annotated[int, Field(ge=1, le=1000, description="maximum number of rows"), BeforeValidator(whole_number)]
 Flag = Literal["true", "false"]
+_BOUNDED_COLUMNS = {"since": "sequence", "before": "sequence", "from_id": "id", "start_ms": "time", "end_ms": "time"}
 
 
 class HistoryReading(f.Reading):
@@ -84,11 +85,14 @@ async def list_past_fills(call: Call[NoParameters, PastFillsReading, None]) -> R
         if role is Role.OBSERVER:
             raise call.node.access.forbidden("this requires the role trader, not observer")
         trader = call.trader(query.trader)
+    else:
+        _require_index(call)
     viewer = {Role.ADMIN: None, Role.TRADER: call.principal.name, Role.OBSERVER: ""}[role]
     return await _ask(call, queries.Fills(query.page(), viewer, query.pair, trader, query.order_id), query.pair)
 
 
 async def list_aggregates(call: Call[NoParameters, AggregatesReading, None]) -> Response:
+    _require_index(call)
     return await _ask(call, queries.Aggregates(call.query.page(), call.query.pair), call.query.pair)
 
 
@@ -122,6 +126,18 @@ async def _ask(call: Call[NoParameters, Any, None], query: queries.Query, pair: 
     incarnation = call.group.identity.incarnation.hex()
     document = await call.node.history.ask(queries.Request(query, incarnation, now_ms, min_index))
     return Response(document, headers={INDEX_HEADER: bytes(document["index"]).decode()})
+
+
+def _require_index(call: Call[NoParameters, Any, None]) -> None:
+    """Reject bounds that no index serves, except for admins. A few scans of all trades would block the history."""
+    if call.principal.role is Role.ADMIN:
+        return
+    given = [name for name in _BOUNDED_COLUMNS if getattr(call.query, name) is not None]
+    columns = {_BOUNDED_COLUMNS[name] for name in given}
+    if len(columns) > 1:
+        raise invalid([(given[-1], f"can't be combined with {given[0]}; select either by sequence, by id or by time")])
+    if call.query.pair is None and columns - {"sequence"}:
+        raise invalid([(given[0], "requires pair or own=true")])
 
 
 def _sequence(text: str | None) -> tuple[int, int] | None:
