@@ -424,4 +424,22 @@ ARCHIVES = (
     Case(_STANDBY, "it is a long restore", _replay(0, 900), "6m"),
 )
 
-CASES = (*REPLICATION, *DISK, *ARCHIVES, *CLIENTS, *SERVICE_LEVELS, *OPERATORS)
+
+def _history(written: str, applied: str = "100+100x10") -> dict[str, str]:
+    return {f"orderbook_history_index{{{GROUP}}}": written, f"orderbook_raft_applied_index{{{POD}}}": applied}
+
+
+_HISTORY_BEHIND, _HISTORY_GAP = "OrderBookHistoryBehind", "OrderBookHistoryGap"
+_HISTORY_GAPS = f"orderbook_history_gaps{{{GROUP}}}"
+
+HISTORIES = (
+    Case(_HISTORY_BEHIND, "by more than a minute", _history("0+99x10"), "5m", (_group(_HISTORY_BEHIND),)),
+    Case(_HISTORY_BEHIND, "by a minute", _history("0+100x10"), "5m"),
+    Case(_HISTORY_BEHIND, "the group is idle", _history("7x10", "7x10"), "5m"),
+    Case(_HISTORY_GAP, "none", {_HISTORY_GAPS: "0x10"}, "5m"),
+    Case(_HISTORY_GAP, "at its first start", {_HISTORY_GAPS: "1x10"}, "5m", (_group(_HISTORY_GAP),)),
+    Case(_HISTORY_GAP, "another after an outage", {_HISTORY_GAPS: "1 _x90 2x10"}, "95m", (_group(_HISTORY_GAP),)),
+    Case(_HISTORY_GAP, "an old one after a restart", {_HISTORY_GAPS: "1 _x90 0 1x10"}, "95m"),
+)
+
+CASES = (*REPLICATION, *DISK, *ARCHIVES, *HISTORIES, *CLIENTS, *SERVICE_LEVELS, *OPERATORS)

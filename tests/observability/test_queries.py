@@ -8,17 +8,21 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from pathlib import Path
+from unittest.mock import Mock
 
 from observability import queries
 from observability.prometheus_server import Prometheus
 from observability.queries import Query
 from observability.rules import needs_prometheus
 from observability.scraped_group import scraped_group
+from orderbook.history.follower import Follower
+from orderbook.server.history_process import HistoryMetrics
 from orderbook.server.metrics.exposition import FAMILIES
 from orderbook_operator.metrics import Metrics
 
 QUIET: dict[str, str] = {
     "OrderBookDiskFilling": "needs an hour of data",
+    "OrderBookHistory": "the group has no history",
     "OrderBookNameConflict": "no name has two processes",
     "OrderBookOperatorAbsent": "an operator is running",
     "orderbook-streams: Rejected tokens": "authentication is disabled",
@@ -41,7 +45,9 @@ def _all() -> list[Query]:
 
 
 def test_each_query_names_metrics_that_are_exported() -> None:
-    known = set().union(*_exported().values())
+    runtime = Mock(monotonic=lambda: 0)
+    of_history = HistoryMetrics(runtime, Follower(runtime, Mock(), Mock())).collect()
+    known = {sample.name for family in of_history for sample in family.samples}.union(*_exported().values())
     assert {query.where: queries.metrics(query) - known for query in _all() if queries.metrics(query) - known} == {}
 
 

@@ -156,6 +156,29 @@ groups:
       description: Without snapshots the log grows, and members that are far behind cannot catch up.
       runbook_url: docs/runbooks.md#orderbooksnapshotfailing
 
+- name: orderbook-history
+  rules:
+  - alert: OrderBookHistoryBehind
+    expr: |
+      max by (namespace, group) (orderbook_history_index)
+      < max by (namespace, group) (orderbook_raft_applied_index offset 1m)
+    for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: The history of {{ $labels.namespace }}/{{ $labels.group }} is behind.
+      description: It lacks entries that are older than a minute. Past trades, orders and candles are outdated.
+      runbook_url: docs/runbooks.md#orderbookhistorybehind
+  # A gap usually follows an outage of the history, so there may be no recent sample to compare with.
+  - alert: OrderBookHistoryGap
+    expr: |
+      max by (namespace, group) (orderbook_history_gaps) > 0
+      unless max by (namespace, group) (orderbook_history_gaps)
+      <= max by (namespace, group) (max_over_time(orderbook_history_gaps[1d] offset 1h))
+    labels: {severity: warning}
+    annotations:
+      summary: The history of {{ $labels.namespace }}/{{ $labels.group }} has a new gap.
+      description: Some entries were neither on a node nor in an archive. Their trades and orders are missing.
+      runbook_url: docs/runbooks.md#orderbookhistorygap
 - name: orderbook-archive
   rules:
   # A member without a leader sees neither new entries nor the progress of the archive.
