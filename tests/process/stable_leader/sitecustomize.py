@@ -6,6 +6,7 @@ from orderbook.raft import RawNode
 from orderbook.server import node
 
 _tick = RawNode.tick
+_had_a_leader: set[int] = set()  # member ids; a recovery gives the process a new one
 
 
 def _tick_faster_until_the_first_leader(raft: RawNode) -> None:
@@ -13,7 +14,8 @@ def _tick_faster_until_the_first_leader(raft: RawNode) -> None:
     for _ in range(10):
         _tick(raft)
         if raft.leader:
-            RawNode.tick = _tick
+            _had_a_leader.add(raft.id)
+        if raft.id in _had_a_leader:
             return
 
 
