@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import shutil
 from collections.abc import AsyncIterator
@@ -11,18 +12,29 @@ from typing import Any
 
 import pytest
 from playwright.async_api import Browser, BrowserContext, Page, async_playwright
+from playwright.async_api import TimeoutError as PageTimeout
+
+from orderbook.server.api.web_page import page_files
 
 CHROMIUM = shutil.which("chromium")
 needs_chromium = pytest.mark.skipif(CHROMIUM is None, reason="chromium is not on the PATH")
+needs_charts = pytest.mark.skipif("lightweight-charts.js" not in page_files(), reason="the build had no npm")
 SCREENSHOTS = "PAGE_SCREENSHOTS"  # environment variable with the folder for screenshots
 MILLISECONDS = 100_000.0  # timeout for steps that are quick on an idle machine
-DESKTOP = {"width": 1400, "height": 900}
+DESKTOP = {"width": 1440, "height": 900}
 PHONE = {"width": 360, "height": 740}
+SHOWN = 12  # levels per side that tests compare
+PATIENT = "AbortSignal.timeout = () => new AbortController().signal"  # a stalled node must not count as a failed one
+STARTED = """() => {
+    const chart = globalThis.orderBookPage?.candleChart;
+    return location.pathname !== "/" || Boolean(chart?.chart ?? chart?.problem);
+}"""
 
 
 @asynccontextmanager
 async def chromium() -> AsyncIterator[Browser]:
     arguments = ["--no-sandbox"] if os.geteuid() == 0 else []
+    arguments.append("--disable-gpu")  # otherwise Chromium emulates one
     async with async_playwright() as playwright:
         browser = await playwright.chromium.launch(executable_path=CHROMIUM, args=arguments)
         try:
@@ -35,6 +47,7 @@ async def chromium() -> AsyncIterator[Browser]:
 async def context_of(browser: Browser, **options: Any) -> AsyncIterator[BrowserContext]:
     context = await browser.new_context(**{"viewport": DESKTOP, **options})
     context.set_default_timeout(MILLISECONDS)
+    await context.add_init_script(PATIENT)
     try:
         yield context
     finally:
@@ -60,22 +73,36 @@ async def shown(browser: Browser, url: str, **options: Any) -> AsyncIterator[Pag
     async with context_of(browser, **options) as context:
         page = await context.new_page()
         errors = PageErrors(page)
-        await _load(page, url)
-        yield page
-        assert errors.found == []
+        try:
+            await load(page, url)
+            yield page
+        finally:
+            assert errors.found == []
 
 
-async def _load(page: Page, url: str) -> None:
-    """Load the page, and again if Chromium has dropped requests because the machine's addresses changed.
+async def load(page: Page, url: str | None = None) -> None:
+    """Load or reload the page. Repeat it if Chromium has dropped requests because the machine's addresses changed.
 
     This happens whenever a container starts on the same machine.
     """
     failures: list[str | None] = []
     page.on("requestfailed", lambda request: failures.append(request.failure))
-    await page.goto(url)
-    while "net::ERR_NETWORK_CHANGED" in failures:
-        failures.clear()
-        await page.reload()
+    await (page.reload() if url is None else page.goto(url))
+    async with asyncio.timeout(MILLISECONDS / 1000):
+        while True:
+            started = await page.evaluate(STARTED)
+            if "net::ERR_NETWORK_CHANGED" in failures:
+                failures.clear()
+                await page.reload()
+            elif started:
+                break
+            await asyncio.sleep(0.05)
+    await keep_finished_rows(page, "Infinity")
+
+
+async def keep_finished_rows(page: Page, milliseconds: str) -> None:
+    """Set how long finished orders stay among the open ones. Otherwise rows would move while a test is stalled."""
+    await page.evaluate(f"if (globalThis.orderBookPage) orderBookPage.accountPanel.open.closedMs = {milliseconds}")
 
 
 async def picture(page: Page, name: str, folder: Path) -> Path:
@@ -90,15 +117,28 @@ async def is_live(page: Page) -> None:
 
 
 async def has_text(page: Page, selector: str, text: str) -> None:
-    """Wait until an element contains ``text``."""
-    await page.wait_for_function(
-        "([selector, text]) => document.querySelector(selector)?.innerText.includes(text)", arg=[selector, text]
-    )
+    """Wait until an element shows ``text``. Any white space counts as one space."""
+    shows = r"([selector, text]) => document.querySelector(selector)?.innerText.replace(/\s+/g, ' ').includes(text)"
+    try:
+        await page.wait_for_function(shows, arg=[selector, text], polling=50)
+    except PageTimeout:
+        found = await page.locator(selector).all_inner_texts()
+        raise AssertionError(f"{selector} shows {found}, not {text!r}") from None
+
+
+async def was_notified(page: Page, text: str) -> None:
+    """Wait for a notification, which may have disappeared already."""
+    await page.locator("#notifications", has_text=text).wait_for(state="attached")
+
+
+async def agree(page: Page) -> None:
+    await page.wait_for_selector("#question[open]")
+    await page.evaluate("orderBookPage.commands.question.askedAt = -Infinity")  # the dialog opened long ago
+    await page.click("#question-yes")
 
 
 async def ladder(page: Page) -> dict[str, list[list[str]]]:
-    """Return [price, quantity, orders] of each visible level, best first."""
-    read = """id => [...document.querySelectorAll(`#${id} tr:not(.empty)`)].map(row =>
-        [row.querySelector("button").textContent, row.children[1].textContent, row.children[3].textContent])"""
-    asks, bids = await page.evaluate(read, "asks"), await page.evaluate(read, "bids")
-    return {"asks": asks[::-1], "bids": bids}
+    """Return [price, quantity, orders] of the best levels, without thousands separators."""
+    read = """id => [...document.querySelectorAll(`#${id} tr:not([hidden])`)].map(({ cells, title }) =>
+        [cells[0].textContent, cells[1].textContent, title.split(" ")[0]].map(text => text.replaceAll(",", "")))"""
+    return {side: (await page.evaluate(read, side))[:SHOWN] for side in ("asks", "bids")}

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import json
 import time
+from contextlib import suppress
 from random import Random
 from typing import Any
 
@@ -20,7 +21,7 @@ from orderbook.streams.feeds.frames import JSON_SUBPROTOCOL
 PAIR = "ETH/USDC"
 MIDDLE = 100_000
 REACH = 60  # maximum distance from the middle, in ticks
-MARK_SECONDS = 0.5
+SEND_SECONDS, MARK_SECONDS = 0.01, 0.5
 
 
 class BusyBook:
@@ -66,7 +67,9 @@ class BusyNode:
     def __init__(self) -> None:
         self.book = BusyBook()
         self.sent = 0  # changes
-        self._sockets: list[web.WebSocketResponse] = []
+        self._snapshot = {"type": "book", "pair": PAIR, "bids": self.book.rows("bid"), "asks": self.book.rows("ask")}
+        self._first = self.book.index + 1
+        self._frames: dict[int, str] = {}  # by log index; a page resumes if a stall has ended its connection
         application = web.Application()
         add_page_routes(application)
         for path, document in (
@@ -78,12 +81,10 @@ class BusyNode:
             ("/v1/group", _group()),
         ):
             application.router.add_get(path, _answer(document))
-        application.router.add_get("/v1/streams/book", self._feed)
-        application.router.add_get("/v1/streams/fills", self._quiet)
+        application.router.add_get("/v1/streams/{kind}", self._feed)
         self.server = TestServer(application)
 
     async def stream(self, per_second: int, seconds: int, frame: int) -> None:
-        [socket] = self._sockets
         began = time.monotonic()
         while self.sent < per_second * seconds:
             due = min(time.monotonic() - began, seconds) * per_second
@@ -99,33 +100,25 @@ class BusyNode:
                     "next": [at + 1, 0],
                     "changes": changes,
                 }
-                await socket.send_str(json.dumps(frame_of_entry, separators=(",", ":")))
+                self._frames[at] = json.dumps(frame_of_entry, separators=(",", ":"))
             await asyncio.sleep(0.002)
 
     async def _feed(self, request: web.Request) -> web.StreamResponse:
-        socket = await self._subscribed(request)
-        book = {"type": "book", "pair": PAIR, "bids": self.book.rows("bid"), "asks": self.book.rows("ask")}
-        await socket.send_json(book)
-        self._sockets.append(socket)
-        return await self._mark(socket)
-
-    async def _quiet(self, request: web.Request) -> web.StreamResponse:
-        return await self._mark(await self._subscribed(request))
-
-    async def _subscribed(self, request: web.Request) -> web.WebSocketResponse:
         socket = web.WebSocketResponse(protocols=(JSON_SUBPROTOCOL,))
         await socket.prepare(request)
-        wanted = request.query.get("from")
-        begins = [int(part) for part in wanted.split(",")] if wanted else [self.book.index + 1, 0]
-        await socket.send_json({"type": "subscribed", "incarnation": "00" * 16, "next": begins})
-        return socket
-
-    async def _mark(self, socket: web.WebSocketResponse) -> web.WebSocketResponse:
-        while not socket.closed:
-            try:
-                await socket.receive(timeout=MARK_SECONDS)
-            except TimeoutError:
-                await socket.send_json({"type": "mark", "next": [self.book.index + 1, 0]})
+        is_book, resumed = request.match_info["kind"] == "book", request.query.get("from")
+        index = int(resumed.split(",")[0]) if resumed else self._first
+        with suppress(ConnectionError):  # the page has gone
+            await socket.send_json({"type": "subscribed", "incarnation": "00" * 16, "next": [index, 0]})
+            if is_book and not resumed:
+                await socket.send_json(self._snapshot)
+            while not socket.closed:
+                while is_book and index in self._frames:
+                    await socket.send_str(self._frames[index])
+                    index += 1
+                await socket.send_json({"type": "mark", "next": [index, 0]})
+                with suppress(TimeoutError):
+                    await socket.receive(timeout=SEND_SECONDS if is_book else MARK_SECONDS)
         return socket
 
 

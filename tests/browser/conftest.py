@@ -8,7 +8,7 @@ import pytest_asyncio
 
 from browser.browsing import chromium
 from browser.market import Exchange
-from process.processes import running_group
+from process.processes import STABLE_LEADER, running_group
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
@@ -18,7 +18,14 @@ async def browser() -> AsyncIterator[Any]:
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
-async def exchange(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Exchange]:
-    """Run three nodes for a whole module. Each test must use a separate pair and must not stop nodes."""
-    async with running_group(tmp_path_factory.mktemp("exchange")) as running:
+async def shared_exchange(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Exchange]:
+    """Run one node for a whole module, without accounts and history. Unlike a follower, it never lags."""
+    async with running_group(tmp_path_factory.mktemp("exchange"), size=1, environment=STABLE_LEADER) as running:
         yield Exchange(running)
+
+
+@pytest_asyncio.fixture(loop_scope="module")
+async def exchange(shared_exchange: Exchange) -> Exchange:
+    """The module's group without open orders of the page's user. Each test must use its own pairs."""
+    await shared_exchange.running.api.call("DELETE", "/v1/orders", query={"trader": "admin"})
+    return shared_exchange

@@ -8,12 +8,11 @@ from typing import Any
 
 from playwright.async_api import Page
 
-from browser.browsing import ladder
+from browser.browsing import SHOWN, agree, ladder
 from orderbook.cli.increments import Increments
 from process.processes import SECONDS, Running
 
 TICK, LOT = "0.01", "0.001"
-SHOWN = 12  # levels per side
 
 
 def base_of(pair: str) -> str:
@@ -25,6 +24,29 @@ async def enter(page: Page, side: str, price: str, quantity: str) -> None:
     await page.fill("#entry-price", price)
     await page.fill("#entry-quantity", quantity)
     await page.click("#entry-send")
+
+
+async def choose_type(page: Page, type: str) -> None:
+    if type in ("limit", "market"):
+        await page.click(f"#entry-types button[value={type}]")
+    else:
+        await page.select_option("#entry-more", type)
+
+
+async def send(page: Page, side: str, type: str, **fields: str) -> None:
+    """Send an order of any type. Confirm it if the page asks, as it does for a market order after a stall."""
+    await page.click(f"#entry .{side}")
+    await choose_type(page, type)
+    for name, text in fields.items():
+        await page.fill(f"#entry-{name}", text)
+    await page.click("#entry-send")
+    if await page.is_visible("#question"):
+        await agree(page)
+
+
+async def choose_pair(page: Page, pair: str) -> None:
+    await page.click("#pair")
+    await page.get_by_role("link", name=pair, exact=True).click()
 
 
 class Exchange:
@@ -48,6 +70,10 @@ class Exchange:
         placed: int = (await self.running.api.place(order))["order_id"]
         return placed
 
+    async def trade(self, pair: str, price: int, quantity: int = 1000, buyer: str = "taker") -> None:
+        await self.place(pair, "ask", price, quantity)
+        await self.place(pair, "bid", price, quantity, buyer)
+
     async def open_orders(self, pair: str) -> list[int]:
         """Return the prices of the open orders of the page's user, in order of arrival."""
         answer = await self.running.api.call("GET", "/v1/orders", query={"pair": pair})
@@ -68,6 +94,7 @@ class Exchange:
             async with asyncio.timeout(SECONDS):
                 while shown is None or shown != wanted:
                     shown, wanted = await ladder(page), await self.book(pair)
+                    await asyncio.sleep(0.02)
         except TimeoutError:
             raise AssertionError(f"the ladder does not match the book: {shown} is not {wanted}") from None
         assert shown["bids"] or shown["asks"]

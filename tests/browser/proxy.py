@@ -47,6 +47,7 @@ class Proxy:
                 to_reader, to_writer = await asyncio.open_connection(self._to.hostname, self._to.port)
                 ends.add(to_writer)
                 self._writers |= ends
+            if len(ends) == 2 and not self._blocked:  # ``block`` may have been called meanwhile
                 await asyncio.gather(_copy(reader, to_writer), _copy(to_reader, writer))
         except OSError:
             pass  # the node is gone

@@ -5,35 +5,40 @@ from __future__ import annotations
 import pytest
 from playwright.async_api import Browser
 
-from browser.browsing import PHONE, has_text, is_live, needs_chromium, shown
+from browser.browsing import (
+    PHONE,
+    has_text,
+    is_live,
+    needs_chromium,
+    shown,
+)
 from browser.market import Exchange, enter
 
 pytestmark = [pytest.mark.asyncio(loop_scope="module"), needs_chromium]
 OVERLAPS = """() => {
-    const right = document.getElementById("ladder").getBoundingClientRect().right;
+    const right = document.getElementById("book").getBoundingClientRect().right;
     const edges = (node) => {
         const range = new Range();
         range.selectNode(node.firstChild);
         return range.getBoundingClientRect();
     };
-    return [...document.querySelectorAll("#ladder tr:not(.empty, .middle)")].filter((row) => {
-        const texts = [...row.querySelectorAll("button, .own-mark, td:not(:first-child)")];
+    return [...document.querySelectorAll("#book tbody tr:not([hidden], .middle)")].filter((row) => {
+        const texts = [...row.querySelectorAll("button, td:not(:first-child)")];
         const seen = texts.filter((node) => node.offsetWidth > 0).map(edges);
         return seen.some((text, place) => text.right > (seen[place + 1]?.left ?? right));
     }).map((row) => row.innerText);
 }"""
-FIGURES = (
-    """() => ["range-title", "range", "volume-title", "volume"].map((id) => document.getElementById(id).textContent)"""
-)
 
 
 @pytest.mark.parametrize("width", [1440, 1100, PHONE["width"]])
 async def test_numbers_in_the_order_book_do_not_overlap(browser: Browser, exchange: Exchange, width: int) -> None:
-    pair = await exchange.pair(tick="0.000000000001", lot="0.00000001")
+    pair = await exchange.pair(tick="0.000000000001", lot="0.00888888")
     for distance in range(5):
-        await exchange.place(pair, "ask", 8_888_888_888_888 + distance, 88_888_888_888)
-        await exchange.place(pair, "bid", 8_888_888_888_887 - distance, 88_888_888_888, "admin")
+        await exchange.place(pair, "ask", 8_888_888_888_888 + distance, 99_999)
+        await exchange.place(pair, "bid", 8_888_888_888_887 - distance, 99_999, "admin")
     async with shown(browser, exchange.page_of(pair), viewport={"width": width, "height": 900}) as page:
+        if width == PHONE["width"]:
+            await page.click("#views [value=book]")
         await has_text(page, "#asks", "8.888888888892")
         await page.wait_for_selector("#bids .own-mark:not([hidden])")
         assert await page.evaluate(OVERLAPS) == []
@@ -43,13 +48,14 @@ async def test_numbers_in_the_order_book_do_not_overlap(browser: Browser, exchan
 async def test_cells_of_the_member_table_do_not_wrap(browser: Browser, exchange: Exchange) -> None:
     pair = await exchange.pair()
     async with shown(browser, exchange.page_of(pair), viewport={"width": 1140, "height": 900}) as page:
-        await has_text(page, "#members", "follower")
-        lines = "[...document.querySelectorAll('#members td')].map((cell) => Math.round(cell.offsetHeight / 26))"
-        assert set(await page.evaluate(lines)) == {1}
+        await page.click("#state")
+        await has_text(page, "#members", "leader")
+        lines = "[...document.querySelectorAll('#members td')].map((cell) => cell.offsetHeight)"
+        assert set(await page.evaluate(lines)) == {34}
 
 
 async def test_statistics_state_their_time_span(browser: Browser, exchange: Exchange) -> None:
-    """A node keeps only the newest fills, so a page that is opened later may cover less than five minutes."""
+    """A node keeps only the newest fills, so a page that is opened later may cover less than 24 hours."""
     pair = await exchange.pair(fills_kept=2)
     async with shown(browser, exchange.page_of(pair)) as early:
         await is_live(early)
@@ -57,16 +63,17 @@ async def test_statistics_state_their_time_span(browser: Browser, exchange: Exch
             await exchange.place(pair, "ask", price, 1000)
             await exchange.place(pair, "bid", price, 1000, "taker")
         await has_text(early, "#volume", "4.000")
-        assert await early.evaluate(FIGURES) == ["5 min low – high", "30.00 – 33.00", "5 min volume", "4.000"]
+        await has_text(early, ".figures", "24h change +10.00 % 24h high 33.00 24h low 30.00 24h volume 4.000")
+        await has_text(early, "#turnover", "126.00 USDC")
         async with shown(browser, exchange.page_of(pair)) as late:
             await has_text(late, "#tape tbody", "32.00")
-            await has_text(late, "#volume-title", "Volume since ")
-            await has_text(late, "#range-title", "Low – high since ")
-            assert "4.000" not in await late.evaluate(FIGURES)
+            await has_text(late, ".figures", "Volume since ")
+            await has_text(late, "#legend", "Complete since ")
+            assert "4.000" not in await late.inner_text("#volume")
 
 
 async def test_a_rejection_names_the_limit(browser: Browser, exchange: Exchange) -> None:
-    pair = await exchange.pair(min_price=1000, max_price=5000, max_quantity=9000)
+    pair = await exchange.pair(min_price=1000, max_price=5000, max_quantity=9000, max_value="30000000")
     api = exchange.running.api
     async with shown(browser, exchange.page_of(pair)) as page:
         await is_live(page)
@@ -74,6 +81,7 @@ async def test_a_rejection_names_the_limit(browser: Browser, exchange: Exchange)
             ("50.01", "1", "not placed. The highest price that this pair allows is 50.00."),
             ("9.99", "1", "not placed. The lowest price that this pair allows is 10.00."),
             ("30", "9.001", "not placed. The largest quantity that this pair allows is 9.000."),
+            ("40", "9", "not placed. The largest order value that this pair allows is 300.00 USDC."),
         ):
             await enter(page, "buy", price, quantity)
             await has_text(page, "#entry-outcome", expected)
@@ -94,8 +102,7 @@ async def test_a_pair_that_is_halted_is_not_live(browser: Browser, exchange: Exc
     async with shown(browser, exchange.page_of(pair)) as page:
         await is_live(page)
         await exchange.running.api.halt(pair)
-        await has_text(page, "#state", "Trading in this pair is halted")
-        assert await page.locator("#state").get_attribute("data-state") == "halted"
+        await has_text(page, "#state[data-state=halted]", "Trading in this pair is halted")
         assert await page.locator("#entry-send").is_disabled()
 
 
@@ -116,5 +123,9 @@ async def test_the_selected_pair_is_kept_when_others_are_defined(browser: Browse
     async with shown(browser, exchange.page_of(pair)) as page:
         await is_live(page)
         new = await exchange.pair()
-        await page.wait_for_selector(f"#pair option[value='{new}']", state="attached")
-        assert await page.input_value("#pair") == pair
+        await page.click("#pair")
+        await has_text(page, "#pairs", new)
+        assert await page.text_content("#pair") == pair
+        await page.evaluate("location.hash = 'NO/PAIR'")
+        await has_text(page, "#state", "The pair in the address does not exist.")
+        assert await page.is_disabled("#entry-send"), "no other pair is traded in its place"

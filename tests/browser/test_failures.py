@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-import pytest
 from playwright.async_api import Browser
 
-from browser.browsing import chromium, has_text, is_live, needs_chromium, shown
+from browser.browsing import (
+    chromium,
+    has_text,
+    is_live,
+    needs_chromium,
+    shown,
+)
 from browser.market import Exchange
 from browser.proxy import Proxy
-from process.processes import running_group
+from process.processes import ENVIRONMENT, STABLE_LEADER, running_group
 
 pytestmark = needs_chromium
 RETAINED = 1000  # entries that a node keeps for resuming streams; the minimum setting
@@ -20,9 +25,11 @@ RESTARTS = "orderBookPage.market.feeds[0].restarts"
 
 
 @asynccontextmanager
-async def market(root: Path) -> AsyncIterator[tuple[Exchange, Browser, str]]:
+async def market(
+    root: Path, size: int = 3, environment: Mapping[str, str] = ENVIRONMENT
+) -> AsyncIterator[tuple[Exchange, Browser, str]]:
     """Run a browser and a new group that has one pair with resting orders."""
-    async with running_group(root) as running, chromium() as browser:
+    async with running_group(root, size, environment=environment) as running, chromium() as browser:
         exchange = Exchange(running)
         pair = await exchange.pair()
         await exchange.place(pair, "ask", 3000, 400)
@@ -42,17 +49,18 @@ async def leader_after(exchange: Exchange, before: str) -> str:
 
 
 async def test_when_the_leader_is_killed_a_followers_page_shows_the_new_one(tmp_path: Path) -> None:
-    async with market(tmp_path) as (exchange, browser, pair):
+    async with market(tmp_path, environment=STABLE_LEADER) as (exchange, browser, pair):
         leader = await exchange.running.leader()
         at = next(n for n, node in enumerate(exchange.running.group.nodes) if node is not leader)
         async with shown(browser, exchange.page_of(pair, at)) as page:
             await is_live(page)
+            await page.click("#state")
             await page.wait_for_selector(is_leader(leader.name))
             await exchange.running.group.kill(leader)
             new = await leader_after(exchange, leader.name)
             await page.wait_for_selector(is_leader(new))
             await has_text(page, "#leaders", f"{new} leads")
-            assert await page.locator("#leaders li").count() == 2, "the previous leader is still listed"
+            await has_text(page, "#leaders", f"{leader.name} leads")  # the previous leader is still listed
             first = await page.locator("#leaders li").last.text_content()
             assert first is not None and first.startswith("before "), (
                 "the first leader was elected before the page opened"
@@ -67,14 +75,14 @@ async def test_the_page_switches_to_another_node_when_its_node_is_killed(tmp_pat
     async with market(tmp_path) as (exchange, browser, pair):
         group = exchange.running.group
         async with shown(browser, exchange.page_of(pair, 0)) as page:
-            await has_text(page, "#state", f"Live from {group.nodes[0].name}")
+            await is_live(page)
             await exchange.shows_the_book(page, pair)
-            await group.kill(group.nodes[0])
+            origin = await page.evaluate("'http://' + new URL(orderBookPage.market.feeds[0].socket.url).host")
+            used = group.nodes[group.addresses().index(origin)]  # after a stall, it is no longer the first node
+            await group.kill(used)
             await exchange.place(pair, "bid", 2992, 700)
             await exchange.shows_the_book(page, pair)
-            await page.wait_for_function(
-                "() => /Live from node-[23]/.test(document.getElementById('state').textContent)"
-            )
+            await page.locator("#state[data-state=live]", has_not_text=used.name).wait_for()
             assert await page.evaluate(RESTARTS) == 0, "the feed resumed at its last sequence"
             await page.fill("#entry-price", "29.95")
             await page.fill("#entry-quantity", "0.125")
@@ -92,6 +100,7 @@ async def test_without_a_majority_the_last_known_book_stays_and_is_marked(tmp_pa
                 await group.kill(node)
             await has_text(page, "#state", "No leader: orders wait until one is elected. This is the last known book.")
             await page.wait_for_selector("#stale:not([hidden])")
+            await page.click("#state")
             for row in (2, 3):
                 await has_text(page, f"#members tbody tr:nth-child({row})", "no answer")
             await has_text(page, "#asks", "30.00")
@@ -105,10 +114,10 @@ async def test_without_a_majority_the_last_known_book_stays_and_is_marked(tmp_pa
             await exchange.shows_the_book(page, pair)
 
 
-async def test_the_page_catches_up_after_a_disconnection(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("ORDERBOOK_STREAMS__RETAINED_ENTRIES", str(RETAINED))
+async def test_the_page_catches_up_after_a_disconnection(tmp_path: Path) -> None:
+    environment = {**ENVIRONMENT, "ORDERBOOK_STREAMS__RETAINED_ENTRIES": str(RETAINED)}
     async with (
-        market(tmp_path) as (exchange, browser, pair),
+        market(tmp_path, 1, environment) as (exchange, browser, pair),
         Proxy(exchange.running.group.addresses()[0]) as proxy,
         shown(browser, f"{proxy.url}/#{pair}") as page,
     ):
@@ -119,7 +128,7 @@ async def test_the_page_catches_up_after_a_disconnection(tmp_path: Path, monkeyp
         await exchange.place(pair, "bid", 3000, 900)  # also causes a fill
         proxy.unblock()
         await exchange.shows_the_book(page, pair)
-        await has_text(page, "#tape tbody", "▲ 30.00")
+        await has_text(page, "#tape tbody", "▴ 30.00")
         assert await page.evaluate(RESTARTS) == 0, "the node retained all missed entries"
 
         proxy.block()
@@ -129,5 +138,5 @@ async def test_the_page_catches_up_after_a_disconnection(tmp_path: Path, monkeyp
         await exchange.place(pair, "ask", 3000, 950)
         proxy.unblock()
         await exchange.shows_the_book(page, pair)
-        await has_text(page, "#tape tbody", "▼ 30.00")
+        await has_text(page, "#tape tbody", "▾ 30.00")
         assert await page.evaluate(RESTARTS) > 0, "the feed restarted from a snapshot"

@@ -13,14 +13,21 @@ from typing import Any
 
 from playwright.async_api import Page
 
-from browser.browsing import chromium, is_live, ladder, needs_chromium, shown
+from browser.browsing import (
+    SHOWN,
+    chromium,
+    is_live,
+    ladder,
+    needs_chromium,
+    shown,
+)
 from browser.busy_node import BusyNode
-from browser.market import LOT, SHOWN, TICK, Exchange
+from browser.market import LOT, TICK, Exchange
 from orderbook.bench.order_flow import OrderFlow
 from orderbook.bench.paced_load import PacedTrader
 from orderbook.cli.increments import Increments
 from orderbook.streams.orders.client import OrderStream
-from process.processes import running_group
+from process.processes import STABLE_LEADER, running_group
 
 pytestmark = needs_chromium
 COMMANDS_PER_SECOND = 14_000  # about 10,000 level changes, because some cancel out within an entry
@@ -64,7 +71,7 @@ def renders_in_batches(figures: dict[str, Any]) -> bool:
 
 
 async def test_the_page_follows_a_real_node_under_heavy_load(tmp_path: Path) -> None:
-    async with running_group(tmp_path, size=1) as running, chromium() as browser:
+    async with running_group(tmp_path, size=1, environment=STABLE_LEADER) as running, chromium() as browser:
         exchange = Exchange(running)
         pair = await exchange.pair()
         await exchange.place(pair, "bid", 1, 1)
@@ -104,7 +111,7 @@ async def test_ten_thousand_changes_a_second_are_drawn_frame_by_frame() -> None:
                 node.stream(PACE, PACE_SECONDS, frame=50), measured(page, PACE * PACE_SECONDS)
             )
             await page.wait_for_function("changes => orderBookPage.market.book.changes === changes", arg=node.sent)
-            await page.evaluate("new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))")
+            await page.wait_for_function("() => !orderBookPage.frames.waiting.has(orderBookPage.draws.Book)")
             right = {
                 f"{side}s": [[units.price(p), units.quantity(q), str(n)] for p, q, n in node.book.rows(side, SHOWN)]
                 for side in ("ask", "bid")

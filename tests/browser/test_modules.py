@@ -145,7 +145,7 @@ ESTIMATE = """const [order, last] = a;
 const { Book } = await import("/page/book.js");
 const book = new Book("A/B");
 book.apply({ type: "book", pair: "A/B", bids: [[98, 10, 1], [90, 5, 1]], asks: [[100, 4, 1], [110, 6, 2]] });
-const seen = m.estimate(order, book, { min_price: 95, max_price: 105 });
+const seen = m.estimate(order, book, { min_price: 95, max_price: 105, quote_units: 10 });
 const { filled, value, worst, left, fate } = seen;
 const far = m.farFromMarket(order, worst, book, last);
 return [Number(filled), Number(value), worst, Number(left), fate, far?.percent ?? null];"""
@@ -166,110 +166,107 @@ return [Number(filled), Number(value), worst, Number(left), fate, far?.percent ?
         ({"quantity": 7, "type": "market"}, [4, 400, 100, 3, "cancelled", None]),  # the band ends at 105
         ({"quantity": 12, "type": "market", "side": "ask"}, [10, 980, 98, 2, "cancelled", None]),
         ({"quantity": 12, "price": 90, "side": "ask"}, [12, 1160, 90, 0, "open", 8]),
+        ({"quantity": 7, "type": "market", "worst_price": 99}, [0, 0, None, 7, "cancelled", None]),
+        ({"funds": "3500", "type": "market"}, [3, 300, 100, 0, "cancelled", None]),
+        ({"funds": "9000", "type": "market"}, [4, 400, 100, 500, "cancelled", None]),
+        ({"quantity": 1, "price": 99, "trigger_price": 110, "stop_limit_price": 220}, [0, 0, None, 1, "open", 100]),
         ({"quantity": 1, "price": 980, "side": "ask"}, [0, 0, None, 1, "open", -900]),
     ],
 )
 async def test_the_outcome_of_an_order_is_estimated(page: Page, order: dict[str, Any], expected: list[Any]) -> None:
-    assert await run(page, "estimate.js", ESTIMATE, [{"side": "bid", "type": "limit", **order}, None]) == expected
+    assert await run(page, "new_order.js", ESTIMATE, [{"side": "bid", "type": "limit", **order}, None]) == expected
 
 
-async def test_trades_are_kept_newest_first_and_summed_by_second(page: Page) -> None:
-    fills = [{"price": p, "quantity": q, "time_ms": t} for p, q, t in ((5, 1, 1000), (9, 2, 1900), (7, 4, 2500))]
-    code = """const t = new m.Trades(); t.load(a);
-    const seconds = t.seconds.map((s) => [s.second, s.low, s.high, s.last, Number(s.lots)]);
-    return [t.tape.map((fill) => fill.price), t.last, t.before, seconds]"""
-    tape, last, before, seconds = await run(page, "trades.js", code, fills)
-    assert (tape, last, before) == ([7, 9, 5], 7, 9)
-    assert seconds == [[1, 5, 9, 9, 3], [2, 7, 7, 7, 4]]
-    covered = """const t = new m.Trades("me"); t.load(a[0], a[1]);
-    const { from, low, high, lots } = t.figures(4);
-    return [from === null ? "all" : from, low, high, lots === null ? null : Number(lots)]"""
-    assert await run(page, "trades.js", covered, [fills, True]) == ["all", 5, 9, 7]
-    assert await run(page, "trades.js", covered, [fills, False]) == [2, 7, 7, 4], "the first second may be incomplete"
-    assert await run(page, "trades.js", covered, [[], False]) == ["all", None, None, None]
-    mine = [{**fill, "bid_trader": "me" if fill["price"] == 9 else "", "ask_trader": ""} for fill in fills]
-    own = """const t = new m.Trades("me"); t.load(a, true); return t.own.map((fill) => [fill.price, fill.side])"""
-    assert await run(page, "trades.js", own, mine) == [[9, "bid"]]
-    bounded = """const t = new m.Trades();
-    for (let n = 0; n < 5000; n += 1) t.add({price: 1, quantity: 1, time_ms: n * 1000});"""
-    tape_length, kept = await run(page, "trades.js", bounded + "return [t.tape.length, t.seconds.length]")
-    assert 0 < tape_length <= 100 and kept <= 600
+async def test_large_numbers_in_strings_and_fractions_are_left_alone(page: Page) -> None:
+    text = r'["a\":9007199254740993,",0.12345678901234568,9007199254740991,9007199254740993]'
+    expected = ['a":9007199254740993,', 0.12345678901234568, 2**53 - 1, "9007199254740993"]
+    assert await run(page, "decimals.js", "return m.parseExact(a)", text) == expected
 
 
-OWN = """const own = new m.OwnOrders(); own.load(a[0]);
-const changed = a[1].map((event) => own.apply(event));
-return [changed, own.of("A/B").map((order) => [order.id, order.price, order.quantity, order.open])];"""
+async def test_amounts_have_separators_and_no_trailing_zeros(page: Page) -> None:
+    amounts = [["4611686018427387903", 8], ["100000", 2], ["1000", 0], ["1050", 4], ["0", 8]]
+    expected = ["46,116,860,184.27387903", "1,000", "1,000", "0.105", "0"]
+    assert await run(page, "decimals.js", "return a.map((one) => m.amount(...one))", amounts) == expected
 
 
-async def test_own_orders_follow_their_events(page: Page) -> None:
-    resting = [{"id": 1, "pair": "A/B", "side": "bid", "price": 5, "quantity": 10, "open": 8}]
-    accepted = {"event": "accepted", "pair": "A/B", "side": "ask", "price": 9, "quantity": 6}
-    fill = {"event": "fill", "bid_order_id": 77, "ask_order_id": 2, "bid_open": 0, "ask_open": 4}
-    events = [
-        {**accepted, "order_id": 2, "resting": 4},
-        fill,
-        {**accepted, "order_id": 3, "resting": 0},
-        {"event": "cancelled", "order_id": 1, "quantity": 3, "open": 5},
-        {"event": "amended", "order_id": 2, "price": 8, "quantity": 12, "open": 10},
-        {"event": "halted", "pair": "A/B"},
-    ]
-    changed, left = await run(page, "own_orders.js", OWN, [resting, events])
-    assert changed == [True, True, False, True, True, False]
-    assert left == [[1, 5, 7, 5], [2, 8, 12, 10]], "in the order of arrival"
-    large = {"event": "continued", "order_id": 4, "pair": "A/B", "side": "bid", "price": 4, "quantity": 9, "open": 7}
-    assert await run(page, "own_orders.js", OWN, [resting, [large]]) == [[True], [[1, 5, 10, 8], [4, 4, 9, 7]]]
-    ends = [{"event": "expired", "order_id": 1}, {**fill, "ask_order_id": 1}]
-    assert await run(page, "own_orders.js", OWN, [resting, ends]) == [[True, False], []]
+def fills(*rows: tuple[int, int, int]) -> list[dict[str, Any]]:
+    """Return a fill for each price, quantity and time, with log indexes from 1."""
+    return [{"sequence": [n, 0], "price": p, "quantity": q, "time_ms": t} for n, (p, q, t) in enumerate(rows, 1)]
 
 
-async def test_the_final_state_of_recent_orders_is_kept(page: Page) -> None:
-    code = """const own = new m.OwnOrders();
-    own.load([1, 2, 3, 4].map((id) => ({id, pair: "A/B", side: "bid", price: 5, quantity: 10, open: 10})));
-    own.apply({event: "fill", bid_order_id: 1, ask_order_id: 9, bid_open: 0, ask_open: 0});
-    own.apply({event: "cancelled", order_id: 2, quantity: 10, open: 0});
-    own.load([{id: 4, pair: "A/B", side: "bid", price: 5, quantity: 10, open: 10}]);
-    const ends = [1, 2, 3, 4, 5].map((id) => own.find(id)?.end ?? null);
-    for (let id = 10; id < 5000; id += 1) {
-        own.apply({event: "accepted", order_id: id, resting: 1, quantity: 1});
-        own.apply({event: "expired", order_id: id});
-    }
-    return [ends, own.ended.size];"""
-    ends, kept = await run(page, "own_orders.js", code)
-    assert ends == ["filled", "cancelled", "closed", None, None]
-    assert kept <= 100
+async def test_statistics_cover_only_a_time_whose_trades_are_all_known(page: Page) -> None:
+    known = fills((5, 1, 1000), (9, 2, 1900), (7, 4, 2500))
+    code = """const t = new m.Trades(); t.load(a[0], a[1]);
+    const { since, low, high, quantity } = t.statistics(a[2]);
+    return [since, low, high, Number(quantity ?? 0), t.way]"""
+    assert await run(page, "trades.js", code, [known, True, 4000]) == [None, 5, 9, 7, "down"]
+    assert await run(page, "trades.js", code, [known, False, 4000]) == [2000, 7, 7, 4, "down"]
+    assert await run(page, "trades.js", code, [known, True, 86_401_500]) == [None, 7, 9, 6, "down"]
+    assert await run(page, "trades.js", code, [[], False, 4000]) == [None, None, None, 0, ""]
+    bounded = """const t = new m.Trades(); t.load([], true);
+    for (let n = 0; n < 30000; n += 1) t.add({price: 1, quantity: 1, time_ms: n});
+    return [t.fills.length <= 10000, t.all]"""
+    assert await run(page, "trades.js", bounded) == [True, False]
 
 
-async def test_a_late_fill_marks_a_closed_order_as_filled(page: Page) -> None:
-    code = """const own = new m.OwnOrders();
-    own.load([{id: 1, pair: "A/B", side: "bid", price: 5, quantity: 10, open: 10}]);
-    own.load([]);
-    const before = own.find(1).end;
-    own.apply({event: "fill", bid_order_id: 1, ask_order_id: 9, bid_open: 0, ask_open: 0});
-    return [before, own.find(1).end];"""
-    assert await run(page, "own_orders.js", code) == ["closed", "filled"]
+async def test_candles_count_each_fill_once_wherever_the_history_ends(page: Page) -> None:
+    known = fills((5, 1, 1000), (9, 2, 1900), (4, 1, 1999), (7, 4, 3000))
+    expected = [[1000, 5, 9, 4, 4, 4], [2000, 4, 4, 4, 4, 0], [3000, 7, 7, 7, 7, 4]]
+    first = {"start_ms": 1000, "open": 5, "high": 9, "low": 5, "close": 9, "quantity": 3}
+    empty = {**first, "start_ms": 2000, "open": 9, "low": 9, "quantity": 0}
+    code = "return new m.Candles('1s', ...a).list.map((candle) => Object.values(candle).map(Number))"
+    for stored in (None, {"index": 2, "candles": [first]}, {"index": 2, "candles": [first, empty]}):
+        assert await run(page, "trades.js", code, [stored, known]) == expected
+    years_apart = fills((5, 1, 0), (6, 1, 10**11))
+    assert await run(page, "trades.js", "return new m.Candles('1s', null, a).list.length", years_apart) <= 10_000
+
+
+async def test_an_order_that_finishes_between_two_reads_is_not_open(page: Page) -> None:
+    code = """const own = new m.OwnOrders(), order = (id, status, created_ms = 1) => ({ id, status, created_ms });
+    own.load([order(1, "open"), order(2, "waiting"), order(3, "open")], []);
+    const open = [order(1, "open"), order(2, "open"), order(4, "open", 2)];
+    const changes = own.load(open, [order(1, "filled"), order(4, "expired")]);
+    const statuses = [1, 2, 3, 4].map((id) => own.find(id)?.status);
+    return [own.open.map(({ id }) => id), statuses, changes.map(([{ id }]) => id)];"""
+    assert await run(page, "own_orders.js", code) == [[2, 4], ["filled", "open", None, "open"], [1, 2]]
+
+
+async def test_own_fills_from_several_sources_are_listed_once_with_their_fees(page: Page) -> None:
+    code = """const own = new m.OwnFills("me");
+    const fill = (n, bid_trader, ask_trader) =>
+        ({ sequence: [n, 0], trade_id: n, bid_order_id: 7, ask_order_id: 8, bid_trader, ask_trader });
+    own.add([fill(10, "me", "me"), { execution: "trade", order_id: 7, trade_id: 10, last_fee: "5" }]);
+    own.add([fill(9, "", "me"), fill(10, "me", "me"), fill(11, "", "")]);
+    return own.with([{ ...fill(9, "", "me"), ask_fee: "3" }]).map((row) => [row.trade_id, row.side, row.fee]);"""
+    assert await run(page, "own_orders.js", code) == [[10, "bid", "5"], [10, "ask", None], [9, "ask", "3"]]
 
 
 @pytest.mark.parametrize(
     ("minutes", "asked", "expected"),
-    [(10, ["POST", "late", "DELETE"], "TooLate"), (2000, ["POST", "late"], "OutcomeUnknown")],
+    [
+        (10, ["POST", "late", "DELETE"], "TooLate"),
+        (10, ["PATCH", "late", "DELETE"], "TooLate"),
+        (10, ["DELETE", "late", "DELETE"], "TooLate"),
+        (2000, ["POST", "late"], "OutcomeUnknown"),
+    ],
 )
-async def test_an_order_without_an_answer_is_not_placed_after_the_machine_slept(
+async def test_a_command_without_an_answer_is_not_executed_after_the_machine_slept(
     page: Page, minutes: int, asked: list[str], expected: str
 ) -> None:
     """After a long sleep the idempotency key may have expired, so the outcome is unknown."""
     code = """const session = new m.Session({ current: location.origin, leave() {} });
     const asked = [], now = Date.now;
-    session.ask = async (_origin, _path, { method }) => {
+    session.ask = async (_origin, path, { method }) => {
         asked.push(method);
-        if (method === "DELETE") throw new m.ApiError(422, { code: "rejected" });
-        const then = now() + a * 60_000;
+        if (path !== "/v1/orders") throw new m.ApiError(422, { code: "rejected" });
+        const then = now() + a[0] * 60_000;
         Date.now = () => then;
         throw new m.Unreachable();
     };
-    try { await session.execute("POST", "/v1/orders", {}, () => asked.push("late")); }
+    try { await session.execute(a[1], "/v1/orders", {}, () => asked.push("late")); }
     catch (error) { return [asked, error.constructor.name]; }
     finally { Date.now = now; }"""
-    assert await run(page, "session.js", code, minutes) == [asked, expected]
+    assert await run(page, "session.js", code, [minutes, asked[0]]) == [asked, expected]
 
 
 async def test_a_rate_limited_command_is_retried_on_the_same_node(page: Page) -> None:

@@ -7,7 +7,14 @@ from pathlib import Path
 import aiohttp
 from playwright.async_api import Page
 
-from browser.browsing import chromium, has_text, is_live, needs_chromium, shown
+from browser.browsing import (
+    chromium,
+    has_text,
+    is_live,
+    load,
+    needs_chromium,
+    shown,
+)
 from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.client.api import ApiClient
 from orderbook.client_credentials import ClientCredentials
@@ -42,9 +49,12 @@ async def test_the_page_follows_the_permissions_of_the_token(tmp_path: Path) -> 
             await api.place({"pair": PAIR, "side": "ask", "price": 30, "quantity": 4})
 
             await has_text(page, "#state", "This group requires a token")
-            assert await page.locator("#asks tr:not(.empty)").count() == 0, "the book is hidden without a token"
-            for panel in ("#middle", "#tape-empty", "#fills-empty", "#own-empty", "#price-chart", "#depth-chart"):
+            assert await page.locator("#asks tr:not([hidden])").count() == 0, "the book is hidden without a token"
+            for panel in ("#middle", "#tape-note", "#own-note", "#price-chart"):
                 await has_text(page, panel, "Visible with a valid token only.")
+            for tab in ("depth", "fills", "own"):
+                await page.click(f"#{tab}-tab")
+                await has_text(page, f"#{tab}-panel", "Visible with a valid token only.")
             await use(page, "no token")
             await has_text(page, "#token-error", "This is not a token")
             await page.keyboard.press("Escape")
@@ -57,7 +67,7 @@ async def test_the_page_follows_the_permissions_of_the_token(tmp_path: Path) -> 
             await is_live(page)
             await has_text(page, "#asks", "30")
             await has_text(page, "#entry-who", "To trade, use the token of a trader")
-            await has_text(page, "#own-empty", "Visible with the token of a trader only.")
+            await has_text(page, "#own-note", "Visible with the token of a trader only.")
             assert await page.locator("#entry-send").is_disabled()
 
             await use(page, minter.token("trader", "alice"), keep=True)
@@ -65,12 +75,12 @@ async def test_the_page_follows_the_permissions_of_the_token(tmp_path: Path) -> 
             await page.fill("#entry-price", "29")
             await page.fill("#entry-quantity", "7")
             await page.click("#entry-send")
-            await has_text(page, "#own tbody", "29")
+            await has_text(page, "#own tbody", "Limit 29")
             await api.place({"pair": PAIR, "side": "ask", "price": 29, "quantity": 5})
             await page.get_by_role("button", name="Cancel: Buy 2 ETH at 29").wait_for()  # from the event feed
             assert await page.locator("#own tbody tr:not([hidden])").count() == 1, "only her order is listed"
 
-            await page.reload()
+            await load(page)
             await has_text(page, "#entry-who", "You act as alice.")
             await page.locator("#access-open").click()
             await page.click("#token-forget")

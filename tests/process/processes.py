@@ -104,12 +104,17 @@ class Running(NamedTuple):
 
 @asynccontextmanager
 async def running_group(
-    root: Path, size: int = 3, pairs: Iterable[str] = (), environment: Mapping[str, str] = ENVIRONMENT
+    root: Path,
+    size: int = 3,
+    pairs: Iterable[str] = (),
+    environment: Mapping[str, str] = ENVIRONMENT,
+    *,
+    history: bool = False,
 ) -> AsyncIterator[Running]:
     """Run ``size`` nodes with their data under ``root``. Each keeps its client port across restarts."""
     runtime = AsyncioRuntime(raise_it)
     options = [part for pair in pairs for part in ("--pair", pair)]
-    group = LocalGroup(runtime, root, size, options, free_ports(size))
+    group = LocalGroup(runtime, root, size, options, free_ports(size), history=history)
     async with aiohttp.ClientSession() as http:
         try:
             await group.start(environment)

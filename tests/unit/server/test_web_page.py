@@ -88,11 +88,12 @@ def test_all_loaded_files_exist_and_come_from_the_node() -> None:
         if name.startswith(LIBRARY):
             continue
         text = file.body.decode().replace("http://www.w3.org/2000/svg", "")  # an XML namespace, never loaded
+        text = text.replace('<a href="https://www.tradingview.com/"', "")  # the library's licence asks for this link
         assert not re.findall(r"https?://\w", text), name
         for imported in re.findall(r'from "\./([^"]+)"', text):
             assert imported in files, (name, imported)
     for loaded in re.findall(r'(?:src|href)="/page/([^"]+)"', markup):
-        assert loaded in files
+        assert loaded in files or loaded.startswith(LIBRARY)
     assert not re.search(r"<style|<script(?![^>]* src=)|\son\w+=|\sstyle=", markup), "the policy allows nothing inline"
 
 
@@ -174,8 +175,8 @@ def contrast(one: str, other: str) -> float:
 
 
 PAIRS_OF_COLOURS = [
-    *((front, back, TEXT) for back in ("surface", "ground") for front in ("text", "muted", "bid", "ask", "accent")),
-    *(("text", back, TEXT) for back in ("bid-bar", "ask-bar", "up", "down")),
+    *((front, back, TEXT) for back in ("surface", "ground", "raised") for front in ("text", "muted", "bid", "ask", "accent")),
+    *(("text", back, TEXT) for back in ("bid-bar", "ask-bar")),
     ("bid", "bid-bar", TEXT),
     ("ask", "ask-bar", TEXT),
     ("accent", "bid-bar", LARGE_TEXT),

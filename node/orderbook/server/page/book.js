@@ -4,11 +4,17 @@
 /** A frame contradicts the known levels, so an earlier frame is missing. The feed must start again with a snapshot. */
 export class Inconsistent extends Error {}
 
+/** Return the multiple of `step` under which a price is shown. It is never better than the price. */
+export function groupOf(side, price, step) {
+  const rest = price % step;
+  return side === "bid" || rest === 0 ? price - rest : price - rest + step;
+}
+
 export class Book {
   constructor(pair) {
     this.pair = pair;
-    this.bids = new Side((price, other) => price > other);
-    this.asks = new Side((price, other) => price < other);
+    this.bids = new Side("bid");
+    this.asks = new Side("ask");
     this.known = false; // whether the snapshot has arrived
     this.changes = 0; // number of changed levels
   }
@@ -34,10 +40,11 @@ export class Book {
 
 /** The levels of one side. `prices` are sorted, best first. */
 class Side {
-  constructor(better) {
+  constructor(side) {
+    this.side = side;
     this.prices = [];
     this.levels = new Map(); // price -> {quantity, orders}
-    this.better = better;
+    this.better = side === "bid" ? (price, other) => price > other : (price, other) => price < other;
   }
 
   get best() {
@@ -45,12 +52,11 @@ class Side {
   }
 
   load(rows) {
-    this.levels = new Map(rows.map(([price, quantity, orders]) => [Number(price), { quantity: BigInt(quantity), orders }]));
+    this.levels = new Map(rows.map(([price, quantity, orders]) => [price, { quantity: BigInt(quantity), orders }]));
     this.prices = [...this.levels.keys()];
   }
 
-  add({ price: ticks, quantity, orders }) {
-    const price = Number(ticks); // large integers are strings
+  add({ price, quantity, orders }) {
     const level = this.levels.get(price);
     const left = { quantity: (level?.quantity ?? 0n) + BigInt(quantity), orders: (level?.orders ?? 0) + orders };
     if (left.orders < 0 || left.quantity < 0n || (left.orders === 0) !== (left.quantity === 0n)) {
@@ -65,14 +71,21 @@ class Side {
     }
   }
 
-  /** Return the best `depth` levels as {price, quantity, orders, total}. `total` is the cumulative quantity. */
-  top(depth) {
-    let total = 0n;
-    return this.prices.slice(0, depth).map((price) => {
-      const { quantity, orders } = this.levels.get(price);
-      total += quantity;
-      return { price, quantity, orders, total };
-    });
+  /** Return the best `depth` groups of `step` ticks as {price, quantity, orders, total}. `total` is cumulative. */
+  top(depth, step = 1) {
+    const groups = [];
+    for (const exact of this.prices) {
+      const price = groupOf(this.side, exact, step);
+      if (groups.at(-1)?.price !== price) {
+        if (groups.length === depth) break;
+        groups.push({ price, quantity: 0n, orders: 0, total: groups.at(-1)?.total ?? 0n });
+      }
+      const group = groups.at(-1), { quantity, orders } = this.levels.get(exact);
+      group.quantity += quantity;
+      group.total += quantity;
+      group.orders += orders;
+    }
+    return groups;
   }
 
   place(price) {

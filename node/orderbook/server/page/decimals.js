@@ -4,7 +4,7 @@ export const MAX_UNITS = 2n ** 53n - 1n; // the largest price or quantity that a
 
 const TYPED = /^(?=.*[0-9])([0-9]*)([.,]?)([0-9]*)$/; // in many countries, the keypads of phones have only a comma
 const SEPARATED = /^[0-9][0-9.,'’\s]*$/;
-const LONG_NUMBER = /(?<=[[,:])-?[0-9]{16,}(?=[,\]}])/g;
+const STRING_OR_NUMBER = /"(?:[^"\\]|\\.)*"|-?[0-9][0-9.eE+-]*/g;
 
 /** A price that is not a multiple of the tick, or a quantity that is not one of the lot. The message has the nearest ones. */
 export class OffIncrement extends Error {}
@@ -22,13 +22,25 @@ export class Increment {
     return decimal(BigInt(units) * this.unit, this.places);
   }
 
-  /** Return `value`, a price in ticks times a quantity in lots, as a decimal number with the places of the tick. */
-  worth(value, lot) {
-    const scale = 10n ** BigInt(lot.places);
-    return decimal((2n * value * this.unit * lot.unit + scale) / (2n * scale), this.places);
+  /** Like `format`, with thousands separators. */
+  show(units) {
+    return separated(this.format(units));
   }
 
-  /** Parse a decimal number that the user typed, and return whole units. `what` is "price" or "quantity". Throws
+  /** Return `value`, a price in ticks times a quantity in lots, as a decimal number with the places of the tick and at
+   *  least two, unless it is whole. */
+  worth(value, lot) {
+    const places = Math.min(Math.max(this.places, 2), this.places + lot.places);
+    const scale = 10n ** BigInt(this.places + lot.places - places);
+    return separated(decimal((2n * value * this.unit * lot.unit + scale) / (2n * scale), places));
+  }
+
+  /** Return the product of two increments. A tick times a lot is the unit of values. */
+  times(other) {
+    return new Increment(decimal(this.unit * other.unit, this.places + other.places));
+  }
+
+  /** Parse a decimal number that the user typed, and return whole units. `what` names the field in messages. Throws
    *  OffIncrement, also for ambiguous text: a comma before three digits may separate thousands. */
   parse(text, what) {
     const typed = text.trim();
@@ -59,10 +71,25 @@ export class Increment {
   }
 }
 
-/** Parse JSON, with integers above 2^53 as strings for BigInt. Totals of a price level can be that large. The strings of
- *  the document must not contain commas, colons or brackets, which is true for the book feed. */
+/** Return a pair from /v1/pairs with its increments and assets. */
+export function unitsOf(pair) {
+  const [base, quote = ""] = pair.pair.split("/");
+  return { pair, base, quote, tick: new Increment(pair.tick), lot: new Increment(pair.lot) };
+}
+
+/** Return units of an asset with `decimals` as a decimal number, with thousands separators and without trailing zeros. */
+export function amount(units, decimals) {
+  return separated(decimal(BigInt(units), decimals)).replace(/\.0*$|(\.[0-9]*[1-9])0+$/, "$1");
+}
+
+/** Parse JSON, with integers above 2^53 as strings for BigInt. Values and totals of a price level can be that large. */
 export function parseExact(text) {
-  return JSON.parse(/[0-9]{16}/.test(text) ? text.replace(LONG_NUMBER, '"$&"') : text);
+  const quoted = (token) => (/^-?[0-9]+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${token}"` : token);
+  return JSON.parse(/[0-9]{16}/.test(text) ? text.replace(STRING_OR_NUMBER, quoted) : text);
+}
+
+function separated(text) {
+  return text.replace(/[0-9]+/, (whole) => whole.replace(/\B(?=([0-9]{3})+$)/g, ","));
 }
 
 function decimal(value, places) {

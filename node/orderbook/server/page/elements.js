@@ -1,6 +1,7 @@
 // Functions to create and update the elements of the page. Elements are created once, and written only when they change.
 
 const SVG = "http://www.w3.org/2000/svg";
+const DATE = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short", year: "numeric" });
 
 export const byId = (id) => document.getElementById(id);
 
@@ -46,14 +47,34 @@ export class Rows {
 }
 
 /** Return a row with a cell for each of `names`. The cells are properties of the row. */
-export function cells(names, wide = []) {
+export function cells(names) {
   const row = { node: element("tr") };
   for (const name of names) {
-    row[name] = element("td", wide.includes(name) ? { class: "wide" } : {});
+    row[name] = element("td", { class: name });
     row.node.append(row[name]);
   }
   return row;
 }
 
+/** Return a row for a table whose column headers have the cells' names as classes. A phone shows the header in each cell. */
+export function labelledCells(table) {
+  const headers = [...table.tHead.rows[0].cells];
+  const row = cells(headers.map(({ className }) => className));
+  for (const { className, textContent } of headers) row[className].dataset.label = textContent;
+  return row;
+}
+
+/** Write each of `texts` into the cell with its name, if the row has one. */
+export function writeCells(row, texts) {
+  for (const [name, text] of Object.entries(texts)) if (name in row) write(row[name], text);
+}
+
 export const clock = (time) =>
   [time.getHours(), time.getMinutes(), time.getSeconds()].map((part) => String(part).padStart(2, "0")).join(":");
+
+/** Return a time in ms since 1970 as local time, with the date unless it is today. */
+export function moment(ms) {
+  const time = new Date(ms);
+  const isToday = time.toDateString() === new Date().toDateString();
+  return isToday ? clock(time) : `${DATE.format(time)} ${clock(time)}`;
+}

@@ -20,8 +20,8 @@ export function before(one, other) {
 export class Feed {
   /** `begin()` returns the first sequence, or null if the node shall send a snapshot. `take(frame)` processes a frame and
    *  throws if it contradicts the known data. `changed()` is called when `live` has changed. */
-  constructor(session, kind, { pair, begin = async () => null, take, changed = () => {} }) {
-    Object.assign(this, { session, kind, pair, begin, take, changed });
+  constructor(session, kind, { pair, trader, begin = async () => null, take, changed = () => {} }) {
+    Object.assign(this, { session, kind, pair, trader, begin, take, changed });
     this.live = false;
     this.restarts = 0;
     this.next = null; // the next sequence
@@ -91,6 +91,7 @@ export class Feed {
     const url = new URL(`/v1/streams/${this.kind}`, origin);
     url.protocol = url.protocol.replace("http", "ws");
     if (this.pair !== undefined) url.searchParams.set("pair", this.pair);
+    if (this.trader !== undefined) url.searchParams.set("trader", this.trader);
     if (this.next !== null) url.searchParams.set("from", this.next.join(","));
     if (this.next !== null && this.incarnation !== null) url.searchParams.set("incarnation", this.incarnation);
     return url;
@@ -98,7 +99,7 @@ export class Feed {
 
   /** Process a frame. Return false to end the connection. */
   accept(data) {
-    const frame = this.kind === "book" ? parseExact(data) : JSON.parse(data);
+    const frame = parseExact(data);
     if (frame.type === "gap" || frame.type === "reset") return this.again();
     if (frame.type === "subscribed") {
       if (this.next !== null && before(this.next, frame.next)) return this.again();

@@ -52,6 +52,7 @@ export class GroupWatch {
       }
     });
     await Promise.race([Promise.all(asked), new Promise((resume) => setTimeout(resume, EVERY_MS))]); // one may hang
+    if (answers.size === 0) await Promise.all(asked); // a slow connection is not a lost one
     if (token !== this.session.token) return;
     this.refusal = answers.size === 0 ? refusal : null;
     this.reached = answers.size > 0 || refusal !== null;

@@ -1,255 +1,192 @@
-// The page: it follows a group and a market, and redraws the panels whose data has changed.
+// The page: it follows a group, a market and the user's account, and redraws the panels whose data has changed.
 
-import { AccessDialog, holder } from "./access.js";
-import { DepthChart, PriceChart } from "./charts.js";
-import { byId, clock, element, mark, write } from "./elements.js";
-import { Frames } from "./frames.js";
+import { Account, NO_ACCOUNT } from "./account.js";
+import { AccountPanel } from "./account_panel.js";
+import { BookTable } from "./book_table.js";
+import { CandleChart, DepthChart } from "./charts.js";
+import { Commands } from "./commands.js";
+import { AccessDialog, connectNavigation, holder, notify } from "./controls.js";
+import { byId, mark, write } from "./elements.js";
 import { GroupWatch } from "./group_watch.js";
-import { Ladder } from "./ladder.js";
-import { Market, NO_MARKET } from "./market.js";
+import { Market, NO_MARKET, Pairs } from "./market.js";
 import { OrderForm } from "./order_form.js";
-import { OwnTable } from "./own_table.js";
-import { isOfNode, Nodes, OutcomeUnknown, Session } from "./session.js";
+import { Frames } from "./pacing.js";
+import { Nodes, Session } from "./session.js";
 import { Members, Tape } from "./tables.js";
-import { describe, inWords } from "./words.js";
+import { drawLastPrice, drawStatistics, PairSearch } from "./ticker.js";
+import { fillNews, HISTORY_NOTES, inWords, orderNews, percent, since } from "./words.js";
 
-const PAIRS_EVERY_MS = 5000;
-const CHARTS_EVERY_MS = 200;
+const PANELS = { Book: 100, Trades: 100, Chart: 250, Statistics: 500, Account: 100, State: 0 }; // least ms between two draws
 const CLOCK_EVERY_MS = 1000;
-
-const since = (second) => `since ${clock(new Date(second * 1000))}`;
 
 class Page {
   constructor(session) {
     this.session = session;
     this.frames = new Frames();
-    this.pairs = null; // from /v1/pairs; null before the first answer
-    this.halted = false; // whether all pairs are halted
+    this.draws = Object.fromEntries(Object.keys(PANELS).map((name) => [name, (now) => this[`draw${name}`](now)]));
     this.market = NO_MARKET;
-    this.cancelling = new Set(); // ids
-    this.narrow = matchMedia("(max-width: 640px)").matches;
-    this.ladder = new Ladder(this.narrow ? 7 : 12, (price) => this.form.pick(price));
-    this.tape = new Tape("tape");
-    this.ownFills = new Tape("fills");
-    this.ownTable = new OwnTable((order) => this.cancel(order));
-    this.members = new Members();
-    this.priceChart = new PriceChart();
-    this.depthChart = new DepthChart();
-    this.form = new OrderForm((error, order) => this.explain(error, order));
-    this.draws = Object.fromEntries(["Book", "Depth", "Trades", "Price", "Own", "State"].map((name) => [name, (now) => this[`draw${name}`](now)]));
+    this.account = NO_ACCOUNT;
+    this.interval = null; // of the candles, once the user has chosen one
     this.group = new GroupWatch(session, () => this.onGroup());
-    new AccessDialog(session, (token, keep) => this.act(token, keep));
-    byId("pair").addEventListener("change", ({ target }) => {
-      location.hash = target.value;
-    });
-    addEventListener("hashchange", () => this.choose());
-    addEventListener("beforeunload", (event) => {
-      if (this.form.sending || this.cancelling.size > 0) event.preventDefault(); // the outcome would stay unknown
-    });
-    setInterval(() => {
-      for (const draw of Object.values(this.draws)) this.frames.request(draw, CHARTS_EVERY_MS); // time passes
-    }, CLOCK_EVERY_MS);
-    this.followPairs();
+    this.pairs = new Pairs(session, () => this.admitted, () => this.follow());
+    this.commands = new Commands(session, this.pairs);
+    this.form = new OrderForm(this.pairs, this.commands);
+    this.bookTable = new BookTable((price) => this.form.pick(price), () => this.redraw("Book"));
+    this.accountPanel = new AccountPanel(session, this.pairs, this.commands, () => this.drawAccount(performance.now()));
+    this.candleChart = new CandleChart((interval) => this.market.useInterval((this.interval = interval)));
+    this.depthChart = new DepthChart();
+    this.search = new PairSearch(() => this.drawStatistics());
+    this.tape = new Tape();
+    this.members = new Members();
+    new AccessDialog(session, (token, keep) => this.useToken(token, keep));
+    connectNavigation(() => this.drawAll());
+    addEventListener("hashchange", () => this.follow());
+    setInterval(() => this.redraw(...Object.keys(PANELS)), CLOCK_EVERY_MS); // time passes
+  }
+
+  /** Return whether the nodes accept the token, or need none. */
+  get admitted() {
+    return this.group.seen !== null && this.group.refusal === null;
   }
 
   get who() {
-    const refused = this.group.refusal?.status === 401;
-    return refused || this.group.seen === null ? { name: "", role: "observer" } : holder(this.session.token, this.group.seen.auth);
+    return this.admitted ? holder(this.session.token, this.group.seen.auth) : { name: "", role: "observer" };
   }
 
-  act(token, keep) {
+  /** Return the pair after # in the address, or else the first one. */
+  get wanted() {
+    this.first ??= this.pairs.units.keys().next().value;
+    return location.hash.slice(1).replace(/%2F/i, "/") || this.first;
+  }
+
+  useToken(token, keep) {
     this.session.use(token, keep);
-    this.form.reset();
-    this.leave();
-    for (const draw of Object.values(this.draws)) draw(performance.now()); // hide what the new token may not see
+    this.pairs.forget();
+    byId("notifications").replaceChildren();
+    this.use(NO_MARKET, NO_ACCOUNT); // hide what the new token may not see
     this.group.wake();
   }
 
-  leave() {
-    this.market.close();
-    this.market = NO_MARKET;
-  }
-
   onGroup() {
-    const { name, role } = this.who;
-    const had = this.market.who;
-    if (this.market !== NO_MARKET && !this.group.refusal && (had.name !== name || had.role !== role)) this.leave();
-    this.choose();
-    this.frames.request(this.draws.State);
+    if (this.market === NO_MARKET) this.pairs.wake();
+    this.redraw("State");
   }
 
-  async followPairs() {
-    for (;;) {
-      try {
-        if (!document.hidden && this.group.seen !== null && this.group.refusal === null) await this.lookAtPairs();
-      } catch (error) {
-        if (!isOfNode(error)) throw error; // the group's state shows the reason
-      }
-      await new Promise((resume) => setTimeout(resume, this.pairs?.length > 0 ? PAIRS_EVERY_MS : 300));
+  /** Follow the wanted pair and the token's trader. */
+  follow() {
+    if (!this.admitted || !this.pairs.known) return;
+    const { session, pairs, who } = this;
+    const pair = pairs.units.get(this.wanted)?.pair;
+    let { market, account } = this;
+    if (pair === undefined) market = NO_MARKET;
+    else if (pair.pair === market.pair.pair) market.pair = pair;
+    else market = new Market(session, pair, this.interval, (...news) => market === this.market && this.onMarket(...news));
+    if (account === NO_ACCOUNT && market !== NO_MARKET && who.role !== "observer") {
+      account = new Account(session, who.name, pairs.hasAccounts, (news) => account === this.account && this.onAccount(news));
     }
+    if (market !== this.market || account !== this.account) this.use(market, account);
+    this.redraw("State", "Statistics");
   }
 
-  async lookAtPairs() {
-    const { pairs, halted } = await this.session.get("/v1/pairs?consistency=weak");
-    this.pairs = pairs;
-    this.halted = halted;
-    this.offer();
-    this.choose();
-    this.frames.request(this.draws.State);
+  use(market, account) {
+    if (market !== this.market) this.market.close();
+    if (account !== this.account) this.account.close();
+    Object.assign(this, { market, account });
+    this.form.use(market, account);
+    this.drawAll(); // at once, so that a click can't pick a price of the previous pair
   }
 
-  offer() {
-    const chooser = byId("pair");
-    const names = this.pairs.map(({ pair }) => pair);
-    if (names.join() === [...chooser.options].map(({ value }) => value).join()) return;
-    chooser.replaceChildren(...names.map((name) => element("option", { value: name }, name)));
-    chooser.value = this.market.pair.pair;
+  onMarket(what, fills = []) {
+    this.account.fills.add(fills); // a quiet pair has older fills than the latest ones of all pairs
+    if (what === "trades") this.redraw("Trades", "Chart", "Statistics");
+    if (what === "book") this.redraw("Book", "Chart");
+    if (what === "live" || this.shown !== "live") this.redraw("State");
   }
 
-  /** Follow the pair after # in the address, or else the first one. */
-  choose() {
-    const wanted = decodeURIComponent(location.hash.slice(1));
-    const pair = this.pairs?.find((one) => one.pair === wanted) ?? this.pairs?.[0];
-    if (pair === undefined || this.group.seen === null || this.group.refusal !== null) return;
-    if (this.market.pair.pair === pair.pair) {
-      this.market.pair = pair;
-      return;
-    }
-    this.market.close();
-    byId("pair").value = pair.pair;
-    const market = (this.market = new Market(this.session, pair, this.who, (what) => market === this.market && this.onMarket(what)));
-    this.form.trade(market);
-    for (const what of ["book", "trades", "own", "live"]) this.onMarket(what);
+  onAccount({ orders = [], fills = [] }) {
+    for (const sentence of [...fillNews(fills, this.pairs.units), ...orderNews(orders, this.pairs.units)]) notify(sentence);
+    this.redraw("Account", "Book", "Chart");
   }
 
-  onMarket(what) {
-    const { frames, draws } = this;
-    if (what === "book") {
-      frames.request(draws.Book);
-      frames.request(draws.Depth, CHARTS_EVERY_MS);
-      if (this.shown !== "live") frames.request(draws.State);
-    } else if (what === "trades") {
-      frames.request(draws.Trades);
-      frames.request(draws.Price, CHARTS_EVERY_MS);
-    } else if (what === "own") {
-      frames.request(draws.Own);
-      frames.request(draws.Book);
-    } else frames.request(draws.State);
+  redraw(...panels) {
+    for (const name of panels) this.frames.request(this.draws[name], PANELS[name]);
   }
 
-  async cancel(order) {
-    const { form, market, cancelling } = this;
-    if (cancelling.has(order.id)) return;
-    const about = describe({ ...order, quantity: order.open }, market);
-    const late = () => form.say(`${about}: no answer to the cancellation. This page repeats it until a node answers.`, "bad");
-    cancelling.add(order.id);
-    this.frames.request(this.draws.Own);
-    try {
-      await market.execute("DELETE", `/v1/orders/${order.id}`, undefined, late);
-      form.say(`${about}: cancelled.`, "good");
-    } catch (error) {
-      if (!isOfNode(error)) throw error;
-      const outcome = error instanceof OutcomeUnknown ? "it may have been cancelled" : "not cancelled";
-      form.say(`${about}: ${outcome}. ${await this.explain(error, order)}`, "bad");
-    } finally {
-      cancelling.delete(order.id);
-      this.frames.request(this.draws.Own);
-    }
-  }
-
-  /** Return an error of a command in words; a rejection names the limit as it is now. */
-  async explain(error, order) {
-    if (error.status !== 422) return inWords(error);
-    try {
-      await this.lookAtPairs();
-      const trader = encodeURIComponent(this.who.name);
-      const { limits } = await this.session.get(`/v1/configuration?consistency=weak&trader=${trader}`);
-      return inWords(error, order, this.pairs.find(({ pair }) => pair === order.pair), limits);
-    } catch (other) {
-      if (!isOfNode(other)) throw other;
-      return error.message;
-    }
+  drawAll() {
+    for (const draw of Object.values(this.draws)) draw(performance.now());
   }
 
   /** Return the text of an empty panel: `nothing` if the data is complete, otherwise why it is missing. */
   none(known, nothing) {
-    return known ? nothing : this.group.refusal === null ? "Loading…" : "Visible with a valid token only.";
+    if (known) return nothing;
+    if (this.group.refusal !== null) return "Visible with a valid token only.";
+    return this.pairs.known && this.market === NO_MARKET ? "No pair is selected." : "Loading…";
   }
 
-  /** Return the text of an empty panel of trades. A node keeps only the latest ones. */
-  noTrades(what) {
-    const { known, from } = this.market.trades;
-    return this.none(known, from === -Infinity ? `No ${what} yet.` : `No ${what} ${from === null ? "known" : since(from)}.`);
+  get noTrades() {
+    const { known, all } = this.market.trades;
+    return this.none(known, all ? "No trades yet." : "No trades known.");
   }
 
   drawBook(now) {
-    const { book, tick, lot, own, pair } = this.market;
-    const ownPrices = new Set(own.of(pair.pair).map(({ price }) => price));
-    if (this.ladder.draw(book, tick, lot, ownPrices, now)) this.frames.request(this.draws.Book, CHARTS_EVERY_MS);
+    const { book, tick, pair } = this.market;
+    const resting = this.account.orders.of(pair.pair).filter(({ status }) => status === "open");
+    if (this.bookTable.draw(this.market, resting, now)) this.redraw("Book");
     const bid = book.bids.best, ask = book.asks.best;
-    const both = bid !== undefined && ask !== undefined;
-    const spread = both ? tick.format(ask - bid) : "–";
-    write(byId("spread"), spread);
     const missing = bid === ask ? "No orders" : ask === undefined ? "No asks" : "No bids";
-    write(byId("middle"), both ? `Spread ${spread}` : this.none(book.known, missing));
-    this.form.preview();
-  }
-
-  drawDepth() {
-    const { book, tick, lot } = this.market;
-    this.depthChart.draw(book, tick, lot, this.none(book.known, "No orders"));
+    write(byId("middle"), bid && ask ? `Spread ${tick.show(ask - bid)} (${percent(ask - bid, ask, 3)})` : this.none(book.known, missing));
+    this.form.draw();
   }
 
   drawTrades() {
-    const { trades, tick, pair, live } = this.market;
-    this.tape.draw(trades.tape, this.market, this.noTrades("trades"));
-    const last = byId("last");
-    const way = trades.before === null ? "" : trades.last > trades.before ? "up" : "down";
-    write(last, trades.last === null ? "–" : `${way === "up" ? "▲ " : way === "down" ? "▼ " : ""}${tick.format(trades.last)}`);
-    mark(last, "way", way);
-    const title = trades.last === null ? "Order book" : `${live ? "" : "Not live: "}${tick.format(trades.last)} ${pair.pair}`;
-    if (document.title !== title) document.title = title;
+    this.tape.draw(this.market, this.noTrades);
+    drawLastPrice(this.market);
   }
 
-  drawPrice() {
-    const { trades, tick, lot, now } = this.market;
-    const { from, low, high, lots } = trades.figures(now);
-    write(byId("price-title"), `Price ${from === null ? "of the last 5 minutes" : since(from)}`);
-    write(byId("range-title"), from === null ? "5 min low – high" : `Low – high ${since(from)}`);
-    write(byId("volume-title"), from === null ? "5 min volume" : `Volume ${since(from)}`);
-    write(byId("range"), low === null ? "–" : `${tick.format(low)} – ${tick.format(high)}`);
-    write(byId("volume"), low === null ? "–" : lot.format(lots));
-    this.priceChart.draw(trades, tick, now, this.noTrades("trades"));
+  drawChart() {
+    const { book, pair, trades, candles } = this.market;
+    const showsDepth = byId("price-chart").hidden;
+    byId("intervals").hidden = showsDepth;
+    if (showsDepth) return this.depthChart.draw(this.market, this.none(book.known, "No orders"));
+    this.candleChart.draw(this.market, this.account.orders.of(pair.pair), this.noTrades);
+    write(byId("candles-note"), candles.isStored || trades.since === null ? "" : `Complete ${since(trades.since)}`);
   }
 
-  drawOwn(now) {
-    const { own, trades, who } = this.market;
-    const observes = who.role === "observer" && this.market !== NO_MARKET;
-    const none = observes ? "Visible with the token of a trader only." : this.none(own.known, "No open orders in this pair.");
-    this.ownTable.draw(this.market, this.cancelling, none, now);
-    this.ownFills.draw(trades.own, this.market, observes ? none : this.noTrades("fills"));
-    this.form.correct(this.market);
+  drawStatistics() {
+    const { units, statistics } = this.pairs;
+    drawStatistics(this.market, statistics?.get(this.market.pair.pair));
+    this.search.draw([...units.values()], statistics);
+  }
+
+  drawAccount(now) {
+    const observes = this.account === NO_ACCOUNT && this.market !== NO_MARKET;
+    const missing = observes ? "Visible with the token of a trader only." : this.none(this.account.orders.known, null);
+    this.accountPanel.draw(this.account, this.market, missing, now);
   }
 
   drawState() {
+    const { market, pairs, session } = this;
     const [state, sentence] = this.state();
     const isLive = state === "live" || state === "halted";
     this.shown = state;
+    write(byId("pair"), market.pair.pair || "Pairs");
     write(byId("state"), sentence);
     mark(byId("state"), "state", state);
     mark(document.body, "live", String(isLive));
-    byId("stale").hidden = isLive || this.market === NO_MARKET;
-    this.members.draw(this.group.refusal === null ? (this.group.seen?.members ?? []) : [], this.group.leaders);
+    mark(document.body, "accounts", String(pairs.hasAccounts));
+    byId("balances-tab").hidden = !pairs.hasAccounts;
+    byId("stale").hidden = isLive || market === NO_MARKET;
+    write(byId("history-state"), HISTORY_NOTES[session.historyState]);
+    this.members.draw(this.admitted ? this.group.seen.members : [], this.group.leaders);
     const { name, role } = this.who;
-    const trades = role !== "observer" && this.market !== NO_MARKET;
-    const halted = this.halted || this.market.pair.halted;
-    const sentences = [
-      [!trades, "To trade, use the token of a trader."],
-      [halted, `Trading ${this.halted ? "" : "in this pair "}is halted.`],
-      [true, `You act as ${name}${role === "admin" && name !== role ? " (admin)" : ""}.`],
-    ];
-    this.form.admit(trades && !halted, sentences.find(([holds]) => holds)[1]);
-    write(byId("access-open"), this.session.token === null ? "Token" : `Token: ${holder(this.session.token, "tokens")?.name}`);
+    const obstacle = [
+      [role === "observer", "To trade, use the token of a trader."],
+      [market === NO_MARKET, "No pair is selected."],
+      [pairs.halted, "Trading is halted."],
+      [market.pair.halted, "Trading in this pair is halted."],
+    ].find(([holds]) => holds);
+    this.form.admit(!obstacle, obstacle?.[1] ?? `You act as ${name}${role === "admin" && name !== role ? " (admin)" : ""}.`);
+    write(byId("access-open"), session.token === null ? "Token" : `Token: ${holder(session.token, "tokens")?.name}`);
   }
 
   /** Return the state of the page and its description. */
@@ -257,13 +194,15 @@ class Page {
     const { refusal, reached, seen } = this.group;
     const known = this.market.book.known ? " This is the last known book." : "";
     if (refusal !== null) return ["refused", inWords(refusal)];
-    if (seen === null && !reached) return ["connecting", "Connecting…"];
+    if (seen === null) return ["connecting", "Connecting…"];
     if (!reached) return ["disconnected", `Disconnected: no node answers.${known}`];
     if (!seen.leader) return ["leaderless", `No leader: orders wait until one is elected.${known}`];
-    if (this.market === NO_MARKET) return ["connecting", this.pairs?.length === 0 ? "No pair is defined yet." : "Connecting…"];
-    if (!this.market.live) return ["disconnected", `Reconnecting…${known}`];
-    if (this.halted || this.market.pair.halted) return ["halted", this.halted ? "All trading is halted" : "Trading in this pair is halted"];
-    return ["live", `Live from ${seen.node}`];
+    if (this.pairs.known && !this.pairs.units.has(this.wanted)) {
+      return ["unknown", this.pairs.units.size === 0 ? "No pair is defined yet." : "The pair in the address does not exist."];
+    }
+    if (!this.market.live) return known && this.shown !== "connecting" ? ["disconnected", `Reconnecting…${known}`] : ["connecting", "Connecting…"];
+    if (this.pairs.halted) return ["halted", "All trading is halted"];
+    return this.market.pair.halted ? ["halted", "Trading in this pair is halted"] : ["live", `Live from ${seen.node}`];
   }
 }
 

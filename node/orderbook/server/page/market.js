@@ -1,52 +1,86 @@
-// The data of a pair: the book, the trades and the user's orders. There is a new object for each pair and token.
+// Follows the public market data.
 
 import { Book } from "./book.js";
-import { Increment } from "./decimals.js";
+import { amount, unitsOf } from "./decimals.js";
 import { Feed } from "./feed.js";
-import { OwnOrders } from "./own_orders.js";
-import { isOfNode } from "./session.js";
-import { Trades } from "./trades.js";
+import { Poller } from "./pacing.js";
+import { Candles, MOST_CANDLES, Trades } from "./trades.js";
 
-const OWN_EVERY_MS = 1000;
-const FILLS = 1000, ORDERS = 10_000; // rows of an answer
+const PAIRS_EVERY_MS = 3000;
+const FILLS = 1000, CANDLES = 500; // rows of an answer
+const HISTORY_EVERY_MS = 5000; // until it has answered
+const YOUNG_MINUTES = 15;
 
+/** The pairs of the group, with their settings and their figures of 24 hours. */
+export class Pairs {
+  /** `mayAsk()` returns whether the nodes accept the token. `changed()` is called after each answer. */
+  constructor(session, mayAsk, changed) {
+    Object.assign(this, { session, changed });
+    this.forget();
+    this.pollers = [() => this.read(), () => this.readStatistics()].map((read) => new Poller(() => mayAsk() && read(), PAIRS_EVERY_MS));
+  }
+
+  forget() {
+    this.known = false;
+    this.units = new Map(); // name -> result of unitsOf
+    this.halted = false; // whether all pairs are halted
+    this.hasAccounts = false;
+    this.statistics = null; // name -> figures; null without a history
+  }
+
+  wake() {
+    for (const poller of this.pollers) poller.wake();
+  }
+
+  async read() {
+    const { pairs, halted, accounts, decimals } = await this.session.get("/v1/pairs", { consistency: "weak" });
+    Object.assign(this, { known: true, halted, hasAccounts: accounts === "spot", decimals });
+    for (const pair of pairs) this.units.set(pair.pair, unitsOf(pair)); // a node that lags must not remove a new pair
+    this.changed();
+  }
+
+  async readStatistics() {
+    const answer = await this.session.history("statistics");
+    this.statistics = answer && new Map(answer.statistics.map((day) => [day.pair, day]));
+    this.changed();
+  }
+
+  /** Return units of an asset in words: "1,250.5 USDC". */
+  money(units, asset) {
+    return `${amount(units, this.decimals[asset])} ${asset}`;
+  }
+}
+
+/** The book, the trades and the candles of a pair. There is a new object for each pair and token. */
 export class Market {
-  /** `pair` is a pair from /v1/pairs. `changed(what)` is called with "book", "trades", "own" or "live". */
-  constructor(session, pair, who, changed) {
-    Object.assign(this, { session, pair, who, changed });
-    this.tick = new Increment(pair.tick);
-    this.lot = new Increment(pair.lot);
+  /** `pair` is a pair from /v1/pairs. `interval` is that of the candles; null means a minute, or a second in a young
+   *  market. `changed(what, fills)` is called with "book", "trades" or "live". */
+  constructor(session, pair, interval, changed) {
+    Object.assign(this, { session, interval, changed }, unitsOf(pair));
     this.book = new Book(pair.pair);
-    this.trades = new Trades(who.role === "observer" ? "" : who.name);
-    this.own = new OwnOrders();
-    this.written = 0; // log index of the latest command from this page
+    this.trades = new Trades();
+    this.candles = new Candles(interval ?? "1m", null, []);
+    this.older = "none"; // candles of the history before the first one: "none", "some" or "wanted"
     this.ahead = null; // how far log time is ahead of this browser's clock, in ms; null: unknown
-    this.closed = false;
-    const live = { changed: () => changed("live") };
+    this.history = new Poller(() => this.loadCandles(), HISTORY_EVERY_MS);
+    const shared = { pair: pair.pair, changed: () => changed("live") };
     this.feeds = [
-      new Feed(session, "book", { ...live, pair: pair.pair, begin: () => this.beginBook(), take: (frame) => this.takeLevels(frame) }),
-      new Feed(session, "fills", { ...live, pair: pair.pair, begin: () => this.beginFills(), take: (frame) => this.takeFills(frame) }),
+      new Feed(session, "book", { ...shared, begin: () => this.beginBook(), take: (frame) => this.takeLevels(frame) }),
+      new Feed(session, "fills", { ...shared, begin: () => this.beginFills(), take: (frame) => this.takeFills(frame) }),
     ];
-    if (who.role === "trader") {
-      this.feeds.push(new Feed(session, "events", { ...live, begin: () => this.beginOwn(), take: (frame) => this.takeEvents(frame) }));
-    } else if (who.role === "admin") {
-      this.lookAtOwn(); // an admin's event feed contains the events of all traders
-    }
   }
 
   close() {
-    this.closed = true;
-    for (const feed of this.feeds) feed.close();
-    this.interrupt?.();
+    for (const source of [...this.feeds, this.history]) source.close();
   }
 
   get live() {
     return this.book.known && this.feeds.every(({ live }) => live);
   }
 
-  /** Return log time in seconds since 1970, estimated between two events. */
+  /** Return log time in ms since 1970, estimated between two events. */
   get now() {
-    return (Date.now() + (this.ahead ?? 0)) / 1000;
+    return Date.now() + (this.ahead ?? 0);
   }
 
   async beginBook() {
@@ -61,82 +95,67 @@ export class Market {
   }
 
   async beginFills() {
-    const answer = await this.session.get(`/v1/fills?consistency=weak&limit=${FILLS}&pair=${encodeURIComponent(this.pair.pair)}`);
+    const answer = await this.session.get("/v1/fills", { consistency: "weak", limit: FILLS, pair: this.pair.pair });
     this.trades.load(answer.fills, !answer.more && answer.fills.length < this.pair.fills_kept);
-    this.changed("trades");
+    this.useInterval(this.interval);
+    this.changed("trades", answer.fills);
     return [answer.index + 1, 0];
   }
 
   takeFills(frame) {
-    for (const fill of frame.events) this.trades.add(fill);
-    if (this.who.role === "admin") this.takeEvents(frame);
+    for (const fill of frame.events) {
+      this.trades.add(fill);
+      this.candles.add(fill);
+    }
     this.heard(frame.time_ms);
-    this.changed("trades");
-  }
-
-  async beginOwn() {
-    const answer = await this.askForOwn(0);
-    this.loadOwn(answer);
-    return [answer.index + 1, 0];
-  }
-
-  askForOwn(atLeast) {
-    return this.session.get(`/v1/orders?consistency=weak&limit=${ORDERS}&min_index=${atLeast}`);
-  }
-
-  loadOwn({ orders, index }) {
-    this.own.load(orders);
-    const later = this.trades.own.filter(({ sequence }) => sequence[0] > index); // the fill feed may be ahead of the answer
-    for (const fill of later.reverse()) this.own.apply({ ...fill, event: "fill" });
-    this.changed("own");
-  }
-
-  takeEvents(frame) {
-    const some = frame.events.map((event) => this.own.apply(event)).includes(true);
-    if (some) this.changed("own");
+    this.changed("trades", frame.events);
   }
 
   heard(logTime) {
     this.ahead = Math.max(this.ahead ?? -Infinity, logTime - Date.now()); // delayed frames make the difference smaller
   }
 
-  async lookAtOwn() {
-    while (!this.closed) {
-      if (!document.hidden) {
-        try {
-          const answer = await this.askForOwn(this.written);
-          if (answer.index >= this.written) this.loadOwn(answer); // ignore an answer from before the latest order
-        } catch (error) {
-          if (!isOfNode(error)) throw error; // the group's state shows the reason
-        }
-      }
-      await new Promise((resume) => {
-        this.interrupt = resume;
-        setTimeout(resume, OWN_EVERY_MS);
-      });
-    }
+  /** Build the candles from the known trades, until the history answers. */
+  useInterval(interval) {
+    this.interval = interval;
+    this.candles = new Candles(interval ?? "1m", null, this.trades.fills);
+    this.older = "none";
+    this.history.wake();
+    this.changed("trades");
   }
 
-  /** Execute a command and return the node's answer, like Session.execute. */
-  async execute(method, path, body, late) {
-    const answer = await this.session.execute(method, path, body, late);
-    this.written = answer.index;
-    if (this.who.role === "admin") this.takeEvents(answer);
-    this.interrupt?.();
-    return answer;
+  requestOlderCandles() {
+    if (this.older !== "some" || this.candles.list.length >= MOST_CANDLES) return;
+    this.older = "wanted";
+    this.history.wake();
+  }
+
+  async loadCandles() {
+    const { candles } = this;
+    if (!this.trades.known || (candles.isStored && this.older !== "wanted")) return;
+    const range = candles.isStored ? { end_ms: candles.list[0].start_ms - 1 } : { consistency: "strong" };
+    const stored = await this.session.history("candles", { pair: this.pair.pair, interval: candles.interval, limit: CANDLES, ...range });
+    if (candles !== this.candles) return;
+    if (stored !== null) {
+      if (candles.isStored) candles.prepend(stored.candles);
+      else this.candles = new Candles(candles.interval, stored, this.trades.fills);
+      this.older = stored.candles.length < CANDLES ? "none" : "some";
+      this.changed("trades");
+    }
+    const age = this.now - (this.candles.list[0]?.start_ms ?? Infinity);
+    if (this.interval === null && age < YOUNG_MINUTES * 60_000) this.useInterval("1s");
   }
 }
 
 /** The data before the first market is followed, and without a token. */
 export const NO_MARKET = {
-  pair: { pair: "" },
-  who: { name: "", role: "observer" },
-  tick: new Increment("1"),
-  lot: new Increment("1"),
+  ...unitsOf({ pair: "", tick: "1", lot: "1" }),
   book: new Book(""),
   trades: new Trades(),
-  own: new OwnOrders(),
+  candles: new Candles("1m", null, []),
   live: false,
   now: 0,
   close() {},
+  useInterval() {},
+  requestOlderCandles() {},
 };

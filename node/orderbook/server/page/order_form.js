@@ -1,28 +1,22 @@
-// The form for new orders. It checks price and quantity, estimates the effect of the order, and asks for confirmation if the
-// price is far from the market.
+// The form for new orders. It checks the fields, estimates the effect of the order, and asks for confirmation if the price is
+// far from the market. On a phone it is a sheet that the buttons Buy and Sell open.
 
-import { OffIncrement } from "./decimals.js";
-import { byId, write } from "./elements.js";
-import { estimate, farFromMarket } from "./estimate.js";
-import { isOfNode, OutcomeUnknown } from "./session.js";
-import { average, describe, openAfter, placed, standing, warning } from "./words.js";
-
-const READING_MS = 500; // an earlier click after the question appears is probably the second one of a double click
-const FATES = { open: "stays open", cancelled: "is cancelled", rejected: "is rejected" };
+import { freeOf, NO_ACCOUNT } from "./account.js";
+import { notify } from "./controls.js";
+import { byId, element, mark, write } from "./elements.js";
+import { NO_MARKET } from "./market.js";
+import { affordable, allowsPostOnly, estimate, farFromMarket, helpOf, readOrder, requestOf, TYPES, waits } from "./new_order.js";
+import { describe, estimateInWords, SIDES, standing, warning } from "./words.js";
 
 export class OrderForm {
-  /** `explain(error, order)` returns the text for an error. */
-  constructor(explain) {
-    this.explain = explain;
+  constructor(pairs, commands) {
+    Object.assign(this, { pairs, commands });
     this.form = byId("entry");
-    this.fields = byId("entry-fields");
-    this.outcome = byId("entry-outcome");
-    this.send = byId("entry-send");
-    this.question = byId("question");
-    this.price = this.form.elements.price;
-    this.quantity = this.form.elements.quantity;
-    this.market = null;
-    this.told = null; // the open order in the outcome: {id, about, open, market}
+    this.inputs = this.form.elements;
+    this.boxes = [...this.form.querySelectorAll(".field input")];
+    this.told = null; // the order in the outcome: {id, about, market}
+    this.open = this.sending = false;
+    this.connectChoices();
     this.form.addEventListener("submit", (event) => {
       event.preventDefault();
       this.submit();
@@ -30,167 +24,194 @@ export class OrderForm {
     this.form.addEventListener("keydown", (event) => {
       if (event.repeat && event.key === "Enter") event.preventDefault();
     });
-    this.send.addEventListener("click", (event) => {
+    byId("entry-send").addEventListener("click", (event) => {
       if (event.detail > 1) event.preventDefault();
     });
-    byId("question-send").addEventListener("click", (event) => {
-      if (event.timeStamp - this.askedAt < READING_MS) event.preventDefault();
-    });
-    this.form.addEventListener("change", () => this.follow());
+    this.form.addEventListener("change", () => this.arrange());
     this.form.addEventListener("input", ({ target }) => {
-      if (target === this.price || target === this.quantity) this.complain(target, "");
-      if (this.outcome.dataset.kind === "bad") this.say("", "");
-      this.preview();
+      if (this.boxes.includes(target)) complain(target, "");
+      if (byId("entry-outcome").dataset.kind === "bad") this.say("", "");
+      this.draw();
     });
-    this.follow();
+    this.use(NO_MARKET, NO_ACCOUNT);
   }
 
-  /** Switch to another market or trader. */
-  trade(market) {
-    this.market = market;
-    const [base, quote] = market.pair.pair.split("/");
-    write(byId("price-unit"), `${quote}, steps of ${market.tick.format(1)}`);
-    write(byId("quantity-unit"), `${base}, steps of ${market.lot.format(1)}`);
-    this.reset();
+  connectChoices() {
+    const more = byId("entry-more");
+    const onClick = (selector, act) => {
+      for (const button of document.querySelectorAll(selector)) button.addEventListener("click", () => act(button.value));
+    };
+    more.append(...Object.entries(TYPES).filter(([, { help }]) => help).map(([value, { name }]) => element("option", { value }, name)));
+    more.addEventListener("change", () => this.chooseType(more.value));
+    onClick("#entry-types button", (type) => this.chooseType(type));
+    onClick("#entry-shares button", (percent) => this.useShare(BigInt(percent)));
+    onClick("#entry-close", () => mark(document.body, "sheet", "closed"));
+    onClick("#trade-bar button", (side) => {
+      if (!this.sending) this.inputs.side.value = side;
+      this.arrange();
+      this.reveal(this.boxes.find(({ name }) => name !== "worst_price" && TYPES[this.type].fields.includes(name)));
+    });
   }
 
-  /** Clear all fields, because their values were meant for another pair or trader. */
-  reset() {
-    this.question.close();
+  /** Switch to another market or trader, and clear all fields, because their values were meant for the previous one. */
+  use(market, account) {
+    Object.assign(this, { market, account });
+    this.commands.question.close(false);
     this.form.reset();
-    for (const field of [this.price, this.quantity]) this.complain(field, "");
+    for (const unit of document.querySelectorAll("[data-unit]")) write(unit, market[unit.dataset.unit]);
+    this.inputs.price.placeholder = market.tick.format(0);
+    this.inputs.quantity.placeholder = market.lot.format(0);
     if (!this.sending) this.say("", "");
-    this.follow();
+    this.chooseType("limit");
   }
 
   /** Enable the form if `open`, and show `sentence`. */
   admit(open, sentence) {
-    if (this.fields.disabled === open && !this.sending) this.fields.disabled = !open;
     this.open = open;
+    byId("entry-fields").disabled = !open || this.sending;
     write(byId("entry-who"), sentence);
   }
 
   /** Enter the price of a level. */
   pick(price) {
-    if (!this.open || this.price.disabled) return;
-    this.price.value = this.market.tick.format(price);
-    this.complain(this.price, "");
-    this.quantity.focus();
-    this.preview();
+    if (!this.open || this.sending || !TYPES[this.type].fields.includes("price")) return;
+    this.enter(this.inputs.price, this.market.tick.format(price));
+    this.reveal(this.inputs.quantity);
   }
 
-  follow() {
-    const { side, type, post_only: post, time_in_force: time } = this.form.elements;
-    const market = type.value === "market";
-    this.price.disabled = market;
-    if (market) this.complain(this.price, "");
-    post.disabled = market || time.value !== "gtc";
-    time.disabled = market;
-    if (post.disabled) post.checked = false;
-    write(this.send, `${side.value === "bid" ? "Buy" : "Sell"}${market ? " at market" : ""}`);
-    this.form.dataset.side = side.value;
-    this.preview();
-  }
-
-  /** Return the order in the form. `wrong(field, sentence)` is called for each invalid field. */
-  read(wrong) {
-    const { side, type, post_only: post, time_in_force: time } = this.form.elements;
+  /** Enter the quantity or amount that uses a share of the free balance. */
+  useShare(percent) {
     const { pair, tick, lot } = this.market;
-    const units = (field, increment) => {
-      try {
-        return increment.parse(field.value, field.name);
-      } catch (error) {
-        if (!(error instanceof OffIncrement)) throw error;
-        wrong(field, error.message);
-      }
-    };
-    const order = { pair: pair.pair, side: side.value, type: type.value };
-    if (type.value === "limit") {
-      Object.assign(order, { price: units(this.price, tick), time_in_force: time.value, post_only: post.checked });
+    const { order, errors } = this.read();
+    const units = ((freeOf(this.account, this.given) ?? 0n) * percent) / 100n;
+    if (this.type === "funds") return this.enter(this.inputs.funds, tick.times(lot).format(units / BigInt(pair.quote_units)));
+    const lots = affordable(order, units, pair);
+    if (lots === null) this.showErrors(Object.entries(errors).slice(0, 1));
+    else this.enter(this.inputs.quantity, lot.format(lots));
+  }
+
+  /** Return the asset that the order gives. */
+  get given() {
+    return this.inputs.side.value === "bid" ? this.market.quote : this.market.base;
+  }
+
+  enter(box, text) {
+    box.value = text;
+    complain(box, "");
+    this.draw();
+  }
+
+  reveal(box) {
+    mark(document.body, "sheet", "open");
+    box.focus();
+  }
+
+  chooseType(type) {
+    this.type = type;
+    for (const box of this.boxes) complain(box, "");
+    this.arrange();
+  }
+
+  /** Show the fields of the chosen side and type. */
+  arrange() {
+    const { side, time_in_force: time, post_only: post } = this.inputs;
+    const more = byId("entry-more");
+    more.querySelector("[value=funds]").disabled = side.value === "ask";
+    if (side.value === "ask" && this.type === "funds") this.type = "market";
+    const { fields, times, help } = TYPES[this.type];
+    more.value = help ? this.type : "";
+    mark(more, "chosen", String(Boolean(help)));
+    for (const button of byId("entry-types").querySelectorAll("button")) button.setAttribute("aria-pressed", String(button.value === this.type));
+    for (const option of time.options) option.disabled = !times.includes(option.value);
+    if (!times.includes(time.value)) time.value = "gtc";
+    byId("entry-options").hidden = times.length === 0;
+    post.disabled = !allowsPostOnly(this.type, time.value);
+    if (post.disabled) post.checked = false;
+    for (const box of this.boxes) {
+      box.parentNode.hidden = box.name === "expires" ? time.value !== "gtd" : !fields.includes(box.name);
+      if (box.parentNode.hidden) complain(box, "");
     }
-    return { ...order, quantity: units(this.quantity, lot) };
+    write(byId("entry-help"), helpOf(this.type, side.value));
+    write(byId("entry-send"), `${SIDES[side.value]} ${this.market.base}`);
+    mark(this.form, "side", side.value);
+    this.draw();
   }
 
-  /** Show the estimated effect of the order in the form. */
-  preview() {
-    const { market } = this;
-    let complete = market !== null;
-    const order = complete ? this.read(() => (complete = false)) : null;
-    const seen = complete && market.live ? estimate(order, market.book, market.pair) : null;
-    const { tick, lot, pair } = market ?? {};
-    const value = seen && seen.value + (seen.fate === "open" ? seen.left * BigInt(order.price ?? 0) : 0n);
-    write(byId("estimate-price"), seen?.filled > 0n ? `≈ ${tick.format(average(seen.value, seen.filled))}` : "–");
-    write(byId("estimate-value"), value > 0n ? `≈ ${tick.worth(value, lot)} ${pair.pair.split("/")[1]}` : "–");
-    write(byId("estimate-left"), seen === null ? "–" : seen.left === 0n ? "none" : `${lot.format(seen.left)} ${FATES[seen.fate]}`);
-    const far = complete ? farFromMarket(order, seen?.worst ?? null, market.book, market.trades.last) : null;
-    this.warning = complete ? warning(order, seen, far, market) : null;
-    if (this.question.open) write(byId("question-why"), this.warning ?? "The price is near the market now.");
+  read() {
+    const texts = Object.fromEntries([...this.inputs].map(({ name, value }) => [name, value]));
+    Object.assign(texts, { side: this.inputs.side.value, post_only: this.inputs.post_only.checked });
+    return readOrder(this.type, texts, this.market, this.pairs.hasAccounts);
   }
 
-  /** Return whether to send the order. Asks the user if there is a warning. */
+  /** Show the balance, the estimated effect of the order in the form, and the state of the order that was sent. */
+  draw() {
+    const { market, account, told } = this;
+    const { book, pair, trades } = market;
+    const { order, errors } = this.read();
+    const complete = Object.keys(errors).length === 0;
+    const seen = complete && market.live && !waits(order) ? estimate(order, book, pair, trades.last) : null;
+    const texts = complete ? estimateInWords(order, seen, market) : {};
+    for (const name of ["value", "price", "slippage", "left"]) write(byId(`estimate-${name}`), texts[name] ?? "–");
+    this.warning = complete ? warning(order, seen, farFromMarket(order, seen?.worst, book, trades.last), market) : null;
+    if (this.asking) write(byId("question-why"), this.warning ?? "The price is near the market now.");
+    this.inputs.worst_price.placeholder = order.worst_price ? market.tick.format(order.worst_price) : "none";
+    const free = market === NO_MARKET ? null : freeOf(account, this.given);
+    write(byId("entry-free"), free === null ? "–" : this.pairs.money(free, this.given));
+    write(byId("entry-fees"), market === NO_MARKET ? "–" : `${pair.maker_fee / 10_000} % / ${pair.taker_fee / 10_000} %`);
+    const sent = told && account.orders.find(told.id);
+    if (sent) this.say(`${told.about}: ${standing(sent, told.market)}.`, "good", told);
+  }
+
+  showErrors(errors) {
+    for (const [name, sentence] of errors) complain(this.inputs[name], sentence);
+    this.inputs[errors[0][0]].focus();
+  }
+
+  /** Return whether to send the order. Ask the user if there is a warning. */
   async confirm(about) {
-    this.preview();
+    this.draw();
     if (this.warning === null) return true;
-    write(byId("question-title"), `${about}?`);
-    write(byId("question-why"), this.warning);
-    this.question.returnValue = "";
-    this.question.showModal();
-    this.askedAt = performance.now();
-    await new Promise((resume) => this.question.addEventListener("close", resume, { once: true }));
-    return this.question.returnValue === "send";
-  }
-
-  complain(field, sentence) {
-    const place = byId(field.getAttribute("aria-describedby"));
-    write(place, sentence);
-    place.hidden = sentence === "";
-    if (sentence === "") field.removeAttribute("aria-invalid");
-    else field.setAttribute("aria-invalid", "true");
+    this.asking = true;
+    const agreed = await this.commands.question.ask(`${about}?`, this.warning, "Send it", "Don't send");
+    this.asking = false;
+    return agreed;
   }
 
   async submit() {
-    const { market } = this;
-    const wrong = [];
+    const { market, account } = this;
+    const { order, errors } = this.read();
     this.say("", "");
-    const order = this.read((field, sentence) => {
-      this.complain(field, sentence);
-      wrong.push(field);
-    });
-    if (wrong.length > 0) return wrong[0].focus();
+    for (const box of this.boxes) complain(box, "");
+    if (Object.keys(errors).length > 0) return this.showErrors(Object.entries(errors));
     const about = describe(order, market);
     if (!(await this.confirm(about))) return;
     const focused = document.activeElement;
-    this.sending = this.fields.disabled = true;
+    this.sending = byId("entry-fields").disabled = true;
     this.say(`${about}: sending…`, "");
-    const late = () => this.say(`${about}: no answer. It may have been placed. This page keeps asking until a node answers.`, "bad");
-    try {
-      const answer = await market.execute("POST", "/v1/orders", order, late);
-      const open = openAfter(answer);
-      this.say(`${about}: ${placed(answer, market)}.`, "good", open > 0 ? { id: answer.order_id, about, open, market } : null);
-      if (market === this.market) this.quantity.value = "";
-    } catch (error) {
-      if (!isOfNode(error)) throw error;
-      const isOpen = error instanceof OutcomeUnknown;
-      this.say(`${about}: ${isOpen ? "it may have been placed" : "not placed"}. ${await this.explain(error, order)}`, "bad");
-    } finally {
-      this.sending = false;
-      this.fields.disabled = !this.open;
-      if (document.activeElement === document.body) focused.focus();
-      this.preview();
-    }
-  }
-
-  /** Update the outcome if its order has been filled or cancelled since. */
-  correct({ own }) {
-    const order = this.told === null ? undefined : own.find(this.told.id);
-    if (order === undefined || (order.open === this.told.open && order.end === undefined)) return;
-    const told = order.end === undefined ? { ...this.told, open: order.open } : null;
-    this.say(`${this.told.about}: ${standing(order, this.told.market)}.`, "good", told);
+    const report = (sentence) => {
+      this.say(sentence, "bad");
+      if (this.form.offsetParent === null) notify(sentence, "bad"); // the sheet was closed meanwhile
+    };
+    const answer = await this.commands.send(account, ["POST", ...requestOf(order)], { about, done: "placed", order, report });
+    this.sending = false;
+    byId("entry-fields").disabled = !this.open;
+    if (answer !== null) this.say(`${about}: placed.`, "good", { id: answer.order_id, about, market });
+    if (answer !== null && market === this.market) this.inputs.quantity.value = this.inputs.funds.value = "";
+    if (document.activeElement === document.body) focused.focus();
+    this.draw();
+    byId("entry-outcome").scrollIntoView({ block: "nearest" });
   }
 
   say(sentence, kind, told = null) {
-    write(this.outcome, sentence);
-    this.outcome.dataset.kind = kind;
+    write(byId("entry-outcome"), sentence);
+    mark(byId("entry-outcome"), "kind", kind);
     this.told = told;
   }
+}
+
+function complain(box, sentence) {
+  const place = byId(box.getAttribute("aria-describedby"));
+  write(place, sentence);
+  place.hidden = sentence === "";
+  box.setAttribute("aria-invalid", String(sentence !== ""));
 }

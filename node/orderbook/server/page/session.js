@@ -1,5 +1,7 @@
 // Requests to the nodes of the group, with the user's token. If a node fails, the next one is used.
 
+import { parseExact } from "./decimals.js";
+
 const ANSWER_MS = 4000;
 const PATIENCE_MS = 12_000; // an order without an answer is not placed after this time, because the market has moved
 const REPEAT_MS = 200;
@@ -59,6 +61,7 @@ export class Nodes {
 export class Session {
   constructor(nodes) {
     this.nodes = nodes;
+    this.historyState = "complete"; // after the last query; or "gaps", "unavailable", "none"
     this.kept = sessionStorage.getItem(TOKEN_KEY) !== null;
     this.token = sessionStorage.getItem(TOKEN_KEY);
   }
@@ -82,7 +85,7 @@ export class Session {
     try {
       const signal = AbortSignal.timeout(ANSWER_MS);
       answer = await fetch(origin + path, { method, headers, body: sent, signal, cache: "no-store" });
-      document = await answer.json();
+      document = parseExact(await answer.text());
     } catch (error) {
       throw new Unreachable(`${origin} does not answer.`, { cause: error });
     }
@@ -91,19 +94,34 @@ export class Session {
   }
 
   /** Send a query to the current node. Throws ApiError, Unreachable. */
-  async get(path) {
+  async get(path, query = {}) {
     const origin = this.nodes.current;
     try {
-      return await this.ask(origin, path);
+      return await this.ask(origin, `${path}?${new URLSearchParams(query)}`);
     } catch (error) {
       if (error instanceof Unreachable || error.status === 503) this.nodes.leave(origin);
       throw error;
     }
   }
 
+  /** Query the history. Return null if there is none or it does not answer; the caller then uses what the nodes keep. */
+  async history(what, query = {}) {
+    if (this.historyState === "none") return null;
+    try {
+      const answer = await this.ask(this.nodes.current, `/v1/history/${what}?${new URLSearchParams(query)}`);
+      this.historyState = answer.gaps > 0 ? "gaps" : "complete";
+      return answer;
+    } catch (error) {
+      if (!isOfNode(error)) throw error;
+      this.historyState = error.code === "no_history" ? "none" : "unavailable";
+      return null;
+    }
+  }
+
   /** Execute a command at most once. Without an answer, it is repeated with the same idempotency key, at one node after
-   *  the other. After PATIENCE_MS, `late()` is called. Then a cancellation is repeated until a node answers, but an order
-   *  is no longer placed, and this only finds out whether it was. Throws ApiError, Unreachable, TooLate, OutcomeUnknown. */
+   *  the other. After PATIENCE_MS, `late()` is called. Then the cancellation of one order is repeated until a node answers.
+   *  Any other command is no longer executed, and this only finds out whether it was.
+   *  Throws ApiError, Unreachable, TooLate, OutcomeUnknown. */
   async execute(method, path, body, late) {
     const key = Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
     const command = { method, path, body, key, token: this.token, until: Date.now() + KEY_KEPT_MS };
@@ -113,8 +131,9 @@ export class Session {
       if (!(error instanceof Unanswered)) throw error;
     }
     late();
+    const cancelsOne = method === "DELETE" && path.startsWith("/v1/orders/");
     try {
-      if (method === "POST" && !(await this.wasExecuted(command))) throw new TooLate("No node answered in time. Send it again if you still want it.");
+      if (!cancelsOne && !(await this.wasExecuted(command))) throw new TooLate("No node answered in time. Send it again if you still want it.");
       return await this.repeat(command, true);
     } catch (error) {
       throw error instanceof Unanswered ? new OutcomeUnknown("No node answered for an hour. Look at your open orders and fills.") : error;

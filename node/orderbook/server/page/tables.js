@@ -1,29 +1,25 @@
 // The tables of trades and of members.
 
-import { byId, cells, clock, element, mark, Rows, write } from "./elements.js";
+import { byId, cells, clock, element, mark, moment, Rows, write } from "./elements.js";
 
 const EXACT_MS = 5000; // longer intervals between two queries are shown, since no node answered or the page was hidden
-const SIDES = { bid: "Buy", ask: "Sell" };
+const TAPE_ROWS = 50;
 
-/** The table of trades, newest first: all trades of the pair, or the user's own with their side. */
+/** The table of a pair's trades, newest first. */
 export class Tape {
-  constructor(id) {
-    this.empty = byId(`${id}-empty`);
-    this.rows = new Rows(byId(id).tBodies[0], () => cells(["time", "price", "quantity"]), (row, { fill, tick, lot }) => {
-      const side = fill.side ?? fill.taker_side;
-      write(row.time, clock(new Date(fill.time_ms)));
-      write(row.price, `${fill.side ? SIDES[side] : side === "bid" ? "▲" : "▼"} ${tick.format(fill.price)}`);
-      write(row.quantity, lot.format(fill.quantity));
-      mark(row.node, "side", side);
-      mark(row.node, "sequence", fill.sequence.join(","));
+  constructor() {
+    this.rows = new Rows(byId("tape").tBodies[0], () => cells(["price", "quantity", "time"]), (row, { fill, tick, lot }) => {
+      write(row.price, `${fill.taker_side === "bid" ? "▴" : "▾"} ${tick.show(fill.price)}`);
+      write(row.quantity, lot.show(fill.quantity));
+      write(row.time, moment(fill.time_ms));
+      mark(row.node, "side", fill.taker_side);
     });
   }
 
   /** `none` is the text without trades. */
-  draw(fills, { tick, lot }, none) {
-    this.empty.hidden = fills.length > 0;
-    write(this.empty, none);
-    this.rows.draw(fills.map((fill) => ({ fill, tick, lot })));
+  draw({ trades, tick, lot }, none) {
+    write(byId("tape-note"), trades.fills.length > 0 ? "" : none);
+    this.rows.draw(trades.fills.slice(-TAPE_ROWS).reverse().map((fill) => ({ fill, tick, lot })));
   }
 }
 

@@ -1,75 +1,89 @@
-// The latest trades of a pair, those of one trader, and a summary of each second. Without I/O.
+// The latest trades of a pair, and its candles. Without I/O.
 
-export const WINDOW_SECONDS = 300;
-const TAPE = 60;
+const DAY_MS = 86_400_000;
+const KEPT = 5000;
+export const INTERVALS = { "1s": 1000, "1m": 60_000, "5m": 300_000, "15m": 900_000, "1h": 3_600_000, "4h": 14_400_000, "1d": 86_400_000 };
+export const MOST_CANDLES = 5000;
 
 export class Trades {
-  /** The fills of `trader` are also kept separately. "" means none. */
-  constructor(trader = "") {
-    this.trader = trader;
-    this.known = false; // whether `load` was called
-    this.clear();
-    this.count = 0;
-  }
-
-  clear() {
-    this.tape = []; // fills, newest first
-    this.own = []; // the trader's fills with their `side`, newest first
-    this.seconds = []; // {second, low, high, last, lots}, oldest first, prices in ticks
-    this.from = null; // the first second whose trades are all known; null: no trade is known yet
-    this.last = null; // price of the latest trade
-    this.before = null; // the last price that was different
+  constructor() {
+    this.load([], false);
+    this.known = false; // whether a node has answered
   }
 
   /** Replace all trades by these fills, oldest first. `all` means that there were no earlier trades. */
   load(fills, all) {
-    this.clear();
     this.known = true;
-    if (all) this.from = -Infinity;
+    this.all = all;
+    this.fills = []; // oldest first
+    this.last = null; // price of the latest trade
+    this.way = ""; // of the latest change of the price: "up" or "down"
     for (const fill of fills) this.add(fill);
   }
 
   add(fill) {
-    this.count += 1;
-    keep(this.tape, fill);
-    const buys = fill.bid_trader === this.trader, sells = fill.ask_trader === this.trader;
-    if (this.trader !== "" && (buys || sells)) {
-      keep(this.own, { ...fill, side: buys && sells ? fill.taker_side : buys ? "bid" : "ask" });
-    }
-    if (fill.price !== this.last) [this.before, this.last] = [this.last, fill.price];
-    const second = Math.floor(fill.time_ms / 1000);
-    this.from ??= second + 1; // trades of the same second may be missing
-    const newest = this.seconds.at(-1);
-    if (newest !== undefined && newest.second >= second) {
-      newest.low = Math.min(newest.low, fill.price);
-      newest.high = Math.max(newest.high, fill.price);
-      newest.last = fill.price;
-      newest.lots += BigInt(fill.quantity);
-    } else {
-      this.seconds.push({ second, low: fill.price, high: fill.price, last: fill.price, lots: BigInt(fill.quantity) });
-      while (this.seconds.length > 2 * WINDOW_SECONDS) this.seconds.shift();
-    }
+    this.fills.push(fill);
+    if (this.last !== null && fill.price !== this.last) this.way = fill.price > this.last ? "up" : "down";
+    this.last = fill.price;
+    if (this.fills.length > 2 * KEPT) Object.assign(this, { fills: this.fills.slice(-KEPT), all: false });
   }
 
-  /** Return the seconds of the window that ends at `now`, and the second before it, where the line of the chart starts. */
-  window(now) {
-    const first = this.seconds.findIndex(({ second }) => second > now - WINDOW_SECONDS);
-    return first < 0 ? this.seconds.slice(-1) : this.seconds.slice(Math.max(0, first - 1));
+  /** Return the first whole second, in ms, from which on all trades are known. It is null if none is missing or known. */
+  get since() {
+    return this.all || this.fills.length === 0 ? null : (Math.floor(this.fills[0].time_ms / 1000) + 1) * 1000;
   }
 
-  /** Return {from, low, high, lots} of the window. `from` is the second from which on all trades are known, or null if that
-   *  is the whole window. The figures are null without trades. */
-  figures(now) {
-    const start = now - WINDOW_SECONDS;
-    const from = this.from === null || this.from <= start ? null : this.from;
-    const seen = this.seconds.filter(({ second }) => second > start && second >= this.from);
-    if (seen.length === 0) return { from, low: null, high: null, lots: null };
-    const low = Math.min(...seen.map((one) => one.low)), high = Math.max(...seen.map((one) => one.high));
-    return { from, low, high, lots: seen.reduce((sum, { lots }) => sum + lots, 0n) };
+  /** Return {since, open, high, low, quantity, value} of the 24 hours before `now`, in ms. If the known trades cover less,
+   *  `since` is the start of that time, otherwise null. Without trades, the other fields are missing. */
+  statistics(now) {
+    const since = this.since !== null && this.since > now - DAY_MS ? this.since : null;
+    const fills = this.fills.filter(({ time_ms: time }) => time >= (since ?? now - DAY_MS));
+    if (fills.length === 0) return { since };
+    const prices = fills.map(({ price }) => price);
+    const quantity = fills.reduce((sum, fill) => sum + BigInt(fill.quantity), 0n);
+    const value = fills.reduce((sum, fill) => sum + BigInt(fill.quantity) * BigInt(fill.price), 0n);
+    return { since, open: prices[0], high: Math.max(...prices), low: Math.min(...prices), quantity, value };
   }
 }
 
-function keep(newest, fill) {
-  newest.unshift(fill);
-  if (newest.length > TAPE) newest.pop();
+const flat = (start, price) => ({ start_ms: start, open: price, high: price, low: price, close: price, quantity: 0n });
+
+function parsed({ start_ms, open, high, low, close, quantity }) {
+  return { start_ms, open, high, low, close, quantity: BigInt(quantity) };
+}
+
+/** The candles of the history, continued with live fills. A candle is {start_ms, open, high, low, close, quantity}, in ticks
+ *  and lots. Without trades, it repeats the previous close. */
+export class Candles {
+  /** `stored` is an answer of /v1/history/candles, or null. `fills` are the latest ones, oldest first; they may overlap. */
+  constructor(interval, stored, fills) {
+    this.interval = interval;
+    this.isStored = stored !== null;
+    this.index = stored?.index ?? 0; // fills through this log index are counted already
+    this.list = (stored?.candles ?? []).map(parsed); // oldest first; a new array if more than its end changes
+    while (this.list.length > 1 && this.list.at(-1).quantity === 0n) this.list.pop(); // their fills may be on the way
+    for (const fill of fills) this.add(fill);
+  }
+
+  add({ sequence, time_ms: time, price, quantity }) {
+    if (sequence[0] <= this.index) return;
+    const length = INTERVALS[this.interval];
+    const start = time - (time % length);
+    const last = this.list.at(-1) ?? flat(start - length, price);
+    for (let next = Math.max(last.start_ms + length, start - MOST_CANDLES * length); next <= start; next += length) {
+      this.list.push(flat(next, last.close));
+    }
+    const candle = this.list.at(-1);
+    if (candle.quantity === 0n) candle.open = candle.high = candle.low = price;
+    candle.high = Math.max(candle.high, price);
+    candle.low = Math.min(candle.low, price);
+    candle.close = price;
+    candle.quantity += BigInt(quantity);
+    if (this.list.length > 2 * MOST_CANDLES) this.list = this.list.slice(-MOST_CANDLES);
+  }
+
+  /** Add candles of the history that end before the first one. */
+  prepend(older) {
+    this.list = [...older.map(parsed), ...this.list];
+  }
 }

@@ -1,63 +1,134 @@
-// Sentences about orders, their outcomes, warnings and errors. `market` has the units: {pair, tick, lot}.
+// Sentences about orders, their outcomes, warnings and errors. `units` are a result of unitsOf, or a market.
 
-import { Increment } from "./decimals.js";
+import { moment } from "./elements.js";
+import { collarOf, waits } from "./new_order.js";
 import { ApiError, Unreachable } from "./session.js";
 
-const sum = (values) => values.reduce((so, value) => so + BigInt(value), 0n);
+export const SIDES = { bid: "Buy", ask: "Sell" };
+const FATES = { open: "stays open", cancelled: "is cancelled", rejected: "is rejected" };
+
+/** By Session.historyState. */
+export const HISTORY_NOTES = {
+  complete: "",
+  gaps: "The history has gaps, so some orders and trades are missing.",
+  unavailable: "The history does not answer, so older orders and trades may be missing.",
+  none: "This group has no history; it keeps only its latest orders and trades.",
+};
+
+/** The reasons that the user did not ask for. */
+export const CANCEL_REASONS = {
+  self_trade: "self-trade",
+  self_trade_taker: "self-trade",
+  session_closed: "session closed",
+  trading_halted: "trading halted",
+  linked_order: "OCO",
+  timer: "timer",
+  suspension: "trader suspended",
+  ioc_remainder: "unfilled",
+  market_remainder: "unfilled",
+  price_limit: "price limit",
+};
+
+export const capitalised = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+export const since = (ms) => `since ${moment(ms)}`;
+export const percent = (part, whole, places = 2) => `${((100 * part) / whole).toFixed(places)} %`;
+export const change = (from, to) => `${to < from ? "−" : "+"}${percent(Math.abs(to - from), from)}`;
+export const wayOf = (from, to) => (to > from ? "up" : to < from ? "down" : "");
 
 /** Return the average price, in ticks, of lots that are worth `value`. */
-export const average = (value, lots) => (2n * value + lots) / (2n * lots);
+const average = (value, lots) => (2n * value + lots) / (2n * lots);
 
-/** Return an order in words: "Buy 1.250 ETH at 29.50". */
-export function describe({ side, quantity, price }, { pair, tick, lot }) {
-  const [base] = pair.pair.split("/");
-  return `${side === "bid" ? "Buy" : "Sell"} ${lot.format(quantity)} ${base} at ${price === undefined ? "market" : tick.format(price)}`;
+export const fundsOf = ({ funds }, { pair, tick, lot, quote }) => `${tick.worth(BigInt(funds) / BigInt(pair.quote_units), lot)} ${quote}`;
+
+const triggersAbove = (order) => (order.side === "bid") !== Boolean(order.take_profit);
+
+function triggerOf(order, { tick }) {
+  return [
+    order.trigger_price && `trigger ${triggersAbove(order) ? "≥" : "≤"} ${tick.show(order.trigger_price)}`,
+    order.trailing_bps && `trailing ${order.trailing_bps / 100} %`,
+    order.trailing_ticks && `trailing ${tick.show(order.trailing_ticks)}`,
+    order.stop_limit_price && `stop limit ${tick.show(order.stop_limit_price)}`,
+  ].filter(Boolean);
 }
 
-/** Return how much of an order is open after the node's answer: it rests, or goes on matching. */
-export const openAfter = ({ events }) =>
-  events.find(({ event }) => event === "continued")?.open ?? events.find(({ event }) => event === "accepted").resting;
+/** Return the terms of an order besides its price and quantity, as a list. */
+export function conditions(order, units) {
+  return [
+    ...triggerOf(order, units),
+    order.worst_price && `worst ${units.tick.show(order.worst_price)}`,
+    order.display && `visible ${units.lot.show(order.display)}`,
+    order.post_only && "post only",
+    order.expires && `until ${moment(order.expires)}`,
+    order.price && order.time_in_force === "ioc" && "IOC",
+  ].filter(Boolean);
+}
 
-/** Return what an order did at once, from the node's answer: "0.400 filled at 30.00, 0.600 open". */
-export function placed(answer, { tick, lot }) {
-  const { events, events_omitted: omitted, order_id: id } = answer;
-  const fills = events.filter(({ event }) => event === "fill");
-  const filled = sum(fills.map(({ quantity }) => quantity));
-  const cancelled = events.find(({ event, order_id: of }) => event === "cancelled" && of === id);
-  const open = openAfter(answer);
-  const parts = [];
-  if (filled > 0n) {
-    const price = average(sum(fills.map((fill) => BigInt(fill.price) * BigInt(fill.quantity))), filled);
-    const several = fills.some((fill) => fill.price !== fills[0].price);
-    parts.push(`${omitted > 0 ? "more than " : ""}${lot.format(filled)} filled at ${tick.format(price)}${several ? " on average" : ""}`);
-  }
-  if (open > 0) parts.push(`${lot.format(open)} open`);
-  if (cancelled !== undefined) parts.push(`${lot.format(cancelled.quantity)} unfilled and cancelled`);
+/** Return an order in words: "Buy 1.250 ETH at 29.50". */
+export function describe(order, units) {
+  const { tick, lot, base } = units;
+  const size = order.funds ? `${base} for ${fundsOf(order, units)}` : `${lot.show(order.quantity)} ${base}`;
+  return [`${SIDES[order.side]} ${size} at ${order.price ? tick.show(order.price) : "market"}`, ...triggerOf(order, units)].join(", ");
+}
+
+export const describeOpen = (order, units) => describe({ ...order, quantity: order.open }, units);
+
+/** Return the present state of an order: "4.000 filled at 30.00, 6.000 open". */
+export function standing({ status, filled, open, reason, average_price: price }, { tick, lot }) {
+  if (status === "waiting") return "waiting for its trigger";
+  const parts = filled > 0 ? [`${lot.show(filled)} filled${price ? ` at ${tick.show(Math.round(price))}` : ""}`] : [];
+  const why = status === "cancelled" && reason in CANCEL_REASONS ? ` (${CANCEL_REASONS[reason]})` : "";
+  if (status === "open") parts.push(`${lot.show(open)} open`);
+  else if (status !== "filled") parts.push(`${filled > 0 ? "the rest " : ""}${status}${why}`);
   return parts.join(", ");
 }
 
-/** Return the present state of an order from OwnOrders: "4.000 filled, 6.000 open". */
-export function standing({ quantity, open, end }, { lot }) {
-  const filled = quantity - open;
-  const some = filled > 0 ? `${lot.format(filled)} filled, ` : "";
-  if (end === undefined) return `${some}${lot.format(open)} open`;
-  return end === "filled" ? end : `${some}${some && "the rest "}${end}`;
+/** Return a sentence for each pair and side among rows of OwnFills. `pairs` maps names to units. */
+export function fillNews(rows, pairs) {
+  const sums = new Map();
+  for (const { pair, side, price, quantity } of rows.filter((row) => pairs.has(row.pair))) {
+    const { lots = 0n, value = 0n } = sums.get(side + pair) ?? {};
+    sums.set(side + pair, { pair, side, lots: lots + BigInt(quantity), value: value + BigInt(price) * BigInt(quantity) });
+  }
+  return [...sums.values()].map(({ pair, side, lots, value }) => {
+    const { tick, lot, base, quote } = pairs.get(pair);
+    return `${side === "bid" ? "Bought" : "Sold"} ${lot.show(lots)} ${base} at ${tick.show(average(value, lots))} ${quote}.`;
+  });
+}
+
+/** Return a sentence for each change from OwnOrders.load that is neither a fill nor a requested cancellation. */
+export function orderNews(changes, pairs) {
+  return changes.filter(([{ pair }]) => pairs.has(pair)).flatMap(([before, order]) => {
+    const units = pairs.get(order.pair);
+    if (order.status === "expired" || order.reason in CANCEL_REASONS) return [`${describe(before, units)}: ${standing(order, units)}.`];
+    return before.status === "waiting" && order.status !== "cancelled" ? [`${describe(order, units)}: triggered.`] : [];
+  });
+}
+
+/** Return {value, price, slippage, left} of a new order as texts, where they are known. `seen` is its estimate or null. */
+export function estimateInWords(order, seen, { book, tick, lot, quote }) {
+  const worth = (value) => `${tick.worth(value, lot)} ${quote}`;
+  const price = BigInt(order.price ?? order.trigger_price ?? 0);
+  const value = seen === null ? price * BigInt(order.quantity ?? 0) : seen.value + (seen.fate === "open" ? seen.left * price : 0n);
+  const texts = value > 0n ? { value: `≈ ${worth(value)}` } : {};
+  if (seen === null) return texts;
+  texts.left = seen.left === 0n ? "none" : `${order.funds ? worth(seen.left) : lot.show(seen.left)} ${FATES[seen.fate]}`;
+  if (seen.filled === 0n) return texts;
+  const { best } = order.side === "bid" ? book.asks : book.bids;
+  const slippage = percent(Math.abs(Number(seen.value) / Number(seen.filled) - best), best);
+  return { ...texts, price: `≈ ${tick.show(average(seen.value, seen.filled))}`, slippage };
 }
 
 /** Return why the user must confirm an order, or null. `seen` is its estimate, null without a live book; `far` is the
  *  result of farFromMarket. */
-export function warning(order, seen, far, { pair, tick, lot }) {
-  const isMarket = order.type === "market";
+export function warning(order, seen, far, { tick, lot, base }) {
+  const isMarket = order.type === "market" && !waits(order);
   const reasons = [];
   if (isMarket && seen === null) reasons.push("The order book is not live: the price of this order is unknown.");
-  if (isMarket && seen?.left > 0n) {
-    reasons.push(`Only ${lot.format(seen.filled)} ${pair.pair.split("/")[0]} can be filled now. The rest is cancelled.`);
-  }
+  if (isMarket && seen?.left > 0n) reasons.push(`Only ${lot.show(seen.filled)} ${base} can be filled now. The rest is cancelled.`);
   if (far !== null) {
-    const { price, market, percent } = far;
-    const where = (order.side === "bid") === percent > 0 ? "above" : "below";
+    const where = far.price > far.from ? "above" : "below";
     const what = isMarket ? "The worst price of this order" : "This price";
-    reasons.push(`${what}, ${tick.format(price)}, is ${Math.abs(percent)} % ${where} the market (${tick.format(market)}).`);
+    reasons.push(`${what}, ${tick.show(far.price)}, is ${Math.abs(far.percent)} % ${where} the ${far.of} (${tick.show(far.from)}).`);
   }
   return reasons.length === 0 ? null : reasons.join(" ");
 }
@@ -70,26 +141,37 @@ const REASONS = {
   pair_busy: "A large order is still being matched in this pair: try again in a moment.",
   would_cross: "A post-only order must not trade at once, and at this price it would.",
   would_not_fill: "A fill-or-kill order must be filled whole at once, and this one can't be.",
-  price_out_of_band: ({ price }, { tick, min_price: lowest, max_price: highest }) =>
-    price < lowest
-      ? `The lowest price that this pair allows is ${new Increment(tick).format(lowest)}.`
-      : `The highest price that this pair allows is ${new Increment(tick).format(highest)}.`,
-  quantity_above_limit: (_order, { lot, max_quantity: most }) =>
-    `The largest quantity that this pair allows is ${new Increment(lot).format(most)}.`,
+  would_trigger: (order, { pair, tick }) =>
+    `It would trigger at once. The trigger must be ${triggersAbove(order) ? "above" : "below"} the last price, ${tick.show(pair.last_price)}.`,
+  price_out_of_band: (order, { pair, tick }) =>
+    [order.price, order.stop_limit_price, order.worst_price].some((price) => price < pair.min_price)
+      ? `The lowest price that this pair allows is ${tick.show(pair.min_price)}.`
+      : `The highest price that this pair allows is ${tick.show(pair.max_price)}.`,
+  price_outside_collar: (_order, { pair, tick }) => {
+    const [lowest, highest] = collarOf(pair, pair.last_price) ?? [pair.min_price, pair.max_price];
+    return `At the moment, this pair allows prices from ${tick.show(lowest)} to ${tick.show(highest)}.`;
+  },
+  quantity_above_limit: (_order, { pair, lot }) => `The largest quantity that this pair allows is ${lot.show(pair.max_quantity)}.`,
+  value_above_limit: (_order, units) =>
+    `The largest order value that this pair allows is ${fundsOf({ funds: BigInt(units.pair.max_value) || 2n ** 62n - 1n }, units)}.`,
+  quantity_below_filled: "The quantity includes what is already filled, so it must be larger than that.",
+  insufficient_funds: ({ side }, { base, quote }) => `It needs more ${side === "bid" ? quote : base} than you have available.`,
+  trader_suspended: "An administrator has suspended your trading. Cancels still work.",
+  not_amendable: "A waiting stop and the orders of an OCO cannot be amended. Cancel it and place a new one.",
   book_full: "The group has no room for more open orders. Cancels still work.",
   share_of_book_full: "You have as many open orders as one trader may have.",
-  too_many_open_orders: (_order, _pair, { max_open_orders: most }) => `You may have at most ${most} open orders.`,
-  rate_limited: (_order, _pair, { rate_commands: most, rate_window_ms: window }) =>
+  too_many_open_orders: (_order, _units, { max_open_orders: most }) => `You may have at most ${most} open orders.`,
+  rate_limited: (_order, _units, { rate_commands: most, rate_window_ms: window }) =>
     `You may send at most ${most} orders in ${window / 1000} s: wait a moment.`,
   unknown_order: "The order is no longer open.",
 };
 
-/** Return the text for an error. It contains the limit that was exceeded, of the `pair` or from the trader's `limits`. */
-export function inWords(error, order, pair, limits) {
+/** Return the text for an error. It contains the limit that was exceeded, of the pair or from the trader's `limits`. */
+export function inWords(error, order, units, limits) {
   if (error instanceof Unreachable) return "No node answers.";
   if (!(error instanceof ApiError)) return error.message;
   const reason = REASONS[error.reason];
-  if (reason !== undefined) return typeof reason === "string" ? reason : reason(order, pair, limits);
+  if (reason !== undefined) return typeof reason === "string" ? reason : reason(order, units, limits);
   if (error.status === 401) return `The token was rejected: ${error.message}`;
   if (error.status === 403) return `Not allowed: ${error.message}`;
   if (error.status === 503) return "Not executed: the group has no leader, or this node can't reach it. Try again.";
