@@ -16,7 +16,7 @@ from playwright.async_api import TimeoutError as PageTimeout
 
 from orderbook.server.api.web_page import page_files
 
-CHROMIUM = shutil.which("chromium")
+CHROMIUM = shutil.which("chromium-headless-shell") or shutil.which("chromium")  # the first opens pages faster
 needs_chromium = pytest.mark.skipif(CHROMIUM is None, reason="chromium is not on the PATH")
 needs_charts = pytest.mark.skipif("lightweight-charts.js" not in page_files(), reason="the build had no npm")
 SCREENSHOTS = "PAGE_SCREENSHOTS"  # environment variable with the folder for screenshots
