@@ -113,7 +113,7 @@ async def picture(page: Page, name: str, folder: Path) -> Path:
 
 
 async def is_live(page: Page) -> None:
-    await page.wait_for_selector("#state[data-state=live]")
+    await has_text(page, "#state", "Live from")
 
 
 async def has_text(page: Page, selector: str, text: str) -> None:

@@ -20,7 +20,7 @@ def base_of(pair: str) -> str:
 
 
 async def enter(page: Page, side: str, price: str, quantity: str) -> None:
-    await page.locator(f"#entry .{side}").click()
+    await page.click(f"#entry-fields:enabled .{side}")
     await page.fill("#entry-price", price)
     await page.fill("#entry-quantity", quantity)
     await page.click("#entry-send")
@@ -35,7 +35,7 @@ async def choose_type(page: Page, type: str) -> None:
 
 async def send(page: Page, side: str, type: str, **fields: str) -> None:
     """Send an order of any type. Confirm it if the page asks, as it does for a market order after a stall."""
-    await page.click(f"#entry .{side}")
+    await page.click(f"#entry-fields:enabled .{side}")
     await choose_type(page, type)
     for name, text in fields.items():
         await page.fill(f"#entry-{name}", text)

@@ -25,7 +25,7 @@ async def place_own_orders(api: ApiClient) -> None:
     """Place a few orders as the user of the page."""
     for asset, amount in (("ETH", 12), ("USDC", 50_000)):
         await api.deposit("admin", asset, amount * 10**8, (await api.balances("admin"))["next_transfer"])
-    book = await api.book(PAIR, depth=10)
+    book = await api.book(PAIR, depth=20)
     low, high = book["bids"][-1][0], book["asks"][-1][0]
     orders = [
         {"side": "bid", "quantity": 400, "price": high},
@@ -45,7 +45,7 @@ async def take(to: Path, seconds: float, scheme: str) -> None:
             running_group(Path(root), 1, [SETTINGS], environment, history=True) as running,
             chromium() as browser,
         ):
-            await running.group.start_service("population", ["population", "--seed", "7", "--rate", "25"])
+            await running.group.start_service("population", ["population", "--seed", "7", "--rate", "20"])
             await asyncio.sleep(seconds)
             await place_own_orders(running.api)
             [url] = running.group.addresses()
@@ -57,7 +57,8 @@ async def take(to: Path, seconds: float, scheme: str) -> None:
                         await page.locator("#asks tr").nth(2).click()
                         await page.fill("#entry-quantity", "2.500")
                         await page.mouse.move(0, 0)
-                    await asyncio.sleep(2)  # the candles arrive
+                    await page.wait_for_function("() => orderBookPage.market.candles.isStored")
+                    await asyncio.sleep(2)  # the chart is drawn
                     await page.screenshot(path=path)
 
 

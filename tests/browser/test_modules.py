@@ -336,3 +336,25 @@ async def test_a_feed_that_is_disconnected_before_the_snapshot_requests_it_again
     connections = [[subscribed], [elsewhere, BOOK, change_at_4], [subscribed]]
     asked, taken, restarts = await run(page, "feed.js", FEED, connections)
     assert (asked, taken, restarts) == ([None, None, "5,0"], ["book", "levels"], 0)
+
+
+async def test_a_feed_connects_although_the_browser_delays_each_handshake(page: Page) -> None:
+    """Chromium delays a WebSocket for up to five seconds after others have failed. Timers run 100 times faster here."""
+    code = """const later = setTimeout, data = JSON.stringify({ type: "subscribed", next: [1, 0] });
+    globalThis.setTimeout = (call, ms) => later(call, ms / 100);
+    let attempts = 0, feed;
+    await new Promise((ended) => {
+        globalThis.WebSocket = class {
+            constructor() {
+                if (++attempts > 5) ended();
+                setTimeout(() => this.onmessage?.({ data }), 5000);
+            }
+            close() {}
+        };
+        const session = { nodes: { current: location.origin, leave() {} }, token: null };
+        feed = new m.Feed(session, "fills", { changed: ended });
+    });
+    feed.close();
+    globalThis.setTimeout = later;
+    return feed.live;"""
+    assert await run(page, "feed.js", code)

@@ -9,6 +9,7 @@ import { isOfNode } from "./session.js";
 
 const SUBPROTOCOL = "orderbook.v1.json";
 const SILENCE_MS = 3000; // a node sends a frame at least every second
+const HANDSHAKE_MS = 20_000; // after a failure, because browsers then delay new WebSockets for seconds
 const RETRY_FIRST_MS = 50;
 const RETRY_MOST_MS = 1000;
 
@@ -37,10 +38,10 @@ export class Feed {
   }
 
   async run() {
-    let pause = 0;
+    let pause = 0, heard = true;
     while (!this.closed) {
       const origin = this.session.nodes.current;
-      const heard = await this.attempt(origin);
+      heard = await this.attempt(origin, heard ? SILENCE_MS : HANDSHAKE_MS);
       this.tell(false);
       if (heard) pause = 0;
       if (!this.closed) this.session.nodes.leave(origin);
@@ -50,7 +51,7 @@ export class Feed {
   }
 
   /** Follow the feed over one connection until it ends. Return whether a frame arrived. */
-  async attempt(origin) {
+  async attempt(origin, handshakeMs) {
     try {
       if (!this.begun) {
         this.next = await this.begin();
@@ -69,7 +70,7 @@ export class Feed {
       let silence;
       const listen = () => {
         clearTimeout(silence);
-        silence = setTimeout(() => end(), SILENCE_MS);
+        silence = setTimeout(() => end(), heard ? SILENCE_MS : handshakeMs);
       };
       const end = () => {
         clearTimeout(silence);
@@ -79,8 +80,8 @@ export class Feed {
       };
       socket.onclose = end;
       socket.onmessage = ({ data }) => {
-        listen();
         heard = true;
+        listen();
         if (!this.accept(data)) end();
       };
       listen();
