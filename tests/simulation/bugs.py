@@ -480,7 +480,7 @@ BUGS: dict[Callable[[Patch], None], Hunt] = {
     believe_the_leaders_clock: Hunt(2, ("jump_a_clock",)),
     count_the_time_in_which_the_group_was_suspended: Hunt(0, ("suspend_everything",)),
     measure_durations_by_the_wall_clock: Hunt(0, ("jump_all_clocks",)),
-    begin_elapsed_time_anew_with_each_leader: Hunt(3),
+    begin_elapsed_time_anew_with_each_leader: Hunt(7),
     end_sessions_by_log_time: Hunt(0),
     take_a_used_up_quota_for_a_broken_disk: Hunt(1, ("refuse_growth",)),
 }

@@ -101,12 +101,12 @@ BUGS = {  # to save time: the seed at which the search starts, and the worlds in
     report_an_object_whose_write_failed: (4, lambda world: True),
     compact_entries_that_are_not_archived: (16, lambda world: world.only_the_store_fails),
     leave_a_gap_unrecorded: (6, lambda world: world.options.unarchived_entries + world.options.snapshot_entries < 99),
-    restore_to_the_end_of_the_object: (0, lambda world: True),
+    restore_to_the_end_of_the_object: (1, lambda world: True),
     ignore_the_branch_of_a_recovery: (105, lambda world: world.seed % 4 == 1 and world.shape.initial_size > 1),
     expire_the_snapshot_that_the_log_needs: (16, lambda world: any(world.archive_options.retention)),
-    take_over_the_archive_of_another_group: (0, lambda world: True),
-    start_a_group_from_each_restored_state: (6, lambda world: len(world.successor.nodes) > 1),
-    keep_the_sessions_of_the_first_group: (0, lambda world: True),
+    take_over_the_archive_of_another_group: (1, lambda world: True),
+    start_a_group_from_each_restored_state: (10, lambda world: len(world.successor.nodes) > 1),
+    keep_the_sessions_of_the_first_group: (1, lambda world: True),
 }
 
 

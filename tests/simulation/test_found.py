@@ -160,6 +160,7 @@ def test_a_version_waits_for_the_outgoing_voters_of_a_joint_configuration(seed):
             node.runtime.stalled_until = world.scheduler.now + (0.0 if node is newest else 2.0)
 
     world.later(4.0, lead)
+    world.later(4.7, world._raise_versions_soon)
     world.later(5.0, leave_the_others)
     assert world.run().counts["versions raised"] == 1
 

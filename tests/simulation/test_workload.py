@@ -1,6 +1,7 @@
 """The simulated workload covers all commands and events of the order book."""
 
 from collections import Counter
+from collections.abc import Iterator
 
 import pytest
 
@@ -10,7 +11,8 @@ from orderbook.sessions.envelope import EntryType
 from property.book.laws import EVENT_NAMES
 from simulation.client import Status, WriteMode
 from simulation.machine import ACCOUNTS, BOOK
-from simulation.trading import TERMS, MalformedCommand
+from simulation.schedule import Fault
+from simulation.trading import KINDS, TERMS, MalformedCommand, Trading
 from simulation.world import World, draw_shape
 
 SEEDS = 200  # at most; the test ends when it has seen everything
@@ -30,18 +32,26 @@ BEYOND_SMALL_WORLDS = {  # these need huge books or unusual values; the streams 
 
 
 @pytest.mark.timeout(900)
-def test_every_command_is_sent_and_every_event_seen():
+def test_every_command_is_sent_and_every_event_seen(monkeypatch):
+    for kind, factor in ((Trading._malformed, 15), (Trading._amend, 3), (Trading._halt_pair, 6)):
+        monkeypatch.setitem(KINDS, kind, KINDS[kind] * factor)  # their rare rejections then need fewer seeds
     seen: Counter[object] = Counter()
-    for seed in range(SEEDS):
-        world = World(
-            seed, shape=draw_shape(seed)._replace(workload=(BOOK, ACCOUNTS)[seed % 2], clients=6, versions=False)
-        )
+    for world in _worlds():
         report = world.run()
         seen += report.commands + report.events + report.entries
         seen.update((write.mode, write.status) for client in world.clients for write in client.writes)
         if not _wanted() - set(seen):
             return
     pytest.fail(f"never seen: {sorted(map(str, _wanted() - set(seen)))}")
+
+
+def _worlds() -> Iterator[World]:
+    """Yield usual worlds, each with a short one whose book is so small that one trader reaches its share."""
+    for seed in range(SEEDS):
+        shape = draw_shape(seed)._replace(workload=(BOOK, ACCOUNTS)[seed % 2], clients=6, versions=False)
+        yield World(seed, shape=shape)
+        small = shape._replace(workload=BOOK, clients=2, seconds=4.0)
+        yield World(seed, [Fault(1.5, "shrink_the_book", str(seed))], small)
 
 
 def _wanted() -> set[object]:
