@@ -30,7 +30,7 @@ async def place_own_orders(api: ApiClient) -> None:
     orders = [
         {"side": "bid", "quantity": 400, "price": high},
         {"side": "bid", "quantity": 1500, "price": low, "post_only": True},
-        {"side": "ask", "quantity": 1200, "price": high},
+        {"side": "ask", "quantity": 1200, "price": high + 170},
         {"side": "ask", "quantity": 5000, "price": round(high * 1.02), "display": 500},
         {"side": "ask", "quantity": 2000, "price": round(low * 0.96), "trigger_price": round(low * 0.97)},
     ]
