@@ -175,7 +175,11 @@ def contrast(one: str, other: str) -> float:
 
 
 PAIRS_OF_COLOURS = [
-    *((front, back, TEXT) for back in ("surface", "ground", "raised") for front in ("text", "muted", "bid", "ask", "accent")),
+    *(
+        (front, back, TEXT)
+        for back in ("surface", "ground", "raised")
+        for front in ("text", "muted", "bid", "ask", "accent")
+    ),
     *(("text", back, TEXT) for back in ("bid-bar", "ask-bar")),
     ("bid", "bid-bar", TEXT),
     ("ask", "ask-bar", TEXT),
