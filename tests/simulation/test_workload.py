@@ -29,14 +29,23 @@ BEYOND_SMALL_WORLDS = {  # these need huge books or unusual values; the streams 
     RejectReason.INVALID_AMOUNT,
     RejectReason.SUPPLY_ABOVE_LIMIT,
 }
+RARE_REJECTIONS = {  # to save time, these commands are more frequent until their rejections were seen
+    Trading._malformed: [f"invalid_{name}" for name in ("side", "pair", "trader", "expiry", "self_trade")],
+    Trading._amend: ["quantity_below_filled", "not_amendable"],
+    Trading._configure: ["too_many_stops"],
+    Trading._change_pair: ["quantity_above_limit"],
+    Trading._halt_pair: ["cancels_pending"],
+}
 
 
 @pytest.mark.timeout(900)
 def test_every_command_is_sent_and_every_event_seen(monkeypatch):
-    for kind, factor in ((Trading._malformed, 15), (Trading._amend, 3), (Trading._halt_pair, 6)):
-        monkeypatch.setitem(KINDS, kind, KINDS[kind] * factor)  # their rare rejections then need fewer seeds
+    usual = dict(KINDS)
     seen: Counter[object] = Counter()
     for world in _worlds():
+        for kind, reasons in RARE_REJECTIONS.items():
+            is_missing = any(not seen[f"rejected {reason}"] for reason in reasons)
+            monkeypatch.setitem(KINDS, kind, usual[kind] * (10 if is_missing else 1))
         report = world.run()
         seen += report.commands + report.events + report.entries
         seen.update((write.mode, write.status) for client in world.clients for write in client.writes)
@@ -51,7 +60,7 @@ def _worlds() -> Iterator[World]:
         shape = draw_shape(seed)._replace(workload=(BOOK, ACCOUNTS)[seed % 2], clients=6, versions=False)
         yield World(seed, shape=shape)
         small = shape._replace(workload=BOOK, clients=2, seconds=4.0)
-        yield World(seed, [Fault(1.5, "shrink_the_book", str(seed))], small)
+        yield World(seed, [Fault(1.5, "shrink_the_book", str(seed)), Fault(2.5, "jump_all_clocks", str(seed))], small)
 
 
 def _wanted() -> set[object]:
