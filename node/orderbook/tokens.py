@@ -200,7 +200,10 @@ def mint(private_key: Ed25519PrivateKey, subject: str, role: str, audience: str,
     return jwt.encode(claims, private_key, algorithm=ALGORITHM, headers={"kid": key_id(private_key.public_key())})
 
 
-def public_jwks(keys: Iterable[Ed25519PublicKey | Ed25519PrivateKey], limited: Iterable[tuple[Ed25519PrivateKey, Collection[str]]] = ()) -> str:
+def public_jwks(
+    keys: Iterable[Ed25519PublicKey | Ed25519PrivateKey],
+    limited: Iterable[tuple[Ed25519PrivateKey, Collection[str]]] = (),
+) -> str:
     """Return the JWKS of these keys, sorted by id, so that equal sets give equal text.
 
     ``limited`` are more keys, each with the roles for which it may sign.
