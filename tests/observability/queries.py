@@ -10,7 +10,8 @@ from typing import Any, NamedTuple
 from observability.rules import ROOT, rules
 
 DASHBOARDS = sorted((ROOT / "charts/orderbook-operator/files/dashboards").glob("*.json"))
-MACROS = {"__rate_interval": "30s", "__interval": "1s", "__interval_ms": "1000", "__range": "5m"}
+# Rates cover the whole scenario, so that its first events still count on a slow machine.
+MACROS = {"__rate_interval": "5m", "__interval": "1s", "__interval_ms": "1000", "__range": "5m"}
 _VARIABLE = re.compile(r"\$\{?(\w+)\}?")
 _SELECTOR = re.compile(r"\b([a-z_][a-z0-9_:]*)\{([^}]*)\}")
 _MATCHER = re.compile(r'(\w+)\s*(=~|!=|!~|=)\s*"([^"]*)"')
