@@ -23,13 +23,14 @@ from orderbook.bench.nodes import percentiles
 from orderbook.bench.order_flow import OrderFlow
 from orderbook.bench.order_ledger import OrderLedger
 from orderbook.bench.paced_load import EventReader, PacedTrader
+from orderbook.book.constants import FIRST_ASSIGNED_ID
 from orderbook.cli.connection import DEFAULT_NODES, EXIT_REJECTED, EXIT_USAGE, Connection, Nodes, Patience, run
 from orderbook.cli.output import make_output_optional
 from orderbook.cli.tables import show_values
 from orderbook.streams.orders.client import BatchAnswer, OrderStream
 from orderbook.streams.websockets import WebSocketFeedSource
 
-FIRST_IDS = (1 << 40, 1 << 51)  # range of a run's first order id, below the ids that the group assigns
+FIRST_IDS = (1 << 40, FIRST_ASSIGNED_ID // 2)  # range of the first order id of a run
 REPORT_SECONDS = 1.0
 CATCH_UP_SECONDS = 60.0  # for reading the rest of the log
 
