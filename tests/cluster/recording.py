@@ -20,7 +20,7 @@ from recorded import recorder
 from recorded.history import History, Unfinished, parse
 from recorded.oracles import HistoryBroken, check
 
-FIRST_IDS = (1 << 40, 1 << 51)  # range of the random first order id of a run
+FIRST_IDS = (1 << 40, 1 << 48)  # range of the random first order id of a run, below the ids that the group assigns
 STEP_OPERATIONS = 60  # between two faults; ten for each client
 NEWEST_LINES = 300
 INCREMENTS = {"tickSize": "0.01", "lotSize": "0.001"}
