@@ -93,12 +93,16 @@ class Follower:
         status = await self._source.api.group(consistency="strong")
         if not status["incarnation"]:
             raise Unavailable("standby")
-        try:
-            for trader in ("a", "b"):  # only an admin can read the limits of two traders
-                await self._source.api.configuration(trader)
-        except ApiRejected as error:
-            raise GroupError(f"the history needs a token with the role admin: {error}") from error
+        await self._require_admin()
         return status
+
+    async def _require_admin(self) -> None:
+        """Try a read that only admins may make. The feed accepts other roles too, but leaves out private events."""
+        try:
+            await self._source.api.assets()
+        except ApiRejected as error:
+            if error.code != "no_accounts":  # the role is checked first
+                raise GroupError(f"the history needs a token with the role admin: {error}") from error
 
     async def _change_incarnation(self, status: Document) -> None:
         old = self.position

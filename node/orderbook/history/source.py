@@ -52,14 +52,16 @@ class Source:
         """
         self._replay = None
         while True:
+            dropped = after  # the last entry that no node has any more
             async with aclosing(self._from_feed(incarnation, after)) as batches:
                 async for batch in batches:
                     if batch.missing and self.archive is not None:
+                        dropped = batch.last
                         break
                     self._replay = None
                     after = batch.last
                     yield batch
-            async with aclosing(self._from_archive(incarnation, after, batch.last)) as batches:
+            async with aclosing(self._from_archive(incarnation, after, dropped)) as batches:
                 async for batch in batches:
                     after = batch.last
                     yield batch
