@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from orderbook.client.api import ApiClient, Document
 from orderbook.gateway.keys import ApiKey
-from orderbook.gateway.market import Books
+from orderbook.gateway.market import Market
 from orderbook.gateway.parameters import Parameters
 from orderbook.gateway.symbols import Symbol
 from orderbook.gateway.venue import Venue
@@ -18,7 +18,7 @@ class Call(NamedTuple):
     parameters: Parameters
     caller: ApiKey | None
     venue: Venue
-    books: Books
+    market: Market
     rate_limits: list[Document]
 
     @property

@@ -132,13 +132,21 @@ class Dispatcher:
         return Answer(result, {limit: limit.used(client, self._venue.runtime.wall_ms()) for limit in limits})
 
     def charge(self, request: web.Request) -> None:
-        """Count a connection or a subscription for the client's address. Raises SpotError."""
+        """Count a connection, or a message without an endpoint, for the client's address. Raises SpotError."""
         self._weight.charge(_anonymous(request), 1, self._venue.runtime.wall_ms())
+
+    def reject(self, request: web.Request, error: SpotError) -> SpotError:
+        """Count an invalid message. Return its error, or that of the rate limit if it is used up."""
+        try:
+            self.charge(request)
+        except SpotError as limited:
+            return limited
+        return error
 
     async def _handle(self, endpoint: Endpoint, parameters: Parameters, key: ApiKey | None) -> Any:
         limits = [self._weight.document, self._orders.document]
         try:
-            return await endpoint.handler(Call(parameters, key, self._venue, self._market.books, limits))
+            return await endpoint.handler(Call(parameters, key, self._venue, self._market, limits))
         except GroupError as error:
             translated = translate(error)
             if translated.status >= 500:

@@ -67,8 +67,8 @@ class ApiKey(msgspec.Struct, forbid_unknown_fields=True, dict=True):
 
     @property
     def listen_key(self) -> str:
-        """The name of the trader's user data stream. It is derived from the key, so it is valid at every gateway."""
-        return hmac.digest(self.key.encode(), b"listen key", "sha256").hex()
+        """The name of the trader's user data stream. Every gateway derives the same, until the secret changes."""
+        return hmac.digest(self.key.encode(), f"listen key {self.secret or self.public_key}".encode(), "sha256").hex()
 
     def has_signed(self, payload: bytes, signature: str) -> bool:
         """Verify a signature: hexadecimal for HMAC, base64 for Ed25519."""

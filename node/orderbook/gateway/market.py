@@ -22,7 +22,7 @@ from orderbook.client.api import ApiRejected, Document
 from orderbook.gateway.streams import Streams
 from orderbook.gateway.symbols import Symbol, Symbols
 from orderbook.gateway.venue import UnsuitableGroup, Venue
-from orderbook.sessions.errors import GroupError
+from orderbook.sessions.errors import GroupError, Unavailable
 from orderbook.streams.feeds.client import Feed
 from orderbook.streams.feeds.market_data import BookDelta, Depth, Event, FeedBroken, ResumeToken, SubscriptionRejected
 
@@ -140,18 +140,49 @@ def _trade(symbol: Symbol, fill: Fill, quantity: int) -> Document:
 
 
 class Market:
-    """Keeps ``books`` and the venue's symbols up to date. ``is_loaded`` is set when both are there."""
+    """Keeps the books and the venue's symbols up to date. ``is_loaded`` is set when both are there."""
 
     def __init__(self, venue: Venue) -> None:
         self.streams = Streams()
-        self.books = Books(self.streams, Depth(), 0)
+        self._books = Books(self.streams, Depth(), 0)
         self.is_loaded = asyncio.Event()
         self._venue = venue
         self._events: Feed[Event] | None = None
+        self._has_leader = True
 
     @property
     def is_live(self) -> bool:
-        return self._events is not None and self._events.live
+        return self._has_leader and self._events is not None and self._events.live
+
+    async def live_books(self) -> Books:
+        """Return the books as soon as they follow the group. Raises Unavailable after the venue's patience."""
+        deadline = self._venue.runtime.monotonic() + self._venue.patience
+        while not self.is_live:
+            if self._venue.runtime.monotonic() >= deadline:
+                raise Unavailable("not_online")
+            await asyncio.sleep(_IDLE_SECONDS)
+        return self._books
+
+    async def close_stale_streams(self) -> None:
+        """Close the streams during each outage, because a client can't tell it from a quiet market."""
+        while True:
+            try:
+                await self._confirm_leader()
+                await self.live_books()
+            except GroupError as error:
+                if self.streams.names():
+                    logger.warning("closing the streams of market data: %s", error)
+                self._close_streams()
+            await asyncio.sleep(_RETRY_SECONDS)
+
+    async def _confirm_leader(self) -> None:
+        """Make a strong read, because a node that is cut off from its group still lets a feed resume."""
+        try:
+            await self._venue.api().group(consistency="strong")
+        except GroupError:
+            self._has_leader = False
+            raise
+        self._has_leader = True
 
     async def run(self) -> None:
         """Follow the group. Raises UnsuitableGroup."""
@@ -172,11 +203,14 @@ class Market:
                 if (item := await _next_or_none(feed)) is not None:
                     depth.apply(item)
         await self._venue.load_symbols()  # a pair may have been defined before the snapshots
-        self.books = Books(self.streams, depth, token.next[0] - 1)
-        for name in self.streams.names():
-            self.streams.disconnect(name, "market data was interrupted")
+        self._books = Books(self.streams, depth, token.next[0] - 1)
+        self._close_streams()
         self.is_loaded.set()
         return token
+
+    def _close_streams(self) -> None:
+        for name in self.streams.names():
+            self.streams.disconnect(name, "market data was interrupted")
 
     async def _follow(self, start: ResumeToken) -> None:
         entry: list[Event] = []
@@ -189,13 +223,14 @@ class Market:
                     entry.append(event)
                 if entry and (feed.token or start).next[0] > entry[0].sequence[0]:
                     await self._apply(entry)
-                self.books.publish_depth(self._venue.symbols, self._venue.runtime.wall_ms())
+                if self.is_live:
+                    self._books.publish_depth(self._venue.symbols, self._venue.runtime.wall_ms())
 
     async def _apply(self, entry: list[Event]) -> None:
         """Apply a complete entry, and empty the list."""
         if any(event.fields[0] in _SYMBOL_EVENTS for event in entry):
             await self._venue.load_symbols()
-        self.books.apply(entry, self._venue.symbols)
+        self._books.apply(entry, self._venue.symbols)
         entry.clear()
 
 

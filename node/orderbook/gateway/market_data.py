@@ -92,7 +92,7 @@ async def klines(call: Call) -> list[list[Any]]:
 
 
 async def average_price(call: Call) -> Document:
-    (ticker,) = await summaries.read_tickers(call.venue, call.books, [call.symbol()], AVERAGE_MINUTES * MINUTE)
+    (ticker,) = await summaries.read_tickers(call.venue, call.market, [call.symbol()], AVERAGE_MINUTES * MINUTE)
     return {"mins": AVERAGE_MINUTES, "price": ticker["weightedAvgPrice"], "closeTime": ticker["closeTime"]}
 
 
@@ -100,13 +100,13 @@ async def ticker(call: Call) -> Document | list[Document]:
     window_ms = _WINDOWS.get(call.parameters.text("windowSize", "1d"))
     if window_ms is None:
         raise SpotError(Code.INVALID_PARAMETER, "windowSize must be 1m to 59m, 1h to 23h, or 1d to 7d")
-    return _one_or_all(call, await summaries.read_tickers(call.venue, call.books, call.symbols(), window_ms))
+    return _one_or_all(call, await summaries.read_tickers(call.venue, call.market, call.symbols(), window_ms))
 
 
 async def trading_day_ticker(call: Call) -> Document | list[Document]:
     call.parameters.choice("timeZone", ("0",), "0")
     window_ms = call.venue.runtime.wall_ms() % DAY
-    return _one_or_all(call, await summaries.read_tickers(call.venue, call.books, call.symbols(), window_ms))
+    return _one_or_all(call, await summaries.read_tickers(call.venue, call.market, call.symbols(), window_ms))
 
 
 async def price_ticker(call: Call) -> Document | list[Document]:
@@ -116,7 +116,9 @@ async def price_ticker(call: Call) -> Document | list[Document]:
 
 
 async def book_ticker(call: Call) -> Document | list[Document]:
-    return _one_or_all(call, [summaries.book_ticker(symbol, call.books) for symbol in call.symbols()])
+    symbols = call.symbols()
+    books = await call.market.live_books()
+    return _one_or_all(call, [summaries.book_ticker(symbol, books) for symbol in symbols])
 
 
 def _one_or_all(call: Call, documents: list[Document]) -> Document | list[Document]:

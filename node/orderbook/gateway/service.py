@@ -121,7 +121,8 @@ class Gateway:
         """Wait for the group, and listen. Raises OSError."""
         cleanup.push_async_callback(self.probes.close)
         await self.probes.start(self._settings.host, self._settings.probe_port)
-        for job in (self._market.run, Summaries(self._venue, self._market).run, self._watch_files):
+        summaries = Summaries(self._venue, self._market)
+        for job in (self._market.run, self._market.close_stale_streams, summaries.run, self._watch_files):
             cleanup.callback(self._runtime.spawn(job(), job.__qualname__).cancel)
         await self._market.is_loaded.wait()
         cleanup.push_async_callback(self._stop_serving)
@@ -188,7 +189,7 @@ class Gateway:
 
     def _probe_application(self) -> web.Application:
         gauges: dict[str, tuple[str, Callable[[], float]]] = {
-            "connected": ("1 if the gateway receives events from a node.", lambda: self._market.is_live),
+            "connected": ("1 if the gateway reaches a leader and receives events.", lambda: self._market.is_live),
             "websockets": ("Open WebSockets of clients.", lambda: len(self._sockets)),
             "invalid_files": ("Files that failed to reload.", lambda: sum(bool(one.problem) for one in self._files)),
         }

@@ -59,7 +59,8 @@ class StreamConnection:
             message = msgspec.json.decode(text, type=_Message)
         except (ValueError, RecursionError) as error:
             invalid = SpotError(Code.INVALID_JSON, f"invalid request: {error}")
-            return msgspec.json.encode({"error": invalid.document(), "id": None})
+            rejection = self._dispatcher.reject(self._socket.request, invalid)
+            return msgspec.json.encode({"error": rejection.document(), "id": None})
         try:
             return msgspec.json.encode({"result": await self._execute(message), "id": message.id})
         except SpotError as error:

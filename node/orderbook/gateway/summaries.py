@@ -86,8 +86,9 @@ def _ticker(symbol: Symbol, figures: Document) -> Document:
     }
 
 
-async def read_tickers(venue: Venue, books: Books, symbols: list[Symbol], window_ms: int) -> list[Document]:
+async def read_tickers(venue: Venue, market: Market, symbols: list[Symbol], window_ms: int) -> list[Document]:
     """Return the figures of the last ``window_ms``. A symbol that has never traded has zeros."""
+    books = await market.live_books()
     now = venue.runtime.wall_ms()
     pair = symbols[0].pair if len(symbols) == 1 else None
     found = await venue.history().statistics(pair, start_ms=now - window_ms)
@@ -141,7 +142,7 @@ class Summaries:
 
     async def _publish_tickers(self, now_ms: int) -> None:
         symbols = list(self._venue.symbols.by_name.values())
-        tickers = await read_tickers(self._venue, self._market.books, symbols, DAY)
+        tickers = await read_tickers(self._venue, self._market, symbols, DAY)
         for kind, event, fields in (("ticker", "24hrTicker", _TICKER), ("miniTicker", "24hrMiniTicker", _MINI_TICKER)):
             events = [
                 {"e": event, "E": now_ms} | {short: ticker[name] for short, name in fields.items()}

@@ -142,11 +142,20 @@ async def _place(call: Call, symbol: Symbol, order: Document) -> Document:
     elif order["side"] == "ask" and "funds" in order:  # the group only buys by amount
         book = await call.api.book(symbol.pair, SWEPT_LEVELS, consistency="strong")
         order["quantity"] = new_orders.quantity_to_sell(symbol, book["bids"], int(order.pop("funds")))
-        if not order["quantity"]:  # it must expire, but still reach the group, which alone recognises a retry
-            order |= {"quantity": 1, "worst_price": symbol.settings["max_price"]}
+        if not order["quantity"]:
+            order |= _terms_of_expiring_ask(symbol)
     answer = await _answer_to(call, order, call.api.place(order))
     own = [report for report in reports.reports_in(answer["events"]) if report["id"] == answer["order_id"]]
     return reports.placed_document(symbol, own)
+
+
+def _terms_of_expiring_ask(symbol: Symbol) -> Document:
+    """Return the terms for a sale by amount that finds no bids, or whose amount is below the value of one lot.
+
+    The gateway can't answer "expired" itself: the request may repeat an order that has traded, and only the group
+    knows that. The group accepts no quantity of 0, so the nearest order is one lot at the highest price of the pair.
+    """
+    return {"quantity": 1, "worst_price": symbol.settings["max_price"]}
 
 
 async def _worst_price(call: Call, symbol: Symbol, order: Document) -> int:

@@ -64,11 +64,11 @@ class ApiConnection:
             message = msgspec.json.decode(text, type=_Message)
             values = message.texts()
         except (ValueError, RecursionError) as error:
-            return self._encode(None, Answer(SpotError(Code.INVALID_JSON, f"invalid request: {error}"), {}))
+            return self._reject(None, SpotError(Code.INVALID_JSON, f"invalid request: {error}"))
         endpoint = self._endpoints.get(message.method.removeprefix("v3/"))
         if endpoint is None:
             unknown = SpotError(Code.UNSUPPORTED, f"unknown method {message.method!a:.60}")
-            return self._encode(message.id, Answer(unknown, {}))
+            return self._reject(message.id, unknown)
         signed = sorted(item for item in values.items() if item[0] != "signature")
         # python-binance signs percent-encoded values, and ccxt plain ones.
         payloads = ["&".join(map("=".join, signed)).encode(), urlencode(signed).encode()]
@@ -76,6 +76,9 @@ class ApiConnection:
         values.pop("returnRateLimits", None)
         request = Request(self._socket.request, Parameters(values), key_name, payloads, self._session)
         return self._encode(message.id, await self._dispatcher.answer(endpoint, request))
+
+    def _reject(self, id: int | str | None, error: SpotError) -> bytes:
+        return self._encode(id, Answer(self._dispatcher.reject(self._socket.request, error), {}))
 
     def _encode(self, id: int | str | None, answer: Answer) -> bytes:
         result = answer.result

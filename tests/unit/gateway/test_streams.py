@@ -1,24 +1,30 @@
-"""The numbering of depth updates, slow readers, and removed keys."""
+"""The numbering of depth updates, slow readers, changed keys, outages, and invalid messages."""
 
 from __future__ import annotations
 
+import asyncio
 from random import Random
 from typing import Any
-from unittest.mock import AsyncMock, Mock, patch
+from unittest.mock import AsyncMock, MagicMock, Mock, patch
 
 import pytest
 from aiohttp import web
 from msgspec.json import decode
+from prometheus_client import CollectorRegistry
 
 from orderbook.book import EventKind, Side
+from orderbook.gateway.endpoints import ENDPOINTS, Dispatcher, Request
 from orderbook.gateway.errors import SpotError
 from orderbook.gateway.keys import Keys
-from orderbook.gateway.market import Books
+from orderbook.gateway.market import Books, Market
+from orderbook.gateway.parameters import Parameters
 from orderbook.gateway.sockets import MAX_QUEUED_BYTES, MAX_TOTAL_BYTES, SHORT_QUEUE_BYTES, ClientSocket, QueueTotal
 from orderbook.gateway.stream_sockets import StreamConnection
 from orderbook.gateway.streams import Streams, Subscriber
-from orderbook.streams.feeds.market_data import Depth, Event
-from unit.gateway.spot_client import key_entry
+from orderbook.gateway.websocket_api import ApiConnection
+from orderbook.sessions.errors import Unavailable
+from orderbook.streams.feeds.market_data import Depth, Event, ResumeToken
+from unit.gateway.spot_client import SECRET, key_entry
 from unit.gateway.test_requests import SYMBOL, SYMBOLS
 
 
@@ -81,3 +87,57 @@ async def test_a_key_that_is_removed_during_an_earlier_subscription_gets_no_stre
     connection = StreamConnection(AsyncMock(request=request), Mock(), dispatcher, Streams(), Mock(subscribe=remove_bob))
     with pytest.raises(SpotError, match="unknown listen key"):
         await connection.serve()
+
+
+def test_a_new_secret_revokes_the_listen_key() -> None:
+    entry = key_entry("alice")
+    (old,) = Keys.parse(entry)
+    assert Keys.parse(entry).with_listen_key(old.listen_key) == old
+    with pytest.raises(SpotError, match="unknown listen key"):
+        Keys.parse(entry.replace(SECRET, "another secret of alice")).with_listen_key(old.listen_key)
+
+
+async def test_invalid_messages_count_towards_the_rate_limit() -> None:
+    venue, codes = Mock(runtime=Mock(wall_ms=lambda: 0)), []
+
+    async def send_invalid_messages(answer: Any) -> None:
+        codes.extend([decode(await answer(text))["error"]["code"] for text in ("{", '{"method": "none"}', "{")])
+
+    socket = Mock(serve=send_invalid_messages, request=Mock(remote="127.0.0.1", query={}, match_info={}))
+    first, second = (Dispatcher(venue, Mock(), 2, 1, CollectorRegistry()) for _ in range(2))
+    await ApiConnection(venue.runtime, socket, first, Mock()).serve()
+    await StreamConnection(socket, venue, second, Streams(), Mock()).serve()
+    assert codes == [-1135, -1020, -1003] * 2
+
+
+@pytest.mark.parametrize("lost", ["feed", "leader"])
+async def test_a_gateway_that_is_cut_off_serves_no_old_book(lost: str) -> None:
+    clock, sent, closed = asyncio.get_running_loop().time, asyncio.Event(), asyncio.Event()
+    feed = MagicMock(live=True, token=ResumeToken(bytes(16), (1, 0)))
+    feed.__aenter__.return_value, feed.__anext__ = feed, AsyncMock(side_effect=asyncio.Event().wait)
+    runtime = Mock(monotonic=clock, wall_ms=lambda: int(clock() * 1000))
+    venue = AsyncMock(runtime=runtime, symbols=SYMBOLS, patience=0.2, feed=Mock(return_value=feed))
+    venue.api = Mock(return_value=AsyncMock())
+    market = Market(venue)
+    dispatcher = Dispatcher(venue, market, 100, 1, CollectorRegistry())
+    (ticker,) = (endpoint for endpoint in ENDPOINTS if endpoint.route.endswith("bookTicker"))
+    request = Request(Mock(remote="127.0.0.1"), Parameters({}), None, [], None)
+    async with asyncio.timeout(30), asyncio.TaskGroup() as tasks:
+        jobs = [tasks.create_task(market.run()), tasks.create_task(market.close_stale_streams())]
+        await market.is_loaded.wait()
+        socket = Mock(send=lambda _data: sent.set(), close=lambda _reason: closed.set())
+        market.streams.subscribe("ethusdc@depth5@100ms", Subscriber(socket))
+        await sent.wait()
+        assert not closed.is_set()
+
+        feed.live = lost != "feed"
+        venue.api().group.side_effect = Unavailable("no_leader") if lost == "leader" else None
+        await closed.wait()
+        sent.clear()
+        assert (await dispatcher.answer(ticker, request)).result.status == 503
+        assert not sent.is_set()
+
+        feed.live, venue.api().group.side_effect, venue.patience = True, None, 30
+        assert (await dispatcher.answer(ticker, request)).result[0]["symbol"] == "ETHUSDC"
+        for job in jobs:
+            job.cancel()
