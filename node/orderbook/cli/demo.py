@@ -67,7 +67,8 @@ def demo(
             typer.echo(f"Error: {error or type(error).__name__}", err=True)
             raise typer.Exit(EXIT_REJECTED) from error
     program = "orderbook" if sys.argv[0].endswith(".py") else sys.argv[0]  # after `make demo`, it is not in PATH
-    typer.echo(f"next, a market with simulated traders: {program} local --auth none --accounts spot --population 50")
+    options = "--auth none --dir market --accounts spot --population 50"
+    typer.echo(f"next, a market with simulated traders: {program} local {options}")
     typer.echo(f"its web page: http://{DEFAULT_NODES}/")
 
 

@@ -97,6 +97,8 @@ def local(
     pairs = pair or ([DEFAULT_PAIR] if services or gateway else [])
     environment = _archives(archive, standby) | _market(accounts or ("spot" if gateway else "none"), asset or [], pairs)
     make_output_optional()  # a closed pipe must not stop the group
+    if found:
+        typer.echo(f"continuing the group in {directory}; to start a new one or change --accounts, use another --dir")
     spot_port = gateway_port if gateway else None
     running = _run(directory, nodes, pairs, port, environment, services, spot_port, tls=tls, history=not no_history)
     raise typer.Exit(asyncio.run(running))
