@@ -78,6 +78,7 @@ def test_a_token_expires_exactly() -> None:
         ({"aud": None}, Refusal.WRONG_AUDIENCE),
         ({"aud": ["another", "h"]}, Refusal.WRONG_AUDIENCE),
         ({"sub": None}, Refusal.WRONG_CLAIMS),
+        ({"sub": "@fees"}, Refusal.WRONG_CLAIMS),
         ({"sub": ""}, Refusal.WRONG_CLAIMS),
         ({"sub": "é" * 129}, Refusal.WRONG_CLAIMS),
         ({"sub": "a\nb"}, Refusal.WRONG_CLAIMS),
