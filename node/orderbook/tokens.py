@@ -166,7 +166,7 @@ def subject_problem(subject: Any) -> str:
     """Return why ``subject`` isn't a valid trader name, or "" if it is."""
     if not isinstance(subject, str) or not subject:
         return "sub must be the trader's name"
-    if subject.startswith("@"):  # otherwise a user who chooses the name @fees could spend the fees
+    if subject.startswith("@"):  # otherwise a trader named @fees could spend the fees
         return "sub must not start with @, which marks the accounts of the venue"
     try:
         size = len(subject.encode())
