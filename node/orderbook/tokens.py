@@ -166,8 +166,8 @@ def subject_problem(subject: Any) -> str:
     """Return why ``subject`` isn't a valid trader name, or "" if it is."""
     if not isinstance(subject, str) or not subject:
         return "sub must be the trader's name"
-    if subject.startswith("@"):  # otherwise a trader named @fees could spend the fees
-        return "sub must not start with @, which marks the accounts of the venue"
+    if subject == "@fees":
+        return "sub must not be @fees, which is the account for the fees of the venue"
     try:
         size = len(subject.encode())
     except UnicodeEncodeError:

@@ -47,7 +47,7 @@ class ApiKey(msgspec.Struct, forbid_unknown_fields=True, dict=True):
         if (self.secret is None) == (self._verifier is None):
             raise ValueError("a key needs either secret or public_key")
         if subject_problem(self.trader):
-            raise ValueError("trader must have 1 to 256 bytes of printable characters, and must not start with @")
+            raise ValueError("trader must have 1 to 256 bytes of printable characters, and must not be @fees")
 
     def __repr__(self) -> str:
         return f"<API key of {self.trader}>"

@@ -16,6 +16,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from orderbook import tokens
+from orderbook.book import FEE_ACCOUNT
 from orderbook.roles import Role
 from orderbook.tokens import Refusal, TokenKeys, TokenRefused, key_id, mint, public_jwks
 
@@ -78,7 +79,7 @@ def test_a_token_expires_exactly() -> None:
         ({"aud": None}, Refusal.WRONG_AUDIENCE),
         ({"aud": ["another", "h"]}, Refusal.WRONG_AUDIENCE),
         ({"sub": None}, Refusal.WRONG_CLAIMS),
-        ({"sub": "@fees"}, Refusal.WRONG_CLAIMS),
+        ({"sub": FEE_ACCOUNT}, Refusal.WRONG_CLAIMS),
         ({"sub": ""}, Refusal.WRONG_CLAIMS),
         ({"sub": "é" * 129}, Refusal.WRONG_CLAIMS),
         ({"sub": "a\nb"}, Refusal.WRONG_CLAIMS),
