@@ -12,20 +12,24 @@ levels deep, and maps with strings or byte strings as keys (the last of equal ke
 
 from __future__ import annotations
 
+import re
 from abc import ABCMeta
 from collections.abc import Iterator, Sequence
 from io import BytesIO
 from itertools import islice
 from reprlib import Repr
-from typing import Any, Final, NoReturn, overload
+from typing import Annotated, Any, Final, NoReturn, overload
 
 import msgpack
 import msgspec
+from msgspec.inspect import CollectionType, NamedTupleType, StructType, UnionType, type_info
 
 MAX_DEPTH: Final = 1024  # levels of nested arrays and maps
 _REFUSED: Final = "refused"
 _SHORT: Final = Repr()
 _SHORT.maxlevel, _SHORT.maxstring, _SHORT.maxother = 3, 80, 80
+
+Number = Annotated[int, msgspec.Meta(ge=0, le=(1 << 63) - 1)]
 
 
 class DecoderDiffers(Exception):
@@ -109,6 +113,34 @@ class PackedEvents(msgspec.Struct, Sequence[tuple[Any, ...]], metaclass=_Abstrac
 def shown(value: Any) -> str:
     """Return a short representation for error messages. Unlike ``repr``, it works for deeply nested values."""
     return _SHORT.repr(value)
+
+
+def with_field_names(error: msgspec.ValidationError, value: Any, expected: Any) -> str:
+    """Return the message of an error, with names such as ``Append.entries.term`` instead of positions in arrays.
+
+    ``value`` is what msgspec has rejected, decoded without types. ``expected`` is a union of tagged structs.
+    """
+    problem, _, path = str(error).partition(" - at ")
+    positions = [int(position) for position in re.findall(r"\d+", path)]
+    part, names = type_info(expected), []
+    while type(value) is list and value:
+        if isinstance(part, UnionType):
+            part = next((each for each in part.types if isinstance(each, StructType) and each.tag == value[0]), part)
+        if isinstance(part, StructType):
+            names.append(part.cls.__name__)
+        if not positions:
+            break
+        position = positions.pop(0)
+        value = value[position]
+        if isinstance(part, CollectionType):
+            part = part.item_type
+        elif isinstance(part, NamedTupleType) or (isinstance(part, StructType) and position):
+            field = part.fields[position - 1 if isinstance(part, StructType) else position]  # the tag comes first
+            names.append(field.name)
+            part = field.type
+        else:
+            break
+    return f"{'.'.join(names)}: {problem}" if names else problem
 
 
 def check_decoder() -> None:

@@ -14,12 +14,12 @@ from hypothesis import strategies as st
 from fuzz.mutation import ANYTHING, mutated, with_memory_limit
 from orderbook.book.commands import Order, PlaceOrder, Side
 from orderbook.groups.bootstrap import View, view_from_wire
-from orderbook.groups.frames import FrameKind, MalformedFrame, pack_frame, unpack_frame, unpack_raft_frame
+from orderbook.groups.frames import Announce, FrameKind, MalformedFrame, pack_frame, unpack_frame
 from orderbook.network import messages
 from orderbook.network.messages import ControlKind, Hello, MalformedMessage
 from orderbook.raft import Configuration, Entry, Member, SnapshotMeta
 from orderbook.raft.membership import decode, encode
-from orderbook.raft.messages import Append, Heartbeat, InstallSnapshot, Vote, to_wire
+from orderbook.raft.messages import Append, Heartbeat, InstallSnapshot, Vote
 from orderbook.server.api import order_stream_json
 from orderbook.server.api.order_stream_json import MalformedText
 from orderbook.sessions.envelope import (
@@ -68,11 +68,7 @@ class Decoder(NamedTuple):
 def member_frame(data: bytes) -> Any:
     """Decode a frame from another member, as a replica does."""
     frame = unpack_frame(data)
-    if frame is not None and frame.kind == FrameKind.RAFT:
-        return unpack_raft_frame(frame)
-    if frame is not None and frame.kind == FrameKind.ANNOUNCE:
-        return view_from_wire(frame.fields[0])
-    return frame
+    return view_from_wire(frame.view) if isinstance(frame, Announce) else frame
 
 
 def control_message(data: bytes) -> Any:
@@ -91,7 +87,7 @@ def control_message(data: bytes) -> Any:
 
 
 def raft_frame(*messages: Any) -> bytes:
-    return pack_frame(FrameKind.RAFT, INCARNATION, 1, 2, 5, 1, [3, 4], [to_wire(message) for message in messages], 0)
+    return pack_frame(FrameKind.RAFT, INCARNATION, 1, 2, 5, 1, [3, 4], messages, 0)
 
 
 def record(channel: int, body: bytes) -> bytes:

@@ -13,7 +13,7 @@ from random import Random
 from typing import Any, NamedTuple
 
 from faults.network import Conditions, FaultyNetwork
-from orderbook.groups.frames import FrameKind, unpack_frame
+from orderbook.groups.frames import RaftFrame, SnapshotChunk, unpack_frame
 from orderbook.groups.options import ReplicaOptions
 from orderbook.groups.settings import encode_changes
 from orderbook.raft import RaftRole
@@ -498,4 +498,4 @@ def _needs_reliable_delivery(frame: bytes) -> bool:
     Raft tolerates these faults. The bootstrap and forwarded proposals don't.
     """
     unpacked = unpack_frame(frame)
-    return unpacked is not None and unpacked.kind not in (FrameKind.RAFT, FrameKind.SNAPSHOT_CHUNK)
+    return unpacked is not None and not isinstance(unpacked, RaftFrame | SnapshotChunk)

@@ -32,7 +32,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 from orderbook.groups.archive_state import Origin, decode_record, encode_record
-from orderbook.groups.frames import NO_INCARNATION, Frame, FrameKind, pack_frame
+from orderbook.groups.frames import NO_INCARNATION, Announce, Frame, FrameKind, pack_frame
 from orderbook.groups.identity import MAX_MEMBER_ID, first_incarnation
 from orderbook.groups.log_verification import KnownLog, known_log_from_wire, known_logs_from_wire
 from orderbook.groups.source import Source
@@ -213,8 +213,8 @@ class BootstrapProtocol:
 
     def on_frame(self, peer: str, frame: Frame) -> None:
         """Process an announcement, or the first frame of a leader that added this node. Raises ValueError."""
-        if frame.kind == FrameKind.ANNOUNCE:
-            view = view_from_wire(frame.fields[0])
+        if isinstance(frame, Announce):
+            view = view_from_wire(frame.view)
             if view.member.name != peer:
                 raise ValueError(f"{peer} announces itself as {view.member.name!r}")
             self._views[peer] = view

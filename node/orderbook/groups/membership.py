@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from orderbook.groups.bootstrap import BootstrapProtocol, View, pack_announcement, view_from_wire
-from orderbook.groups.frames import Frame, FrameKind, MalformedFrame, unpack_frame
+from orderbook.groups.frames import Announce, Frame, FrameKind, LogEnd, LogEndWanted, MalformedFrame, unpack_frame
 from orderbook.groups.identity import MAX_MEMBER_ID
 from orderbook.groups.log_verification import LogVerification, marks_in
 from orderbook.groups.options import ReplicaOptions
@@ -47,9 +47,6 @@ from orderbook.storage import (
     previous_incarnation,
 )
 from orderbook.tracing import Tracer
-
-# Constants for code that runs for each frame, because enum lookups are slow.
-_ANNOUNCE, _LOG_END_WANTED, _LOG_END = FrameKind.ANNOUNCE, FrameKind.LOG_END_WANTED, FrameKind.LOG_END
 
 
 class GroupSetup(NamedTuple):
@@ -339,19 +336,21 @@ class Membership:
                 self._on_frame_while_superseded(frame)
             elif self._bootstrap is not None:
                 self._bootstrap.on_frame(peer, frame)
-            elif frame.kind == _ANNOUNCE:
-                self._on_announce(peer, frame.fields[0])
+            elif type(frame) is Announce:
+                self._on_announce(peer, frame.view)
             elif self.replica is None or not self._is_for_this_member(frame):
                 self.frames_refused += 1
-            elif frame.kind == _LOG_END_WANTED:
+            elif type(frame) is LogEndWanted:
                 node = self.replica.node
                 self.replica.transport.send(frame.sender, FrameKind.LOG_END, node.last_term, node.last_index)
-            elif frame.kind == _LOG_END:
-                self.log_ends[peer] = (frame.fields[0], frame.fields[1])
+            elif type(frame) is LogEnd:
+                self.log_ends[peer] = (frame.term, frame.index)
             else:
                 self.replica.on_frame(peer, frame)
         except (MalformedFrame, MalformedPeer, ValueError):
             self.frames_refused += 1
+            if self.replica is not None:
+                self.replica.statistics.frames_dropped += 1
 
     def _is_for_this_member(self, frame: Frame) -> bool:
         _, member_id, incarnation, _ = self.identity
@@ -371,7 +370,7 @@ class Membership:
             self._setup.channel.send(peer, pack_announcement(self._own_view()._replace(sees=())))
 
     def _on_frame_while_superseded(self, frame: Frame) -> None:
-        if frame.kind == FrameKind.ANNOUNCE and view_from_wire(frame.fields[0]).incarnation == self.superseded_by:
+        if isinstance(frame, Announce) and view_from_wire(frame.view).incarnation == self.superseded_by:
             self.on_obsolete()
         else:
             self.frames_refused += 1

@@ -20,7 +20,17 @@ from typing import Final
 
 from orderbook.groups.apply_queue import ApplyQueue
 from orderbook.groups.entry_spans import EntrySpans
-from orderbook.groups.frames import Frame, FrameKind, Transport, pack_by_member, unpack_raft_frame
+from orderbook.groups.frames import (
+    Frame,
+    FrameKind,
+    Propose,
+    Proposed,
+    RaftFrame,
+    SnapshotChunk,
+    SnapshotProgress,
+    Transport,
+    by_receiver,
+)
 from orderbook.groups.leadership import CommitNotifier, Leadership
 from orderbook.groups.log_queue import Done
 from orderbook.groups.log_verification import KnownLogs
@@ -241,20 +251,27 @@ class Replica:
             return
         self.transport.add_name(frame.sender, peer)
         try:
-            _FRAMES[frame.kind](self, frame)
+            self._receive(frame)
         except (ValueError, TypeError, UnknownFormat) as error:
-            self.statistics.frames_dropped += 1
-            raise MalformedPeer(f"{FrameKind(frame.kind).name} of {peer}: {error}") from error
-        if frame.kind == _RAFT:
+            raise MalformedPeer(f"{type(frame).__name__} of {peer}: {error}") from error
+        if type(frame) is RaftFrame:
             self._react()
         else:
             self.wake()
 
-    def _on_raft(self, frame: Frame) -> None:
-        clock_ms, version, check, messages, memory = unpack_raft_frame(frame)
-        self.leadership.add_report(frame.sender, clock_ms, version, check, memory)
-        for message in messages:
-            self.node.step(frame.sender, message)
+    def _receive(self, frame: Frame) -> None:
+        if isinstance(frame, RaftFrame):
+            self.leadership.add_report(frame.sender, frame.clock_ms, frame.version, frame.check, frame.memory)
+            for message in frame.messages:
+                self.node.step(frame.sender, message)
+        elif isinstance(frame, Propose):
+            self.proposals.forwarded(frame.sender, frame.proposals)
+        elif isinstance(frame, Proposed):
+            self.proposals.proposed(frame.answers)
+        elif isinstance(frame, SnapshotChunk):
+            self.snapshots.on_chunk(frame.sender, frame.snapshot, frame.offset, frame.data)
+        elif isinstance(frame, SnapshotProgress):
+            self.snapshots.on_progress(frame.sender, frame.index, frame.received, frame.problem)
 
     def peer_lost(self, peer: str) -> None:
         """The connection to a node broke."""
@@ -365,8 +382,8 @@ class Replica:
 
     def _send_messages(self, messages: tuple[Outgoing, ...]) -> None:
         reports = self.runtime.wall_ms(), self.state.machine.version, self.state.newest_check()
-        for to, packed in pack_by_member(messages).items():
-            self.transport.send(to, _RAFT, *reports, packed, self.options.memory, now=True)
+        for to, own in by_receiver(messages).items():
+            self.transport.send(to, _RAFT, *reports, own, self.options.memory, now=True)
 
     # --- applying entries ---------------------------------------------------------------------------------------------
 
@@ -499,12 +516,3 @@ class Replica:
     def _update_names(self) -> None:
         configuration = self.node.configuration
         self.transport.add_members((*configuration.voters, *configuration.outgoing, *configuration.learners))
-
-
-_FRAMES: dict[int, Callable[[Replica, Frame], None]] = {
-    FrameKind.RAFT: Replica._on_raft,
-    FrameKind.PROPOSE: lambda replica, frame: replica.proposals.forwarded(frame.sender, frame.fields[0]),
-    FrameKind.PROPOSED: lambda replica, frame: replica.proposals.proposed(frame.fields[0]),
-    FrameKind.SNAPSHOT_CHUNK: lambda replica, frame: replica.snapshots.on_chunk(frame.sender, *frame.fields[:3]),
-    FrameKind.SNAPSHOT_PROGRESS: lambda replica, frame: replica.snapshots.on_progress(frame.sender, *frame.fields[:3]),
-}

@@ -13,7 +13,7 @@ from orderbook.raft.errors import (
 )
 from orderbook.raft.membership import decode as decode_configuration
 from orderbook.raft.membership import encode as encode_configuration
-from orderbook.raft.messages import AppendReply, InstallSnapshot, Message, Removed, from_wire, to_wire
+from orderbook.raft.messages import AppendReply, InstallSnapshot, Message, Removed, check_message
 from orderbook.raft.node import RawNode
 from orderbook.raft.quorum import JointQuorum, VoteResult
 from orderbook.raft.types import (
@@ -56,6 +56,5 @@ __all__ = [
     "VoteResult",
     "decode_configuration",
     "encode_configuration",
-    "from_wire",
-    "to_wire",
+    "check_message",
 ]

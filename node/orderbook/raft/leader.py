@@ -168,11 +168,11 @@ class Leader:
         """Update the progress of a follower. Return True if the commit index advanced."""
         log = self._state.log
         progress = self._progress.get(sender)
-        _, index, rejected, hint_index, hint_term = reply
+        index = reply.index
         if progress is None or index > log.last_index:
             return False
-        if rejected:
-            progress.rejected(index, log.find_conflict_by_term(min(hint_index, index), hint_term) + 1)
+        if reply.rejected:
+            progress.rejected(index, log.find_conflict_by_term(min(reply.hint_index, index), reply.hint_term) + 1)
             self._mark_unflushed()
             return False
         changed = progress.accepted(index, log.offset)

@@ -28,6 +28,8 @@ from typing import Annotated, TypeVar
 import msgspec
 from msgspec import Meta, Struct
 
+from orderbook.packing import Number
+
 FORMAT = 3
 MAX_COMMANDS = 4096
 MAX_BODY_BYTES = 1 << 20
@@ -38,7 +40,6 @@ _STAMP = struct.Struct(">BQQ")
 _MAX_STAMP = (1 << 53) - 1  # the largest integer that JSON represents exactly
 
 T = TypeVar("T")
-Number = Annotated[int, Meta(ge=0, le=(1 << 63) - 1)]
 
 
 class EntryType(IntEnum):

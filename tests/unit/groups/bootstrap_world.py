@@ -7,7 +7,7 @@ from random import Random
 from typing import Any
 
 from orderbook.groups.bootstrap import BootstrapProtocol, View, pack_announcement, view_from_wire
-from orderbook.groups.frames import FrameKind, unpack_frame
+from orderbook.groups.frames import Announce, unpack_frame
 from orderbook.raft.types import Member
 from unit.groups.virtual_runtime import VirtualRuntime
 
@@ -76,7 +76,7 @@ class Process:
             assert unpacked is not None
             if self.bootstrap is not None:
                 self.bootstrap.on_frame(peer, unpacked)
-            elif unpacked.kind == FrameKind.ANNOUNCE and not view_from_wire(unpacked.fields[0]).incarnation:
+            elif isinstance(unpacked, Announce) and not view_from_wire(unpacked.view).incarnation:
                 self.send(peer, pack_announcement(self.view()))
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from orderbook.groups.bootstrap import BootstrapProtocol, View, pack_announcement
-from orderbook.groups.frames import FrameKind, pack_frame, unpack_frame
+from orderbook.groups.frames import Announce, FrameKind, pack_frame, unpack_frame
 from orderbook.groups.identity import first_incarnation
 from orderbook.raft.types import Member
 from unit.groups.bootstrap_world import GROUP, World
@@ -104,7 +104,7 @@ def test_a_node_announces_itself_regularly():
     newcomer.wire.connected.append("a")
     newcomer.bootstrap.on_connected("a")
     ((peer, frame),) = newcomer.wire.take()
-    assert (peer, frame.kind, frame.sender) == ("a", FrameKind.ANNOUNCE, C.id)
+    assert (peer, type(frame), frame.sender) == ("a", Announce, C.id)
     newcomer.runtime.advance(1.0)
     assert [peer for peer, _ in newcomer.wire.take()] == ["a"] * 4
 
@@ -114,11 +114,11 @@ def test_a_changed_view_is_announced_at_once():
     newcomer.receive_view(View(A, 3, b"", (), (A,)))
     sent = newcomer.wire.take()
     assert [peer for peer, _ in sent] == ["a", "b"]
-    assert sent[0][1].fields[0][5] == [["a", 11], ["c", 33]]
+    assert sent[0][1].view[5] == [["a", 11], ["c", 33]]
     newcomer.receive_view(View(A, 3, b"", (), (A, C)))
     assert newcomer.wire.take() == []
     newcomer.bootstrap.on_disconnected("a")
-    assert newcomer.wire.take()[0][1].fields[0][5] == [["c", 33]]
+    assert newcomer.wire.take()[0][1].view[5] == [["c", 33]]
 
 
 def test_it_reports_what_it_waits_for():
@@ -150,7 +150,7 @@ def test_a_starting_member_announces_its_view_so_that_the_others_start_too():
     newcomer.wire.take()
     newcomer.receive_view(View(B, 3, b"", (), everyone))
     assert newcomer.joined == [(first_incarnation(GROUP, everyone), everyone)]
-    announced = {peer: frame.fields[0] for peer, frame in newcomer.wire.take()}
+    announced = {peer: frame.view for peer, frame in newcomer.wire.take()}
     assert set(announced) == {"a", "b"}
     assert announced["a"][5] == [list(member) for member in everyone]
     assert announced["a"][3] == b""

@@ -6,7 +6,7 @@ import pytest
 
 from orderbook.groups import settings
 from orderbook.groups.bootstrap import view_from_wire
-from orderbook.groups.frames import FrameKind, MalformedFrame, pack_frame, unpack_frame, unpack_raft_frame
+from orderbook.groups.frames import FrameKind, MalformedFrame, pack_frame, unpack_frame
 from orderbook.groups.reads import Reads
 from orderbook.groups.recovery import longer_logs, recovered_entries
 from orderbook.raft import HardState, encode_configuration
@@ -25,19 +25,19 @@ def test_each_field_at_the_front_of_a_frame_has_a_range(position, valid, invalid
     fields[position] = valid
     assert unpack_frame(pack_frame(*fields))
     fields[position] = invalid
-    with pytest.raises(MalformedFrame, match="sender and receiver must be"):
+    with pytest.raises(MalformedFrame, match=("Invalid value 0", "incarnation", "sender", "receiver")[position]):
         unpack_frame(pack_frame(*fields))
 
 
 def test_a_field_of_the_wrong_type_is_named():
-    with pytest.raises(MalformedFrame, match="field 1 of LOG_END"):
+    with pytest.raises(MalformedFrame, match=r"LogEnd\.index: Expected `int`"):
         unpack_frame(pack_frame(FrameKind.LOG_END, b"", 1, 2, 3, True))
 
 
 @pytest.mark.parametrize("check", [[1, 2, 3], ["1", 2], [1, "2"]], ids=str)
 def test_a_consistency_check_is_two_integers(check):
-    with pytest.raises(ValueError, match="consistency check"):
-        unpack_raft_frame(unpack_frame(pack_frame(FrameKind.RAFT, b"", 1, 2, 0, 1, check, [], 0)))
+    with pytest.raises(ValueError, match=r"RaftFrame\.check"):
+        unpack_frame(pack_frame(FrameKind.RAFT, b"", 1, 2, 0, 1, check, [], 0))
 
 
 @pytest.mark.parametrize(

@@ -14,6 +14,7 @@ from orderbook.groups.membership import GroupSetup, Membership
 from orderbook.groups.options import ReplicaOptions
 from orderbook.groups.replica import Phase
 from orderbook.groups.snapshots import ContradictoryData
+from orderbook.groups.statistics import Statistics
 from orderbook.raft import Configuration, Member, RawNode, encode_configuration
 from orderbook.storage import Disk, Identity
 from unit.groups.virtual_runtime import ImmediateRuntime
@@ -30,7 +31,7 @@ class Scene:
         self.runtime.worker = lambda name: ImmediateRuntime()
         self.channel = Mock(peers=lambda: ["b"])
         self.on_obsolete = Mock()
-        self.replica = Mock(leader=0, phase=Phase.MEMBER)
+        self.replica = Mock(leader=0, phase=Phase.MEMBER, statistics=Statistics(0.0))
         self.replica.state.archive.origin = None
         self.replica.known_logs = Mock(of_name=lambda name: (), proof_of_loss=lambda logs: dict(logs).get(1))
         self.replica.known_logs.of.return_value = KnownLog(5, 0, 0)
@@ -56,7 +57,7 @@ class Scene:
 
     def announced(self):
         """Return the views that were sent since the last call."""
-        views = [view_from_wire(unpack_frame(one.args[1]).fields[0]) for one in self.channel.send.mock_calls]
+        views = [view_from_wire(unpack_frame(one.args[1]).view) for one in self.channel.send.mock_calls]
         self.channel.send.reset_mock()
         return views
 
@@ -84,6 +85,7 @@ async def test_only_frames_for_this_member_reach_its_replica(scene, frame, deliv
     await scene.restart()
     scene.channel.on_frame("b", frame)
     assert (scene.replica.on_frame.call_count, scene.membership.frames_refused) == (delivered, refused)
+    assert scene.replica.statistics.frames_dropped == (frame == b"\xc1")
 
 
 async def test_a_member_waits_an_election_timeout_for_the_voters_of_both_halves(scene):

@@ -5,11 +5,12 @@ import os
 import signal
 import time
 
+import msgpack
 import pytest
 
 from orderbook.book import Fills, Order, OrderBook, OrderCount, Pairs, PlaceOrder, Side
 from orderbook.groups.administration import change_members
-from orderbook.groups.frames import FrameKind, unpack_frame
+from orderbook.groups.frames import FrameKind
 from orderbook.groups.group import Consistency
 from orderbook.groups.local import LocalTransport
 from orderbook.groups.recovery import RecoveryRefused
@@ -191,8 +192,7 @@ class Held:
         self._channel.on_frame = self._hold
 
     def _hold(self, peer: str, data: bytes) -> None:
-        frame = unpack_frame(data)
-        if frame is not None and frame.kind == self._kind:
+        if msgpack.unpackb(data)[0] == self._kind:
             self.frames.append((peer, data))
         else:
             self._on_frame(peer, data)

@@ -12,7 +12,9 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import astuple, dataclass, field
 from typing import Any
 
-from orderbook.raft.messages import Append, AppendReply, InstallSnapshot, Message, Vote, VoteReply, from_wire, to_wire
+from msgspec import structs
+
+from orderbook.raft.messages import Append, AppendReply, InstallSnapshot, Message, Vote, VoteReply
 from orderbook.raft.node import RaftConfig, RawNode
 from orderbook.raft.types import (
     Configuration,
@@ -24,6 +26,7 @@ from orderbook.raft.types import (
     Ready,
     SnapshotMeta,
 )
+from unit.raft.wire import from_wire
 
 
 def members(ids: Iterable[int]) -> tuple[Member, ...]:
@@ -364,7 +367,7 @@ class Cluster:
         lost = to not in self.peers or (sender, to) in self.cut
         self.trace(f"{sender} -> {to} {show_message(message)}" + (" (lost)" if lost else ""))
         if not lost:
-            assert from_wire(to_wire(message)) == message
+            assert from_wire(message) == message
             self.network.append(packet)
 
     def _post_snapshot(self, peer: Peer, to: int) -> None:
@@ -449,7 +452,7 @@ def show_configuration(value: Configuration) -> str:
 
 
 def show_message(message: Message) -> str:
-    fields = message._asdict()
+    fields = structs.asdict(message)
     name = type(message).__name__
     if isinstance(message, Append):
         head = f"term={message.term} prev={message.prev_index}/{message.prev_term} commit={message.commit}"

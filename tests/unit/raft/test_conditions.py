@@ -31,12 +31,11 @@ from orderbook.raft.messages import (
     TimeoutNow,
     Vote,
     VoteReply,
-    from_wire,
-    to_wire,
 )
 from orderbook.raft.progress import ProgressState
 from unit.raft.alone import THREE, confirm, elect, finish, log, node, sent
 from unit.raft.cluster import configuration
+from unit.raft.wire import from_wire, to_wire
 
 LARGEST = 2**63 - 1
 
@@ -241,8 +240,8 @@ def test_the_numbers_of_a_message_have_63_bits():
     append = Append(LARGEST, LARGEST - 1, 1, 0, (change(LARGEST, THREE),))
     assert from_wire(to_wire(append)) == append
     for entry in (Entry(LARGEST + 1, 1, 0, b""), Entry(1, LARGEST + 1, 0, b"")):
-        with pytest.raises(ValueError, match="isn't an integer in"):
-            from_wire(to_wire(append._replace(entries=(entry,))))
+        with pytest.raises(ValueError, match=str(LARGEST + 1)):
+            from_wire(Append(LARGEST, entry.index - 1, 1, 0, (entry,)))
 
 
 def test_a_joint_configuration_is_left_when_the_leaders_own_write_commits_it():

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, get_args
 
 import msgpack
 import pytest
@@ -12,7 +12,6 @@ from hypothesis import strategies as st
 from orderbook.raft.membership import encode
 from orderbook.raft.messages import (
     MAX_INT,
-    MESSAGE_TYPES,
     Append,
     AppendReply,
     Heartbeat,
@@ -27,10 +26,9 @@ from orderbook.raft.messages import (
     TimeoutNow,
     Vote,
     VoteReply,
-    from_wire,
-    to_wire,
 )
 from orderbook.raft.types import Configuration, Entry, EntryKind, Member, SnapshotMeta
+from unit.raft.wire import from_wire, to_wire
 
 CONFIGURATION = Configuration((Member("a", 1), Member("b", 2)), (), (Member("c", 3),))
 META = SnapshotMeta(7, 2, CONFIGURATION, 5)
@@ -63,11 +61,11 @@ def over_the_wire(message: Message) -> Message:
 
 
 def test_the_examples_contain_every_message_type() -> None:
-    assert {type(message) for message in ONE_OF_EACH} == set(MESSAGE_TYPES)
+    assert {type(message) for message in ONE_OF_EACH} == set(get_args(Message))
 
 
 def test_type_numbers_are_part_of_the_format() -> None:
-    assert [(number, kind.__name__) for kind, number in MESSAGE_TYPES.items()] == [
+    assert [(to_wire(message)[0], type(message).__name__) for message in ONE_OF_EACH] == [
         (1, "PreVote"),
         (2, "PreVoteReply"),
         (3, "Vote"),
@@ -102,14 +100,11 @@ def test_nested_tuples_are_decoded_with_their_types() -> None:
     assert all(type(member) is Member for member in install.meta.configuration.voters)
 
 
-def test_lists_are_accepted_as_tuples() -> None:
-    assert from_wire(msgpack.unpackb(msgpack.packb(to_wire(APPEND)), use_list=True)) == APPEND
-
-
 @pytest.mark.parametrize("message", ONE_OF_EACH, ids=lambda message: type(message).__name__)
 def test_a_missing_or_additional_field_is_rejected(message: Message) -> None:
     values = to_wire(message)
-    for wrong in (values[:-1], (*values, 0)):
+    required = len(values) - len(message.__struct_defaults__)
+    for wrong in (values[: required - 1], (*values, 0)):
         with pytest.raises(ValueError, match=type(message).__name__):
             from_wire(wrong)
 
@@ -119,7 +114,7 @@ WRONG: list[Any] = [None, -1, MAX_INT + 1, 1.0, "1", b"1", True, (), [], {}]
 
 @pytest.mark.parametrize("message", ONE_OF_EACH, ids=lambda message: type(message).__name__)
 def test_the_error_for_an_invalid_value_names_the_field(message: Message) -> None:
-    for position, field in enumerate(type(message)._fields, 1):
+    for position, field in enumerate(message.__struct_fields__, 1):
         for value in WRONG:
             known = to_wire(message)[position]
             if isinstance(known, bool) and isinstance(value, bool):
@@ -178,7 +173,6 @@ def test_entries_out_of_sequence_are_rejected(entries: Any) -> None:
         ((5, 1, True, encode(CONFIGURATION)), r"entries\.kind"),
         ((5, 1, None, b""), r"entries\.kind"),
         ((5, 1, 0, "text"), r"entries\.payload"),
-        ((5, 1, 0, bytearray(b"x")), r"entries\.payload"),
     ],
 )
 def test_the_error_for_a_malformed_entry_names_the_field(entry: Any, named: str) -> None:
@@ -194,7 +188,7 @@ MEMBER = ("a", 1)
     [
         (5, "configuration"),
         ((), "configuration"),
-        (((MEMBER,), (), ()), "configuration"),
+        (((MEMBER,), (), (), (), ()), "configuration"),
         ((5, (), (), ()), r"configuration\.voters"),
         (((("a",),), (), (), ()), r"configuration\.voters"),
         ((((1, "a"),), (), (), ()), r"configuration\.voters"),
@@ -249,15 +243,21 @@ def test_a_snapshot_may_be_at_the_first_entry(configuration_index: int) -> None:
 
 
 @pytest.mark.parametrize("place", [0, 1, 3])
-def test_the_error_for_an_invalid_snapshot_position_names_the_field(place: int) -> None:
+def test_the_error_for_a_negative_snapshot_position_names_the_field(place: int) -> None:
     meta: list[Any] = [7, 2, CONFIGURATION, 5]
     meta[place] = -1
-    with pytest.raises(ValueError, match=rf"InstallSnapshot\.meta\.{SnapshotMeta._fields[place]}: -1 isn't"):
+    with pytest.raises(ValueError, match=rf"InstallSnapshot\.meta: .*\b{SnapshotMeta._fields[place]}=-1"):
         from_wire((9, 3, meta))
 
 
 scalars = st.one_of(
-    st.none(), st.booleans(), st.integers(-3, 9), st.integers(), st.floats(), st.text(max_size=3), st.binary(max_size=9)
+    st.none(),
+    st.booleans(),
+    st.integers(-3, 9),
+    st.integers(-(2**63), 2**64 - 1),
+    st.floats(),
+    st.text(max_size=3),
+    st.binary(max_size=9),
 )
 anything = st.recursive(scalars, lambda inner: st.lists(inner, max_size=6).map(tuple), max_leaves=20)
 

@@ -47,8 +47,8 @@ import msgpack
 import msgspec
 from msgspec import Meta, Raw, Struct
 
-from orderbook.packing import PackedEvents
-from orderbook.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS, Number
+from orderbook.packing import Number, PackedEvents
+from orderbook.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
 
 SUBPROTOCOL = "orderbook.v1.msgpack"
 JOINING_SUBPROTOCOL = "orderbook.v2.msgpack"  # the same, and the client accepts SEVERAL
