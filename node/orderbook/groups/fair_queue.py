@@ -63,7 +63,10 @@ class FairQueue(Generic[T]):
 
     def has_account_below(self, ahead: float) -> bool:
         """Return whether an account with waiting work has less than ``ahead`` in progress."""
-        return any(account.ahead < ahead for _, _, account in self._order)
+        for _, _, account in self._order:  # noqa: SIM110 - a generator is slow, and this runs for each entry
+            if account.ahead < ahead:
+                return True
+        return False
 
     def take(self, ahead: float = inf) -> tuple[Account[T], T]:
         """Remove the next item and return it with its account. Skip accounts with ``ahead`` or more in progress.

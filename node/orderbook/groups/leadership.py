@@ -497,7 +497,7 @@ class CommitNotifier:
 
     def announce_large(self, committed: Sequence[Entry]) -> bool:
         """Announce the commit index if one of these entries is large. Return whether there is a message to send."""
-        if not any(len(entry.payload) > LARGE_BYTES for entry in committed) or not self._node.holds_commit():
+        if not (self._node.holds_commit() and any(len(entry.payload) > LARGE_BYTES for entry in committed)):
             return False
         self._node.announce_commit()
         return True

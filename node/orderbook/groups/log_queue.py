@@ -14,8 +14,7 @@ applied, the principal is charged for the real duration.
 Requests of a principal that follow each other in the queue leave it as one proposal (see ``sessions.envelope``). From
 then on they cost as much as a single request, until they are applied.
 
-Each append costs all members as much as dozens of requests. So a busy leader gathers small requests until the next
-entry is applied (group commit). It doesn't if requests arrive one by one, or if commits are slow.
+A busy leader also holds back small requests for a moment (``group_commit``), unless its commits are slow.
 """
 
 from __future__ import annotations
@@ -27,6 +26,7 @@ from itertools import count
 from msgspec import Struct
 
 from orderbook.groups.fair_queue import Account, FairQueue
+from orderbook.groups.group_commit import ENOUGH, GroupCommit
 from orderbook.groups.options import ReplicaOptions
 from orderbook.runtime import Runtime
 from orderbook.sessions.envelope import Proposal, Request, encode_proposal
@@ -36,8 +36,6 @@ from orderbook.sessions.state import Result
 REQUEST_BYTES = 1000  # the overhead of a request costs as much as this many bytes of orders
 JOINED_BYTES = 256 * REQUEST_BYTES  # maximum size of the requests that share a proposal or an entry
 JOINED_SECONDS = 0.002  # maximum expected time to apply the requests that share a proposal
-BUSY_BYTES = 4 * REQUEST_BYTES  # small requests of this size at once make the leader busy until its next tick
-GATHERED_BYTES = 32 * REQUEST_BYTES  # so much is appended without waiting for more
 FIRST_PACE = 1e-7  # seconds per byte, for a principal without applied entries
 SHARE = 0.2  # of the limit, for one of several principals
 SHARED_SECONDS = 1.0  # how long the share applies after a request of another principal
@@ -86,7 +84,8 @@ class _InProgress(Struct, gc=False):
 class LogQueue:
     """The queue of the member ``own``. On the leader, it also contains the proposals of the other members."""
 
-    def __init__(self, runtime: Runtime, options: ReplicaOptions, own: int) -> None:
+    def __init__(self, runtime: Runtime, options: ReplicaOptions, own: int, group_commit: GroupCommit) -> None:
+        self._group_commit = group_commit
         self._monotonic = runtime.monotonic
         self._own = own
         self._numbers = count(runtime.random.getrandbits(31) << 32)  # not those of an earlier process
@@ -101,8 +100,6 @@ class LogQueue:
         self._shared_until = 0.0
         self._is_shared = False
         self._is_congested = False
-        self._is_busy = False
-        self._to_gather = 0  # bytes that the leader still waits for
 
     def add(self, queued: Accepted | Pending) -> None:
         principal = queued.principal
@@ -111,12 +108,13 @@ class LogQueue:
                 self._shared_until = queued.began + SHARED_SECONDS
             self._last_principal = principal
         self._is_shared = queued.began < self._shared_until
-        self._to_gather = self._to_gather - queued.size if queued.is_joinable else 0
+        if self._group_commit.is_gathering:
+            self._group_commit.arrived(queued.size // REQUEST_BYTES if queued.is_joinable else ENOUGH)
         self._waiting.put(principal, queued)
 
     def has_turn(self) -> bool:
         """Return whether the next request can be let through."""
-        if self._to_gather > 0 or not self._waiting:
+        if self._group_commit.is_gathering or not self._waiting:
             return False
         if self._leads and (self._is_congested or self._ahead >= self._most_ahead + self._latency):
             return False
@@ -139,9 +137,8 @@ class LogQueue:
             self._in_progress[pending.origin, pending.number] = _InProgress(account, pending.size, seconds, expected)
             taken.append(pending)
             size += pending.size if pending.is_joinable else 0
-        self._is_busy = self._is_busy or size >= BUSY_BYTES
-        if size and self._is_busy and self._leads and self._latency < self._most_ahead:
-            self._to_gather = GATHERED_BYTES
+        if size and self._leads and self._latency < self._most_ahead and not self._waiting:
+            self._group_commit.appended(size // REQUEST_BYTES)
         return taken
 
     def _join(self, first: Accepted, account: Account[Accepted | Pending]) -> Pending:
@@ -164,7 +161,6 @@ class LogQueue:
         ended = self._in_progress.pop((origin, number), None)
         if ended is None:
             return
-        self._to_gather = 0
         account = ended.account
         self._ahead = self._ahead - ended.seconds if self._in_progress else 0.0
         account.ahead = account.ahead - ended.seconds if self._in_progress else 0.0
@@ -180,7 +176,7 @@ class LogQueue:
         While a commit takes that long, the leader lets nothing through. Further entries would time out in the log,
         their clients would repeat them, and the log would grow faster than it is committed.
         """
-        self._is_busy, self._to_gather = False, 0
+        self._group_commit.reset()
         before = now - self._longest_wait
         oldest = next(iter(self._in_progress.values()), None)
         self._is_congested = oldest is not None and oldest.expected < before
@@ -189,6 +185,7 @@ class LogQueue:
     def follow(self, *, leads: bool) -> None:
         """Forget the proposals in progress after a leader change, because they may never be applied."""
         self._leads = leads
+        self._group_commit.reset()
         self._is_congested = False
         for origin, number in list(self._in_progress):
             self.over(origin, number)

@@ -28,6 +28,7 @@ from typing import Any
 
 from orderbook.groups.fair_queue import Budgets
 from orderbook.groups.frames import FrameKind, Transport
+from orderbook.groups.group_commit import GroupCommit
 from orderbook.groups.leadership import Leadership
 from orderbook.groups.log_queue import JOINED_BYTES, REQUEST_BYTES, Accepted, Done, LogQueue, Pending
 from orderbook.groups.options import ReplicaOptions
@@ -43,6 +44,7 @@ from orderbook.sessions.envelope import (
     is_joinable,
 )
 from orderbook.sessions.errors import GroupError, OutcomeUnknown, Unavailable
+from orderbook.sessions.state import Result
 
 PROPOSE_BYTES = 1 << 20  # of the proposals in a frame; a larger proposal gets its own frame
 
@@ -51,7 +53,13 @@ class Proposals:
     """The requests and proposals that wait at the member ``own``."""
 
     def __init__(
-        self, runtime: Runtime, options: ReplicaOptions, own: int, leadership: Leadership, transport: Transport
+        self,
+        runtime: Runtime,
+        options: ReplicaOptions,
+        own: int,
+        leadership: Leadership,
+        transport: Transport,
+        group_commit: GroupCommit,
     ) -> None:
         self.answered = 0  # statistics: requests by result
         self.unavailable = 0
@@ -63,7 +71,7 @@ class Proposals:
         self._leadership = leadership
         self._transport = transport
         self._budgets = Budgets(options.max_pending_bytes)
-        self._queue = LogQueue(runtime, options, own)
+        self._queue = LogQueue(runtime, options, own, group_commit)
         self._leader = self._term = 0
         self._has_others = False  # the queue may contain proposals of other members
         self._sent: dict[int, Pending] = {}  # own proposals that were passed to a leader, by number
@@ -191,10 +199,13 @@ class Proposals:
 
     # --- answers ------------------------------------------------------------------------------------------------------
 
-    def unanswered(self, proposal: Proposal) -> deque[Accepted] | None:
-        """Return the requests of a committed proposal if their clients wait here. Remove each one to answer it."""
-        pending = self._sent.get(proposal.number) if proposal.origin == self._own else None
-        return None if pending is None else pending.unanswered
+    def answer(self, proposal: Proposal, results: list[Result]) -> None:
+        """Pass the next results of a proposal to their clients, if these wait here."""
+        if proposal.origin == self._own and (pending := self._sent.get(proposal.number)) is not None:
+            unanswered = pending.unanswered
+            for result in results:
+                if unanswered:  # a callback may have stopped this member
+                    unanswered.popleft().done(result, None)
 
     def applied(self, proposal: Proposal, seconds: float) -> None:
         """End a proposal that was applied, which took ``seconds``."""

@@ -31,6 +31,7 @@ from orderbook.groups.frames import (
     Transport,
     by_receiver,
 )
+from orderbook.groups.group_commit import GroupCommit
 from orderbook.groups.leadership import CommitNotifier, Leadership
 from orderbook.groups.log_queue import Done
 from orderbook.groups.log_verification import KnownLogs
@@ -100,7 +101,8 @@ class Replica:
         self._on_failure = on_failure
         self._reads = Reads(self.node.read_index)
         self.leadership = Leadership(runtime, options, node, store, lambda: self.state)
-        self.proposals = Proposals(runtime, options, node.id, self.leadership, self.transport)
+        self._group_commit = GroupCommit(runtime, self.wake)
+        self.proposals = Proposals(runtime, options, node.id, self.leadership, self.transport, self._group_commit)
         self.known_logs = KnownLogs(node, lambda: self.state, options.mark_every, self.submit, logged_marks)
         self._apply_lag = ApplyLag(options.election_ticks)
         self._failure_detector = FailureDetector(node, channel, self.transport.name_of)
@@ -136,6 +138,7 @@ class Replica:
         self._ticker.stop()
         self._committed.clear()
         self._commit_notifier.stop()
+        self._group_commit.end()
         self.proposals.stop()
         self._reads.stop("stopped")
         self.snapshots.stop()
@@ -210,7 +213,7 @@ class Replica:
             self.proposals.fail(done, Unavailable(problem))
             return
         self.proposals.add(principal, role, request, done, metadata)
-        if not self._turn_scheduled:
+        if not self._turn_scheduled and not self._group_commit.is_gathering:
             self.wake()
 
     async def between_entries(self) -> None:
@@ -419,6 +422,7 @@ class Replica:
             yield from self._execute(proposal, results)
             requests += len(proposal.requests)
         self.state.end()
+        self._group_commit.applied(requests)
         for listener in self.on_applied:
             listener(applied)
         self.snapshots.log_grew(len(payload) + (requests - 1) * REPLAY_BYTES)
@@ -427,20 +431,26 @@ class Replica:
         self.statistics.apply_seconds.observe(self.runtime.monotonic() - began)
 
     def _execute(self, proposal: Proposal, results: Iterator[Result]) -> Iterator[None]:
-        """Execute the requests of a proposal, and answer those of this member's clients."""
+        """Execute the requests of a proposal, and answer those of this member's clients.
+
+        Executing all and then answering all is faster than alternating, because the code stays in the caches.
+        """
         monotonic, committed = self.runtime.monotonic, self._committed
-        unanswered, left = self.proposals.unanswered(proposal), len(proposal.requests)
-        seconds, resumed = 0.0, monotonic()
-        for result in results:
-            if unanswered:
-                unanswered.popleft().done(result, None)
-            left -= 1
-            if left and monotonic() >= committed.until:
-                seconds += monotonic() - resumed
-                yield
-                resumed = monotonic()
+        left, seconds = len(proposal.requests), 0.0
+        while True:
+            resumed, executed = monotonic(), []
+            for result in results:
+                executed.append(result)
+                if monotonic() >= committed.until:
+                    break
+            self.proposals.answer(proposal, executed)
+            seconds += monotonic() - resumed
+            left -= len(executed)
+            if not left:
+                break
+            yield
         self._commit_notifier.applied(proposal.origin)
-        self.proposals.applied(proposal, seconds + monotonic() - resumed)
+        self.proposals.applied(proposal, seconds)
 
     def _after_housekeeping(self, applied: Applied) -> None:
         self.leadership.applied(applied)

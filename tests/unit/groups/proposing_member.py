@@ -6,6 +6,7 @@ from itertools import count
 from typing import Any
 
 from orderbook.groups.frames import FrameKind
+from orderbook.groups.group_commit import GroupCommit
 from orderbook.groups.leadership import Places
 from orderbook.groups.options import ReplicaOptions
 from orderbook.groups.proposals import Proposals
@@ -28,7 +29,10 @@ class ProposingMember(VirtualRuntime):
         self.sent: list[tuple[Any, ...]] = []
         self.ended: dict[int, Result | GroupError | None] = {}
         self.proposal_of: dict[int, Proposal] = {}
-        self.proposals = Proposals(self, ReplicaOptions(proposal_timeout=TIMEOUT, **options), ME, self, self)
+        self.group_commit = GroupCommit(self, lambda: None)
+        self.proposals = Proposals(
+            self, ReplicaOptions(proposal_timeout=TIMEOUT, **options), ME, self, self, self.group_commit
+        )
         self._numbers = count(1)
 
     def propose(self, entries: list[list[bytes]]) -> Places | str:
@@ -77,11 +81,9 @@ class ProposingMember(VirtualRuntime):
     def apply(self, request: int, seconds: float = 0.001) -> None:
         """Apply the proposal of a request, as a replica does."""
         proposal = self.proposal_of[request]
-        unanswered = self.proposals.unanswered(proposal)
-        for each in proposal.requests:
-            if unanswered:
-                unanswered.popleft().done(Result(each.first), None)
+        self.proposals.answer(proposal, [Result(each.first) for each in proposal.requests])
         self.proposals.applied(proposal, seconds)
+        self.group_commit.applied(len(proposal.requests))
 
     def how(self, request: int) -> Any:
         """Return (Unavailable, reason), OutcomeUnknown, the result, or None while the request waits."""

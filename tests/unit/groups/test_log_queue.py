@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterator
 from itertools import count
+from unittest.mock import Mock
 
 import pytest
 
+from orderbook.groups.group_commit import ENOUGH, MANY, MAX_SECONDS, GroupCommit
 from orderbook.groups.log_queue import FIRST_PACE, REQUEST_BYTES, LogQueue, Pending
 from orderbook.groups.options import ReplicaOptions
 from unit.groups.virtual_runtime import VirtualRuntime
@@ -22,7 +24,11 @@ class Scene(VirtualRuntime):
 
     def __init__(self) -> None:
         super().__init__()
-        self.queue = LogQueue(self, ReplicaOptions(most_ahead=2.5 * SECONDS, proposal_timeout=10.0), ME)
+        self.wake = Mock()
+        self.group_commit = GroupCommit(self, self.wake)
+        self.queue = LogQueue(
+            self, ReplicaOptions(most_ahead=2.5 * SECONDS, proposal_timeout=10.0), ME, self.group_commit
+        )
         self.queue.follow(leads=True)
         self.numbers: Iterator[int] = count(1)
 
@@ -169,7 +175,7 @@ def test_a_request_may_wait_for_exactly_half_of_its_timeout(scene: Scene) -> Non
 
 @pytest.mark.parametrize(("began", "admitted"), [(0.99, 10), (1.0, 50)])
 def test_a_principal_gets_a_fifth_for_one_second_after_another_one(scene: Scene, began: float, admitted: int) -> None:
-    scene.queue = LogQueue(scene, ReplicaOptions(most_ahead=49.5 * SECONDS), ME)
+    scene.queue = LogQueue(scene, ReplicaOptions(most_ahead=49.5 * SECONDS), ME, scene.group_commit)
     scene.add("alice")
     scene.add("mallory")
     scene.add("mallory", 60, began=began)
@@ -194,10 +200,10 @@ def test_only_a_busy_leader_gathers_requests(scene: Scene, at_once: int, leads: 
 def test_gathering_ends_with(scene: Scene, event: str) -> None:
     add_small(scene, 4)
     scene.taken()
-    add_small(scene, 31)
+    add_small(scene, ENOUGH - 1)
     assert not scene.queue.has_turn()
     {
-        "an applied entry": lambda: scene.apply(scene.last[0]),
+        "an applied entry": lambda: scene.group_commit.applied(MANY - 1),
         "a tick": lambda: scene.queue.tick(0.0),
         "enough requests": lambda: add_small(scene, 1),
         "a large request": lambda: scene.add("alice"),
@@ -214,4 +220,52 @@ def test_a_leader_with_slow_commits_does_not_gather_requests(scene: Scene) -> No
     add_small(scene, 4)
     scene.taken()
     add_small(scene, 1)
+    assert scene.queue.has_turn()
+
+
+def test_a_leader_does_not_gather_while_requests_are_left_in_the_queue(scene: Scene) -> None:
+    add_small(scene, 100)
+    assert len(scene.taken()) < 100
+    for pending in scene.last:
+        scene.apply(pending, 0.0)
+    assert scene.queue.has_turn()
+
+
+def after_an_entry(scene: Scene, requests: int, waiting: int = 6) -> None:
+    """Let a busy leader apply an entry, while other requests wait."""
+    add_small(scene, 4)
+    scene.taken()
+    add_small(scene, waiting)
+    scene.group_commit.applied(requests)
+
+
+@pytest.mark.parametrize("requests", [MANY, MANY + 1])
+def test_requests_at_a_steady_rate_wait_only_for_the_entry_before(scene: Scene, requests: int) -> None:
+    after_an_entry(scene, requests, waiting=MANY)
+    assert scene.queue.has_turn()
+
+
+def test_a_leader_that_has_answered_most_clients_waits_for_half_of_all(scene: Scene) -> None:
+    after_an_entry(scene, 58)
+    add_small(scene, 25)
+    assert not scene.queue.has_turn()
+    add_small(scene, 1)
+    assert len(scene.taken()) == 32
+    scene.advance(MAX_SECONDS)
+    assert scene.group_commit.is_gathering, "the old timer must not end the next gathering"
+
+
+def test_the_wait_for_new_requests_is_bounded(scene: Scene) -> None:
+    after_an_entry(scene, MANY)
+    scene.advance(0.99 * MAX_SECONDS)
+    scene.group_commit.applied(MANY)  # does not extend it
+    assert not scene.queue.has_turn()
+    scene.advance(0.02 * MAX_SECONDS)
+    assert scene.queue.has_turn()
+    scene.wake.assert_called_once()
+
+
+def test_a_follower_does_not_wait_after_a_large_entry(scene: Scene) -> None:
+    scene.queue.follow(leads=False)
+    after_an_entry(scene, MANY)
     assert scene.queue.has_turn()
