@@ -99,7 +99,7 @@ class Roles:
 
     def step(self, sender: int, message: Message) -> None:
         """Process a message from the member ``sender``."""
-        if isinstance(message, Removed):
+        if type(message) is Removed:
             self._on_removed(message)
         elif self._admit(sender, message):
             if self.leader:
@@ -112,7 +112,7 @@ class Roles:
         Return False if the message needs no further processing.
         """
         state, term = self._state, message.term
-        if isinstance(message, _FROM_CANDIDATE):
+        if type(message) is PreVote or type(message) is Vote:
             self.election.notify_if_removed(sender, message)
         if term > state.term:
             if isinstance(message, _FROM_CANDIDATE) and state.in_lease and not getattr(message, "transfer", False):

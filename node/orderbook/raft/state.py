@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from msgspec import Struct
+
 from orderbook.raft.config import RaftConfig
 from orderbook.raft.durability import Durability
 from orderbook.raft.log import Log
@@ -24,16 +26,13 @@ from orderbook.raft.types import (
 )
 
 
-class Outbox:
+class Outbox(Struct):
     """Messages, reads and snapshots for the next ``ready()``."""
 
-    __slots__ = ("messages", "read_states", "reads_failed", "snapshots_to_send")
-
-    def __init__(self) -> None:
-        self.messages: list[Outgoing] = []
-        self.snapshots_to_send: list[SnapshotSend] = []
-        self.read_states: list[ReadState] = []
-        self.reads_failed: list[int] = []
+    messages: list[Outgoing] = []
+    snapshots_to_send: list[SnapshotSend] = []
+    read_states: list[ReadState] = []
+    reads_failed: list[int] = []
 
 
 class State:

@@ -5,9 +5,10 @@ All except ``Ready`` are tuples of integers, strings, bytes and tuples, so that 
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import IntEnum
 from typing import TYPE_CHECKING, NamedTuple, Protocol
+
+from msgspec import Struct
 
 if TYPE_CHECKING:
     from orderbook.raft.messages import Message
@@ -117,8 +118,7 @@ class RaftRole(IntEnum):
     LEARNER = 4  # a follower without a vote in the active configuration
 
 
-@dataclass(slots=True)
-class Ready:
+class Ready(Struct):
     """The work that ``ready()`` returns once. See the duties in ``orderbook.raft.node``."""
 
     hard_state: HardState | None

@@ -20,9 +20,10 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from dataclasses import dataclass
 from itertools import islice
 from typing import NamedTuple, TypeVar, cast
+
+from msgspec import Struct
 
 from orderbook.runtime import Worker
 from orderbook.storage.allocation import Ballast, NextSegment
@@ -46,8 +47,7 @@ class LogStart(NamedTuple):
     segments: list[SegmentInfo]  # all segments in the directory, oldest first, including the active one
 
 
-@dataclass(slots=True)
-class _Item:
+class _Item(Struct):
     hard_state: HardStateTuple | None
     entries: Entries
     size: int
@@ -56,8 +56,7 @@ class _Item:
     snapshot: Position | None = None  # start a segment after this snapshot, which replaces the log
 
 
-@dataclass(slots=True)
-class _Write:
+class _Write(Struct):
     """An encoded write, and the state of the log after it."""
 
     items: list[_Item]
@@ -345,8 +344,7 @@ class WriteAheadLog:
         self._hard_state, self._written = write.hard_state, write.last
         if write.begins is None:
             assert active is not None
-            offset = active.offset + len(write.data)
-            self._active = ActiveSegment(active.sequence, active.file, offset, write.crc, active.size)
+            active.offset, active.crc = active.offset + len(write.data), write.crc
             return
         if active is not None:
             self._unlinked.append((active.file, 0))

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import astuple, dataclass, field
+from dataclasses import dataclass, field
 from typing import Any
 
 from msgspec import structs
@@ -303,7 +303,7 @@ class Cluster:
         if not peer.node.has_ready():
             return None
         ready = peer.node.ready()
-        assert any(astuple(ready)), "has_ready() was true, but the Ready is empty"
+        assert any(structs.astuple(ready)), "has_ready() was true, but the Ready is empty"
         self._queue(node, ready)
         for to, message in ready.messages:
             self._post(node, to, message)

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import astuple
 from typing import Any
 
 import pytest
+from msgspec.structs import astuple
 
 from orderbook.raft.errors import NotLeader, RaftRequestRejected, TooManyUncommitted
 from orderbook.raft.log import ENTRY_OVERHEAD
