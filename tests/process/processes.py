@@ -156,7 +156,7 @@ async def under_load(running: Running, job: Callable[[], Awaitable[None]], rate:
     answered, ended = asyncio.Event(), asyncio.Event()
 
     def on_answer(answer: Any, _sent: float) -> None:
-        ledger.answered(BATCH, *answer)
+        ledger.answered(BATCH, answer.log_index, answer.first_ordinal, answer.events)
         answered.set()
 
     stream = OrderStream(running.runtime, running.http, running.group.addresses())

@@ -107,7 +107,7 @@ class FailoverBench:
             if killed_at and sent > killed_at and not recovered.is_set():
                 answered_at = perf_counter()
                 recovered.set()
-            self._ledger.answered(self._batch, *answer)
+            self._ledger.answered(self._batch, answer.log_index, answer.first_ordinal, answer.events)
 
         flow = OrderFlow(number, first_id=number + 1, step=self._kills + 1)
         stream = OrderStream(self._runtime, self._http, addresses)

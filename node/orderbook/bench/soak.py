@@ -141,7 +141,7 @@ class SoakBench:
         self._longest_gap = max(self._longest_gap, now - max(self._answered_at, sent))
         self._answered_at = now
         self._latencies.append(now - sent)
-        self._ledger.answered(self._soak.batch, *answer)
+        self._ledger.answered(self._soak.batch, answer.log_index, answer.first_ordinal, answer.events)
         if self._flow.resting >= self._soak.resting:
             self._full.set()
 

@@ -122,7 +122,7 @@ class _Soak:
         self._answered_at = now
         self._latencies.append(now - sent)
         self._last_index = max(self._last_index, answer.log_index)
-        self._ledger.answered(self._batch, *answer)
+        self._ledger.answered(self._batch, answer.log_index, answer.first_ordinal, answer.events)
 
     async def _report(self, trader: PacedTrader, ended: asyncio.Event) -> None:
         reported = 0

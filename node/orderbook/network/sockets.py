@@ -10,12 +10,30 @@ from __future__ import annotations
 import asyncio
 from random import getrandbits
 from struct import Struct
+from time import monotonic
 from typing import Any, Literal
 
-from aiohttp import ClientResponse, ClientWebSocketResponse, web
+from aiohttp import ClientResponse, ClientWebSocketResponse, WSMsgType, web
+
+HEARTBEAT_PRECISION = 0.1  # seconds
 
 
-class DialledSocket(ClientWebSocketResponse[Literal[True]]):
+class _CoarseHeartbeat:
+    """Restarts the timer of the heartbeat at most once in ``HEARTBEAT_PRECISION``, so a ping can be that much early.
+
+    aiohttp restarts it for each read, with a callback of the event loop. That is a tenth of the cost of a single order.
+    It has no option for this. If it renames the method, only this saving is lost.
+    """
+
+    _next_restart = 0.0
+
+    def _on_data_received(self) -> None:
+        if (now := monotonic()) >= self._next_restart:
+            self._next_restart = now + HEARTBEAT_PRECISION
+            super()._on_data_received()  # type: ignore[misc]
+
+
+class DialledSocket(_CoarseHeartbeat, ClientWebSocketResponse[Literal[True]]):
     """Pass this class to ``ClientSession(ws_response_class=...)``."""
 
     def __init__(
@@ -33,7 +51,7 @@ class DialledSocket(ClientWebSocketResponse[Literal[True]]):
         self._answer.close()
 
 
-class AcceptedSocket(web.WebSocketResponse[bool]):
+class AcceptedSocket(_CoarseHeartbeat, web.WebSocketResponse[bool]):
     async def prepare(self, request: web.BaseRequest) -> Any:
         self.transport: asyncio.WriteTransport | None = request.transport
         return await super().prepare(request)
@@ -45,6 +63,7 @@ class AcceptedSocket(web.WebSocketResponse[bool]):
 
 PeerSocket = DialledSocket | AcceptedSocket
 
+CLOSED_TYPES = (WSMsgType.CLOSE, WSMsgType.CLOSING, WSMsgType.CLOSED)
 SMALL_BYTES = 64 << 10
 _TEXT, _BINARY = 0x81, 0x82  # a whole message in a single frame
 _SHORT, _MEDIUM, _LONG = Struct(">BB"), Struct(">BBH"), Struct(">BBQ")
@@ -62,10 +81,14 @@ def write_now(
     """
     if transport is None or transport.get_write_buffer_size() or transport.is_closing():
         return False
-    if sum(map(len, messages)) > SMALL_BYTES:
-        return False
     masked = isinstance(socket, ClientWebSocketResponse)
-    transport.write(b"".join([websocket_frame(message, masked=masked, text=text) for message in messages]))
+    frames, size = [], 0
+    for message in messages:
+        size += len(message)
+        if size > SMALL_BYTES:
+            return False
+        frames.append(websocket_frame(message, masked=masked, text=text))
+    transport.write(b"".join(frames))
     return True
 
 

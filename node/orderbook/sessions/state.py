@@ -303,7 +303,7 @@ class Sessions:
         if acked > session.acked:
             session.acked = acked = acked if acked < session.last else session.last
             kept = session.kept
-            while kept and kept[0].first + kept[0].commands - 1 <= acked:
+            while kept and (oldest := kept[0]).first + oldest.commands <= acked + 1:
                 self._drop_oldest(session)
         if session.id not in self._changed:
             self.changed(session)

@@ -15,6 +15,7 @@ from typing import Any
 from aiohttp import WSMsgType, web
 
 from orderbook.groups.group import Group
+from orderbook.network.sockets import CLOSED_TYPES, AcceptedSocket
 from orderbook.runtime import Runtime
 from orderbook.server.api.errors import ApiError
 from orderbook.server.api.order_stream_json import JsonOrders
@@ -28,7 +29,6 @@ from orderbook.streams.orders.frames import JOINING_SUBPROTOCOL, MAX_REQUEST_BYT
 BYTES_A_TURN = 16_000
 TEXT_MESSAGE_BYTES = 500  # the overhead of a message takes as long as this many bytes
 BINARY_MESSAGE_BYTES = 50
-_ENDS = (WSMsgType.CLOSE, WSMsgType.CLOSING, WSMsgType.CLOSED)
 ORDER_STREAM_STATISTICS = web.AppKey("ORDER_STREAM_STATISTICS", OrderStreamStatistics)
 """The key of the statistics in the application that ``client_application`` returns."""
 
@@ -44,7 +44,7 @@ def order_stream(
 ) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
     async def serve(request: web.Request) -> web.StreamResponse:
         grant = sockets.grant(request)
-        socket = web.WebSocketResponse(
+        socket = AcceptedSocket(
             protocols=(JOINING_SUBPROTOCOL, SUBPROTOCOL, JSON_SUBPROTOCOL),
             max_msg_size=MAX_REQUEST_BYTES,
             heartbeat=5.0,
@@ -82,7 +82,7 @@ def order_stream(
 
 
 async def _read(
-    socket: web.WebSocketResponse,
+    socket: AcceptedSocket,
     take: Callable[[Any], None],
     connection: WebSocketConnection,
     turn: Callable[[], Awaitable[None]],
@@ -97,14 +97,14 @@ async def _read(
     wanted, overhead = (WSMsgType.TEXT, TEXT_MESSAGE_BYTES) if text else (WSMsgType.BINARY, BINARY_MESSAGE_BYTES)
     used = 0
     while True:
-        message = await socket.receive()
-        if message.type is wanted:
-            used += overhead + len(message.data)
+        kind, data, _ = await socket.receive()
+        if kind is wanted:
+            used += overhead + len(data)
             if used > BYTES_A_TURN:
                 used = 0
                 await turn()
-            take(message.data)
-        elif message.type in _ENDS:
+            take(data)
+        elif kind in CLOSED_TYPES:
             return
         else:
             connection.close(f"expected {'text' if text else 'binary'} messages")

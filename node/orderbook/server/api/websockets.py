@@ -20,6 +20,7 @@ import asyncio
 from collections import deque
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from typing import Any
 
 from aiohttp import WSCloseCode, web
 
@@ -57,7 +58,7 @@ class WebSocketConnection:
     def __init__(
         self,
         request: web.Request,
-        socket: web.WebSocketResponse,
+        socket: web.WebSocketResponse[Any],
         principal: str,
         role: Role,
         max_queued: int = MAX_QUEUED_BYTES,

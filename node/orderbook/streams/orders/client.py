@@ -13,13 +13,14 @@ import re
 from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
 
 import aiohttp
+from msgspec import Struct
 
 from orderbook.backoff import Backoff
 from orderbook.client_credentials import ANONYMOUS, UNAUTHORIZED, ClientCredentials, NotAuthorized
-from orderbook.network.sockets import DialledSocket, write_now
+from orderbook.network.sockets import CLOSED_TYPES, DialledSocket, write_now
 from orderbook.network.tls import describe_tls_error, tls_failure
 from orderbook.runtime import Runtime
 from orderbook.sessions.client import Answered, Opened
@@ -51,7 +52,7 @@ _BATCH, _BINARY = RequestKind.BATCH.value, aiohttp.WSMsgType.BINARY
 _logger = logging.getLogger("orderbook.client")
 
 
-class BatchAnswer(NamedTuple):
+class BatchAnswer(Struct, gc=False):
     """The events of a batch. ``events[n]`` has the sequence (log_index, first_ordinal + n).
 
     An event is None if the client may not see it.
@@ -130,17 +131,22 @@ class OrderStream:
         self._request(done, pack(RequestKind.CLOSE, self._next_request, session))
 
     def _request(self, done: Answered, message: bytes) -> None:
-        """Send a request at once if it is the only one. Otherwise write it together with those that follow it."""
+        """Queue a request. Those of one iteration of the event loop are written together."""
         if not self.is_connected:
             done(None, self.refusal or Unavailable("not_online"))
             return
         self._waiting[self._next_request] = done
         self._next_request += 1
         if not self._queue:
-            if len(self._waiting) == 1 and self._idle and write_now(self._idle, self._idle.transport, message):
-                return
-            self._queued.set()
+            self._runtime.call_soon(self._flush)
         self._queue.append(message)
+
+    def _flush(self) -> None:
+        """Write the queue directly if possible, which is faster than waking the task ``_write``."""
+        if self._idle is not None and write_now(self._idle, self._idle.transport, *self._queue):
+            self._queue.clear()
+        else:
+            self._queued.set()
 
     # --- the connection -----------------------------------------------------------------------------------------------
 
@@ -204,10 +210,13 @@ class OrderStream:
         tasks = [asyncio.ensure_future(self._write(socket)), asyncio.ensure_future(self._check(socket))]
         self.on_connected()
         try:
-            async for message in socket:
-                if message.type is _BINARY:
-                    for reply in unpack_replies(message.data):
+            while True:
+                kind, data, _ = await socket.receive()
+                if kind is _BINARY:
+                    for reply in unpack_replies(data):
                         self._on_reply(reply)
+                elif kind in CLOSED_TYPES:
+                    return
         finally:
             self._idle = None
             for task in tasks:
@@ -227,8 +236,6 @@ class OrderStream:
 
     async def _write(self, socket: aiohttp.ClientWebSocketResponse) -> None:
         while True:
-            if isinstance(socket, DialledSocket) and write_now(socket, socket.transport, *self._queue):
-                self._queue.clear()
             while self._queue:
                 await socket.send_bytes(self._queue.popleft())
             self._queued.clear()

@@ -11,6 +11,7 @@ from __future__ import annotations
 from functools import partial
 
 import msgpack
+from msgspec import Struct
 
 from orderbook.book import OrderBook
 from orderbook.groups.group import Group
@@ -62,14 +63,14 @@ class OrderEntry:
         self._joins_replies = joins_replies
         self._statistics = statistics if statistics is not None else OrderStreamStatistics()
         self._group = group
-        self._connection = connection
-        self._is_disconnected = False
+        self.connection = connection
+        self.is_disconnected = False
         self._unanswered = 0
         self._replies: list[bytes] = []  # not sent yet
         self._reply_bytes = 0
 
     def on_message(self, data: bytes) -> None:
-        connection, replica = self._connection, self._group.replica
+        connection, replica = self.connection, self._group.replica
         try:
             frame = unpack_request(data)
         except MalformedRequest as error:
@@ -79,46 +80,37 @@ class OrderEntry:
         self._statistics.requests += 1
         self._unanswered += 1
         if connection.role is _OBSERVER:
-            self._reply(pack(ReplyKind.REJECTED, frame.request, Outcome.NOT_PERMITTED, 0))
+            self.reply(pack(ReplyKind.REJECTED, frame.request, Outcome.NOT_PERMITTED, 0))
         elif replica is None:
-            self._reply(pack(ReplyKind.UNAVAILABLE, frame.request, "not_online"))
+            self.reply(pack(ReplyKind.UNAVAILABLE, frame.request, "not_online"))
         elif not isinstance(frame, Batch):
             replica.submit(
-                connection.principal, connection.role, _request_of(frame), partial(self._ended, frame.request)
+                connection.principal,
+                connection.role,
+                _request_of(frame),
+                partial(self.reply_without_events, frame.request),
             )
         elif replica.state.machine.holds(frame.body, frame.commands):
             request = Request(_COMMANDS, frame.body, frame.commands, frame.session, frame.first, frame.acked)
-            done = partial(self._batch_ended, replica.state, frame)
+            done = _SubmittedBatch(self, replica.state, frame.request, frame.body).ended
             context = None if replica.spans is None else frame.trace_context()
             replica.submit(connection.principal, connection.role, request, done, context)
         else:
-            self._reply(pack(ReplyKind.REJECTED, frame.request, Outcome.MALFORMED, 0))
+            self.reply(pack(ReplyKind.REJECTED, frame.request, Outcome.MALFORMED, 0))
 
-    def _batch_ended(
-        self, state: ReplicatedState, batch: Batch, result: Result | None, error: GroupError | None
-    ) -> None:
-        if result is None or result.outcome is not _OK:
-            self._ended(batch.request, result, error)
-        elif not self._is_disconnected:
-            machine = state.machine
-            events = machine.visible(result.events, result.start, self._connection.principal, self._connection.role)
-            if state.machine_version == 1 and isinstance(machine, OrderBook):
-                events = explained(events, batch.body)
-            self._reply(pack_answer(batch.request, result.log_index, result.ordinal + result.start, events))
-
-    def _ended(self, number: int, result: Result | None, error: GroupError | None) -> None:
+    def reply_without_events(self, number: int, result: Result | None, error: GroupError | None) -> None:
         if isinstance(error, Unavailable):
-            self._reply(pack(ReplyKind.UNAVAILABLE, number, error.reason))
+            self.reply(pack(ReplyKind.UNAVAILABLE, number, error.reason))
         elif result is None:
-            self._reply(pack(ReplyKind.OUTCOME_UNKNOWN, number, str(error)))
+            self.reply(pack(ReplyKind.OUTCOME_UNKNOWN, number, str(error)))
         elif result.outcome is not _OK:
-            self._reply(pack(ReplyKind.REJECTED, number, result.outcome, result.detail))
+            self.reply(pack(ReplyKind.REJECTED, number, result.outcome, result.detail))
         elif result.opened:
-            self._reply(pack(ReplyKind.OPENED, number, result.opened, result.detail))
+            self.reply(pack(ReplyKind.OPENED, number, result.opened, result.detail))
         else:
-            self._reply(pack(ReplyKind.DONE, number))
+            self.reply(pack(ReplyKind.DONE, number))
 
-    def _reply(self, reply: bytes) -> None:
+    def reply(self, reply: bytes) -> None:
         self._unanswered -= 1
         self._replies.append(reply)
         self._reply_bytes += len(reply)
@@ -129,8 +121,28 @@ class OrderEntry:
 
     def _flush(self) -> None:
         replies, self._replies, self._reply_bytes = self._replies, [], 0
-        if replies and not self._is_disconnected:
-            self._is_disconnected = not self._connection.send(join_replies(replies))
+        if replies and not self.is_disconnected:
+            self.is_disconnected = not self.connection.send(join_replies(replies))
+
+
+class _SubmittedBatch(Struct, gc=False):
+    """A batch without a reply. Its method is a cheaper callback than a closure or a ``partial``."""
+
+    entry: OrderEntry
+    state: ReplicatedState
+    number: int  # of the request
+    body: bytes
+
+    def ended(self, result: Result | None, error: GroupError | None) -> None:
+        entry = self.entry
+        if result is None or result.outcome is not _OK:
+            entry.reply_without_events(self.number, result, error)
+        elif not entry.is_disconnected:
+            machine, client = self.state.machine, entry.connection
+            events = machine.visible(result.events, result.start, client.principal, client.role)
+            if self.state.machine_version == 1 and isinstance(machine, OrderBook):
+                events = explained(events, self.body)
+            entry.reply(pack_answer(self.number, result.log_index, result.ordinal + result.start, events))
 
 
 def _request_of(frame: Open | KeepAlive | Close) -> Request:
