@@ -45,6 +45,12 @@ SHUTDOWN_SECONDS = 2.0
 RESERVED_DESCRIPTORS = 640  # for peers, probes and files
 MIN_CONNECTIONS = 16
 UNAUTHENTICATED_BYTES = (1 << 20) + (64 << 10)  # the largest body and a head
+DIRECT_ROUTES: web.AppKey[Mapping[tuple[str, str], Handler]] = web.AppKey("DIRECT_ROUTES")
+"""Handlers by method and URL, which are called without the router and the middlewares of their application.
+
+That saves a tenth of the time of an order. A direct handler must respond like the regular route, which still serves
+unusual requests. It can't use ``request.match_info``, and must return a ``JsonResponse``.
+"""
 _logger = logging.getLogger("orderbook.network")
 
 
@@ -83,6 +89,7 @@ class HttpServer:
         await self._runner.setup()
         server = self._runner.server
         assert server is not None
+        use_direct_routes(server, self._runner.app)
         self._listener = Listener(
             self._runtime,
             lambda accepted: _Connection(server, accepted, self._request_seconds),
@@ -103,6 +110,19 @@ class HttpServer:
     async def close(self) -> None:
         await self.stop_listening()
         await self._runner.cleanup()
+
+
+def use_direct_routes(server: web.Server, application: web.Application) -> None:
+    """Let the new connections of ``server`` use the application's ``DIRECT_ROUTES``."""
+    direct, routed = application.get(DIRECT_ROUTES) or {}, server.request_handler
+
+    def handle(request: Any) -> Awaitable[web.StreamResponse]:
+        handler, headers = direct.get((request.method, request.raw_path)), request.headers
+        if handler is None or hdrs.EXPECT in headers or hdrs.CONTENT_ENCODING in headers:
+            return routed(request)
+        return _check_head(request, handler)
+
+    server.request_handler = handle
 
 
 class JsonResponse(web.StreamResponse):
@@ -135,8 +155,6 @@ class JsonResponse(web.StreamResponse):
         if request.method != hdrs.METH_HEAD:
             data += self._json
         writer = request.writer
-        # Creating all responses of a turn first, and sending them then, takes less processor time than alternating.
-        await asyncio.sleep(0)
         await writer.write_eof(data)
         return writer
 
@@ -163,8 +181,8 @@ def mark_authenticated(request: web.BaseRequest, principal: str = "") -> None:
 
     Leave ``principal`` empty if clients have no names.
     """
-    if isinstance(request.protocol, _Connection):
-        request.protocol.authenticate(principal)
+    if type(connection := request.protocol) is _Connection:
+        connection.authenticate(principal)
 
 
 class _Connection(web.RequestHandler):
@@ -212,8 +230,8 @@ class _Connection(web.RequestHandler):
 
 @web.middleware
 def _check_head(request: web.Request, handler: Handler) -> Awaitable[web.StreamResponse]:
-    if isinstance(request.protocol, _Connection):
-        request.protocol.begin_request()
+    if type(connection := request.protocol) is _Connection:
+        connection.begin_request()
     if hdrs.CONTENT_ENCODING in request.headers:
         raise web.HTTPUnsupportedMediaType(
             reason="Content-Encoding is not supported", headers={hdrs.ACCEPT_ENCODING: "identity"}

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from aiohttp import web
 from aiohttp.test_utils import TestClient, TestServer
 
+from orderbook.network.http_server import use_direct_routes
 from orderbook.server.api.responses import ERROR_CODES
 from unit.server.json_schema import Schema
 
@@ -34,6 +35,7 @@ class CheckedClient:
     async def open(cls, application: web.Application) -> CheckedClient:
         client = TestClient(TestServer(application))
         await client.start_server()
+        use_direct_routes(client.server.handler, application)
         answer = await client.get("/openapi.json")
         assert answer.status == 200
         return cls(client, await answer.json())

@@ -117,6 +117,13 @@ async def test_an_idle_websocket_stays_open(server: HttpServer) -> None:
         writer.close()
 
 
+async def test_a_client_that_expects_100_continue_gets_it(server: HttpServer) -> None:
+    reader, writer = await connect(server)
+    writer.write(b"POST /v1/orders HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n")
+    assert await reader.readline() == b"HTTP/1.1 100 Continue\r\n"
+    writer.close()
+
+
 async def test_a_compressed_body_is_rejected_without_decompression(server: HttpServer) -> None:
     """The body is not valid gzip, which decompression would report first."""
     reader, writer = await connect(server)

@@ -13,13 +13,13 @@ from __future__ import annotations
 import asyncio
 import json
 from collections import defaultdict
-from collections.abc import Callable, Collection, Sequence
-from functools import cache
+from collections.abc import Awaitable, Callable, Collection, Sequence
+from functools import cache, partial
 from typing import Any
 
 import msgspec
 from aiohttp import hdrs, web
-from aiohttp.typedefs import Handler, Middleware
+from aiohttp.typedefs import Handler
 from multidict import MultiMapping
 from pydantic import BaseModel, TypeAdapter, ValidationError
 
@@ -27,7 +27,7 @@ from orderbook.archive.writer import Archiver
 from orderbook.groups.group import Group
 from orderbook.groups.statistics import Histogram
 from orderbook.network.admission import NameOwnership
-from orderbook.network.http_server import JsonResponse
+from orderbook.network.http_server import DIRECT_ROUTES, JsonResponse
 from orderbook.runtime import Runtime
 from orderbook.server.api import openapi
 from orderbook.server.api.access import Access, OpenAccess
@@ -115,14 +115,18 @@ def client_application(
     turns = RequestTurns(runtime)
     node = NodeParts(access, turns, credentials, names, archiver, history)
     statistics = HttpStatistics()
-    middlewares = [outer_middleware(runtime, statistics, page_nodes)]
-    application = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=middlewares)
+    respond = outer_middleware(runtime, statistics, page_nodes)
+    application = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=[respond])
+    direct: dict[tuple[str, str], Handler] = {}
+    application[DIRECT_ROUTES] = direct
     application[HTTP_STATISTICS] = statistics
     order_streams = application[ORDER_STREAM_STATISTICS] = OrderStreamStatistics()
     for route in ROUTES if group.setup.source is None else map(marked_on_standby, ROUTES):
         serve = _dispatch(route, group, node, body_seconds)
         for path in {route.path, route.path.replace("{base}/{quote}", "{pair:[^/]+%2F[^/]+}")}:
             application.router.add_route(route.method, path, serve)
+        if route.path_model is NoParameters:
+            direct[route.method, route.path] = partial(respond, handler=serve, route=route.path)
     stream = order_stream(runtime, group, sockets, max_queued_bytes, drop_copy, order_streams, turns)
     application.router.add_get("/v1/streams/orders", stream, allow_head=False)
     if feeds is not None:
@@ -145,14 +149,16 @@ def _description(streams: tuple[str, ...]) -> bytes:
     return json.dumps(openapi.document(ROUTES, streams)).encode()
 
 
-def outer_middleware(runtime: Runtime, statistics: HttpStatistics, pages: Collection[str] = ()) -> Middleware:
+def outer_middleware(
+    runtime: Runtime, statistics: HttpStatistics, pages: Collection[str] = ()
+) -> Callable[..., Awaitable[web.StreamResponse]]:
     """Return the middleware for all routes. It is a single one, because each ``await`` passes through all of them.
 
     The headers of CORS tell a browser to permit requests from the origins ``pages``. They don't authenticate a client.
     """
 
     @web.middleware
-    async def respond(request: web.Request, handler: Handler) -> web.StreamResponse:
+    async def respond(request: web.Request, handler: Handler, route: str = "") -> web.StreamResponse:
         began = runtime.monotonic()
         origin = request.headers.get(hdrs.ORIGIN, "")
         is_from_page = origin in pages
@@ -165,8 +171,9 @@ def outer_middleware(runtime: Runtime, statistics: HttpStatistics, pages: Collec
         if is_from_page and not response.prepared:
             response.headers.update({"Access-Control-Allow-Origin": origin, "Vary": "Origin"})
         if (status_class := response.status // 100) > 1:
-            resource = request.match_info.route.resource
-            route = resource.canonical if resource is not None else NO_ROUTE
+            if not route:  # only a direct route passes its name
+                resource = request.match_info.route.resource
+                route = resource.canonical if resource is not None else NO_ROUTE
             statistics.seconds[route, status_class].observe(runtime.monotonic() - began)
         return response
 
@@ -180,6 +187,7 @@ async def _preflight(_request: web.Request) -> web.Response:
 def _dispatch(route: Route, group: Group, node: NodeParts, body_seconds: float) -> Handler:
     bodies = _BodyParser(route)
     access, turns = node.access, node.turns
+    has_path, has_query = route.path_model is not NoParameters, route.query_model is not NoParameters
 
     async def serve(request: web.Request) -> JsonResponse:
         grant = access.grant(request)
@@ -197,22 +205,23 @@ def _dispatch(route: Route, group: Group, node: NodeParts, body_seconds: float) 
                 node,
                 grant,
                 _idempotency_key(request) if route.keyed else None,
-                _parameters("path", route.path_model, request.match_info),
-                _parameters("query", route.query_model, request.query if "?" in url else {}),
+                _parameters("path", route.path_model, request.match_info) if has_path else _NO_PARAMETERS,
+                _parameters("query", route.query_model, request.query) if has_query or "?" in url else _NO_PARAMETERS,
                 bodies.parse(request, data),
                 _trace_context(request) if route.executes and group.tracer is not None else None,
             )
             response = await route.handler(call)
         finally:
             turns.leave(grant.name)
-        return JsonResponse(msgspec.json.encode(response.document), response.status, response.headers)
+        encoded = JsonResponse(msgspec.json.encode(response.document), response.status, response.headers)
+        if turns.in_progress:  # creating all responses of a turn and then sending all is faster than alternating
+            await asyncio.sleep(0)
+        return encoded
 
     return serve
 
 
 def _parameters(place: str, model: type[Parameters], values: Any) -> Parameters:
-    if model is NoParameters and not values:
-        return _NO_PARAMETERS
     if isinstance(values, MultiMapping) and len(values) != len(set(values)):
         repeated = sorted(name for name in set(values) if len(values.getall(name)) > 1)
         raise invalid((f"{place}.{name[:80]}", "the parameter is repeated") for name in repeated)
@@ -280,6 +289,8 @@ class _BodyParser:
         elif not _is_json(request):
             message = "expected Content-Type: application/json, in UTF-8"
             raise ApiError(415, "unsupported_media_type", message)
+        if self._route.quick_body is not None and (body := self._route.quick_body(data)) is not None:
+            return body
         is_list = self._many is not None and data.lstrip()[:1] == b"["
         adapter = self._many if is_list and self._many is not None else self._one
         try:

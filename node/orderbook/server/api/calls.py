@@ -59,6 +59,7 @@ _RULES: dict[int, str] = {
     RejectReason.NO_ACCOUNTS: "this group was created with accounts = none",
 }
 _AMOUNTS = (*AMOUNT_FIELDS, "supply", "base_units", "quote_units")
+_OK = Outcome.OK  # a lookup in an enum is slow
 
 P = TypeVar("P", bound=Parameters)
 Q = TypeVar("Q", bound=Parameters)
@@ -169,8 +170,8 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
             raise ApiError(422, "rejected", message, outcomes.headers, reason=reason, index=index, events=events)
         return outcomes
 
-    async def submit(self, entry_type: EntryType, body: bytes, count: int) -> Result:
-        """Append a request to the log in the name of the principal, and wait until it is applied.
+    def submit(self, entry_type: EntryType, body: bytes, count: int) -> asyncio.Future[Result]:
+        """Append a request to the log in the name of the principal. Await the result to wait until it is applied.
 
         Raises the errors of ``run``.
         """
@@ -184,14 +185,13 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
                 return
             if result is None:
                 future.set_exception(error if error is not None else OutcomeUnknown("no answer"))
+            elif result.outcome is not _OK:
+                future.set_exception(RequestRejected(result.outcome, result.detail))
             else:
                 future.set_result(result)
 
         replica.submit(self.principal.name, self.principal.role, Request(entry_type, body, count), done, self.trace)
-        result = await future
-        if result.outcome is not Outcome.OK:
-            raise RequestRejected(result.outcome, result.detail)
-        return result
+        return future
 
     def _outcomes(self, result: Result, batch: bytes, count: int) -> Outcomes:
         by_command: list[list[tuple[Event, tuple[int, int]]]] = [[] for _ in range(count)]
@@ -257,6 +257,7 @@ class Route:
     ``responses`` are the models of successful responses by status. ``body_list`` is the type of a list of bodies, if
     the route accepts one. ``executes`` means that the request enters the log, and ``keyed`` that it accepts an
     Idempotency-Key. ``missing`` describes the status 404 if the route can return it. ``errors`` are further statuses.
+    ``quick_body`` decodes the most frequent valid bodies faster than their model, and returns None for all others.
     """
 
     method: str
@@ -269,6 +270,7 @@ class Route:
     query_model: type[Parameters] = NoParameters
     body: type[BaseModel] | None = None
     body_list: Any = None
+    quick_body: Callable[[bytes], Any] | None = None
     body_optional: bool = False
     executes: bool = False
     keyed: bool = False

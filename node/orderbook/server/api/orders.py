@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Annotated, Any, Self
 
-from msgspec import Struct
+import msgspec
+from msgspec import Meta, Struct
 from pydantic import Field, ValidationInfo, field_validator, model_validator
 
 from orderbook.book import (
@@ -25,7 +26,7 @@ from orderbook.book import (
     to_json,
 )
 from orderbook.book.commands import Row, SelfTrade, TimeInForce
-from orderbook.book.constants import BASIS_POINTS, MAX_INTEGER, MAX_TIMEOUT_MS, PLACE
+from orderbook.book.constants import BASIS_POINTS, MAX_CHOSEN_ID, MAX_INTEGER, MAX_TIMEOUT_MS, MAX_TRADER, PLACE
 from orderbook.book.queries import OrderView
 from orderbook.roles import Role
 from orderbook.server.api import fields as f
@@ -41,11 +42,12 @@ from orderbook.server.api.calls import (
 )
 from orderbook.server.api.errors import ApiError
 from orderbook.server.api.fields import NoParameters, TraderReading
+from orderbook.server.api.patterns import PAIR
 
 MAX_ORDERS = 4096
 _ORDERS_A_TURN = 1000
-_PLAIN_FIELDS = {"op", "id", "pair", "side", "price", "quantity", "trader"}  # the order stream adds "op"
 _SIDES = {side.name.lower(): side for side in Side}
+_SIDE_CODES = {name: side.value for name, side in _SIDES.items()}
 _TYPES = {type.name.lower(): type for type in OrderType}
 _TIMES_IN_FORCE = {time.name.lower(): time for time in TimeInForce}
 _SELF_TRADES = {mode.name.lower(): mode for mode in SelfTrade}
@@ -87,9 +89,8 @@ class NewOrder(f.Document):
         return quantity
 
     def command(self) -> Command:
-        if self.__pydantic_fields_set__ <= _PLAIN_FIELDS:
-            row = (PLACE, self.id, self.pair, _SIDES[self.side], self.price, self.quantity)
-            return _PlainOrder((*row, self.trader) if self.trader else row)
+        if self.price and self.quantity and self.__pydantic_fields_set__ <= _PLAIN_FIELDS:
+            return PlainOrder(self.pair, self.side, self.price, self.quantity, self.id, self.trader)
         return PlaceOrder(self.order())
 
     def order(self) -> Order:
@@ -116,13 +117,36 @@ class NewOrder(f.Document):
         )
 
 
-class _PlainOrder(Struct):
-    """A ``PlaceOrder`` with default terms. Creating an ``Order`` would take longer than parsing the request's body."""
+class PlainOrder(Struct, forbid_unknown_fields=True, gc=False):
+    """A ``NewOrder`` with default terms, which is its own command. It costs a node a fraction of the model's time."""
 
-    row: Row
+    pair: Annotated[str, Meta(pattern=rf"{PAIR}\Z")]  # in Python, $ also matches before a final newline
+    side: f.SideName
+    price: Annotated[int, Meta(ge=1, le=MAX_INTEGER)]
+    quantity: Annotated[int, Meta(ge=1, le=MAX_INTEGER)]
+    id: Annotated[int, Meta(ge=1, le=MAX_CHOSEN_ID)] | None = None
+    trader: Annotated[str, Meta(min_length=1, max_length=MAX_TRADER)] | None = None
+
+    def command(self) -> Self:
+        return self
 
     def encoded(self) -> Row:
-        return self.row
+        row = (PLACE, self.id, self.pair, _SIDE_CODES[self.side], self.price, self.quantity)
+        return (*row, self.trader) if self.trader else row
+
+
+_PLAIN_FIELDS = {"op", *PlainOrder.__struct_fields__}  # the order stream adds "op"
+_PLAIN_ORDER = msgspec.json.Decoder(PlainOrder)
+
+
+def plain_order(body: bytes) -> PlainOrder | None:
+    """Decode a valid order with default terms. Return None for other bodies; ``NewOrder`` accepts or explains them."""
+    try:
+        order = _PLAIN_ORDER.decode(body)
+    except ValueError:
+        return None
+    keys = 4 + (order.id is not None) + (order.trader is not None)
+    return order if body.count(b":") == keys else None  # a further colon may belong to a repeated key
 
 
 class NewOco(f.Document):
@@ -207,7 +231,7 @@ class CancelOfClientOrder(CancelOf, ClientOrder):
     pass
 
 
-async def place_orders(call: Call[NoParameters, NoParameters, NewOrder | list[NewOrder]]) -> Response:
+async def place_orders(call: Call[NoParameters, NoParameters, PlainOrder | NewOrder | list[NewOrder]]) -> Response:
     """Place an order or a list of orders.
 
     A single order that is rejected gets status 422. A list always gets status 200 and a result for each order.

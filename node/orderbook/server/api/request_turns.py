@@ -47,6 +47,11 @@ class RequestTurns:
         self._timer: Timer | None = None
         self._at_once_until = 0.0  # 0 until the first small command in a turn of the loop
 
+    @property
+    def in_progress(self) -> int:
+        """The number of requests between ``enter`` and ``leave``."""
+        return self._budgets.held
+
     def enter(self, principal: str) -> None:
         """Count a request as in progress until ``leave``. Raises Unavailable(over_budget)."""
         if not self._budgets.take(principal, 1):

@@ -20,6 +20,7 @@ ROUTES: tuple[Route, ...] = (
         role=Role.TRADER,
         body=orders.NewOrder,
         body_list=orders.NewOrders,
+        quick_body=orders.plain_order,
         keyed=True,
         executes=True,
     ),
