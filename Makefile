@@ -85,7 +85,8 @@ generate: $(VENV)/installed
 	$(BIN)/python -m orderbook_operator.generate
 	$(BIN)/python -m orderbook_operator.metric_tables
 	helm template orderbook-operator charts/orderbook-operator --namespace orderbook-system --kube-version 1.34.0 \
-	  --no-hooks --set crds.install=false > k8s/operator.yaml
+	  --no-hooks --set crds.install=false > $(VENV)/operator.yaml
+	mv $(VENV)/operator.yaml k8s/operator.yaml
 
 ## Generate the chart's Grafana dashboards.
 dashboards: $(VENV)/installed
