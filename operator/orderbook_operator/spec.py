@@ -395,6 +395,11 @@ class Spec(Model):
         return {field: one for field, one in found if one is not None}
 
     @property
+    def has_history_claim(self) -> bool:
+        """Whether the group has a history in SQLite, which needs a claim."""
+        return self.history is not None and self.history.database_secret is None
+
+    @property
     def archives(self) -> dict[str, ArchiveLocation]:
         """The archives that the group uses, by the field that names them: archive or bootstrap."""
         source = self.bootstrap.source if self.bootstrap is not None else None

@@ -3,7 +3,8 @@
 Backups restore objects one by one, in any order. If the operator created new keys and volumes first, the backup could
 not restore the old ones under the same names. Therefore the operator records the members in an annotation of the
 resource (``names.MEMBERS``). A resource with this annotation but without a StatefulSet was restored, or its StatefulSet
-was deleted. It waits for the Secrets and for the claim of each member. Removing the annotation ends the wait.
+was deleted. It waits for the Secrets and for the claims of the members and of the history. Removing the annotation
+ends the wait.
 
 A resource that is created from a manifest does not have the annotation and looks like a new group.
 """
@@ -26,7 +27,7 @@ def missing(observed: Observation) -> Plan:
         names.identity_secret(observed.name): observed.identity,
         names.authority_secret(observed.name): observed.authority,
     }
-    claims = {claim.name for claim in observed.claims if not claim.terminating}
+    claims = {claim.name for claim in (*observed.claims, observed.history_claim) if claim and not claim.terminating}
     lacking = [f"Secret {name}" for name, secret in secrets.items() if secret is None]
     lacking += [f"PersistentVolumeClaim {name}" for name in _claims(observed, members) if name not in claims]
     if not lacking:
@@ -51,4 +52,7 @@ def record(observed: Observation) -> Plan:
 
 def _claims(observed: Observation, members: str) -> list[str]:
     ordinals = (names.ordinal(member.strip(), observed.name) for member in members.split(","))
-    return [names.claim(observed.name, ordinal) for ordinal in ordinals if ordinal is not None]
+    claims = [names.claim(observed.name, ordinal) for ordinal in ordinals if ordinal is not None]
+    if observed.resource.spec.has_history_claim:
+        claims.append(names.addon(observed.name, names.HISTORY))
+    return claims

@@ -11,10 +11,10 @@ from orderbook import tokens
 from orderbook_operator import addon_status, credentials, manifests, names, status
 from orderbook_operator.actions import ApplyObject, CreateSecret, DeleteObject, GrowClaim, ReplaceSecret
 from orderbook_operator.observation import ObjectKey, Observation, ObservedClaim, ObservedSecret
-from orderbook_operator.policy import addons, objects, permissions, teardown
+from orderbook_operator.policy import addons, objects, permissions, restore, teardown
 from orderbook_operator.policy.decision import NOTHING, Plan
 from unit.operator import resources
-from unit.operator.observed_groups import changed, converged, spec
+from unit.operator.observed_groups import changed, converged, metadata, spec
 from unit.operator.policy_evaluator import Source, allows, allows_out
 from unit.operator.refusals import EXCHANGE, merged
 from unit.operator.resources import NAMESPACE, seeded
@@ -90,6 +90,15 @@ def test_annotations_of_the_gateways_service_must_be_allowed() -> None:
     observed = exchange(gateway={"service": {"annotations": {"example.com/public": "true"}}})
     assert list(permissions.for_services(observed)) == ["eth-gateway"]
     assert "Service eth-gateway" not in applied(objects.plan(observed))
+
+
+def test_a_restore_waits_for_the_claim_of_sqlite() -> None:
+    restored = replace(exchange(), stateful_set=None)
+    [wait] = restore.missing(restored).waits
+    assert "missing: PersistentVolumeClaim eth-history." in wait.message
+    assert not restore.missing(replace(restored, history_claim=CLAIM))
+    assert not restore.missing(changed(restored, metadata(annotations={})))
+    assert not restore.missing(replace(exchange(history={"databaseSecret": "database"}), stateful_set=None))
 
 
 def test_the_claim_grows_with_the_spec() -> None:
