@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from orderbook_operator import names
+from orderbook_operator import manifests, names
 from orderbook_operator.observation import Observation
-from orderbook_operator.policy import bootstrap, permissions
+from orderbook_operator.policy import bootstrap, objects, permissions
 from orderbook_operator.policy.decision import Reason, Wait
 from orderbook_operator.resource import Condition, ConditionType
 
@@ -19,7 +19,7 @@ _ROLLOUT_ENDED = ("NewReplicaSetAvailable", "ProgressDeadlineExceeded")  # reaso
 
 def conditions(observed: Observation) -> Iterator[Condition]:
     for addon in observed.resource.spec.addons:
-        if (why := _why_not_ready(observed, addon)) is not None:
+        if (why := _why_not_ready(observed, addon) or _why_outdated(observed, addon)) is not None:
             yield Condition.undated(_TYPES[addon], "False", why.reason.value, why.message)
         else:
             yield Condition.undated(_TYPES[addon], "True", "AllPodsReady", "")
@@ -53,3 +53,16 @@ def _why_not_ready(observed: Observation, addon: str) -> Wait | None:
         return starting
     command = f"kubectl describe pod {key.name} -n {observed.resource.namespace}"
     return Wait(Reason.ADDON_DOWN, f"a pod of the {addon} is not ready; if this persists, run {command}")
+
+
+def _why_outdated(observed: Observation, addon: str) -> Wait | None:
+    """Report a Deployment that differs from the spec. Progressing or Degraded already has the cause."""
+    if not objects.apply(observed, manifests.deployment(observed.resource, addon, observed.default_image)).actions:
+        return None
+    if refused := permissions.for_addon(observed, addon):
+        return refused.waits[0]
+    message = (
+        f"the {addon} still runs with its previous settings. It is updated when all members are up with the present"
+        " spec; see the conditions Progressing and Degraded"
+    )
+    return Wait(Reason.ADDON_OUTDATED, message)

@@ -159,7 +159,7 @@ class Reconciler:
         again = await self._observer.refresh(snapshot)
         if again is not None:
             planned = self._plan(key, again)
-            report = status.report(again.observed, planned)
+            report = self._status(again, planned)
             if not planned and not _patch(again.raw, report.status):
                 return Reconciliation(ReconcileResult.CONVERGED, None, again)
         return await self.full(key)
@@ -208,6 +208,11 @@ class Reconciler:
         planned = plan(observed, self._random_bytes)
         self._upgrades.note(key, updating=_is_updating(observed, planned))
         return planned
+
+    def _status(self, snapshot: Snapshot, planned: Plan) -> status.Report:
+        resource = snapshot.observed.resource
+        changes = self._webhook_changes.of((resource.namespace, resource.name))
+        return status.report(replace(snapshot.observed, webhook_changes=changes), planned)
 
     async def _carry_out(self, key: Key, snapshot: Snapshot) -> Reconciliation:
         planned = self._plan(key, snapshot)
@@ -260,7 +265,7 @@ class Reconciler:
     async def _report(self, snapshot: Snapshot, planned: Plan, failed: tuple[Action, Result] | None) -> bool:
         """Write the status and Events while the operator holds the lease. Return whether the group is healthy."""
         resource = snapshot.observed.resource
-        report = status.report(snapshot.observed, planned)
+        report = self._status(snapshot, planned)
         is_healthy = _is_healthy(report.status)
         self._metrics.set_phase((resource.namespace, resource.name), report.status.get("phase"))
         if not self._may_act():

@@ -41,6 +41,7 @@ class Reason(Enum):
     BOOTSTRAP_IGNORED = "BootstrapIgnored"
     # Gateway and history
     ADDON_STARTING = "AddonStarting"
+    ADDON_OUTDATED = "AddonOutdated"
     ADDON_DOWN = "AddonDown"
     # Rolling updates
     ROLLING_UPDATE = "RollingUpdate"

@@ -189,3 +189,22 @@ def test_the_status_reports_an_add_on_and_the_group_stays_ready(
     reasons = {one["type"]: one["reason"] for one in found["conditions"]}
     assert (reasons["GatewayReady"], found["phase"]) == (reason, phase)
     assert (reasons["Ready"], reasons["HistoryReady"]) == ("AllMembersUp", "AllPodsReady")
+
+
+def with_spec(observed: Observation, **change: Any) -> Observation:
+    return replace(observed, resource=exchange(**change).resource)
+
+
+@pytest.mark.parametrize(
+    ("change", "reason"),
+    [
+        ({"gateway": {"keysSecret": "database"}}, "AddonOutdated"),
+        ({"gateway": {"keysSecret": "database"}, "raft": {"snapshotEvery": 10}}, "AddonOutdated"),
+        ({"gateway": {"keysSecret": "passwords"}}, "NotAllowed"),
+        ({"raft": {"snapshotEvery": 10}}, "AllPodsReady"),
+    ],
+)
+def test_a_change_that_has_not_reached_an_add_on_is_reported(change: dict[str, Any], reason: str) -> None:
+    observed = with_spec(deployed(exchange()), **change)
+    assert [one.reason for one in addon_status.conditions(observed)] == ["AllPodsReady", reason]
+    assert not addon_status.waits(observed), "Progressing and Degraded report the cause"

@@ -10,7 +10,7 @@ import pytest
 import pytest_asyncio
 
 from orderbook_operator import actions as a
-from orderbook_operator import names, reconcile
+from orderbook_operator import manifests, names, reconcile
 from orderbook_operator.act import DONE, Outcome, Result
 from orderbook_operator.cluster import Cluster, Unreachable
 from orderbook_operator.events import Recorder
@@ -19,6 +19,7 @@ from orderbook_operator.namespace_rights import NamespaceRights
 from orderbook_operator.observation import Difference, ObservedPod, ObservedStatefulSet
 from orderbook_operator.observe import Snapshot
 from orderbook_operator.policy.decision import Plan, Reason, Wait
+from orderbook_operator.policy.objects import key_of
 from orderbook_operator.reconcile import Reconciler, Upgrades
 from orderbook_operator.resource import OrderBookGroup
 from unit.operator import api_server, observed_groups, resources
@@ -475,3 +476,17 @@ async def test_an_upgrade_waits_until_other_groups_are_observed_and_their_templa
         monkeypatch.setattr(reconcile.template, "is_being_verified", lambda _, verifying=verifying: verifying)
         await reconciler.full(KEY)
         assert may(other) is not verifying
+
+
+async def test_an_add_on_that_a_webhook_has_changed_is_ready(
+    server: ApiServer, reconciler: Reconciler, fake: FakeGroup, planned: list[Plan]
+) -> None:
+    group = resources.group({"history": {}})
+    wanted = manifests.deployment(group, names.HISTORY, "image")
+    live = manifests.deployment(group, names.HISTORY, "mirror/image")
+    live["status"] = {"replicas": 1, "updatedReplicas": 1, "availableReplicas": 1}
+    fake.seen = {"resource": group, "default_image": "image", "objects": {key_of(live): live}}
+    fake.results.append(Result(Outcome.DONE, answer=live))
+    planned.append(Plan((a.ApplyObject(wanted),)))
+    await reconciler.full(KEY)
+    assert condition(server, "HistoryReady")["status"] == "True"
