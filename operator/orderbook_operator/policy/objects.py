@@ -18,7 +18,7 @@ from orderbook_operator.actions import ApplyObject, DeleteObject
 from orderbook_operator.from_manifests import is_ours, uid_of
 from orderbook_operator.manifests.compare import differences, drift
 from orderbook_operator.observation import Manifest, ObjectKey, Observation
-from orderbook_operator.policy import permissions
+from orderbook_operator.policy import gateway_access, permissions
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
 from orderbook_operator.policy.size import Size
 from orderbook_operator.policy.template import Choice
@@ -43,13 +43,14 @@ def plan(observed: Observation) -> Plan:
     """Return the changes to all objects except the StatefulSet and wanted Deployments. No member is affected."""
     desired = {key_of(manifest): manifest for manifest in _wanted(observed)}
     not_allowed = {ObjectKey("v1", "Service", name) for name in permissions.for_services(observed)}
+    not_allowed.update(gateway_access.held_back(observed, desired))
     workloads = {observed.stateful_set_key, *map(observed.deployment_key, observed.resource.spec.addons)}
     result = NOTHING
     for key, manifest in desired.items():
         if key not in not_allowed:
             result += apply(observed, manifest)
     for key, live in sorted(observed.objects.items()):
-        unwanted = key not in desired and key not in workloads
+        unwanted = key not in desired and key not in workloads and key not in not_allowed
         if unwanted and is_ours(live, observed.resource) and "deletionTimestamp" not in live["metadata"]:
             result += do(DeleteObject(key, uid_of(live), UNUSED))
     return result

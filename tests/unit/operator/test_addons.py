@@ -20,6 +20,8 @@ from unit.operator.refusals import EXCHANGE, merged
 from unit.operator.resources import NAMESPACE, seeded
 
 CLAIM = ObservedClaim("eth-history", "claim", 0, "4Gi", bound=True, volume="volume")
+PUBLIC = {"service": {"type": "LoadBalancer"}, "clientsFrom": [{"ipBlock": {"cidr": "0.0.0.0/0"}}]}
+ACCESS = ["NetworkPolicy eth-gateway", "Service eth-gateway"]
 
 
 def exchange(**change: Any) -> Observation:
@@ -208,3 +210,23 @@ def test_a_change_that_has_not_reached_an_add_on_is_reported(change: dict[str, A
     observed = with_spec(deployed(exchange()), **change)
     assert [one.reason for one in addon_status.conditions(observed)] == ["AllPodsReady", reason]
     assert not addon_status.waits(observed), "Progressing and Degraded report the cause"
+
+
+@pytest.mark.parametrize("field", ["keysSecret", "tlsSecret"])
+def test_the_gateway_is_opened_only_when_all_pods_have_its_secrets(field: str) -> None:
+    observed = with_spec(deployed(exchange()), gateway={**PUBLIC, field: "database"})
+    assert not objects.plan(observed)
+    observed = replace(observed, addon_credentials=None)
+    assert not objects.plan(deployed(observed, observedGeneration=0))
+    assert not objects.plan(deployed(observed, replicas=3))
+    assert applied(objects.plan(deployed(observed))) == ACCESS
+
+
+def test_a_gateway_with_previous_secrets_keeps_its_policy() -> None:
+    observed = with_spec(deployed(exchange()), gateway={"tlsSecret": "passwords"}, networkPolicy={"enabled": False})
+    assert {key.name for key in deleted(objects.plan(observed))} & {"eth-gateway", "eth-history"} == {"eth-history"}
+
+
+def test_a_gateway_with_previous_secrets_can_be_closed() -> None:
+    public = deployed(exchange(gateway=PUBLIC))
+    assert applied(objects.plan(with_spec(public, gateway={"tlsSecret": "passwords", "clientsFrom": []}))) == ACCESS
