@@ -87,7 +87,12 @@ FULL: dict[str, Any] = {
     "service": {"type": "LoadBalancer", "annotations": {"example.com/lb": "internal"}},
     "accounts": "spot",
     "history": {"databaseSecret": "database", "replicas": 2},
-    "gateway": {"keysSecret": "api-keys", "tlsSecret": "public", "clientsFrom": []},
+    "gateway": {
+        "keysSecret": "api-keys",
+        "tlsSecret": "public",
+        "service": {"type": "LoadBalancer"},
+        "clientsFrom": [{"ipBlock": {"cidr": "10.0.0.0/8"}}],
+    },
 }
 SPECS = {"default": {}, "full": FULL, "open": {"networkPolicy": {"enabled": False}, "tls": {"auto": False}}}
 

@@ -42,7 +42,10 @@ def addon_objects(group: OrderBookGroup) -> Iterator[dict[str, Any]]:
     for addon, settings in group.spec.addons.items():
         metadata, selector = _metadata(group, addon), names.addon_selector(group.name, addon)
         wanted = settings.service if isinstance(settings, Gateway) else Service()
-        yield service(metadata, selector, service_port(addon, names.ADDON_PORTS[addon]), wanted)
+        manifest = service(metadata, selector, service_port(addon, names.ADDON_PORTS[addon]), wanted)
+        if wanted.type == "LoadBalancer":  # the rate limits need the addresses of the clients
+            manifest["spec"]["externalTrafficPolicy"] = "Local"
+        yield manifest
         if settings.replicas > 1:
             budget = {
                 "maxUnavailable": 1,

@@ -230,3 +230,9 @@ def test_a_gateway_with_previous_secrets_keeps_its_policy() -> None:
 def test_a_gateway_with_previous_secrets_can_be_closed() -> None:
     public = deployed(exchange(gateway=PUBLIC))
     assert applied(objects.plan(with_spec(public, gateway={"tlsSecret": "passwords", "clientsFrom": []}))) == ACCESS
+
+
+@pytest.mark.parametrize(("kind", "policy"), [("LoadBalancer", "Local"), ("NodePort", None), ("ClusterIP", None)])
+def test_a_load_balancer_keeps_the_addresses_of_the_gateways_clients(kind: str, policy: str | None) -> None:
+    found = deployed(exchange(gateway={**PUBLIC, "service": {"type": kind}})).objects
+    assert found[ObjectKey("v1", "Service", "eth-gateway")]["spec"].get("externalTrafficPolicy") == policy
