@@ -12,11 +12,12 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
 from orderbook.sessions.errors import GroupError
 from orderbook_operator import names
+from orderbook_operator.addon_settings import Gateway, History
 from orderbook_operator.allowed import Allowed
 from orderbook_operator.cluster import (
     CLAIM,
@@ -67,7 +68,7 @@ from orderbook_operator.observation import (
 from orderbook_operator.resource import OrderBookGroup
 
 OWNED_KINDS = (STATEFUL_SET, DEPLOYMENT, SERVICE, DISRUPTION_BUDGET, NETWORK_POLICY, SERVICE_ACCOUNT)
-ADDON_KINDS = (DEPLOYMENT, SERVICE, DISRUPTION_BUDGET, NETWORK_POLICY)
+ADDON_KINDS = (DEPLOYMENT, SERVICE, NETWORK_POLICY)
 POLICIES = ("peers", "clients", "probes", "egress")
 CACHE_SECONDS = 10.0
 CONSEQUENCES = {NODE: "the zones of members are unknown", VOLUME: "lost volumes are not detected"}
@@ -75,7 +76,7 @@ CONSEQUENCES = {NODE: "the zones of members are unknown", VOLUME: "lost volumes 
 _logger = logging.getLogger("orderbook.operator.observe")
 
 
-def needed(group: str, *, monitored: bool, addons: Collection[str] = ()) -> tuple[tuple[Kind, str], ...]:
+def needed(group: str, *, monitored: bool, addons: Mapping[str, Gateway | History]) -> tuple[tuple[Kind, str], ...]:
     """Return the objects that a group may need, except its Secrets."""
     policies = [(NETWORK_POLICY, names.network_policy(group, policy)) for policy in POLICIES]
     return (
@@ -86,6 +87,7 @@ def needed(group: str, *, monitored: bool, addons: Collection[str] = ()) -> tupl
         (SERVICE_ACCOUNT, names.service_account(group)),
         *policies,
         *((kind, names.addon(group, addon)) for addon in addons for kind in ADDON_KINDS),
+        *((DISRUPTION_BUDGET, names.addon(group, addon)) for addon in addons if addons[addon].replicas > 1),
         *(((SERVICE, names.addon(group, names.ADDONS)),) if addons else ()),
         *(((SERVICE_MONITOR, names.service_monitor(group)),) if monitored else ()),
     )
@@ -309,7 +311,7 @@ class Observer:
         initial = secrets.identity.initial_size if secrets.identity is not None else 0
         needed = (names.claim(resource.name, ordinal) for ordinal in range(max(initial, resource.spec.replicas)))
         missing = sorted(set(needed) - {claim["metadata"]["name"] for claim in claims})
-        if resource.spec.history is not None and parse_history_claim(claims, resource) is None:
+        if resource.spec.has_history_claim and parse_history_claim(claims, resource) is None:
             missing.append(names.addon(resource.name, names.HISTORY))
         found = await asyncio.gather(*(self._cluster.get(CLAIM, resource.namespace, name) for name in missing))
         # A claim of the group may have been created after ``claims`` were listed.

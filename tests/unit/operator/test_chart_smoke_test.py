@@ -37,7 +37,7 @@ def test_the_smoke_test_has_a_valid_name(release: str, expected: str) -> None:
     assert name == expected
     assert resources.group(name=name).name == name
     taken = {(item["kind"], item["metadata"]["name"]) for item in items}
-    assert not {(kind.kind, needed_name) for kind, needed_name in needed(name, monitored=True)} & taken
+    assert not {(kind.kind, needed_name) for kind, needed_name in needed(name, monitored=True, addons={})} & taken
     hooks = [item for item in items if "helm.sh/hook" in item["metadata"].get("annotations", {})]
     assert {item["metadata"]["name"] for item in hooks} == {pod["metadata"]["name"]}, "helm reads pod logs by hook name"
     (role,) = (item for item in hooks if item["kind"] == "Role")

@@ -29,6 +29,7 @@ OWNER = {"uid": resources.UID, "controller": True}
 PLURALS = {
     "Event": "events",
     "Pod": "pods",
+    "PodDisruptionBudget": "poddisruptionbudgets",
     "Service": "services",
     "Secret": "secrets",
     "Node": "nodes",
@@ -219,6 +220,22 @@ async def test_a_claim_of_another_owner_is_foreign(world: World, observer: Obser
     for ordinal in (1, 3):
         world.put("PersistentVolumeClaim", f"data-eth-{ordinal}", owned=False, spec={}, metadata={"labels": {}})
     assert (await observer.observe(raw_group())).observed.foreign == (CLAIM.key("data-eth-1"),)
+
+
+@pytest.mark.parametrize(
+    ("history", "kinds"),
+    [
+        ({}, ["PersistentVolumeClaim"]),
+        ({"databaseSecret": "database"}, []),
+        ({"databaseSecret": "database", "replicas": 2}, ["PodDisruptionBudget"]),
+    ],
+)
+async def test_only_names_that_an_add_on_uses_can_be_taken(
+    world: World, observer: Observer, history: dict[str, Any], kinds: list[str]
+) -> None:
+    world.put("PersistentVolumeClaim", "eth-history", owned=False, spec={}, metadata={"labels": {}})
+    world.put("PodDisruptionBudget", "eth-history", "policy/v1", owned=False, metadata={"labels": {}})
+    assert [key.kind for key in (await observer.observe(raw_group(history=history))).observed.foreign] == kinds
 
 
 async def test_a_claim_that_is_created_during_the_observation_is_not_foreign(
