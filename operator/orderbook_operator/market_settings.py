@@ -17,6 +17,7 @@ from orderbook_operator.scalars import (
 
 MAX_INTEGER = 9_007_199_254_740_991  # 2^53 - 1: JSON's integers
 MAX_VALUE = 4 * 10**18  # below 2^62, and exact as the float with which the API server compares
+MAX_UNITS = 4.6e18  # below MAX_AMOUNT of the book by more than the rounding error of floats, which CEL must use
 MAX_PAIRS = 256
 MAX_ASSETS = 64  # the API server limits the cost of rules that compare assets with pairs
 
@@ -153,6 +154,27 @@ def _has_decimals(asset: str, *increments: str) -> str:
     )
 
 
+def have_valid_units(assets: Iterable[Asset], pairs: Iterable[Pair]) -> bool:
+    """Return whether a lot, and a tick times a lot, are amounts that the book can store."""
+    decimals = {asset.name: asset.decimals for asset in assets}
+    return all(
+        float(pair.lot_size) * price * 10 ** decimals.get(asset, DEFAULT_DECIMALS) <= MAX_UNITS
+        for pair in pairs
+        for asset, price in ((pair.base, 1.0), (pair.quote, float(pair.tick_size)))
+    )
+
+
+def _has_valid_units(asset: str, *increments: str) -> str:
+    """Return CEL that is true if the product of the increments is at most ``MAX_UNITS`` units of an asset."""
+    amount = " * ".join(f"double({one})" for one in increments)
+    powers = ", ".join(f"1e{decimals}" for decimals in range(MAX_DECIMALS + 1))  # CEL has no exponentiation
+    return (
+        f"(has(self.assets) && self.assets.exists(a, a.name == {asset})"
+        f" ? self.assets.exists(a, a.name == {asset} && {amount} * [{powers}][a.decimals] <= {MAX_UNITS})"
+        f" : {amount} * 1e{DEFAULT_DECIMALS} <= {MAX_UNITS})"
+    )
+
+
 # Rules of the spec as a whole.
 ASSET_RULES = (
     Rule(
@@ -161,6 +183,14 @@ ASSET_RULES = (
         "the base asset of each pair needs as many decimals as lotSize, and the quote asset as many as tickSize and"
         f" lotSize together; an asset has {DEFAULT_DECIMALS} unless it is listed in assets",
         lambda spec: spec.accounts != "spot" or have_enough_decimals(spec.assets, spec.pairs),
+        ".pairs",
+    ),
+    Rule(
+        "self.accounts != 'spot' || !has(self.pairs) || self.pairs.all(p,"
+        f" {_has_valid_units('p.base', 'p.lotSize')} && {_has_valid_units('p.quote', 'p.lotSize', 'p.tickSize')})",
+        f"lotSize in the base asset, and tickSize times lotSize in the quote asset, can be at most {MAX_UNITS} units;"
+        " use smaller sizes, or assets with fewer decimals",
+        lambda spec: spec.accounts != "spot" or have_valid_units(spec.assets, spec.pairs),
         ".pairs",
     ),
     Rule(

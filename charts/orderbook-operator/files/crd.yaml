@@ -2865,6 +2865,16 @@ spec:
                 ? size(p.tickSize) - p.tickSize.indexOf(''.'') - 1 : 0) <= a.decimals) : (p.lotSize.contains(''.'') ? size(p.lotSize)
                 - p.lotSize.indexOf(''.'') - 1 : 0) + (p.tickSize.contains(''.'') ? size(p.tickSize) - p.tickSize.indexOf(''.'')
                 - 1 : 0) <= 8))'
+            - fieldPath: .pairs
+              message: lotSize in the base asset, and tickSize times lotSize in the quote asset, can be at most 4.6e+18 units;
+                use smaller sizes, or assets with fewer decimals
+              rule: 'self.accounts != ''spot'' || !has(self.pairs) || self.pairs.all(p, (has(self.assets) && self.assets.exists(a,
+                a.name == p.base) ? self.assets.exists(a, a.name == p.base && double(p.lotSize) * [1e0, 1e1, 1e2, 1e3, 1e4,
+                1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18][a.decimals] <= 4.6e+18) : double(p.lotSize)
+                * 1e8 <= 4.6e+18) && (has(self.assets) && self.assets.exists(a, a.name == p.quote) ? self.assets.exists(a,
+                a.name == p.quote && double(p.lotSize) * double(p.tickSize) * [1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8,
+                1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18][a.decimals] <= 4.6e+18) : double(p.lotSize) * double(p.tickSize)
+                * 1e8 <= 4.6e+18))'
             - fieldPath: .assets
               message: assets cannot be removed or changed, because balances use their decimals
               reason: FieldValueForbidden
