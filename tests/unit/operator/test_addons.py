@@ -95,12 +95,16 @@ def test_annotations_of_the_gateways_service_must_be_allowed() -> None:
 
 
 def test_a_restore_waits_for_the_claim_of_sqlite() -> None:
-    restored = replace(exchange(), stateful_set=None)
+    restored = replace(exchange(), stateful_set=None, pods=())
     [wait] = restore.missing(restored).waits
     assert "missing: PersistentVolumeClaim eth-history." in wait.message
     assert not restore.missing(replace(restored, history_claim=CLAIM))
     assert not restore.missing(changed(restored, metadata(annotations={})))
-    assert not restore.missing(replace(exchange(history={"databaseSecret": "database"}), stateful_set=None))
+    assert not restore.missing(replace(exchange(history={"databaseSecret": "database"}), stateful_set=None, pods=()))
+
+
+def test_a_running_group_gets_its_stateful_set_back_before_a_new_history_has_a_claim() -> None:
+    assert not restore.missing(replace(exchange(), stateful_set=None))
 
 
 def test_the_claim_grows_with_the_spec() -> None:
