@@ -23,6 +23,7 @@ async def enter(page: Page, side: str, price: str, quantity: str) -> None:
     await page.click(f"#entry-fields:enabled .{side}")
     await page.fill("#entry-price", price)
     await page.fill("#entry-quantity", quantity)
+    await page.wait_for_function("() => orderBookPage.market.book.known", polling=50)
     await page.click("#entry-send")
 
 

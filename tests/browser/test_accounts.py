@@ -135,3 +135,17 @@ async def test_older_candles_are_loaded_when_the_chart_reaches_the_first(browser
         await page.wait_for_function(CHARTED, arg=[9, 500], polling=50)
         await page.evaluate("orderBookPage.candleChart.chart.timeScale().scrollToPosition(-480, false)")
         await page.wait_for_function(CHARTED, arg=[9, 700], polling=50)
+
+
+async def test_a_question_describes_the_order_that_would_be_sent(browser: Browser, exchange: Exchange) -> None:
+    pair = await funded(exchange, "ASKED/SENT")
+    await exchange.place(pair, "ask", 6000, 1000)
+    async with shown(browser, exchange.page_of(pair)) as page:
+        await is_live(page)
+        await exchange.shows_the_book(page, pair)
+        await choose_type(page, "market")
+        await page.fill("#entry-quantity", "2")
+        await page.click("#entry-send")
+        await has_text(page, "#question-why", "Only 1.000")
+        await exchange.place(pair, "ask", 3000, 1000)  # a new order would get a worst price near this one
+        await has_text(page, "#question-why", "The worst price of this order, 60.00")

@@ -166,6 +166,41 @@ async def test_an_estimate_is_shown_before_an_order_is_sent(browser: Browser, ex
         await has_text(page, "#estimate-left", "0.500 is cancelled")  # the estimate follows the book
 
 
+async def test_the_options_of_a_limit_order_survive_a_look_at_market(browser: Browser, exchange: Exchange) -> None:
+    async with shown(browser, exchange.page_of(await exchange.pair())) as page:
+        await is_live(page)
+        await page.select_option("[name=time_in_force]", "gtd")
+        await page.check("[name=post_only]")
+        await choose_type(page, "market")
+        assert await page.is_hidden("#entry-expires")
+        assert await page.evaluate("Object.keys(orderBookPage.form.read().errors)") == ["quantity"]
+        assert not await page.evaluate("orderBookPage.form.read().order.post_only")
+        await choose_type(page, "limit")
+        assert await page.input_value("[name=time_in_force]") == "gtd"
+        assert await page.is_checked("[name=post_only]")
+
+
+async def test_a_price_needs_confirmation_until_the_book_has_arrived(browser: Browser, exchange: Exchange) -> None:
+    async with shown(browser, exchange.page_of(await exchange.pair())) as page:
+        await page.route_web_socket(re.compile("streams/book"), lambda socket: None)
+        await load(page)
+        await page.fill("#entry-price", "300")
+        await page.fill("#entry-quantity", "1")
+        await page.click("#entry-send")
+        await has_text(page, "#question-why", "The order book is not loaded")
+
+
+async def test_a_pair_that_is_defined_again_gets_its_new_lot(browser: Browser, exchange: Exchange) -> None:
+    pair = await exchange.pair()
+    answer = await exchange.running.api.call("GET", "/v1/pairs")
+    answer["pairs"] = [each | {"lot": "0.1"} for each in answer["pairs"]]
+    async with shown(browser, exchange.page_of(pair)) as page:
+        await is_live(page)
+        await page.route(re.compile("/v1/pairs"), lambda route: route.fulfill(json=answer))
+        await page.wait_for_function("() => orderBookPage.market.pair.lot === '0.1'")
+        assert await page.evaluate("orderBookPage.market.lot.show(10)") == "1.0"
+
+
 async def test_an_order_far_from_the_market_needs_confirmation(browser: Browser, exchange: Exchange) -> None:
     pair = await exchange.pair()
     await exchange.place(pair, "ask", 3000, 1000)
@@ -291,7 +326,7 @@ async def test_an_order_that_never_arrived_is_not_placed_late(browser: Browser, 
         await has_text(page, "#entry-outcome", "no answer. It may have been placed.")
         proxy.unblock()
         await has_text(
-            page, "#entry-outcome", "not placed. No node answered in time. Send it again if you still want it."
+            page, "#entry-outcome", "not placed. No node answered in time. Check your orders before you send it again."
         )
         assert await exchange.open_orders(pair) == [], "a stale order is not placed"
         await page.click("#entry-send")  # the form has kept its values

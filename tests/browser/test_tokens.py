@@ -15,6 +15,7 @@ from browser.browsing import (
     needs_chromium,
     shown,
 )
+from browser.market import enter
 from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.client.api import ApiClient
 from orderbook.client_credentials import ClientCredentials
@@ -72,9 +73,7 @@ async def test_the_page_follows_the_permissions_of_the_token(tmp_path: Path) -> 
 
             await use(page, minter.token("trader", "alice"), keep=True)
             await has_text(page, "#entry-who", "You act as alice.")
-            await page.fill("#entry-price", "29")
-            await page.fill("#entry-quantity", "7")
-            await page.click("#entry-send")
+            await enter(page, "buy", "29", "7")
             await has_text(page, "#own tbody", "Limit 29")
             await api.place({"pair": PAIR, "side": "ask", "price": 29, "quantity": 5})
             await page.get_by_role("button", name="Cancel: Buy 2 ETH at 29").wait_for()  # from the event feed

@@ -267,3 +267,13 @@ async def test_the_page_trades_without_the_chart_library(browser: Browser, excha
         await enter(page, "buy", "30", "1")
         await has_text(page, "#price-chart", "The chart library did not load.")
         assert await page.locator(".money:visible, #balances-tab:visible").count() == 0, "this group has no accounts"
+
+
+async def test_the_title_of_a_background_tab_follows_the_price(browser: Browser, exchange: Exchange) -> None:
+    pair = await exchange.pair()
+    async with shown(browser, exchange.page_of(pair)) as page:
+        await is_live(page)
+        await page.evaluate("() => { window.requestAnimationFrame = () => 1; }")
+        for price in (30, 31):  # a frame that was already requested may draw the first
+            await exchange.trade(pair, price * 100)
+            await page.wait_for_function("(price) => document.title.includes(price)", arg=f"{price}.00", polling=50)

@@ -42,6 +42,7 @@ class Page {
     connectNavigation(() => this.drawAll());
     addEventListener("hashchange", () => this.follow());
     setInterval(() => this.redraw(...Object.keys(PANELS)), CLOCK_EVERY_MS); // time passes
+    setInterval(() => drawLastPrice(this.market), CLOCK_EVERY_MS); // a hidden tab gets no frames
   }
 
   /** Return whether the nodes accept the token, or need none. */
@@ -79,7 +80,7 @@ class Page {
     const pair = pairs.units.get(this.wanted)?.pair;
     let { market, account } = this;
     if (pair === undefined) market = NO_MARKET;
-    else if (pair.pair === market.pair.pair) market.pair = pair;
+    else if (["pair", "tick", "lot"].every((key) => pair[key] === market.pair[key])) market.pair = pair;
     else market = new Market(session, pair, this.interval, (...news) => market === this.market && this.onMarket(...news));
     if (account === NO_ACCOUNT && market !== NO_MARKET && who.role !== "observer") {
       account = new Account(session, who.name, pairs.hasAccounts, (news) => account === this.account && this.onAccount(news));

@@ -123,12 +123,13 @@ export class OrderForm {
     mark(more, "chosen", String(Boolean(help)));
     for (const button of byId("entry-types").querySelectorAll("button")) button.setAttribute("aria-pressed", String(button.value === this.type));
     for (const option of time.options) option.disabled = !times.includes(option.value);
-    if (!times.includes(time.value)) time.value = "gtc";
-    byId("entry-options").hidden = times.length === 0;
+    const hasOptions = times.length > 0; // hidden ones keep their values
+    if (hasOptions && !times.includes(time.value)) time.value = "gtc";
+    byId("entry-options").hidden = !hasOptions;
     post.disabled = !allowsPostOnly(this.type, time.value);
-    if (post.disabled) post.checked = false;
+    if (hasOptions && post.disabled) post.checked = false;
     for (const box of this.boxes) {
-      box.parentNode.hidden = box.name === "expires" ? time.value !== "gtd" : !fields.includes(box.name);
+      box.parentNode.hidden = box.name === "expires" ? !hasOptions || time.value !== "gtd" : !fields.includes(box.name);
       if (box.parentNode.hidden) complain(box, "");
     }
     write(byId("entry-help"), helpOf(this.type, side.value));
@@ -147,7 +148,7 @@ export class OrderForm {
   draw() {
     const { market, account, told } = this;
     const { book, pair, trades } = market;
-    const { order, errors } = this.read();
+    const { order, errors } = this.asking || this.read();
     const complete = Object.keys(errors).length === 0;
     const seen = complete && market.live && !waits(order) ? estimate(order, book, pair, trades.last) : null;
     const texts = complete ? estimateInWords(order, seen, market) : {};
@@ -171,7 +172,7 @@ export class OrderForm {
   async confirm(about) {
     this.draw();
     if (this.warning === null) return true;
-    this.asking = true;
+    this.asking = this.read();
     const agreed = await this.commands.question.ask(`${about}?`, this.warning, "Send it", "Don't send");
     this.asking = false;
     return agreed;

@@ -133,7 +133,7 @@ export class Session {
     late();
     const cancelsOne = method === "DELETE" && path.startsWith("/v1/orders/");
     try {
-      if (!cancelsOne && !(await this.wasExecuted(command))) throw new TooLate("No node answered in time. Send it again if you still want it.");
+      if (!cancelsOne && !(await this.wasExecuted(command))) throw new TooLate("No node answered in time. Check your orders before you send it again.");
       return await this.repeat(command, true);
     } catch (error) {
       throw error instanceof Unanswered ? new OutcomeUnknown("No node answered for an hour. Look at your open orders and fills.") : error;

@@ -120,10 +120,11 @@ export function estimateInWords(order, seen, { book, tick, lot, quote }) {
 
 /** Return why the user must confirm an order, or null. `seen` is its estimate, null without a live book; `far` is the
  *  result of farFromMarket. */
-export function warning(order, seen, far, { tick, lot, base }) {
+export function warning(order, seen, far, { tick, lot, base, book }) {
   const isMarket = order.type === "market" && !waits(order);
   const reasons = [];
   if (isMarket && seen === null) reasons.push("The order book is not live: the price of this order is unknown.");
+  else if (book?.known === false) reasons.push("The order book is not loaded: the price was not checked.");
   if (isMarket && seen?.left > 0n) reasons.push(`Only ${lot.show(seen.filled)} ${base} can be filled now. The rest is cancelled.`);
   if (far !== null) {
     const where = far.price > far.from ? "above" : "below";
