@@ -15,6 +15,7 @@ from __future__ import annotations
 import re
 from abc import ABCMeta
 from collections.abc import Iterator, Sequence
+from functools import cache
 from io import BytesIO
 from itertools import islice
 from reprlib import Repr
@@ -28,6 +29,7 @@ MAX_DEPTH: Final = 1024  # levels of nested arrays and maps
 _REFUSED: Final = "refused"
 _SHORT: Final = Repr()
 _SHORT.maxlevel, _SHORT.maxstring, _SHORT.maxother = 3, 80, 80
+_type_info: Final = cache(type_info)  # takes milliseconds
 
 Number = Annotated[int, msgspec.Meta(ge=0, le=(1 << 63) - 1)]
 
@@ -122,7 +124,7 @@ def with_field_names(error: msgspec.ValidationError, value: Any, expected: Any) 
     """
     problem, _, path = str(error).partition(" - at ")
     positions = [int(position) for position in re.findall(r"\d+", path)]
-    part, names = type_info(expected), []
+    part, names = _type_info(expected), []
     while type(value) is list and value:
         if isinstance(part, UnionType):
             part = next((each for each in part.types if isinstance(each, StructType) and each.tag == value[0]), part)

@@ -36,6 +36,7 @@ from random import Random
 from typing import Any
 
 import aiohttp
+from msgspec.structs import astuple
 
 from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.book import to_json
@@ -313,7 +314,7 @@ class SessionTrader(Client):
         self._session.submit(len(rows), pack(rows), done)
         try:
             async with asyncio.timeout(patience):
-                index, first, events = await answered
+                index, first, events = astuple(await answered)
         except TimeoutError:
             raise OutcomeUnknown("timed out") from None
         return index, [to_json(tuple(event or ()), sequence=(index, first + n)) for n, event in enumerate(events)]

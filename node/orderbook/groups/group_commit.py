@@ -2,12 +2,11 @@
 
 An append costs each member as much as dozens of requests. The rules are:
 
-1. A leader that appends ``BUSY`` requests at once is busy until its next tick. Requests that arrive one by one
-   therefore never wait.
+1. A leader that appends ``BUSY`` or more requests at once is busy until its next tick. No other member gathers.
 2. After each append, a busy leader gathers new requests until it has applied the next entry.
-3. If that entry had ``MANY`` requests and fewer are gathered, the leader waits until it has the mean of both numbers,
-   for at most ``MAX_SECONDS``.
-4. Gathering also ends with a tick, with a large request, or when ``ENOUGH`` requests wait.
+3. If that entry had at least ``MANY`` requests, and more than are gathered, the leader waits for the mean of these two
+   numbers, for at most ``MAX_SECONDS``. For example, with 58 requests answered and 6 gathered, it waits for 32.
+4. Gathering also ends with a tick, with a request that can't share an entry, or when ``ENOUGH`` requests wait.
 
 Rule 3 is for clients that send an order as soon as they have the last answer. Without it, the first few of them get an
 append of their own, and all others wait for it. With it, they form two halves that take turns. If orders arrive at a
@@ -55,7 +54,7 @@ class GroupCommit:
         if not self.is_gathering or requests < MANY or self._gathered >= mean:
             self.end()
         elif self._timer is None:
-            self._wanted = mean
+            self._wanted = min(mean, ENOUGH)
             self._timer = self._runtime.call_later(MAX_SECONDS, self._expired)
 
     def reset(self) -> None:

@@ -85,9 +85,9 @@ class LogQueue:
     """The queue of the member ``own``. On the leader, it also contains the proposals of the other members."""
 
     def __init__(self, runtime: Runtime, options: ReplicaOptions, own: int, group_commit: GroupCommit) -> None:
-        self._group_commit = group_commit
         self._monotonic = runtime.monotonic
         self._own = own
+        self._group_commit = group_commit
         self._numbers = count(runtime.random.getrandbits(31) << 32)  # not those of an earlier process
         self._latency = 0.0  # average seconds until a proposal is applied, without the time of applying
         self._leads = False
@@ -164,7 +164,9 @@ class LogQueue:
         account = ended.account
         self._ahead = self._ahead - ended.seconds if self._in_progress else 0.0
         account.ahead = account.ahead - ended.seconds if self._in_progress else 0.0
-        if seconds is not None:
+        if seconds is None:
+            self._group_commit.end()  # it may wait for this proposal
+        else:
             more = max(self._monotonic() - ended.expected, 0.0) - self._latency
             self._latency += more * (_WEIGHT_OF_MORE if more > 0 else _WEIGHT)
             account.used += seconds - ended.seconds

@@ -433,7 +433,8 @@ class Replica:
     def _execute(self, proposal: Proposal, results: Iterator[Result]) -> Iterator[None]:
         """Execute the requests of a proposal, and answer those of this member's clients.
 
-        Executing all and then answering all is faster than alternating, because the code stays in the caches.
+        Executing all and then answering all is faster than alternating, because the code stays in the processor's
+        caches. The answers can prolong a turn; ``log_queue.JOINED_SECONDS`` limits their expected duration.
         """
         monotonic, committed = self.runtime.monotonic, self._committed
         left, seconds = len(proposal.requests), 0.0

@@ -2,7 +2,8 @@
 
 The first field of each message is the sender's term. Messages may be lost, repeated and reordered; none depends on the
 arrival of another. msgspec encodes a message as an array of its tag and its fields, and checks their types when it
-decodes one. Pass each decoded message to ``check_message``. Tags are never changed or reused.
+decodes one. Pass each decoded message to ``check_message``. Trailing fields with a default may be missing. Tags are
+never changed or reused.
 
     PreVote, Vote             candidate -> voters      PreVoteReply, VoteReply    response
     Append, InstallSnapshot   leader -> follower       AppendReply                response, when durable

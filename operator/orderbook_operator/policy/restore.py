@@ -53,7 +53,7 @@ def record(observed: Observation) -> Plan:
 def _claims(observed: Observation, members: str) -> list[str]:
     ordinals = (names.ordinal(member.strip(), observed.name) for member in members.split(","))
     claims = [names.claim(observed.name, ordinal) for ordinal in ordinals if ordinal is not None]
-    # With pods, the StatefulSet is only being replaced, maybe by the change that adds the history.
+    # If there are pods, only the StatefulSet was deleted, and a new history may have no claim yet.
     if observed.resource.spec.has_history_claim and not observed.pods:
         claims.append(names.addon(observed.name, names.HISTORY))
     return claims

@@ -196,7 +196,9 @@ def test_only_a_busy_leader_gathers_requests(scene: Scene, at_once: int, leads: 
     assert scene.queue.has_turn() is not waits
 
 
-@pytest.mark.parametrize("event", ["an applied entry", "a tick", "enough requests", "a large request", "a new leader"])
+@pytest.mark.parametrize(
+    "event", ["an applied entry", "a tick", "enough requests", "a large request", "a new leader", "a rejected append"]
+)
 def test_gathering_ends_with(scene: Scene, event: str) -> None:
     add_small(scene, 4)
     scene.taken()
@@ -204,6 +206,7 @@ def test_gathering_ends_with(scene: Scene, event: str) -> None:
     assert not scene.queue.has_turn()
     {
         "an applied entry": lambda: scene.group_commit.applied(MANY - 1),
+        "a rejected append": lambda: scene.queue.over(ME, scene.last[0].number),
         "a tick": lambda: scene.queue.tick(0.0),
         "enough requests": lambda: add_small(scene, 1),
         "a large request": lambda: scene.add("alice"),

@@ -8,11 +8,13 @@ import json
 import re
 import resource
 from collections.abc import AsyncIterator
+from unittest.mock import patch
 from urllib.parse import urlsplit
 
 import aiohttp
 import pytest
 import pytest_asyncio
+from aiohttp import web
 from aiohttp.test_utils import make_mocked_request
 
 from orderbook.network import http_server
@@ -122,6 +124,20 @@ async def test_a_client_that_expects_100_continue_gets_it(server: HttpServer) ->
     writer.write(b"POST /v1/orders HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n")
     assert await reader.readline() == b"HTTP/1.1 100 Continue\r\n"
     writer.close()
+
+
+@pytest.mark.parametrize("start", [b"GET /v1/pairs", b"POST /v1/orders"])
+async def test_a_direct_route_responds_like_the_regular_one(server: HttpServer, start: bytes) -> None:
+    answers = []
+    for header, is_routed in ((b"", False), (b"Expect:\r\n", True)):
+        with patch.object(web.UrlDispatcher, "resolve", autospec=True, side_effect=web.UrlDispatcher.resolve) as router:
+            reader, writer = await connect(server)
+            writer.write(start + b" HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n" + header + b"\r\n")
+            status, rest = (await ends(reader)).split(b"\r\n", 1)
+            answers.append((status, re.sub(rb"Date: .*|\d+", b"", rest)))  # the log index can advance
+            writer.close()
+        assert router.called is is_routed
+    assert answers[0] == answers[1]
 
 
 async def test_a_compressed_body_is_rejected_without_decompression(server: HttpServer) -> None:

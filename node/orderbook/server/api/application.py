@@ -168,6 +168,7 @@ def outer_middleware(
             response = await handler(request)
         except Exception as error:  # noqa: BLE001 - every error gets a response
             response = error_response(request, error)
+            await asyncio.sleep(0)  # pipelined requests that fail before their turn must not occupy the event loop
         if is_from_page and not response.prepared:
             response.headers.update({"Access-Control-Allow-Origin": origin, "Vary": "Origin"})
         if (status_class := response.status // 100) > 1:

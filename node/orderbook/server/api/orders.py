@@ -118,7 +118,7 @@ class NewOrder(f.Document):
 
 
 class PlainOrder(Struct, forbid_unknown_fields=True, gc=False):
-    """A ``NewOrder`` with default terms, which is its own command. It costs a node a fraction of the model's time."""
+    """A ``NewOrder`` with default terms. It is decoded without pydantic and is a ``Command`` itself, to save time."""
 
     pair: Annotated[str, Meta(pattern=rf"{PAIR}\Z")]  # in Python, $ also matches before a final newline
     side: f.SideName

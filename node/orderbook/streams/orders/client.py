@@ -96,7 +96,7 @@ class OrderStream:
         self._checks: deque[tuple[float, int]] = deque()  # (time, next request) at each recent check
         self._queue: deque[bytes] = deque()
         self._queued = asyncio.Event()
-        self._idle: DialledSocket | None = None  # the connection, while the queue is empty
+        self._idle: DialledSocket | None = None  # the connection, while ``_write`` waits
         self.is_connected = False
         self._unavailable_since: float | None = None
         self._task = runtime.spawn(self._run(), "order stream")

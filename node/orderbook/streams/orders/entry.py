@@ -126,7 +126,7 @@ class OrderEntry:
 
 
 class _SubmittedBatch(Struct, gc=False):
-    """A batch without a reply. Its method is a cheaper callback than a closure or a ``partial``."""
+    """A batch that waits for its result. Its method is a cheaper callback than a closure or a ``partial``."""
 
     entry: OrderEntry
     state: ReplicatedState
