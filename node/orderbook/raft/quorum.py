@@ -25,7 +25,7 @@ class JointQuorum:
     outgoing: tuple[int, ...] = ()
 
     def agreed(self, reached: Callable[[int], int]) -> int:
-        """Return the greatest value that a majority of each half has reached, or 0 if there are no voters."""
+        """Return the greatest value that a majority of each half has reached, or 0 without voters."""
         value = _majority_reached(self.incoming, reached)
         if self.outgoing:
             return min(value, _majority_reached(self.outgoing, reached))
