@@ -199,3 +199,8 @@ def test_a_dial_that_ends_during_its_handshake_does_not_block_later_connections(
     monkeypatch.setattr(Peers, "wait_for_previous", end_the_first_dial)
     small_world(0, [], seconds=4.0, copies=True).run()
     assert len(ended) >= 3
+
+
+def test_a_node_that_is_stopped_before_it_stores_its_incarnation_reports_no_failure():
+    """The job found the log closed, and the node ended with an error."""
+    World(75228).run()

@@ -42,6 +42,7 @@ from orderbook.storage import (
     Recovered,
     SnapshotInfo,
     Store,
+    StoreFailed,
     StoreOptions,
     ancestors,
     previous_incarnation,
@@ -222,7 +223,11 @@ class Membership:
     async def _begin(self, incarnation: bytes, voters: tuple[Member, ...]) -> None:
         configuration = encode_configuration(Configuration(voters))
         identity = self.identity._replace(incarnation=incarnation, configuration=configuration)
-        await run_on(self._worker, lambda: self.store.identify(identity))
+        try:
+            await run_on(self._worker, lambda: self.store.identify(identity))
+        except StoreFailed:
+            if not self._closed:  # otherwise the node was stopped before the job started, and nothing was written
+                raise
         if self._closed:
             return
         self.identity = identity
