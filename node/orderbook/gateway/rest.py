@@ -62,6 +62,7 @@ def _response(answer: Answer) -> web.StreamResponse:
 @web.middleware
 async def _errors(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Give the form of the spot API to errors outside of endpoints, such as an unknown path."""
+    await asyncio.sleep(0)  # from Python 3.12 on, pipelined requests would otherwise run without a pause
     try:
         return await handler(request)
     except SpotError as error:
