@@ -24,6 +24,10 @@ from simulation.frontend import error_of, role_of
 from simulation.machine import Workload
 from simulation.runtime import SimulatedRuntime
 
+# A commit on the slowest disk can take a second. With a shorter timeout, a client drops every answer, so that timeout
+# is a fault, and ends with the others. The real client waits for 15 s.
+TIMEOUT_WITHOUT_FAULTS = 2.0
+
 
 class Status(Enum):
     OPEN = "open"
@@ -86,9 +90,9 @@ class ClientTransport:
 
     def __init__(self, runtime: Runtime, channel: FaultyChannel, timeout: float) -> None:
         self.on_reconnected: Callable[[], None] = lambda: None
+        self.timeout = timeout
         self._runtime = runtime
         self._channel = channel
-        self._timeout = timeout
         self._node = ""
         self._refusing: list[str] = []  # nodes that were unavailable in this round
         self._next = 1
@@ -139,7 +143,7 @@ class ClientTransport:
         if not self._channel.send(self._node, msgpack.packb([number, *fields])):
             self._runtime.call_soon(on_error, Unavailable("not_online"))
             return
-        timer = self._runtime.call_later(self._timeout, self._late, number)
+        timer = self._runtime.call_later(self.timeout, self._late, number)
         self._waiting[number] = _Request(self._node, on_reply, on_error, timer)
 
     def _choose(self, peers: tuple[str, ...]) -> str:
@@ -248,6 +252,7 @@ class Client:
 
     def stop(self) -> None:
         self._stopped = True
+        self._transport.timeout = max(self._transport.timeout, TIMEOUT_WITHOUT_FAULTS)
 
     def now(self) -> float:
         """Return the true time, in which histories are compared."""

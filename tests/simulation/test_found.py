@@ -204,3 +204,8 @@ def test_a_dial_that_ends_during_its_handshake_does_not_block_later_connections(
 def test_a_node_that_is_stopped_before_it_stores_its_incarnation_reports_no_failure():
     """The job found the log closed, and the node ended with an error."""
     World(75228).run()
+
+
+def test_clients_whose_timeout_is_shorter_than_a_commit_are_answered_after_the_faults():
+    """They repeated their requests every half second, and the repeats kept the slow disk of the only member busy."""
+    World(75296).run()
