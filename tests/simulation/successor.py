@@ -124,6 +124,16 @@ class SuccessorNode:
         group.on_applied.append(lambda applied: successor.applied(group, applied))
         self.archiver = Archiver(group, successor.world.bucket, successor.world.archive_options)
 
+    async def stop(self) -> None:
+        """Stop gracefully, and start again later. A closed group must not use its directory."""
+
+        def forbid(*operation: object) -> None:
+            self._successor.world._world_failed(LawBroken(f"{self.name} uses its directory after it has released it"))
+
+        await self.group.close()
+        self._disk.before = forbid
+        self.runtime.call_later(1.0, self._crash, "after a stop")
+
     def doom(self) -> None:
         """Lose power soon."""
         self.is_doomed = True

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from contextlib import suppress
 from itertools import count
+from typing import Any
 
 import pytest
 
@@ -13,9 +14,11 @@ from orderbook.archive.bucket import ArchiveError
 from orderbook.archive.catalog import Catalog
 from orderbook.archive.objects import Branch, Log
 from orderbook.groups import bootstrap
+from orderbook.groups.membership import Membership
 from orderbook.groups.snapshots import Snapshots
 from orderbook.groups.state import ReplicatedState
 from simulation.archive_world import ARCHIVE_SEEDS, ArchiveWorld, world_of
+from simulation.successor import Successor, SuccessorNode
 
 Patch = pytest.MonkeyPatch
 HUNTED_SEEDS = 300
@@ -42,6 +45,32 @@ def test_a_restore_survives_a_power_failure_in_each_disk_operation(size: int) ->
         if any(node.crashed_as_member for node in successor.nodes.values()):
             break
     assert operation > 5
+
+
+def test_a_restore_survives_a_stop_at_each_step(monkeypatch: Patch) -> None:
+    world = ArchiveWorld(ARCHIVE_SEEDS[1])
+    world.run()
+    found_group, after_event = Membership._found_group, Successor.after_event
+    steps_left: list[int] = []
+
+    def take_a_step() -> None:
+        if steps_left and steps_left.pop() == 0:
+            node = world.successor.nodes["s0"]
+            node.runtime.spawn(node.stop(), "stop")
+
+    def begin(*arguments: Any) -> None:
+        monkeypatch.setattr(Membership, "_found_group", found_group)
+        steps_left.extend(range(step + 1))
+        take_a_step()
+        found_group(*arguments)
+
+    monkeypatch.setattr(SuccessorNode, "doom", lambda node: None)
+    monkeypatch.setattr(Successor, "after_event", lambda *arguments: (after_event(*arguments), take_a_step()))
+    for step in count():
+        monkeypatch.setattr(Membership, "_found_group", begin)
+        if world.restore_again(1, crash_in=0).nodes["s0"].crashed_as_member or steps_left:
+            break
+    assert step > 5
 
 
 def test_a_seed_repeats_its_run() -> None:

@@ -42,7 +42,6 @@ from orderbook.storage import (
     Recovered,
     SnapshotInfo,
     Store,
-    StoreFailed,
     StoreOptions,
     ancestors,
     previous_incarnation,
@@ -87,6 +86,7 @@ class Membership:
         self._bootstrap: BootstrapProtocol | None = None
         self._verification: LogVerification | None = None
         self._announcing: Timer | None = None
+        self._entering: asyncio.Task[None] | None = None
         self._restarted = False  # the member id was read from the disk, which may be an old copy
         self._closed = False
 
@@ -174,9 +174,11 @@ class Membership:
             self._verification.stop()
         if self._announcing is not None:
             self._announcing.cancel()
+        if self._entering is not None:
+            self._entering.cancel()
         if self.replica is not None:
             self.replica.stop()
-        await run_on(self._worker, lambda: None)  # wait for a job of ``_begin``, which uses the store
+        await run_on(self._worker, lambda: None)  # a job of the cancelled task may still use the store
         self._worker.close()
         closed = asyncio.Event()
         self.store.close(closed.set)
@@ -205,17 +207,15 @@ class Membership:
         source = self._setup.source
         if voters and source is not None and source.state is not None and source.origin is not None:
             source.state.start_from(source.origin)
-            self._runtime.spawn(self._begin_with(source.state, voters), "start the group with a restored state")
+            self._entering = self._runtime.spawn(self._begin_with(source.state, voters), "start with a restored state")
         else:
-            self._runtime.spawn(self._begin(incarnation, voters), "enter the group")
+            self._entering = self._runtime.spawn(self._begin(incarnation, voters), "enter the group")
         if source is not None:
             source.stop()
 
     async def _begin_with(self, state: ReplicatedState, voters: tuple[Member, ...]) -> None:
         configuration = encode_configuration(Configuration(voters))
         snapshot = await run_on(self._worker, lambda: write_first_snapshot(self.store, state, configuration))
-        if self._closed:
-            return
         await self._start(Recovered(self.identity, (0, 0, 0), snapshot, [], None), state)
         for peer in self._setup.channel.peers():
             self._on_connected(peer)
@@ -223,13 +223,7 @@ class Membership:
     async def _begin(self, incarnation: bytes, voters: tuple[Member, ...]) -> None:
         configuration = encode_configuration(Configuration(voters))
         identity = self.identity._replace(incarnation=incarnation, configuration=configuration)
-        try:
-            await run_on(self._worker, lambda: self.store.identify(identity))
-        except StoreFailed:
-            if not self._closed:  # otherwise the node was stopped before the job started, and nothing was written
-                raise
-        if self._closed:
-            return
+        await run_on(self._worker, lambda: self.store.identify(identity))
         self.identity = identity
         await self._start(Recovered(identity, (0, 0, 0), None, [], None, (0, 0)))
         for peer in self._setup.channel.peers():
@@ -272,8 +266,6 @@ class Membership:
         except ValueError as error:
             raise ContradictoryData(f"the log of {self._setup.directory}", error) from error
         logged_marks = await run_on(self._worker, lambda: marks_in(entries))
-        if self._closed:
-            return
         self.replica = Replica(
             self._runtime,
             self.store,
