@@ -28,6 +28,7 @@ T = TypeVar("T")
 OnFailure = Callable[[BaseException], object]
 Deliver = Callable[..., None]
 _PR_SET_PDEATHSIG = 1
+_prctl = getattr(ctypes.CDLL(None), "prctl", None)  # looked up here, so that a forked child loads nothing
 FORKED_NICENESS = 10  # event loops have priority over a child that writes a snapshot
 
 
@@ -46,9 +47,6 @@ class AsyncioRuntime:
         self._loop = asyncio.get_running_loop()
         self._on_failure = on_failure
         self._tasks: dict[asyncio.Task[Any], None] = {}  # the event loop keeps only weak references
-        self._set_death_signal = getattr(
-            ctypes.CDLL(None), "prctl", None
-        )  # looked up here, so that the child loads nothing
 
     def wall_ms(self) -> int:
         return time.time_ns() // 1_000_000
@@ -72,7 +70,9 @@ class AsyncioRuntime:
         """Run ``job`` in a forked child; see ``Runtime.fork``.
 
         The child has only this thread, so ``job`` must not take a lock that another thread may hold. In particular it
-        must not log. The child closes all sockets, ends with this process and runs no exit handlers.
+        must not log. On macOS it must not use a system framework either, such as that for proxies or name resolution.
+        The child closes all sockets and runs no exit handlers. On Linux it ends with this process; elsewhere it
+        completes its job, and keeps the data directory locked until then.
         """
         reading, writing = os.pipe()
         parent = os.getpid()
@@ -87,7 +87,7 @@ class AsyncioRuntime:
             self.call_soon(done, error)
             return
         if child == 0:
-            _run_in_child(job, writing, parent, self._set_death_signal)
+            _run_in_child(job, writing, parent)
         os.close(writing)
         Thread(target=self._wait_for, args=(child, reading, done), name="fork", daemon=True).start()
 
@@ -160,15 +160,18 @@ class ThreadWorker:
             del entry, job, done  # release the job's memory while the thread waits
 
 
-def _run_in_child(
-    job: Callable[[], None], writing: int, parent: int, set_death_signal: Callable[[int, int], int] | None
-) -> NoReturn:
+def end_with_parent(parent: int, number: signal.Signals) -> None:
+    """In a forked child, exit if ``parent`` has ended. On Linux, also get this signal when it ends later."""
+    if _prctl is not None:
+        _prctl(_PR_SET_PDEATHSIG, number)
+    if os.getppid() != parent:
+        os._exit(1)
+
+
+def _run_in_child(job: Callable[[], None], writing: int, parent: int) -> NoReturn:
     code = 1
     try:
-        if set_death_signal is not None:  # Linux
-            set_death_signal(_PR_SET_PDEATHSIG, signal.SIGKILL)
-        if os.getppid() != parent:
-            os._exit(code)
+        end_with_parent(parent, signal.SIGKILL)
         signal.set_wakeup_fd(-1)
         signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent process handles Ctrl-C
         signal.signal(signal.SIGTERM, signal.SIG_DFL)

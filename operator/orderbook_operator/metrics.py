@@ -18,7 +18,7 @@ from prometheus_client import (
 )
 from prometheus_client.core import GaugeMetricFamily, Metric
 
-from orderbook.server.api.openapi import program_version
+from orderbook.installation import program_version
 from orderbook_operator.act import Outcome
 from orderbook_operator.actions import Action
 from orderbook_operator.cluster import RESULTS, VERBS

@@ -82,13 +82,16 @@ async def test_the_page_switches_to_another_node_when_its_node_is_killed(tmp_pat
             await group.kill(used)
             await exchange.place(pair, "bid", 2992, 700)
             await exchange.shows_the_book(page, pair)
-            await page.locator("#state[data-state=live]", has_not_text=used.name).wait_for()
+            await has_text(page, "#state[data-state=degraded]", f"; {used.name} is down")
             assert await page.evaluate(RESTARTS) == 0, "the feed resumed at its last sequence"
             await page.fill("#entry-price", "29.95")
             await page.fill("#entry-quantity", "0.125")
             await page.click("#entry-send")
             await has_text(page, "#entry-outcome", "0.125 open")
             await exchange.shows_the_book(page, pair)
+            await page.wait_for_selector("#stale", state="hidden")
+            await group.start()
+            await page.wait_for_selector("#state[data-state=live]")
 
 
 async def test_without_a_majority_the_last_known_book_stays_and_is_marked(tmp_path: Path) -> None:

@@ -279,15 +279,14 @@ async def test_a_rate_limited_command_is_retried_on_the_same_node(page: Page) ->
 
 
 async def test_the_statuses_of_several_nodes_are_merged(page: Page) -> None:
-    def member(name: str, lag: int | None = None, active: bool | None = None) -> dict[str, Any]:
-        return {"name": name, "role": "voter", "lag": lag, "active": active, "match": None}
+    def member(name: str, lag: int | None = None, active: bool | None = None, connected: bool = True) -> dict[str, Any]:
+        return {"name": name, "role": "voter", "lag": lag, "active": active, "connected": connected, "match": None}
 
     def status(name: str, role: str, term: int, leader: str | None, *members: dict[str, Any]) -> dict[str, Any]:
         shared = {"auth": "none", "commit": 90 + term, "configuration": {"members": members}}
         return {"name": name, "role": role, "term": term, "leader": leader, **shared}
 
-    names = ("a", "b", "c")
-    old = status("a", "leader", 4, "a", *(member(name, 0, True) for name in names))
+    old = status("a", "leader", 4, "a", *(member(name, 0, True) for name in "abc"))
     new = status("b", "leader", 5, "b", member("a", 7, True), member("b", 0, True), member("c", 3, False))
     code = """const seen = m.merged(a, a[0]);
     const members = seen.members.map((one) => [one.name, one.role, one.term, one.lag, one.heard]);
@@ -300,10 +299,9 @@ async def test_the_statuses_of_several_nodes_are_merged(page: Page) -> None:
         ["c", "voter", None, 3, False],
     ]
 
-    alone = status("a", "follower", 4, None, *(member(name) for name in names))
-    heard = "return m.merged([a[0]], a[0], a[1]).members.map((one) => one.heard)"
-    assert await run(page, "group_watch.js", heard, [alone, 3]) == [True, False, False], "b and c timed out"
-    assert await run(page, "group_watch.js", heard, [alone, 1]) == [True, None, None], "only a was queried"
+    follower = status("a", "follower", 4, "b", member("a"), member("b"), member("c", connected=False))
+    heard = "return m.merged([a], a).members.map((one) => one.heard)"
+    assert await run(page, "group_watch.js", heard, follower) == [True, True, False], "as behind a load balancer"
 
 
 FEED = """const asked = [], taken = [];

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from contextlib import suppress
+from functools import partialmethod
 from itertools import count
 from typing import Any
 
@@ -58,16 +59,16 @@ def test_a_restore_survives_a_stop_at_each_step(monkeypatch: Patch) -> None:
             node = world.successor.nodes["s0"]
             node.runtime.spawn(node.stop(), "stop")
 
-    def begin(*arguments: Any) -> None:
+    def begin(membership: Membership, *arguments: Any, step: int) -> None:
         monkeypatch.setattr(Membership, "_found_group", found_group)
         steps_left.extend(range(step + 1))
         take_a_step()
-        found_group(*arguments)
+        found_group(membership, *arguments)
 
     monkeypatch.setattr(SuccessorNode, "doom", lambda node: None)
     monkeypatch.setattr(Successor, "after_event", lambda *arguments: (after_event(*arguments), take_a_step()))
     for step in count():
-        monkeypatch.setattr(Membership, "_found_group", begin)
+        monkeypatch.setattr(Membership, "_found_group", partialmethod(begin, step=step))
         if world.restore_again(1, crash_in=0).nodes["s0"].crashed_as_member or steps_left:
             break
     assert step > 5

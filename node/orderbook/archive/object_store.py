@@ -24,6 +24,7 @@ from obstore import exceptions
 from obstore.store import LocalStore, ObjectStore, from_url
 
 from orderbook.archive.bucket import ArchiveError, Reason
+from orderbook.storage.disk import sync_descriptor
 
 CA_FILE = "ca.crt"
 REQUEST_SECONDS = 20.0
@@ -138,7 +139,7 @@ def _sync(directory: Path, name: str) -> None:
         with suppress(PermissionError):  # the parent of the archive may be unreadable
             descriptor = os.open(directory / path, os.O_RDONLY)
             try:
-                os.fsync(descriptor)
+                sync_descriptor(descriptor)
             finally:
                 os.close(descriptor)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections.abc import Sequence
 from time import clock_gettime
 from typing import Any, NamedTuple, Self
@@ -95,14 +96,16 @@ class NodeTimes:
     """Measures the processor time of ``nodes`` from now until ``stop``. The first node is the leader."""
 
     def __init__(self, nodes: Sequence[NodeProcess]) -> None:
-        self._before = {node: _cpu_seconds(node) for node in nodes}
+        self._before = {node: _cpu_seconds(node) for node in nodes if sys.platform == "linux"}
         self._spent: list[float] = []
 
     def stop(self) -> None:
         self._spent = [_cpu_seconds(node) - before for node, before in self._before.items()]
 
-    def per_order(self, orders: int, client_seconds: float) -> dict[str, Any]:
-        """Return the microseconds that each process needed for an order."""
+    def per_order(self, orders: int, client_seconds: float) -> dict[str, Any] | None:
+        """Return the microseconds that each process needed for an order. Return None on other systems than Linux."""
+        if not self._spent:
+            return None
         client, leader, *followers = (round(seconds / orders * 1e6, 2) for seconds in (client_seconds, *self._spent))
         return {"leader": leader, "follower": followers, "client": client}
 

@@ -25,6 +25,7 @@ from orderbook.cli.connection import (
 from orderbook.cli.output import make_output_optional
 from orderbook.cli.tables import PlainTable, printable, show
 from orderbook.client.api import ApiRejected
+from orderbook.installation import INTERPRETED
 from orderbook.network.admission import Place
 from orderbook.raft.errors import TransferReason
 from orderbook.sessions.errors import GroupError, Unavailable
@@ -76,7 +77,8 @@ def status(
         typer.echo("warning: auth is none, so every client that reaches these nodes is an admin", err=True)
     split = _different_groups(found)
     conflicts = sorted({line for one in found for line in _name_conflicts(one)})
-    for problem in (log_time_problem(found), full_book_problem(found), version_problem(found), split, *conflicts):
+    checks = (log_time_problem, full_book_problem, version_problem, engine_problem)
+    for problem in (*(check(found) for check in checks), split, *conflicts):
         if problem:
             typer.echo(f"warning: {problem}", err=True)
     broken = any(one.get("laws", {}).get("violations") for one in found)
@@ -424,6 +426,12 @@ def version_problem(documents: Iterable[dict[str, Any]]) -> str:
                 "older programs can't run this group; to postpone it: configuration hold_machine_version=1"
             )
     return ""
+
+
+def engine_problem(documents: Iterable[dict[str, Any]]) -> str:
+    """Return a warning if answers to /v1/group show an interpreted matching engine, otherwise ""."""
+    names = [document["name"] for document in documents if document.get("engine") == "interpreted"]
+    return f"{printable(', '.join(names))}: {INTERPRETED}" if names else ""
 
 
 def _duration(milliseconds: int) -> str:

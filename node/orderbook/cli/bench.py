@@ -73,7 +73,7 @@ class Workload(NamedTuple):
             raise error
 
         runtime = AsyncioRuntime(failed)
-        group = LocalGroup(runtime, root, nodes, tls=tls, alone=True)
+        group = LocalGroup(runtime, root, nodes, tls=tls, measured=True)
         try:
             await group.start({"ORDERBOOK_KEY": "bench-key", "ORDERBOOK_LOG": "json", **self.environment})
             return await self.measure(runtime, group)
@@ -284,7 +284,8 @@ def _summary(result: Result) -> str:
     rate, latency = result["orders_per_second"], result["latency_ms"]
     line = f"{rate:9,} orders/s  p50 {latency['p50']:6.2f} ms  p99 {latency['p99']:6.2f} ms"
     if "delay_ms" not in result:
-        return f"{line}  leader {result['cpu_us_per_order']['leader']:.1f} µs/order"
+        cpu = result["cpu_us_per_order"]
+        return f"{line}  leader {cpu['leader']:.1f} µs/order" if cpu else line
     share = 100 * rate / max(1, result["orders_per_second_without_subscribers"])
     delay = f"events {result['delay_ms']['p99']:.0f} ms late (p99)" if result["delay_ms"] else "no events"
     return f"{line}  {share:.0f} % of the rate without them, {delay}, {result['disconnected']} disconnected"

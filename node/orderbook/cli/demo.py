@@ -78,7 +78,7 @@ async def _run(directory: Path) -> None:
     async with AsyncExitStack() as stack:
         stack.push_async_callback(group.stop)
         typer.echo("waiting for matching engine group to come online...")
-        await group.start({"ORDERBOOK_KEY": secrets.token_hex(16)})
+        await group.start({"ORDERBOOK_KEY": secrets.token_hex(16), "ORDERBOOK_LOG": "human"})
         http = await stack.enter_async_context(aiohttp.ClientSession())
         show = Demo(group, ApiClient(runtime, http, group.addresses(), patience=WAIT_SECONDS), stack)
         await show.trade()

@@ -14,11 +14,13 @@ from typing import Annotated, Any
 import typer
 
 from orderbook.asyncio_runtime import AsyncioRuntime
+from orderbook.book import FORM
 from orderbook.cli.connection import EXIT_REJECTED, EXIT_USAGE
 from orderbook.cli.local_gateway import start_gateway
 from orderbook.cli.node import AccountsOption, AssetsOption, PairsOption
 from orderbook.cli.output import make_output_optional
 from orderbook.client.api import ApiClient
+from orderbook.installation import INTERPRETED
 from orderbook.population.traders import MAX_TRADERS, MIN_TRADERS
 from orderbook.server.api import patterns
 from orderbook.server.initial_market import order_book
@@ -27,6 +29,7 @@ from orderbook.sessions.errors import GroupError
 
 KEY_FILE = "group.key"
 ONLINE_SECONDS = 60.0
+RESTART_SECONDS = 10.0  # time for the user to try the group without the node
 DEFAULT_PAIR = "ETH/USDC:tick=0.01:lot=0.001"
 
 Services = dict[str, list[str]]  # name: arguments of ``orderbook``
@@ -73,9 +76,10 @@ def local(
 ) -> None:
     """Run a group of nodes on this machine.
 
-    Ctrl-C stops it. Started again with the same --dir, it continues with its data.
+    A node that is killed or fails is restarted after 10 s. Ctrl-C stops the group. Started again with the same --dir,
+    it continues with its data.
 
-    Exit codes: 0 stopped, 1 a node could not be started or all nodes have exited, 2 invalid arguments.
+    Exit codes: 0 stopped, 1 the nodes could not be started, 2 invalid arguments.
 
     Example: orderbook local --nodes 3 --pair ETH/USDC --auth none
     """
@@ -97,6 +101,8 @@ def local(
     pairs = pair or ([DEFAULT_PAIR] if services or gateway else [])
     environment = _archives(archive, standby) | _market(accounts or ("spot" if gateway else "none"), asset or [], pairs)
     make_output_optional()  # a closed pipe must not stop the group
+    if FORM == "interpreted":
+        typer.echo(f"warning: {INTERPRETED}", err=True)
     if found:
         typer.echo(f"continuing the group in {directory}; to start a new one or change --accounts, use another --dir")
     spot_port = gateway_port if gateway else None
@@ -142,15 +148,22 @@ async def _run(
     runtime = AsyncioRuntime(_raise)
     options = [part for pair in pairs for part in ("--pair", pair)]
     group = LocalGroup(runtime, directory, size, options, port, tls=tls, history=history)
+
+    async def serve() -> None:
+        log = os.environ.get("ORDERBOOK_LOG", "human")
+        await group.start({"ORDERBOOK_KEY": _key(directory), "ORDERBOOK_LOG": log, **environment})
+        _print_nodes(group)
+        async with group.http_session() as http:
+            await _print_leader(group, ApiClient(runtime, http, group.addresses(), patience=ONLINE_SECONDS))
+            _print_addresses(group)
+            if gateway_port is not None:
+                await start_gateway(runtime, group, directory, gateway_port)
+            for name, arguments in services.items():
+                await group.start_service(name, arguments)
+            await _supervise(group, ApiClient(runtime, http, group.addresses(), patience=RESTART_SECONDS / 2))
+
     try:
-        await _until_stopped(group.start({"ORDERBOOK_KEY": _key(directory), **environment}), stop)
-        if not stop.is_set():
-            _print_nodes(group)
-            await _until_stopped(_print_leader(runtime, group), stop)
-        if not stop.is_set() and gateway_port is not None:
-            await _until_stopped(start_gateway(runtime, group, directory, gateway_port), stop)
-        if not stop.is_set():
-            await _until_stopped(_supervise(group, services), stop)
+        await _until_stopped(serve(), stop)
         return 0 if stop.is_set() else EXIT_REJECTED
     except (NodeDied, GroupError, TimeoutError, OSError) as error:
         typer.echo(f"Error: {error}", err=True)
@@ -161,16 +174,30 @@ async def _run(
         await group.stop()
 
 
-async def _supervise(group: LocalGroup, services: Services) -> None:
-    """Start the services, and report each process that exits. Return when all nodes have exited."""
-    for name, arguments in services.items():
-        await group.start_service(name, arguments)
-    watched: list[NodeProcess | ServiceProcess] = [*group.nodes, *group.services.values()]
-    while any(node in watched for node in group.nodes):
-        await asyncio.sleep(0.2)
-        for exited in [each for each in watched if not each.running]:
-            watched.remove(exited)
-            _print_exit(exited)
+async def _supervise(group: LocalGroup, api: ApiClient) -> None:
+    """Restart nodes that exit, and report services that exit. Return when no node can be started any more."""
+    starting = asyncio.Lock()  # a node finds its peers through those that were started before it
+
+    async def keep_running(node: NodeProcess) -> None:
+        while True:
+            await _report_exit(node)
+            typer.echo(f"restarting {node.name} in {RESTART_SECONDS:g} s")
+            await asyncio.gather(asyncio.sleep(RESTART_SECONDS), _print_leader(group, api))
+            try:
+                async with starting:
+                    await group.start_node(node)
+            except (NodeDied, TimeoutError) as error:
+                typer.echo(f"{node.name} stays down: {error}", err=True)
+                return
+            typer.echo(f"{node.name} is running again")
+            await _print_leader(group, api)
+
+    reports = [asyncio.create_task(_report_exit(service)) for service in group.services.values()]
+    try:
+        await asyncio.gather(*map(keep_running, group.nodes))
+    finally:
+        for report in reports:
+            report.cancel()
 
 
 async def _until_stopped(job: Coroutine[Any, Any, None], stop: asyncio.Event) -> None:
@@ -183,21 +210,20 @@ async def _until_stopped(job: Coroutine[Any, Any, None], stop: asyncio.Event) ->
         running.result()
     else:
         running.cancel()
+        await asyncio.wait([running])
 
 
-async def _print_leader(runtime: AsyncioRuntime, group: LocalGroup) -> None:
-    async with group.http_session() as http:
-        api = ApiClient(runtime, http, group.addresses(), patience=ONLINE_SECONDS)
-        try:
-            status = await api.group(consistency="strong")
-        except GroupError as error:
-            typer.echo(f"the group is not online yet: {error}", err=True)
-            return
-        typer.echo("standby" if status["phase"] == "standby" else f"online, leader: {status['leader']}")
-        typer.echo(f"web page: {group.addresses()[0]}/")
-        typer.echo(f"export ORDERBOOK_NODES={','.join(group.addresses())}")
-        if group.ca is not None:
-            typer.echo(f"export ORDERBOOK_CA={group.ca}")
+async def _print_leader(group: LocalGroup, api: ApiClient) -> None:
+    try:
+        status = await api.group(consistency="strong")
+    except GroupError as error:
+        typer.echo(f"the group is not online: {error}", err=True)
+        return
+    typer.echo("standby" if status["phase"] == "standby" else f"online, leader: {status['leader']}")
+    if sum(node.running for node in group.nodes) - 1 > len(group.nodes) // 2:
+        for node in group.nodes:
+            if node.name == status["leader"] and node.process is not None:
+                typer.echo(f"to see the group continue without its leader: kill -9 {node.process.pid}")
 
 
 def _print_nodes(group: LocalGroup) -> None:
@@ -208,9 +234,21 @@ def _print_nodes(group: LocalGroup) -> None:
     typer.echo(f"logs: {group.nodes[0].directory.parent}/node-*/node.log")
 
 
-def _print_exit(node: NodeProcess | ServiceProcess) -> None:
-    code = node.process.returncode if node.process is not None else None
-    typer.echo(f"{node.name} exited with code {code}; the end of its log:\n{last_lines(node.log_file)}", err=True)
+def _print_addresses(group: LocalGroup) -> None:
+    typer.echo(f"web page: {group.addresses()[0]}/")
+    typer.echo(f"export ORDERBOOK_NODES={','.join(group.addresses())}")
+    if group.ca is not None:
+        typer.echo(f"export ORDERBOOK_CA={group.ca}")
+
+
+async def _report_exit(child: NodeProcess | ServiceProcess) -> None:
+    """Wait until a running process has ended, and print why."""
+    assert child.process is not None
+    code = await child.process.wait()
+    if code > 0:
+        typer.echo(f"{child.name} exited with code {code}; the end of its log:\n{last_lines(child.log_file)}", err=True)
+    else:
+        typer.echo(f"{child.name} was killed ({signal.Signals(-code).name})" if code else f"{child.name} was stopped")
 
 
 def _key(directory: Path) -> str:

@@ -10,6 +10,7 @@ an empty path as the current directory.
 from __future__ import annotations
 
 import inspect
+import platform
 import re
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
@@ -54,7 +55,7 @@ def build(program: str, help: str, commands: Iterable[Command], **options: Any) 
         context_settings={"help_option_names": ["-h", "--help"], "max_content_width": WIDTH},
         **options,
     )
-    app.callback()(lambda: None)  # a program with a single command would otherwise have no command names
+    app.callback()(_program_options)
     for command in commands:
         loaded = command.load()
         if isinstance(loaded, Subcommands):
@@ -67,6 +68,25 @@ def build(program: str, help: str, commands: Iterable[Command], **options: Any) 
         else:
             _add(app, command.name, loaded, command.heading)
     return app
+
+
+def _print_version(wanted: bool) -> None:
+    if wanted:
+        from orderbook.book import FORM  # most commands start faster without these
+        from orderbook.installation import INTERPRETED, program_version
+
+        typer.echo(f"orderbook {program_version()}, {FORM} engine, Python {platform.python_version()}")
+        if FORM == "interpreted":
+            typer.echo(f"warning: {INTERPRETED}", err=True)
+        raise typer.Exit
+
+
+def _program_options(
+    version: Annotated[
+        bool, typer.Option("--version", callback=_print_version, is_eager=True, help="Show the version and exit.")
+    ] = False,
+) -> None:
+    pass
 
 
 def _add(app: typer.Typer, name: str, function: Callable[..., Any], heading: str | None) -> None:

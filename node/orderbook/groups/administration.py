@@ -55,13 +55,14 @@ class NotStandby(GroupError):
 class MemberStatus(NamedTuple):
     """``role`` is "voter", "learner", or "outgoing", which is a voter that is being removed.
 
-    Only the leader knows the fields after ``leads``. They are None on other members.
+    Only the leader knows the fields after ``connected``. They are None on other members.
     """
 
     name: str
     id: int
     role: str
     leads: bool
+    connected: bool  # to this member, or it is this member
     match: int | None = None  # last index that it has on disk
     lag: int | None = None  # entries that it doesn't have on disk yet
     active: bool | None = None  # it answered within an election timeout
@@ -145,7 +146,7 @@ def status(group: Group) -> GroupStatus:
         configuration_index=node.configuration_index,
         configuration_committed=node.commit >= node.configuration_index,
         joint=bool(node.configuration.outgoing),
-        members=_members(node),
+        members=_members(node, {identity.name, *group.setup.channel.peers()}),
     )
 
 
@@ -308,10 +309,13 @@ def _name_of(replica: Replica, member: int) -> str | None:
     return replica.transport.name_of(member) if member else None
 
 
-def _members(node: RawNode) -> tuple[MemberStatus, ...]:
+def _members(node: RawNode, connected: set[str]) -> tuple[MemberStatus, ...]:
     """Return the members of the present configuration, sorted by name."""
     progress = {known.id: known for known in node.progress()}
-    found = [_member(node, member, role, progress) for member, role in _roles(node.configuration)]
+    found = [
+        _with_progress(node, MemberStatus(*member, role, member.id == node.leader, member.name in connected), progress)
+        for member, role in _roles(node.configuration)
+    ]
     return tuple(sorted(found))
 
 
@@ -325,14 +329,14 @@ def _roles(configuration: Configuration) -> list[tuple[Member, str]]:
     ]
 
 
-def _member(node: RawNode, member: Member, role: str, progress: dict[int, ProgressStatus]) -> MemberStatus:
-    leads = member.id == node.leader
+def _with_progress(node: RawNode, member: MemberStatus, progress: dict[int, ProgressStatus]) -> MemberStatus:
     known = progress.get(member.id)
     if known is not None:
-        lag = node.last_index - known.match
-        state = ProgressState(known.state).name.lower()
-        return MemberStatus(*member, role, leads, known.match, lag, known.recent_active, known.caught_up, state)
+        lag, state = node.last_index - known.match, ProgressState(known.state).name.lower()
+        return member._replace(
+            match=known.match, lag=lag, active=known.recent_active, caught_up=known.caught_up, progress=state
+        )
     if node.role is RaftRole.LEADER and member.id == node.id:
         match = node.stable_index
-        return MemberStatus(*member, role, leads, match, node.last_index - match, True, True, None)
-    return MemberStatus(*member, role, leads)
+        return member._replace(match=match, lag=node.last_index - match, active=True, caught_up=True)
+    return member

@@ -20,7 +20,7 @@ SCHEMA_VERSION = 1
 READERS = 4  # threads, each with a connection
 READ_SECONDS = 10.0  # ends a query that no index serves
 LOCK_SECONDS = 30  # SQLite waits this long for another writer; PostgreSQL ends a transaction that is idle this long
-_SQLITE_SETTINGS = ("journal_mode = WAL", "temp_store = MEMORY", "cache_size = -16384")
+_SQLITE_SETTINGS = ("journal_mode = WAL", "fullfsync = ON", "temp_store = MEMORY", "cache_size = -16384")
 # A server without power doesn't close its connections. A URL can override these options of libpq.
 _POSTGRESQL_OPTIONS = {
     "connect_timeout": "10",

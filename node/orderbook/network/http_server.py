@@ -26,6 +26,7 @@ import resource
 import ssl
 import time
 from collections.abc import Awaitable, Mapping
+from contextlib import suppress
 from email.utils import formatdate
 from functools import lru_cache
 from http import HTTPStatus
@@ -253,7 +254,8 @@ def room_for_connections(wanted: int) -> int:
     if soft != resource.RLIM_INFINITY and soft < needed:
         raised = needed if hard == resource.RLIM_INFINITY else min(needed, hard)
         if raised > soft:
-            resource.setrlimit(resource.RLIMIT_NOFILE, (raised, hard))
-            soft = raised
+            with suppress(ValueError):  # macOS has a further limit, which it doesn't report
+                resource.setrlimit(resource.RLIMIT_NOFILE, (raised, hard))
+                soft = raised
         return max(MIN_CONNECTIONS, min(wanted, soft - RESERVED_DESCRIPTORS))
     return wanted

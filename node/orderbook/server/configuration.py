@@ -105,6 +105,8 @@ class RaftSection(_Section):
 
 
 class StorageSection(_Section):
+    """A node with an empty log reserves five times ``segment_bytes`` on its disk."""
+
     segment_bytes: Annotated[int, Field(ge=1 << 20, le=1 << 30)] = 64 << 20
 
 

@@ -1,14 +1,14 @@
 """A group of node processes on this machine, for tests, benchmarks and the demo.
 
 Each node has a directory below a common root. It contains the data, the log file and ``endpoints.json``, which the node
-writes as soon as it listens. By default the operating system selects the ports, so groups never collide. The nodes end
-with the process that started them, and so do the *services*: other commands that run beside them, such as the history.
+writes as soon as it listens. By default the operating system selects the ports, so groups never collide. *Services* are
+other commands that run beside the nodes, such as the history. On Linux, all of them end with the process that started
+them, even if it is killed.
 """
 
 from __future__ import annotations
 
 import asyncio
-import ctypes
 import os
 import signal
 import socket
@@ -20,16 +20,17 @@ from typing import NamedTuple
 
 import aiohttp
 
+from orderbook.asyncio_runtime import end_with_parent
 from orderbook.client_credentials import trusting
 from orderbook.network.sockets import DialledSocket
 from orderbook.runtime import Runtime
 from orderbook.server import local_tls
 from orderbook.server.endpoints import Endpoints, forget_endpoints, read_endpoints
+from orderbook.storage import StoreOptions
 
 TLS_DIRECTORY = "tls"
-_PR_SET_PDEATHSIG = 1
-_prctl = getattr(ctypes.CDLL(None), "prctl", None)  # looked up here, so that a forked child loads nothing
 START_SECONDS = 60.0
+_SMALL_LOG = {"ORDERBOOK_STORAGE__SEGMENT_BYTES": str(StoreOptions().segment_bytes)}
 
 
 class NodeProcess:
@@ -71,9 +72,11 @@ class LocalGroup:
     """``size`` nodes below ``root``. ``options`` are additional flags of ``orderbook node`` for all of them.
 
     The client port of node-1 is ``client_port``, and the other nodes use the ports after it. With 0, the operating
-    system selects them. ``tls`` creates certificates for this group when it starts. Set ``alone`` if the machine runs
-    nothing else: the scheduler then doesn't let nodes interrupt each other, which costs latency beside other programs.
-    ``history`` adds the service of this name, by default with a SQLite file below ``root``.
+    system selects them. A restarted node keeps its client port. ``tls`` creates certificates for this group when it
+    starts. ``history`` adds the service of this name, by default with a SQLite file below ``root``.
+
+    Set ``measured`` for a benchmark on an idle machine. The nodes then have the large log segments of production, and
+    the scheduler doesn't let them interrupt each other, which would cost latency beside other programs.
     """
 
     def __init__(
@@ -85,7 +88,7 @@ class LocalGroup:
         client_port: int = 0,
         *,
         tls: bool = False,
-        alone: bool = False,
+        measured: bool = False,
         history: bool = False,
     ) -> None:
         self.nodes = [NodeProcess(f"node-{number}", root / f"node-{number}") for number in range(1, size + 1)]
@@ -94,9 +97,9 @@ class LocalGroup:
         self._reserved_ports: list[socket.socket] = []
         self._runtime = runtime
         self._options = list(options)
-        self._client_port = client_port
+        self._client_ports = [client_port + number if client_port else self.reserve_port() for number in range(size)]
         self._environment: dict[str, str] = {}
-        self._alone = alone
+        self._measured = measured
         self._history_port = self.reserve_port() if history else 0
         self._certificates = (root / TLS_DIRECTORY).resolve() if tls else None
 
@@ -120,8 +123,7 @@ class LocalGroup:
         for node in self.nodes:  # before the first start, since other commands count the directories
             node.directory.mkdir(parents=True, exist_ok=True)
         down = [node for node in self.nodes if not node.running]
-        if self._client_port:
-            self._environment["ORDERBOOK_PAGE__NODES"] = ",".join(self._origins())
+        self._environment["ORDERBOOK_PAGE__NODES"] = ",".join(map(self._url, self._client_ports))
         if self._history_port:
             self._environment["ORDERBOOK_HISTORY__URL"] = self._url(self._history_port)
             self._environment.setdefault("ORDERBOOK_DATABASE", str(self._root / "history.sqlite"))
@@ -140,10 +142,6 @@ class LocalGroup:
         if self._history_port and not ("history" in self.services and self.services["history"].running):
             await self.start_service("history", ["history", "--port", str(self._history_port), "--probe-port", "0"])
 
-    def _origins(self) -> list[str]:
-        """Return the addresses of the nodes' web pages."""
-        return [self._url(self._client_port + number) for number in range(len(self.nodes))]
-
     def _url(self, port: int) -> str:
         return f"{'http' if self._certificates is None else 'https'}://127.0.0.1:{port}"
 
@@ -154,7 +152,7 @@ class LocalGroup:
         known = [other.endpoints() for other in self.nodes if other is not node]
         command = [sys.executable, "-m", "orderbook", "node", "--name", node.name, "--data", str(node.directory)]
         command += ["--initial-size", str(len(self.nodes)), "--auth", "none", *self._options]
-        port = self._client_port and self._client_port + self.nodes.index(node)
+        port = self._client_ports[self.nodes.index(node)]
         command += ["--peer-port", "0", "--client-port", str(port), "--probe-port", "0"]
         for endpoints in known:
             if endpoints is not None:
@@ -171,13 +169,13 @@ class LocalGroup:
         return service
 
     def reserve_port(self) -> int:
-        """Return a free port for a service. Linux doesn't assign it to another socket until ``stop``."""
+        """Return a free port. Linux doesn't assign it to another socket until ``stop``."""
         reserved = socket.socket()
         self._reserved_ports.append(reserved)
         reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         reserved.bind(("127.0.0.1", 0))
         port: int = reserved.getsockname()[1]
-        if sys.platform != "linux":  # elsewhere, this socket would block the service too
+        if sys.platform != "linux":  # elsewhere, this socket would block the port for its user too
             reserved.close()
         return port
 
@@ -188,9 +186,9 @@ class LocalGroup:
                 stdin=asyncio.subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
-                env={**os.environ, **self._environment, **variables},
+                env={**({} if self._measured else _SMALL_LOG), **os.environ, **self._environment, **variables},
                 start_new_session=True,
-                preexec_fn=partial(_prepare_child, os.getpid(), self._alone),
+                preexec_fn=partial(_prepare_child, os.getpid(), self._measured),
             )
 
     async def _wait_until_listening(self, node: NodeProcess) -> None:
@@ -241,17 +239,11 @@ class LocalGroup:
         return [endpoints.clients for node in self.nodes if (endpoints := node.endpoints()) is not None]
 
 
-def _prepare_child(parent: int, alone: bool) -> None:
-    """Set scheduling and the death signal of a new node process, before it runs the program.
-
-    On Linux it receives SIGTERM when its parent ends, even if the parent was killed.
-    """
-    if alone and hasattr(os, "SCHED_BATCH"):
+def _prepare_child(parent: int, measured: bool) -> None:
+    """Set scheduling and the death signal of a new node process, before it runs the program."""
+    if measured and hasattr(os, "SCHED_BATCH"):
         os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
-    if _prctl is not None:
-        _prctl(_PR_SET_PDEATHSIG, signal.SIGTERM)
-        if os.getppid() != parent:
-            os._exit(1)
+    end_with_parent(parent, signal.SIGTERM)
 
 
 def last_lines(file: Path, count: int = 10) -> str:

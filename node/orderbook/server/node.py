@@ -20,10 +20,12 @@ import uvloop
 from aiohttp import web
 
 from orderbook.asyncio_runtime import AsyncioRuntime
+from orderbook.book import FORM
 from orderbook.groups.group import Group, GroupSetup
 from orderbook.groups.identity import group_id
 from orderbook.groups.options import ReplicaOptions
 from orderbook.groups.snapshots import ContradictoryData
+from orderbook.installation import INTERPRETED
 from orderbook.network.addresses import join_address
 from orderbook.network.http_server import HttpServer, room_for_connections
 from orderbook.network.peers import Peers
@@ -152,6 +154,7 @@ class Node:
         key = configuration.key.encode()
         machine = order_book(configuration.accounts, configuration.assets, configuration.pairs)
         id = group_id(key, machine.signature)
+        segment_bytes = configuration.storage.segment_bytes
         return await Group.open(
             GroupSetup(
                 runtime=self._runtime,
@@ -162,7 +165,7 @@ class Node:
                 group_id=id,
                 name=configuration.name,
                 options=with_unarchived_log(_replica_options(configuration), configuration.archive),
-                store_options=StoreOptions(segment_bytes=configuration.storage.segment_bytes),
+                store_options=StoreOptions(segment_bytes, ballast_snapshot_bytes=segment_bytes),
                 on_failure=on_failure,
                 tracer=self._tracing.tracer if self._tracing is not None else None,
                 source=source_of(self._runtime, machine, configuration.bootstrap),
@@ -342,6 +345,8 @@ async def _serve(configuration: NodeConfiguration, credentials: Credentials) -> 
     logs.set_up(configuration.log, configuration.name, node.status_fields)
     if configuration.auth.mode == "none":
         logger.warning("auth is none: every client is an admin")
+    if FORM == "interpreted":
+        logger.warning(INTERPRETED)
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, ending.set)
     try:

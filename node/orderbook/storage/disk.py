@@ -1,6 +1,6 @@
 """The real file system. No other module of the deterministic packages imports ``os``.
 
-``write_durable`` is a single system call on Linux, ``pwritev2`` with ``RWF_DSYNC``, and ``pwrite`` with ``fdatasync``
+``write_durable`` is a single system call on Linux, ``pwritev2`` with ``RWF_DSYNC``, and ``pwrite`` with a sync
 elsewhere. On the measured SSD, the single call took 0.08 ms and the two calls 0.12 ms. The single call also releases
 the GIL only once, which matters because reacquiring it is slow while the event loop is busy.
 
@@ -20,6 +20,22 @@ from orderbook.storage.filesystem import Buffer, File, Lock, NoFreeInodes
 LOCK_NAME = "lock"
 _DSYNC: int | None = getattr(os, "RWF_DSYNC", None)
 _NO_DSYNC = (errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS)
+_ZEROS_AT_ONCE = 1 << 20
+
+
+def sync_descriptor(descriptor: int, *, data_only: bool = False) -> None:
+    """Make an open file or directory survive a power failure. ``data_only`` may skip its modification time."""
+    if hasattr(fcntl, "F_FULLFSYNC"):  # on macOS, fsync leaves the data in the cache of the drive
+        try:
+            fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+        except OSError as error:
+            if error.errno != errno.ENOTSUP:
+                raise
+            os.fsync(descriptor)  # all that a network file system offers
+    elif data_only:
+        os.fdatasync(descriptor)
+    else:
+        os.fsync(descriptor)
 
 
 class DiskFile:
@@ -60,10 +76,14 @@ class DiskFile:
         self.sync()
 
     def sync(self) -> None:
-        os.fdatasync(self._descriptor)
+        sync_descriptor(self._descriptor, data_only=True)
 
     def reserve(self, size: int) -> None:
-        os.posix_fallocate(self._descriptor, 0, size)
+        if hasattr(os, "posix_fallocate"):
+            os.posix_fallocate(self._descriptor, 0, size)
+            return
+        for offset in range(self.size(), size, _ZEROS_AT_ONCE):  # macOS
+            self.write(offset, bytes(min(_ZEROS_AT_ONCE, size - offset)))
 
     def truncate(self, size: int) -> None:
         os.ftruncate(self._descriptor, size)
@@ -134,7 +154,7 @@ class Disk:
     def sync_directory(self, path: str) -> None:
         descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
-            os.fsync(descriptor)
+            sync_descriptor(descriptor)
         finally:
             os.close(descriptor)
 

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 import typer
 from rich.text import Text
 
-from orderbook.cli.admin import log_time_problem, version_problem
+from orderbook.cli.admin import engine_problem, log_time_problem, version_problem
 from orderbook.cli.connection import Connection, connect, use_credentials
 from orderbook.cli.output import make_output_optional
 from orderbook.cli.tables import PlainTable, printable, show
@@ -148,7 +148,8 @@ def _print(view: GroupView, rows: list[MemberRow], leader: Json | None) -> None:
         ago = age(one.last_transition_time, now)
         conditions.add_row(one.type, word, ago, one.reason, one.message)
     show(conditions)
-    for problem in filter(None, (log_time_problem(view.documents.values()), version_problem(view.documents.values()))):
+    checks = (log_time_problem, version_problem, engine_problem)
+    for problem in filter(None, (check(view.documents.values()) for check in checks)):
         typer.echo(problem)
     if not is_current(view.resource):
         typer.echo("the operator has not processed the newest spec yet")

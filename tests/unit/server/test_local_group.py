@@ -12,7 +12,7 @@ from orderbook.server.local_group import LocalGroup, NodeDied
 
 
 def group_whose_node_has(returncode: int | None, directory: Path) -> LocalGroup:
-    group = LocalGroup(cast("Any", None), directory, 1)
+    group = LocalGroup(cast("Any", None), directory, 1, client_port=8443)
     node = group.nodes[0]
     node.directory.mkdir()
     node.log_file.write_text("the disk is gone\n")

@@ -92,7 +92,7 @@ async def test_every_part_gets_its_settings(node: Node) -> None:
         tail_entries=77,
         check_every=55,
     )
-    assert group.setup.store_options == StoreOptions(segment_bytes=2 << 20)
+    assert group.setup.store_options == StoreOptions(segment_bytes=2 << 20, ballast_snapshot_bytes=2 << 20)
     assert group.setup.name == "a"
     assert group.machine.pairs == (PairSpec("ETH/USDC"),)
     assert feeds.options == FeedOptions(retained_entries=1_111, retained_bytes=17 << 20)

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Self
 
 from orderbook.cli.output import required
+from orderbook.storage.disk import sync_descriptor
 
 VERSION = 2
 _CHUNK_BYTES = 1 << 20
@@ -68,11 +69,11 @@ class Checkpoint:
             with temporary.open("w", encoding="utf-8") as file:
                 json.dump({"version": VERSION, **asdict(self)}, file)
                 file.flush()
-                os.fsync(file.fileno())
+                sync_descriptor(file.fileno())
             temporary.replace(path)
             directory = os.open(path.parent, os.O_RDONLY)
             try:
-                os.fsync(directory)
+                sync_descriptor(directory)
             finally:
                 os.close(directory)
 

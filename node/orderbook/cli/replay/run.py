@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import sys
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -20,6 +19,7 @@ from orderbook.cli.replay.checkpoint import Checkpoint, CheckpointError
 from orderbook.runtime import Conditions, Runtime
 from orderbook.sessions.client import SessionClient
 from orderbook.sessions.errors import GroupError, Unavailable
+from orderbook.storage.disk import sync_descriptor
 from orderbook.streams.orders.client import BatchAnswer
 
 WINDOW = 64  # batches that are sent and not recorded yet
@@ -60,7 +60,7 @@ class EventFile:
         if not self._is_regular:
             return 0
         with required("the file of events"):
-            os.fsync(self._file.fileno())
+            sync_descriptor(self._file.fileno())
         return self._file.tell()
 
     def close(self) -> None:

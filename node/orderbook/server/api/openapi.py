@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Iterable, Mapping
-from importlib.metadata import PackageNotFoundError, version
 from typing import Any, get_args
 
 from pydantic import BaseModel, TypeAdapter
 from pydantic.json_schema import models_json_schema
 
+from orderbook.installation import program_version
 from orderbook.server.api import feed_messages, order_stream_json
 from orderbook.server.api.calls import INDEX_HEADER, REPLAYED_HEADER, Route
 from orderbook.server.api.fields import Parameters
@@ -98,14 +98,6 @@ def document(routes: Iterable[Route], streams: Iterable[str] = STREAMS) -> Docum
         },
         "security": [{}, {"token": []}],
     }
-
-
-def program_version() -> str:
-    """Return the version of the installed package, or 0 if the program isn't installed."""
-    try:
-        return version("orderbook-group")
-    except PackageNotFoundError:
-        return "0"
 
 
 def _operation(route: Route) -> Document:

@@ -379,6 +379,7 @@ class GroupMember(f.Document):
     id: f.MemberId
     role: Literal["voter", "outgoing", "learner"]
     leader: bool
+    connected: Annotated[bool, Field(description="this node has a connection to the member, or is the member")]
     match: Annotated[f.Index | None, Field(description="last log index on the member's disk")]
     lag: Annotated[int | None, Field(ge=0, description="entries that are not on the member's disk yet")]
     active: Annotated[bool | None, Field(description="has answered within an election timeout")]
@@ -542,6 +543,7 @@ class GroupResponse(f.Document):
     version_supported: int
     version_raise: Annotated[VersionRaise | None, Field(description="null except on the leader")]
     accounts: f.AccountsName
+    engine: Annotated[Literal["compiled", "interpreted"], Field(description="form of this node's matching engine")]
     book_filled: Annotated[
         float, Field(description="used share of the memory for open orders; new orders are rejected from 1 on")
     ]

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 from prometheus_client.core import Metric
 
 from orderbook.book import FORM
+from orderbook.installation import program_version
 from orderbook.server.api.access import TokenAccess
-from orderbook.server.api.openapi import program_version
 from orderbook.server.metrics.families import Family
 
 if TYPE_CHECKING:

@@ -57,7 +57,7 @@ export class GroupWatch {
     this.refusal = answers.size === 0 ? refusal : null;
     this.reached = answers.size > 0 || refusal !== null;
     if (answers.size > 0) {
-      this.seen = merged([...answers.values()], answers.get(nodes.current), nodes.origins.length);
+      this.seen = merged([...answers.values()], answers.get(nodes.current));
       this.noteLeader(this.seen, new Date());
     } else if (this.seen !== null) {
       this.seen = unheard(this.seen);
@@ -79,15 +79,13 @@ export class GroupWatch {
 const shownRole = (role) => (role === "leader" ? "old leader" : role);
 
 /** Combine the answers of several nodes. The leader of the highest term is preferred, because only it knows the members'
- *  lag. A member's `heard` is false if it answered neither this page nor the leader. It is null if that is unknown because
- *  this page asked only `asked` nodes, fewer than the group has. */
-export function merged(answers, current, asked = answers.length) {
+ *  lag. A member's `heard` is false if neither this page nor the preferred node reaches it. */
+export function merged(answers, current) {
   const rank = (status) => [status.term, status.role === "leader" ? 1 : 0, status.leader ? 1 : 0, status.commit];
   const compare = (one, other) => rank(other).map((value, place) => value - rank(one)[place]).find((d) => d !== 0) ?? 0;
   const [best] = [...answers].sort(compare);
   const byName = new Map(answers.map((status) => [status.name, status]));
-  const { members: configured } = best.configuration;
-  const members = configured.map((member) => {
+  const members = best.configuration.members.map((member) => {
     const own = byName.get(member.name);
     const leads = member.name === best.leader;
     return {
@@ -96,7 +94,7 @@ export function merged(answers, current, asked = answers.length) {
       term: own?.term ?? null,
       commit: own?.commit ?? member.match,
       lag: leads ? 0 : (member.lag ?? (own === undefined ? null : Math.max(0, best.commit - own.commit))),
-      heard: own !== undefined || leads || (member.active ?? (asked < configured.length ? null : false)),
+      heard: own !== undefined || (member.connected && member.active !== false),
       current: current !== undefined && current.name === member.name,
     };
   });

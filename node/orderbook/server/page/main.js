@@ -101,7 +101,7 @@ class Page {
     this.account.fills.add(fills); // a quiet pair has older fills than the latest ones of all pairs
     if (what === "trades") this.redraw("Trades", "Chart", "Statistics");
     if (what === "book") this.redraw("Book", "Chart");
-    if (what === "live" || this.shown !== "live") this.redraw("State");
+    if (what === "live" || !["live", "degraded"].includes(this.shown)) this.redraw("State");
   }
 
   onAccount({ orders = [], fills = [] }) {
@@ -168,7 +168,7 @@ class Page {
   drawState() {
     const { market, pairs, session } = this;
     const [state, sentence] = this.state();
-    const isLive = state === "live" || state === "halted";
+    const isLive = ["live", "degraded", "halted"].includes(state);
     this.shown = state;
     write(byId("pair"), market.pair.pair || "Pairs");
     write(byId("state"), sentence);
@@ -203,7 +203,10 @@ class Page {
     }
     if (!this.market.live) return known && this.shown !== "connecting" ? ["disconnected", `Reconnecting…${known}`] : ["connecting", "Connecting…"];
     if (this.pairs.halted) return ["halted", "All trading is halted"];
-    return this.market.pair.halted ? ["halted", "Trading in this pair is halted"] : ["live", `Live from ${seen.node}`];
+    if (this.market.pair.halted) return ["halted", "Trading in this pair is halted"];
+    const down = seen.members.filter((member) => !member.heard).map((member) => member.name);
+    if (down.length === 0) return ["live", `Live from ${seen.node}`];
+    return ["degraded", `Live from ${seen.node}; ${down.join(", ")} ${down.length === 1 ? "is" : "are"} down`];
   }
 }
 

@@ -33,12 +33,11 @@ export class Members {
     this.rows = new Rows(byId("members").tBodies[0], make, (row, member) => {
       const known = (value) => (value === null ? "–" : String(value));
       write(row.name, member.current ? `${member.name} (here)` : member.name);
-      const role = member.role.replace("_", "-");
-      write(row.role, member.heard ? role : member.heard === null ? `${role}, not asked` : "no answer");
+      write(row.role, member.heard ? member.role.replace("_", "-") : "no answer");
       write(row.term, known(member.term));
       write(row.commit, known(member.commit));
       write(row.lag, known(member.lag));
-      mark(row.node, "role", member.heard === false ? "lost" : member.role);
+      mark(row.node, "role", member.heard ? member.role : "lost");
     });
     this.leaders = byId("leaders");
     this.told = [];

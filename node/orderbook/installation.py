@@ -1,0 +1,18 @@
+"""Describe the installed program: its version, and the form of its matching engine."""
+
+from __future__ import annotations
+
+from importlib.metadata import PackageNotFoundError, version
+
+INTERPRETED = (
+    "the matching engine is interpreted, which is over 20 times slower; to compile it, run `make build` or "
+    "`pip install .` on a machine with a C compiler and Python's headers"
+)
+
+
+def program_version() -> str:
+    """Return the version of the installed package, or 0 if the program isn't installed."""
+    try:
+        return version("orderbook-group")
+    except PackageNotFoundError:
+        return "0"
