@@ -3,8 +3,9 @@
     python hatch_build.py [--require | --charts]
 
 mypyc compiles the hot modules of ``orderbook.book``. The library is placed next to the sources. Its name contains their
-digest, so an outdated library is never imported. Without a C compiler the sources are interpreted, which is many times
-slower.
+digest, so an outdated library is never imported. Without a C compiler and Python's headers, or with the variable
+``NO_MYPYC=1``, the sources are interpreted, which is over 20 times slower. Any other failure is an error.
+``MYPYC_OPT_LEVEL=0`` compiles a slower library in less time.
 
 npm downloads the chart library of the web page from the registry that it is configured for. The files must have the
 hashes in ``CHARTS_FILES``. Without npm the page has no candles.
@@ -15,6 +16,7 @@ hashes in ``CHARTS_FILES``. Without npm the page has no candles.
 from __future__ import annotations
 
 import os
+import shlex
 import shutil
 import subprocess
 import sys
@@ -61,7 +63,11 @@ class NotDownloaded(Exception):
 
 
 class NotCompiled(Exception):
-    """The compiler is missing or has failed."""
+    """This machine can't compile extension modules, or the user doesn't want it to."""
+
+
+class CompilerFailed(Exception):
+    """mypyc or the C compiler has failed. The message ends with their output."""
 
 
 class BuildHook(BuildHookInterface):  # type: ignore[misc, type-arg, unused-ignore]
@@ -117,23 +123,25 @@ def _is_pinned(name: str, content: bytes) -> bool:
 
 
 def notify(problem: NotCompiled) -> None:
-    print(f"orderbook.book is not compiled and will run interpreted, many times slower: {problem}", file=sys.stderr)
+    print(f"the matching engine will run interpreted, over 20 times slower: {problem}", file=sys.stderr)
 
 
 def compile_in_place() -> bool:
-    """Compile the modules if they are outdated, and return whether they were. Raises NotCompiled."""
+    """Compile the modules if they are outdated, and return whether they were. Raises NotCompiled, CompilerFailed."""
+    if os.environ.get("NO_MYPYC"):
+        raise NotCompiled("NO_MYPYC is set")
     form = _form()
     wanted = [form.library_name(SOURCES), *(f"{name}{SUFFIX}" for name in form.COMPILED)]
     if all((SOURCES / name).exists() for name in wanted):
         return False
-    compiler = (sysconfig.get_config_var("CC") or "cc").split()[0]
-    if shutil.which(os.environ.get("CC", compiler).split()[0]) is None:
-        raise NotCompiled(f"no C compiler: {compiler} is not on the PATH")
+    _check_compiler()
+    print("compiling the matching engine, which takes a few minutes...", flush=True)
     with tempfile.TemporaryDirectory() as scratch:
         command = [sys.executable, str(Path(__file__).resolve()), "--into", scratch, wanted[0].split("__mypyc")[0]]
         done = subprocess.run(command, check=False, cwd=ROOT, capture_output=True, text=True)
         if done.returncode:
-            raise NotCompiled("\n".join([*(done.stdout + done.stderr).splitlines()[-20:], "the compiler failed"]))
+            output = "\n".join((done.stdout + done.stderr).splitlines()[-20:])
+            raise CompilerFailed(f"can't compile the matching engine; NO_MYPYC=1 skips this step:\n{output}")
         built = Path(scratch) / "lib" / "orderbook" / "book"
         for name in wanted:  # the library before those that load it
             staged = SOURCES / f".{name}.new"
@@ -145,11 +153,22 @@ def compile_in_place() -> bool:
     return True
 
 
+def _check_compiler() -> None:
+    """Raise NotCompiled unless a C compiler can read Python's headers. On macOS, ``cc`` exists even without one."""
+    compiler = shlex.split(os.environ.get("CC") or sysconfig.get_config_var("CC") or "cc")
+    if shutil.which(compiler[0]) is None:
+        raise NotCompiled(f"no C compiler: {compiler[0]} is not on the PATH")
+    command = [*compiler, "-E", "-I", sysconfig.get_paths()["include"], "-"]
+    done = subprocess.run(command, input="#include <Python.h>", check=False, capture_output=True, text=True)
+    if done.returncode:
+        raise NotCompiled(f"{compiler[0]} can't read Python's headers (Debian: python3-dev):\n{done.stderr}")
+
+
 def _form() -> ModuleType:
     """Load ``_compiled`` without its package, which would import the compiled modules."""
     spec = spec_from_file_location("orderbook_book_form", SOURCES / "_compiled.py")
     if spec is None or spec.loader is None:
-        raise NotCompiled(f"{SOURCES} has no _compiled.py")
+        raise FileNotFoundError(f"{SOURCES} has no _compiled.py")
     module = module_from_spec(spec)
     spec.loader.exec_module(module)
     return module
@@ -162,10 +181,11 @@ def _compile(scratch: str, library: str) -> None:
     from setuptools.command.build_ext import build_ext  # type: ignore[import-untyped, unused-ignore]
 
     paths = [str((SOURCES / f"{name}.py").relative_to(ROOT)) for name in _form().COMPILED]
-    options = ["--config-file", "pyproject.toml", "--cache-dir", f"{scratch}/cache"]
+    # Errors in other modules are ignored, because pip's isolated build doesn't have the packages that they import.
+    options = ["--config-file", "pyproject.toml", "--follow-imports=silent", "--cache-dir", f"{scratch}/cache"]
     extensions = mypycify(
         [*options, *paths],
-        opt_level="3",
+        opt_level=os.environ.get("MYPYC_OPT_LEVEL", "3"),
         debug_level="0",
         group_name=f"orderbook.book.{library}",
         target_dir=f"{scratch}/c",
@@ -191,10 +211,13 @@ def main(arguments: list[str]) -> int:
     if arguments == ["--charts"]:
         return 0
     try:
-        print("compiled" if compile_in_place() else "compiled already", SOURCES.relative_to(ROOT))
+        print("the matching engine is compiled" if compile_in_place() else "the matching engine is up to date")
     except NotCompiled as problem:
         notify(problem)
         return 1 if arguments else 0
+    except CompilerFailed as problem:
+        print(problem, file=sys.stderr)
+        return 1
     return 0
 
 
