@@ -7,14 +7,11 @@ RUN apt-get update \
  && (python3 -c 'import sysconfig, pathlib; pathlib.Path(sysconfig.get_paths()["include"], "Python.h").read_bytes()' \
      || apt-get install -y --no-install-recommends python3-dev)
 WORKDIR /src
-COPY requirements.lock requirements-build.lock ./
-# The compiler checks types, so the build environment also sees the packages of the program.
+COPY requirements/image.lock requirements/build.lock ./
 RUN python3 -m venv /opt/build \
- && /opt/build/bin/pip install --no-cache-dir --require-hashes -r requirements-build.lock \
+ && /opt/build/bin/pip install --no-cache-dir --require-hashes -r build.lock \
  && python3 -m venv /opt/orderbook \
- && /opt/orderbook/bin/pip install --no-cache-dir --require-hashes -r requirements.lock \
- && cd /opt/build/lib/python3*/site-packages \
- && echo /opt/orderbook/lib/python3*/site-packages > orderbook.pth
+ && /opt/orderbook/bin/pip install --no-cache-dir --require-hashes -r image.lock
 COPY pyproject.toml hatch_build.py README.md LICENSE ./
 COPY node node
 COPY operator operator

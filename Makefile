@@ -12,76 +12,82 @@ FIRST ?= 0
 MINUTES ?= 10
 
 IMAGE ?= orderbook:dev
-LOCK_OPTIONS := --universal --python-version 3.11 --generate-hashes --no-emit-index-url --no-emit-find-links --no-header --quiet
-
-DETERMINISTIC := tests/unit/raft tests/unit/book tests/property tests/unit/groups/test_state.py
-
-# These tests need helm, so they run with the cluster tests.
-CHART_TESTS := tests/unit/dashboards/test_chart.py tests/unit/operator/test_chart_smoke_test.py tests/observability/test_chart.py
+LOCK := uv pip compile --universal --python-version 3.11 --generate-hashes --no-emit-index-url --no-emit-find-links --no-header --quiet
 
 # Trading programs that test the gateway. Their dependencies conflict, so each gets a virtual environment of its own.
 CLIENTS := ccxt python-binance freqtrade nautilus-trader
 
 # Parallel test workers: one more than the number of cores, because many tests wait for processes and disks.
 WORKERS ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
+PYTHONHASHSEED ?= 1
 
 BIN := $(VENV)/bin
+PARALLEL := -n $(WORKERS) --dist worksteal
 unexport PYTHONDONTWRITEBYTECODE  # otherwise every subprocess of the tests recompiles all modules
-export RECORDED_FLOW LOCAL_CLUSTER IMAGE
+export RECORDED_FLOW LOCAL_CLUSTER IMAGE PYTHONHASHSEED
 
-.PHONY: demo test test-node test-cluster test-clients test-long new-examples simulate simulate-coverage check format generate dashboards pictures bench build image install-operator kind lock clean
+# A variable of the environment must not select a cluster.
+ifneq ($(filter test-cluster test-long,$(MAKECMDGOALS)),)
+ifneq ($(origin CONTEXT),command line)
+$(error these tests drain nodes and replace the CRD; name a cluster that nothing else needs: make $(MAKECMDGOALS) CONTEXT=name)
+endif
+endif
+
+.PHONY: demo test test-slow test-all test-cluster test-clients test-long new-examples simulate simulate-coverage check format generate dashboards pictures bench build image install-operator kind lock clean
 
 ## Run three durable nodes, two traders and an observer, then kill the leader.
-demo: build
-	$(BIN)/orderbook demo
+demo: $(VENV)/installed
+	@$(BIN)/orderbook demo
 
-## Run all tests that this machine supports, and list the skipped ones. Deterministic code is tested with two hash seeds.
-## Cluster tests run sequentially; they need KUBECONFIG and an IMAGE that the cluster nodes have.
-test: test-node test-cluster
+## Run the quick tests of every package. CONTRIBUTING.md describes this tier and the others.
+test: build $(VENV)/test.installed
+	$(BIN)/pytest $(PARALLEL) tests/quick
 
-test-node: build $(VENV)/clients/ccxt/installed
-	PYTHONHASHSEED=1 $(BIN)/pytest -n $(WORKERS) --dist worksteal -m "not long" --ignore tests/cluster tests
-	PYTHONHASHSEED=2 $(BIN)/pytest -n $(WORKERS) --dist worksteal -m "not long" -q $(DETERMINISTIC)
+## Run all tests that need no cluster, and list those that this machine can't run.
+test-all: test test-slow
 
-test-cluster: build
-	$(BIN)/pytest -m "not long" tests/cluster $(CHART_TESTS)
+test-slow: build $(VENV)/dev.installed $(VENV)/clients/ccxt/installed
+	$(BIN)/pytest $(PARALLEL) tests/slow tests/clients
 
-## Run all cluster tests, including the slow variants of scaling, rolling updates and failures.
-## Before them, run the slow tests of the archive.
-test-long: build
-	$(BIN)/pytest -m long --ignore tests/cluster --ignore tests/clients tests
-	$(BIN)/pytest tests/cluster
+## Run tests on the cluster of the kubectl context CONTEXT. Its nodes must have IMAGE.
+test-cluster: build $(VENV)/dev.installed
+	$(BIN)/pytest --context "$(CONTEXT)" tests/cluster
 
-## Let ccxt, python-binance, freqtrade and NautilusTrader trade through gateways. `make test` includes only ccxt.
-test-clients: build $(CLIENTS:%=$(VENV)/clients/%/installed)
-	$(BIN)/pytest -rsP tests/clients
+## Run the long variants of tests, first those without a cluster.
+test-long: build $(VENV)/dev.installed
+	$(BIN)/pytest $(PARALLEL) -m long tests/slow
+	$(BIN)/pytest -m long --context "$(CONTEXT)" tests/cluster
+
+## Let ccxt, python-binance, freqtrade and NautilusTrader trade through gateways. `make test-all` includes only ccxt.
+test-clients: build $(VENV)/dev.installed $(CLIENTS:%=$(VENV)/clients/%/installed)
+	$(BIN)/pytest -m "long or not long" -rsP tests/clients
 
 ## Run property tests with random examples until one fails or MINUTES have passed. `make test` uses fixed examples.
-new-examples: build
-	timeout $(MINUTES)m sh -c 'while $(BIN)/pytest -q -x -n $(WORKERS) --dist worksteal -m hypothesis \
-	  --hypothesis-profile "new examples" tests/unit tests/property tests/fuzz; do :; done'; test $$? -eq 124
+new-examples: build $(VENV)/dev.installed
+	timeout $(MINUTES)m sh -c 'while $(BIN)/pytest -q -x $(PARALLEL) -m hypothesis \
+	  --hypothesis-profile "new examples" tests/quick tests/slow; do :; done'; test $$? -eq 124
 
 ## Run SEEDS fault simulations on all cores, starting at seed FIRST if set. Print minimised failures and a summary.
-simulate: build
-	PYTHONPATH=node:tests $(BIN)/python -m simulation --seeds $(FIRST)-$$(($(FIRST) + $(SEEDS) - 1))
+simulate: build $(VENV)/test.installed
+	PYTHONPATH=node:tests $(BIN)/python -m support.simulation --seeds $(FIRST)-$$(($(FIRST) + $(SEEDS) - 1))
 
 ## Report the line and branch coverage of SEEDS simulations.
-simulate-coverage: build
-	PYTHONPATH=node:tests $(BIN)/python -m simulation --coverage --seeds $(FIRST)-$$(($(FIRST) + $(SEEDS) - 1))
+simulate-coverage: build $(VENV)/dev.installed
+	PYTHONPATH=node:tests $(BIN)/python -m support.simulation --coverage --seeds $(FIRST)-$$(($(FIRST) + $(SEEDS) - 1))
 
 ## Check formatting, lint and types.
-check: $(VENV)/installed
+check: $(VENV)/dev.installed
 	$(BIN)/ruff format --check node operator dashboards tests hatch_build.py
 	$(BIN)/ruff check node operator dashboards tests hatch_build.py
 	$(BIN)/mypy
 
-format: $(VENV)/installed
+format: $(VENV)/dev.installed
 	$(BIN)/ruff format node operator dashboards tests hatch_build.py
 	$(BIN)/ruff check --fix node operator dashboards tests hatch_build.py
 
 ## Generate the CRD from the models, the tables of docs/observability.md from the metrics and alerts, and the plain
 ## manifests from the chart (needs helm).
-generate: $(VENV)/installed
+generate: $(VENV)/dev.installed
 	$(BIN)/python -m orderbook_operator.generate
 	$(BIN)/python -m orderbook_operator.metric_tables
 	helm template orderbook-operator charts/orderbook-operator --namespace orderbook-system --kube-version 1.34.0 \
@@ -89,31 +95,40 @@ generate: $(VENV)/installed
 	mv $(VENV)/operator.yaml k8s/operator.yaml
 
 ## Generate the chart's Grafana dashboards.
-dashboards: $(VENV)/installed
+dashboards: $(VENV)/dev.installed
 	PYTHONPATH=dashboards $(BIN)/python -m orderbook_dashboards.generate
 
 ## Create the README's pictures from real runs.
-pictures: build
-	PYTHONPATH=node:tests $(BIN)/python -m terminal.picture docs/images/watch.svg
-	PYTHONPATH=node:tests $(BIN)/python -m browser.pictures docs/images/page.png
+pictures: build $(VENV)/dev.installed
+	PYTHONPATH=node:tests $(BIN)/python -m support.terminal.picture docs/images/watch.svg
+	PYTHONPATH=node:tests $(BIN)/python -m support.browser.pictures docs/images/page.png
 
 bench: build
 	$(BIN)/orderbook bench
 
-## Compile the matching engine in place if a C compiler is available. Otherwise it runs as plain Python.
+## Compile the matching engine in place if a C compiler is available, and install what `kubectl orderbook` needs.
 ## Download the web page's chart library if npm is available. Otherwise the page has no candles.
-build: $(VENV)/installed
-	$(BIN)/python hatch_build.py
+build: $(VENV)/image.installed $(VENV)/build.installed
+	@$(BIN)/python hatch_build.py
 
-$(VENV)/installed: pyproject.toml requirements-dev.lock
+# The program with the packages that a node needs. The engine is not compiled.
+$(VENV)/installed: pyproject.toml requirements/demo.lock
 	@$(PYTHON) -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null || \
 	  { echo "$(PYTHON) is not Python 3.11 or newer with venv (on Debian: apt install python3-venv)"; exit 1; }
-	$(PYTHON) -m venv $(VENV)
-	$(BIN)/pip install --quiet --require-hashes -r requirements-dev.lock
-	$(BIN)/pip install --quiet --no-deps --no-build-isolation -e .
-	touch $@
+	@echo "creating the environment $(VENV)..."
+	@$(PYTHON) -m venv $(VENV)
+	@echo "installing the packages of requirements/demo.lock..."
+	@$(BIN)/pip install --quiet --no-compile --require-hashes -r requirements/demo.lock
+	@echo "installing orderbook; its engine is interpreted until you run make build..."
+	@NO_MYPYC=1 $(BIN)/pip install --quiet --no-deps --no-build-isolation -e .
+	@touch $@
 
-$(VENV)/clients/%/installed: tests/clients/requirements/%.txt
+$(VENV)/%.installed: requirements/%.lock | $(VENV)/installed
+	@echo "installing the packages of $<..."
+	@$(BIN)/pip install --quiet --no-compile --require-hashes -r $<
+	@touch $@
+
+$(VENV)/clients/%/installed: tests/support/clients/requirements/%.txt
 	$(PYTHON) -m venv --clear $(@D)
 	$(@D)/bin/pip install --quiet --no-deps -r $<
 	touch $@
@@ -134,12 +149,14 @@ kind: image
 	kind load docker-image --name orderbook $(IMAGE)
 	$(MAKE) install-operator
 
-## Regenerate the lock files from pyproject.toml (needs uv).
+## Regenerate the lock files from pyproject.toml (needs uv). Each is a part of dev.lock.
 lock:
-	uv pip compile pyproject.toml $(LOCK_OPTIONS) --extra operator --extra tracing --extra postgresql --extra parquet --extra dev -o requirements-dev.lock
-	uv pip compile pyproject.toml $(LOCK_OPTIONS) --extra operator --extra tracing --extra postgresql -c requirements-dev.lock -o requirements.lock
+	$(LOCK) pyproject.toml --all-extras --group dev -o requirements/dev.lock
+	$(LOCK) pyproject.toml -c requirements/dev.lock --group demo -o requirements/demo.lock
+	$(LOCK) pyproject.toml -c requirements/dev.lock --extra operator --extra tracing --extra postgresql -o requirements/image.lock
+	$(LOCK) -c requirements/dev.lock --group test -o requirements/test.lock
 	$(PYTHON) -c 'import sys, tomllib; print(*tomllib.load(sys.stdin.buffer)["build-system"]["requires"], sep="\n")' < pyproject.toml \
-	  | uv pip compile - $(LOCK_OPTIONS) -c requirements-dev.lock -o requirements-build.lock
+	  | $(LOCK) - -c requirements/dev.lock -o requirements/build.lock
 
 print-local-cluster:
 	@echo $(LOCAL_CLUSTER)

@@ -1,16 +1,25 @@
-"""Settings for all tests: assertion rewriting in support modules, and Hypothesis without deadlines.
+"""Settings for all tests.
+
+The user's Kubernetes configuration is hidden. Only ``--context`` gives the tests in ``cluster`` access to a cluster.
 
 Hypothesis generates the same examples in every run, so results are reproducible. The profile "new examples" generates
 random ones (``make new-examples``).
 """
 
 import gc
+import os
 
 import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
-pytest.register_assert_rewrite("clients", "faults", "linearizability", "process", "property", "simulation", "unit")
+pytest.register_assert_rewrite("support")
+
+USERS_KUBECONFIG = os.environ.get("KUBECONFIG", "")
+os.environ["KUBECONFIG"] = os.devnull
+for name in list(os.environ):  # these select a cluster without a kubeconfig, or override it
+    if name.startswith(("KUBERNETES_", "HELM_KUBE")):
+        del os.environ[name]
 
 settings.register_profile(
     "fixed examples",
@@ -21,6 +30,16 @@ settings.register_profile(
 )
 settings.register_profile("new examples", settings.get_profile("fixed examples"), derandomize=False)
 settings.load_profile("fixed examples")
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--context", default="", help="kubectl context of a cluster that tests/cluster may damage")
+
+
+@pytest.fixture(scope="session")
+def users_kubeconfig() -> str:
+    """Return the value that KUBECONFIG had at the start, or ""."""
+    return USERS_KUBECONFIG
 
 
 @pytest.hookimpl(trylast=True)  # after Hypothesis has read its profile option

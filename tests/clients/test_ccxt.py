@@ -8,8 +8,8 @@ from pathlib import Path
 
 import aiohttp
 
-from clients.exchange import PAIR, python_with, running_exchange
-from unit.gateway.spot_client import SpotClient, key_of
+from support.clients.exchange import PAIR, python_with, running_exchange
+from support.gateway.spot_client import SpotClient, key_of
 
 REST_TESTS = """
     afterConstruct features loadMarkets fetchStatus fetchTicker fetchTickers fetchLastPrices fetchOHLCV fetchTrades

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from clients.exchange import python_with, running_exchange
+from support.clients.exchange import python_with, running_exchange
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 

@@ -1,4 +1,4 @@
-"""Fixtures for the Kubernetes cluster in KUBECONFIG. If that variable is not set, the tests are skipped."""
+"""Fixtures for the Kubernetes cluster that ``--context`` names. Without this option, the tests are skipped."""
 
 from __future__ import annotations
 
@@ -7,41 +7,75 @@ import json
 import os
 import secrets
 import subprocess
-from collections.abc import AsyncIterator, Callable, Generator
+from collections.abc import AsyncIterator, Callable, Generator, Iterator
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import Any, Protocol
+from tempfile import NamedTemporaryFile
+from typing import Any
 
 import pytest
 import pytest_asyncio
 from kubernetes.aio import client, config
 from kubernetes.aio.client import ApiClient, ApiException
 
-from cluster.api import SECONDS, apply_definition
-from cluster.evidence import evidence
-from cluster.figures import Figures
-from cluster.operator_release import RESTRICTED, OperatorRelease, installed, temporary_namespace
+from orderbook_operator.names import API_GROUP, API_VERSION, PLURAL
+from support.cluster.api import SECONDS, apply_definition
+from support.cluster.evidence import evidence
+from support.cluster.figures import Figures
+from support.cluster.operator_release import (
+    NAMESPACE_PREFIX,
+    RESTRICTED,
+    OperatorRelease,
+    installed,
+    temporary_namespace,
+)
 
 HERE = Path(__file__).parent
 FIGURES = pytest.StashKey[Figures]()
-
-
-class Kubectl(Protocol):
-    def __call__(self, *arguments: str, fails: bool = False, input: Any = None) -> str:
-        """Return standard output, or standard error with ``fails``. ``input`` is a manifest for standard input."""
-        ...
 
 
 def pytest_configure(config: pytest.Config) -> None:
     config.stash[FIGURES] = Figures()
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    if os.environ.get("KUBECONFIG"):
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if config.getoption("--context"):
         return
     for item in items:
         if HERE in item.path.parents:
-            item.add_marker(pytest.mark.skip(reason="needs a Kubernetes cluster: KUBECONFIG is not set"))
+            item.add_marker(pytest.mark.skip(reason="needs a Kubernetes cluster: make test-cluster CONTEXT=name"))
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _use_the_context(request: pytest.FixtureRequest, users_kubeconfig: str) -> Iterator[None]:
+    """Let KUBECONFIG name a file with only this context. End the run if the cluster has groups of its users."""
+    context = request.config.getoption("--context")
+    view = ["kubectl", "config", "view", "--raw", "--minify", "--flatten", "--context", context]
+    environment = {**os.environ, "KUBECONFIG": users_kubeconfig}
+    found = subprocess.run(view, env=environment, capture_output=True, text=True, check=False)
+    if found.returncode:
+        pytest.exit(f"can't use the context {context}: {found.stderr}", pytest.ExitCode.USAGE_ERROR)
+    with NamedTemporaryFile("w") as file, pytest.MonkeyPatch.context() as patch:
+        print(found.stdout, file=file, flush=True)
+        patch.setenv("KUBECONFIG", file.name)
+        if foreign := asyncio.run(_foreign_groups()):
+            reason = f"the cluster {context} has groups that these tests did not create: {', '.join(foreign)}"
+            pytest.exit(f"{reason}; use a cluster that nothing else needs", pytest.ExitCode.USAGE_ERROR)
+        yield
+
+
+async def _foreign_groups() -> list[str]:
+    async with connected() as api:
+        try:
+            groups = await client.CustomObjectsApi(api).list_cluster_custom_object(
+                API_GROUP, API_VERSION, PLURAL, _request_timeout=SECONDS
+            )
+        except ApiException as error:
+            if error.status != 404:
+                raise
+            return []  # the CRD is not installed
+    names = ["{namespace}/{name}".format_map(group["metadata"]) for group in groups["items"]]
+    return [name for name in names if not name.startswith(NAMESPACE_PREFIX)]
 
 
 @pytest.hookimpl(wrapper=True)
@@ -66,9 +100,9 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
 
 @asynccontextmanager
 async def connected() -> AsyncIterator[ApiClient]:
-    """Yield an API client for the user in KUBECONFIG, which must be a cluster administrator."""
+    """Yield an API client for the user of the context, which must be a cluster administrator."""
     configuration = client.Configuration()
-    await config.load_kube_config(client_configuration=configuration)
+    await config.load_kube_config(os.environ["KUBECONFIG"], client_configuration=configuration)
     async with ApiClient(configuration) as opened:
         yield opened
 
@@ -93,7 +127,7 @@ def definition() -> None:
 @pytest_asyncio.fixture
 async def namespace(api: ApiClient) -> AsyncIterator[str]:
     """Yield a temporary namespace that enforces the ``restricted`` profile."""
-    name = f"orderbook-test-{secrets.token_hex(4)}"
+    name = f"{NAMESPACE_PREFIX}{secrets.token_hex(4)}"
     core = client.CoreV1Api(api)
     body = {"metadata": {"name": name, "labels": RESTRICTED}}
     await core.create_namespace(body, _request_timeout=SECONDS)

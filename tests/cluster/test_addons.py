@@ -9,17 +9,17 @@ from typing import Any
 import pytest
 import yaml
 
-from cluster.api import read_until
-from cluster.archives import own_address
-from cluster.client_pod import ClientPod, idle_client
-from cluster.commands import ROOT
-from cluster.figures import Figures
-from cluster.group_under_test import GroupUnderTest, condition
-from cluster.operator_release import OperatorRelease
-from cluster.plugin_commands import answer
 from orderbook_operator import names
-from process.postgresql import running_postgresql
-from process.processes import free_ports
+from support.cluster.api import read_until
+from support.cluster.archives import own_address
+from support.cluster.client_pod import ClientPod, idle_client
+from support.cluster.figures import Figures
+from support.cluster.group_under_test import GroupUnderTest, condition
+from support.cluster.operator_release import OperatorRelease
+from support.cluster.plugin_commands import answer
+from support.paths import ROOT
+from support.process.postgresql import running_postgresql
+from support.process.processes import free_ports
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 

@@ -18,7 +18,7 @@ from orderbook_operator.lease import Lease, Timing
 from orderbook_operator.manifests.compare import drift
 from orderbook_operator.observation import Observation
 from orderbook_operator.observe import Snapshot
-from unit.operator import resources
+from support.operator import resources
 
 OTHER = "00000000-0000-0000-0000-000000000000"
 

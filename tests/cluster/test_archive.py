@@ -10,14 +10,14 @@ from typing import Any, NamedTuple
 import pytest
 import pytest_asyncio
 
-from cluster.api import eventually
-from cluster.archives import archive_of, newest_node, object_store
-from cluster.events import until_event
-from cluster.figures import Figures
-from cluster.group_under_test import LONG, GroupUnderTest, condition, message, reason
-from cluster.operator_release import OperatorRelease
-from cluster.plugin_commands import answer, plugin, ready_status
-from cluster.soak import under_load
+from support.cluster.api import eventually
+from support.cluster.archives import archive_of, newest_node, object_store
+from support.cluster.events import until_event
+from support.cluster.figures import Figures
+from support.cluster.group_under_test import LONG, GroupUnderTest, condition, message, reason
+from support.cluster.operator_release import OperatorRelease
+from support.cluster.plugin_commands import answer, plugin, ready_status
+from support.cluster.soak import under_load
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1200)]
 module_loop = {"scope": "module", "loop_scope": "session"}

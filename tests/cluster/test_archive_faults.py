@@ -11,13 +11,13 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
-from cluster.archives import Store, archive_of, newest_node, object_store, until_archived
-from cluster.cluster_nodes import kill_processes
-from cluster.figures import Figures
-from cluster.group_under_test import GroupUnderTest, condition, message, reason
-from cluster.operator_release import OperatorRelease
-from cluster.soak import Soak, under_load
-from process.object_stores import is_away, works
+from support.cluster.archives import Store, archive_of, newest_node, object_store, until_archived
+from support.cluster.cluster_nodes import kill_processes
+from support.cluster.figures import Figures
+from support.cluster.group_under_test import GroupUnderTest, condition, message, reason
+from support.cluster.operator_release import OperatorRelease
+from support.cluster.soak import Soak, under_load
+from support.process.object_stores import is_away, works
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1800), pytest.mark.long]
 

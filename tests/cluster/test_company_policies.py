@@ -1,7 +1,7 @@
 """A namespace with typical company policies: quotas, limits, mandatory labels, a sidecar and default-deny networking.
 
 The operator runs in the same namespace, so its chart must satisfy the policies too. This file checks only that the API
-server accepts the NetworkPolicies; tests/unit/operator/test_network_policy.py checks which traffic they allow.
+server accepts the NetworkPolicies; tests/quick/operator/test_network_policy.py checks which traffic they allow.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ import pytest
 import pytest_asyncio
 from kubernetes.aio.client import ApiClient
 
-from cluster.cluster_nodes import local_cluster
-from cluster.commands import run
-from cluster.group_under_test import GroupUnderTest, message, reason
-from cluster.operator_release import TEST_RUN, OperatorRelease, installed
-from cluster.pod_quota import restricted
-from cluster.webhook import sidecar_injected
 from orderbook_operator import names
+from support.cluster.cluster_nodes import local_cluster
+from support.cluster.commands import run
+from support.cluster.group_under_test import GroupUnderTest, message, reason
+from support.cluster.operator_release import TEST_RUN, OperatorRelease, installed
+from support.cluster.pod_quota import restricted
+from support.cluster.webhook import sidecar_injected
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1200)]
 

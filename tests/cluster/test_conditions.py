@@ -7,10 +7,10 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from cluster.api import SECONDS
-from cluster.group_under_test import GroupUnderTest, Resource, message, reason
-from cluster.operator_release import OperatorRelease
-from cluster.pod_quota import QUOTA, no_new_pods
+from support.cluster.api import SECONDS
+from support.cluster.group_under_test import GroupUnderTest, Resource, message, reason
+from support.cluster.operator_release import OperatorRelease
+from support.cluster.pod_quota import QUOTA, no_new_pods
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 

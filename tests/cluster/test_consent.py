@@ -12,12 +12,12 @@ import pytest
 import pytest_asyncio
 from kubernetes.aio import client
 
-from cluster.api import SECONDS, group
-from cluster.commands import attempt, run
-from cluster.group_under_test import GroupUnderTest, condition, message, reason
-from cluster.operator_release import OperatorRelease
 from orderbook.network import certificates
 from orderbook_operator import names
+from support.cluster.api import SECONDS, group
+from support.cluster.commands import attempt, run
+from support.cluster.group_under_test import GroupUnderTest, condition, message, reason
+from support.cluster.operator_release import OperatorRelease
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 

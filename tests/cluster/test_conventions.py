@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.api import read_until
-from cluster.group_under_test import GroupUnderTest
-from cluster.operator_release import OperatorRelease
 from orderbook_operator import names
+from support.cluster.api import read_until
+from support.cluster.group_under_test import GroupUnderTest
+from support.cluster.operator_release import OperatorRelease
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 

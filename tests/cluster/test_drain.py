@@ -10,12 +10,12 @@ import pytest
 import pytest_asyncio
 from kubernetes.aio.client import V1Pod
 
-from cluster.cluster_nodes import drained, zones
-from cluster.figures import Figures
-from cluster.group_under_test import GroupUnderTest, one_per_node, quorum_watched
-from cluster.operator_release import TEST_RUN, OperatorRelease
-from cluster.soak import under_load
 from orderbook_operator.names import TEMPLATE
+from support.cluster.cluster_nodes import drained, zones
+from support.cluster.figures import Figures
+from support.cluster.group_under_test import GroupUnderTest, one_per_node, quorum_watched
+from support.cluster.operator_release import TEST_RUN, OperatorRelease
+from support.cluster.soak import under_load
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1800)]
 

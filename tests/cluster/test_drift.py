@@ -10,12 +10,12 @@ import pytest
 import pytest_asyncio
 from kubernetes.aio import client
 
-from cluster.api import MERGE, SECONDS, eventually
-from cluster.cluster_nodes import local_cluster
-from cluster.group_under_test import LONG, GroupUnderTest, condition, message, reason
-from cluster.operator_release import OperatorRelease
-from cluster.webhook import cpu_overridden
 from orderbook_operator import names
+from support.cluster.api import MERGE, SECONDS, eventually
+from support.cluster.cluster_nodes import local_cluster
+from support.cluster.group_under_test import LONG, GroupUnderTest, condition, message, reason
+from support.cluster.operator_release import OperatorRelease
+from support.cluster.webhook import cpu_overridden
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1200)]
 OTHER = "somebody-else"

@@ -8,11 +8,12 @@ import pytest
 import pytest_asyncio
 from kubernetes.aio.client import ApiClient
 
-from cluster.api import eventually
-from cluster.commands import ROOT, attempt, run
-from cluster.group_under_test import GroupUnderTest
-from cluster.operator_release import RELEASE, OperatorRelease, installed, temporary_namespace
-from cluster.permissions import Permission, may
+from support.cluster.api import eventually
+from support.cluster.commands import attempt, run
+from support.cluster.group_under_test import GroupUnderTest
+from support.cluster.operator_release import RELEASE, OperatorRelease, installed, temporary_namespace
+from support.cluster.permissions import Permission, may
+from support.paths import ROOT
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 

@@ -13,14 +13,14 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
-from cluster.cluster_nodes import LocalCluster, local_cluster
-from cluster.figures import Figures
-from cluster.group_under_test import EVENLY, GroupUnderTest
-from cluster.operator_release import OperatorRelease
-from cluster.recording import Recording, recorded
-from linearizability.checker import NotLinearizable
-from recorded.corruptions import BY_CLIENTS, OF_THE_LOG
-from recorded.oracles import HistoryBroken, check_black_box, check_log
+from support.cluster.cluster_nodes import LocalCluster, local_cluster
+from support.cluster.figures import Figures
+from support.cluster.group_under_test import EVENLY, GroupUnderTest
+from support.cluster.operator_release import OperatorRelease
+from support.cluster.recording import Recording, recorded
+from support.linearizability.checker import NotLinearizable
+from support.recorded.corruptions import BY_CLIENTS, OF_THE_LOG
+from support.recorded.oracles import HistoryBroken, check_black_box, check_log
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1800)]
 

@@ -11,17 +11,17 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
-from cluster.api import SECONDS, read_until
-from cluster.client_pod import ClientPod, idle_client, mint_token, service_url
-from cluster.cluster_nodes import zones
-from cluster.commands import run
-from cluster.figures import Figures
-from cluster.group_under_test import STEADY_LEADER, GroupUnderTest, condition
-from cluster.operator_release import RELEASE, OperatorRelease
-from cluster.port_forward import port_forward
 from orderbook.book import Fill, Order, Side
 from orderbook.embed.network import Network
 from orderbook_operator import names
+from support.cluster.api import SECONDS, read_until
+from support.cluster.client_pod import ClientPod, idle_client, mint_token, service_url
+from support.cluster.cluster_nodes import zones
+from support.cluster.commands import run
+from support.cluster.figures import Figures
+from support.cluster.group_under_test import STEADY_LEADER, GroupUnderTest, condition
+from support.cluster.operator_release import RELEASE, OperatorRelease
+from support.cluster.port_forward import port_forward
 
 # Members look each other up before all have an address. DNS caches the negative answers, so this script retries.
 RESOLVE = """

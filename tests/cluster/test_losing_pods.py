@@ -9,14 +9,14 @@ from collections.abc import AsyncIterator
 import pytest
 import pytest_asyncio
 
-from cluster.api import eventually
-from cluster.client_pod import ClientPod
-from cluster.cluster_nodes import kill_processes, local_cluster
-from cluster.figures import Figures
-from cluster.group_under_test import LONG, GroupUnderTest, is_up, one_per_node, reason
-from cluster.operator_release import OperatorRelease
-from cluster.soak import under_load
 from orderbook_operator import names
+from support.cluster.api import eventually
+from support.cluster.client_pod import ClientPod
+from support.cluster.cluster_nodes import kill_processes, local_cluster
+from support.cluster.figures import Figures
+from support.cluster.group_under_test import LONG, GroupUnderTest, is_up, one_per_node, reason
+from support.cluster.operator_release import OperatorRelease
+from support.cluster.soak import under_load
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1200)]
 DOWN = ("MembersDown", "MemberPinned")  # MemberPinned if volumes are local to a cluster node
@@ -78,7 +78,7 @@ asyncio.run(main())
 """
 
 
-@pytest.mark.long  # tests/process has the same fault
+@pytest.mark.long  # tests/slow/process has the same fault
 async def test_all_members_are_suspended_for_longer_than_a_session_lasts(
     group: GroupUnderTest, privileged: str
 ) -> None:

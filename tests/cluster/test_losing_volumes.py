@@ -9,13 +9,13 @@ from collections.abc import AsyncIterator
 import pytest
 import pytest_asyncio
 
-from cluster.cluster_nodes import local_cluster
-from cluster.commands import run
-from cluster.figures import Figures
-from cluster.group_under_test import EVENLY, GroupUnderTest, condition, ids, message, reason
-from cluster.operator_release import OperatorRelease
-from cluster.soak import under_load
 from orderbook_operator import names
+from support.cluster.cluster_nodes import local_cluster
+from support.cluster.commands import run
+from support.cluster.figures import Figures
+from support.cluster.group_under_test import EVENLY, GroupUnderTest, condition, ids, message, reason
+from support.cluster.operator_release import OperatorRelease
+from support.cluster.soak import under_load
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1800)]
 

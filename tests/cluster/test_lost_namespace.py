@@ -6,12 +6,12 @@ import pytest
 from kubernetes.aio import client
 from kubernetes.aio.client import ApiClient, ApiException
 
-from cluster.api import SECONDS, eventually
-from cluster.commands import attempt, run
-from cluster.evidence import evidence
-from cluster.group_under_test import GroupUnderTest
-from cluster.operator_release import METRICS_PORT, OperatorRelease, installed, temporary_namespace
 from orderbook_operator import names
+from support.cluster.api import SECONDS, eventually
+from support.cluster.commands import attempt, run
+from support.cluster.evidence import evidence
+from support.cluster.group_under_test import GroupUnderTest
+from support.cluster.operator_release import METRICS_PORT, OperatorRelease, installed, temporary_namespace
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 

@@ -10,14 +10,14 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from cluster.api import eventually
-from cluster.client_pod import ClientPod, idle_client
-from cluster.events import events
-from cluster.figures import Figures
-from cluster.group_under_test import LONG, GroupUnderTest, condition, ids, message
-from cluster.operator_release import OperatorRelease
-from cluster.pod_quota import delete_and_wait, no_new_pods
 from orderbook_operator import names
+from support.cluster.api import eventually
+from support.cluster.client_pod import ClientPod, idle_client
+from support.cluster.events import events
+from support.cluster.figures import Figures
+from support.cluster.group_under_test import LONG, GroupUnderTest, condition, ids, message
+from support.cluster.operator_release import OperatorRelease
+from support.cluster.pod_quota import delete_and_wait, no_new_pods
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1800)]
 ORDER = 4711

@@ -16,14 +16,14 @@ from kubernetes.aio.client import ApiClient
 from kubernetes.aio.dynamic import DynamicClient
 from kubernetes.aio.dynamic.exceptions import ConflictError
 
-from cluster.api import SECONDS, eventually
-from cluster.conftest import Kubectl
 from orderbook_operator import manifests
 from orderbook_operator.manifests import drift
 from orderbook_operator.manifests.compare import reclaimed
 from orderbook_operator.names import FIELD_MANAGER
 from orderbook_operator.resource import OrderBookGroup
-from unit.operator.resources import UID
+from support.cluster.api import SECONDS, eventually
+from support.cluster.commands import Kubectl
+from support.operator.resources import UID
 
 FULL: dict[str, Any] = {
     "image": "example.com/orderbook:1",

@@ -11,16 +11,16 @@ import pytest_asyncio
 from kubernetes.aio import client
 from kubernetes.aio.client import ApiClient
 
-from cluster.api import SECONDS, eventually
-from cluster.client_pod import lines
-from cluster.cluster_nodes import kill_processes
-from cluster.evidence import evidence
-from cluster.figures import Figures
-from cluster.group_under_test import LONG, GroupUnderTest, message
-from cluster.operator_release import RELEASE, OperatorRelease, installed
-from cluster.pods_watched import pods_watched
-from cluster.soak import under_load
 from orderbook_operator.act import EXIT_FAILPOINT, FAILPOINTS
+from support.cluster.api import SECONDS, eventually
+from support.cluster.client_pod import lines
+from support.cluster.cluster_nodes import kill_processes
+from support.cluster.evidence import evidence
+from support.cluster.figures import Figures
+from support.cluster.group_under_test import LONG, GroupUnderTest, message
+from support.cluster.operator_release import RELEASE, OperatorRelease, installed
+from support.cluster.pods_watched import pods_watched
+from support.cluster.soak import under_load
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1800)]
 module_loop = {"scope": "module", "loop_scope": "session"}

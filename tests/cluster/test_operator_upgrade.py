@@ -13,14 +13,14 @@ from dataclasses import dataclass, field, replace
 import pytest
 from kubernetes.aio.client import ApiClient, V1Pod
 
-from cluster.api import POLL_SECONDS, SECONDS, eventually
-from cluster.evidence import evidence
-from cluster.figures import Figures
-from cluster.group_under_test import LONG, GroupUnderTest, is_up, reason
-from cluster.operator_release import OperatorRelease, installed
-from cluster.soak import under_load
 from orderbook_operator import names
 from orderbook_operator.policy.decision import Reason
+from support.cluster.api import POLL_SECONDS, SECONDS, eventually
+from support.cluster.evidence import evidence
+from support.cluster.figures import Figures
+from support.cluster.group_under_test import LONG, GroupUnderTest, is_up, reason
+from support.cluster.operator_release import OperatorRelease, installed
+from support.cluster.soak import under_load
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1800)]
 

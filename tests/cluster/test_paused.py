@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.group_under_test import PAIRS, GroupUnderTest, condition, reason
-from cluster.operator_release import TEST_RUN, OperatorRelease
+from support.cluster.group_under_test import PAIRS, GroupUnderTest, condition, reason
+from support.cluster.operator_release import TEST_RUN, OperatorRelease
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 MORE = [*PAIRS, {"base": "BTC", "quote": "USDC", "tickSize": "0.1", "lotSize": "0.00001"}]

@@ -16,12 +16,12 @@ import pytest_asyncio
 import yaml
 from kubernetes.aio import client
 
-from cluster.api import SECONDS, read_until
-from cluster.commands import run
-from cluster.group_under_test import LONG, STEADY_LEADER, GroupUnderTest
-from cluster.operator_release import RELEASE, OperatorRelease
-from cluster.plugin_commands import PATH, answer, plugin, ready_status
 from orderbook_operator import names
+from support.cluster.api import SECONDS, read_until
+from support.cluster.commands import run
+from support.cluster.group_under_test import LONG, STEADY_LEADER, GroupUnderTest
+from support.cluster.operator_release import RELEASE, OperatorRelease
+from support.cluster.plugin_commands import PATH, answer, plugin, ready_status
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 module_loop = {"scope": "module", "loop_scope": "session"}

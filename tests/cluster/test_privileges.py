@@ -9,9 +9,9 @@ import pytest_asyncio
 from kubernetes.aio import client
 from kubernetes.aio.client import ApiClient
 
-from cluster.group_under_test import GroupUnderTest
-from cluster.operator_release import RELEASE, OperatorRelease, installed
-from cluster.permissions import Permission, may
+from support.cluster.group_under_test import GroupUnderTest
+from support.cluster.operator_release import RELEASE, OperatorRelease, installed
+from support.cluster.permissions import Permission, may
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 

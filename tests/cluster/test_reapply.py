@@ -9,9 +9,10 @@ from typing import Any
 import pytest
 import yaml
 
-from cluster.commands import ROOT, run
-from cluster.group_under_test import GroupUnderTest
-from cluster.operator_release import RELEASE, OperatorRelease
+from support.cluster.commands import run
+from support.cluster.group_under_test import GroupUnderTest
+from support.cluster.operator_release import RELEASE, OperatorRelease
+from support.paths import ROOT
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 

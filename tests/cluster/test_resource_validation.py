@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import AsyncIterator
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -12,14 +11,15 @@ import pytest_asyncio
 import yaml
 from kubernetes.aio.client import ApiClient, ApiException
 
-from cluster.api import Groups, error_message
-from cluster.conftest import Kubectl
-from cluster.operator_release import temporary_namespace
 from orderbook_operator.market_settings import MAX_ASSETS, MAX_PAIRS
 from orderbook_operator.resource import Condition, MemberStatus, OrderBookGroup, Status
-from unit.operator.refusals import BTC, ETH, LEGAL, REPLICAS, Bound, Refusal, bounds, merged, refusals
+from support.cluster.api import Groups, error_message
+from support.cluster.commands import Kubectl
+from support.cluster.operator_release import temporary_namespace
+from support.operator.refusals import BTC, ETH, LEGAL, REPLICAS, Bound, Refusal, bounds, merged, refusals
+from support.paths import ROOT
 
-SAMPLES = Path(__file__).parents[2] / "k8s"
+SAMPLES = ROOT / "k8s"
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="session")

@@ -16,11 +16,12 @@ import pytest
 import pytest_asyncio
 from kubernetes.aio.client import ApiClient
 
-from cluster.client_pod import idle_client
-from cluster.commands import ROOT, attempt, run
-from cluster.group_under_test import GroupUnderTest, ids, message, reason
-from cluster.operator_release import OperatorRelease, installed, temporary_namespace
 from orderbook_operator import names
+from support.cluster.client_pod import idle_client
+from support.cluster.commands import attempt, run
+from support.cluster.group_under_test import GroupUnderTest, ids, message, reason
+from support.cluster.operator_release import OperatorRelease, installed, temporary_namespace
+from support.paths import ROOT
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1200)]
 

@@ -9,15 +9,15 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from cluster.cluster_nodes import kill_processes
-from cluster.events import events
-from cluster.figures import Figures
-from cluster.group_under_test import STEADY_LEADER, GroupUnderTest, condition, is_up, message, reason
-from cluster.operator_release import OperatorRelease
-from cluster.pod_quota import delete_and_wait, no_new_pods
-from cluster.pods_watched import pods_watched
-from cluster.soak import under_load
 from orderbook_operator import names
+from support.cluster.cluster_nodes import kill_processes
+from support.cluster.events import events
+from support.cluster.figures import Figures
+from support.cluster.group_under_test import STEADY_LEADER, GroupUnderTest, condition, is_up, message, reason
+from support.cluster.operator_release import OperatorRelease
+from support.cluster.pod_quota import delete_and_wait, no_new_pods
+from support.cluster.pods_watched import pods_watched
+from support.cluster.soak import under_load
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1800)]
 

@@ -6,12 +6,12 @@ import time
 
 import pytest
 
-from cluster.api import read_until
-from cluster.figures import Figures
-from cluster.group_under_test import GroupUnderTest, quorum_watched
-from cluster.operator_release import OperatorRelease
-from cluster.soak import Soak, under_load
 from orderbook_operator import names
+from support.cluster.api import read_until
+from support.cluster.figures import Figures
+from support.cluster.group_under_test import GroupUnderTest, quorum_watched
+from support.cluster.operator_release import OperatorRelease
+from support.cluster.soak import Soak, under_load
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1800)]
 

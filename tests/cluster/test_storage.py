@@ -8,12 +8,12 @@ import pytest
 from kubernetes.aio import client
 from kubernetes.aio.client import ApiClient, V1PersistentVolumeClaim
 
-from cluster.api import SECONDS, eventually
-from cluster.figures import Figures
-from cluster.group_under_test import LONG, GroupUnderTest
-from cluster.operator_release import OperatorRelease
-from cluster.soak import under_load
 from orderbook_operator.scalars import Quantity
+from support.cluster.api import SECONDS, eventually
+from support.cluster.figures import Figures
+from support.cluster.group_under_test import LONG, GroupUnderTest
+from support.cluster.operator_release import OperatorRelease
+from support.cluster.soak import under_load
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class"

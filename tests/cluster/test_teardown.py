@@ -8,12 +8,12 @@ from collections.abc import AsyncIterator
 import pytest
 import pytest_asyncio
 
-from cluster.api import eventually
-from cluster.client_pod import idle_client
-from cluster.figures import Figures
-from cluster.group_under_test import LONG, GroupUnderTest, ids
-from cluster.operator_release import OperatorRelease
 from orderbook_operator import names
+from support.cluster.api import eventually
+from support.cluster.client_pod import idle_client
+from support.cluster.figures import Figures
+from support.cluster.group_under_test import LONG, GroupUnderTest, ids
+from support.cluster.operator_release import OperatorRelease
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1200)]
 OWNED = "statefulset,service,poddisruptionbudget,networkpolicy,secret,serviceaccount,pod,persistentvolumeclaim"

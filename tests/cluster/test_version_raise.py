@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from cluster.archives import Store, archive_of, newest_node, object_store, until_archived
-from cluster.events import until_event
-from cluster.figures import Figures
-from cluster.group_under_test import PAIRS, GroupUnderTest, condition, message, reason
-from cluster.operator_release import OperatorRelease
-from cluster.plugin_commands import answer
-from cluster.soak import Soak, under_load
+from support.cluster.archives import Store, archive_of, newest_node, object_store, until_archived
+from support.cluster.events import until_event
+from support.cluster.figures import Figures
+from support.cluster.group_under_test import PAIRS, GroupUnderTest, condition, message, reason
+from support.cluster.operator_release import OperatorRelease
+from support.cluster.plugin_commands import answer
+from support.cluster.soak import Soak, under_load
 
 PREVIOUS_IMAGE = os.environ.get("PREVIOUS_IMAGE", "")
 PENDING = "VersionRaisePending"

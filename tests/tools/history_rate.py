@@ -20,8 +20,8 @@ from orderbook.history.database import Database
 from orderbook.history.follower import Follower
 from orderbook.history.source import Source
 from orderbook.streams.websockets import WebSocketFeedSource
-from process.postgresql import running_postgresql
-from process.processes import SECONDS, Running, running_group
+from support.process.postgresql import running_postgresql
+from support.process.processes import SECONDS, Running, running_group
 
 COMMANDS = 50_000
 BATCH = 100

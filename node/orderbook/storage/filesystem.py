@@ -1,6 +1,6 @@
 """The blocking file operations that storage needs.
 
-Every implementation guarantees the following. ``tests/unit/storage/test_filesystem.py`` checks it for the real disk and
+Every implementation guarantees the following. ``tests/quick/storage/test_filesystem.py`` checks it for the real disk and
 for the simulated one.
 
 - ``File.write`` is visible to all readers at once. After a power failure any of its sectors may be lost.

@@ -1,0 +1,130 @@
+"""Holds, settlement, fees and transfers. The driver checks the laws after every entry."""
+
+import pytest
+
+from orderbook.book import (
+    FEE_ACCOUNT,
+    Assets,
+    Balances,
+    BrokenLaws,
+    ChangePair,
+    DefinePair,
+    Deposit,
+    EnableAccounts,
+    PairSpec,
+    PlaceOco,
+    Side,
+    Withdraw,
+)
+from orderbook.book import constants as c
+from support.book.market import PAIR, Market, RestartingMarket, order
+
+
+def funded(eth=100, usdc=1000, **terms):
+    market = RestartingMarket(PairSpec(PAIR, **terms), assets={"ETH": 0, "USDC": 0})
+    market.deposit("alice", "ETH", eth)
+    market.deposit("bob", "USDC", usdc)
+    return market
+
+
+def test_an_order_holds_what_it_gives_and_a_better_price_frees_the_difference():
+    market = funded()
+    market.sell(1, 4, at=90)
+    assert market.buy(2, 11, at=100) == ["rejected 2 insufficient_funds"]
+    market.buy(2, 10, at=100)
+    assert market.balances("alice") == {"ETH": (96, 0), "USDC": (360, 0)}
+    assert market.amend(2, price=107) == ["rejected 2 insufficient_funds"]
+    assert market.balances("bob") == {"ETH": (4, 0), "USDC": (40, 600)}
+    market.amend(2, price=106)
+    assert market.balances("bob")["USDC"] == (4, 636)
+    market.cancel(2)
+    assert market.balances("bob")["USDC"] == (640, 0)
+
+
+def test_a_fee_is_rounded_down_once_at_the_rate_of_the_acceptance():
+    market = funded(maker_fee=400_000)
+    market.buy(1, 5, at=10)
+    market.do(ChangePair(PAIR, maker_fee=0, taker_fee=100_000))
+    fees = []
+    for _ in range(5):
+        market.sell(2, 1, at=10)
+        fees.append([report.last_fee for report in market.reports])
+    assert fees == [[0, 1], [0, 1], [1, 1], [0, 1], [1, 1]]
+    assert market.balances(FEE_ACCOUNT) == {"ETH": (2, 0), "USDC": (5, 0)}
+    assert market.find(1).fee == 2
+
+
+def test_the_largest_amounts_are_exact():
+    market = funded(2**31 - 1, c.MAX_AMOUNT, maker_fee=999_999)
+    assert market.deposit("carol", "USDC", 1) == ["rejected 0 supply_above_limit"]
+    market.sell(1, 2**31 - 1, at=2**31 + 1)
+    market.buy(2, 0, at=None, kind="market", funds=c.MAX_AMOUNT)
+    assert market.balances(FEE_ACCOUNT) == {"USDC": (c.MAX_AMOUNT * 999_999 // 10**6, 0)}
+
+
+@pytest.mark.parametrize(
+    ("funds", "spent", "status"),
+    [(99, 0, "CANCELLED"), (200, 200, "FILLED"), (349, 200, "FILLED"), (499, 350, "FILLED"), (900, 500, "CANCELLED")],
+)
+def test_a_bid_by_amount_buys_whole_lots_and_never_spends_more(funds, spent, status):
+    market = funded()
+    market.sell(1, 2, at=100)
+    market.sell(2, 2, at=150)
+    market.buy(3, 0, at=None, kind="market", funds=funds)
+    assert (market.find(3).value, market.find(3).status.name) == (spent, status)
+    assert market.balances("bob")["USDC"] == (1000 - spent, 0)
+
+
+def test_a_market_bid_needs_a_worst_price_and_a_stop_its_own():
+    assert funded().buy(1, 1, at=None, kind="market") == ["rejected 1 worst_price_required"]
+    market = funded(collar_bps=1000, reference_price=100)
+    assert market.buy(1, 10, at=None, kind="market") == ["rejected 1 insufficient_funds"]
+    assert market.buy(1, 9, at=None, kind="market")[0] == "accepted 1 rests 0"
+    assert market.buy(1, 1, at=None, kind="market", trigger_price=105) == ["rejected 1 worst_price_required"]
+
+
+def test_linked_orders_hold_the_larger_need_once():
+    market = funded()
+    market.do(PlaceOco(order(1, Side.BID, 5, 100, "bob"), 150, stop_limit_price=200))
+    assert market.balances("bob") == {"USDC": (0, 1000)}
+    market.sell(2, 1, at=100)
+    assert market.balances("bob")["USDC"] == (500, 400)
+
+
+def test_a_transfer_happens_once():
+    market = funded()
+    market.buy(1, 6, at=100)
+    assert market.do(Withdraw("bob", "USDC", 401, 2)) == ["rejected 0 insufficient_funds"]
+    market.do(Withdraw("bob", "USDC", 400, 2))
+    [first] = market.events
+    market.do(*(Deposit("bob", "USDC", 1, number) for number in range(3, 1002)))
+    market.do(Withdraw("bob", "USDC", 400, 2))
+    assert market.events == [first._replace(is_new=False)]
+    assert market.do(Deposit("bob", "USDC", 400, 2)) == ["rejected 0 transfer_number_used"]
+    for number in (1, 1003):
+        assert market.do(Deposit("bob", "USDC", 1000, number)) == ["rejected 0 invalid_transfer_number"]
+    assert market.balances("bob") == {"USDC": (999, 600)}
+
+
+def test_a_pair_must_fit_the_decimals_of_its_assets():
+    market = Market(PairSpec(PAIR, tick="0.05", lot="0.2"), assets={"USDC": 2})
+    assert market.do(DefinePair(PairSpec("BTC/USDC", tick="0.01", lot="0.001"))) == ["rejected 0 too_few_decimals"]
+    assert market.events[0].message == "USDC has 2 decimals, but the pair needs 5"
+    assert market.machine.query(Assets()) == [("USDC", 2, 0), ("ETH", 8, 0)]
+
+
+def test_a_book_with_pairs_cannot_get_accounts():
+    market = Market()
+    assert market.do(EnableAccounts()) == ["rejected 0 accounts_fixed"]
+    assert market.do(Deposit("bob", "ETH", 1, 1), ChangePair(PAIR, maker_fee=1)) == ["rejected 0 no_accounts"] * 2
+    assert market.machine.query(Balances("bob")) is None
+
+
+def test_each_broken_law_is_reported():
+    machine = funded().machine
+    machine._book.traders["alice"].balances[1] = -1
+    assert machine.query(BrokenLaws()) == [
+        "alice has a negative balance of ETH: 100 free, -1 held",
+        "alice holds -1 of ETH, but its orders need 0",
+        "the balances of ETH are 99, but its supply is 100",
+    ]

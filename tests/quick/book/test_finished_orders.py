@@ -1,0 +1,120 @@
+"""Finished orders can be asked for, and their client order ids make retries safe, within bounded memory."""
+
+import gc
+import sys
+
+import pytest
+
+from orderbook.book import (
+    CancelAll,
+    CancelAllAfter,
+    Configure,
+    FinishedOrders,
+    HaltPair,
+    OrderStatus,
+    PlaceOco,
+    PlaceOrder,
+    SelfTrade,
+    Side,
+    to_json,
+)
+from orderbook.book import constants as c
+from support.book.market import PAIR, Market, RestartingMarket, order
+
+
+def finished(market, trader="bob"):
+    return [view.id for view in market.machine.query(FinishedOrders(trader))]
+
+
+@pytest.mark.parametrize("client_order_id", ["", "a"])
+def test_a_finished_order_keeps_its_terms_and_sums(client_order_id):
+    market = RestartingMarket("A/B", PAIR)
+    market.sell(1, 1, at=100)
+    market.sell(2, 3, at=104)
+    market.tick(5)
+    market.buy(3, 9, at=110, tif="gtd", expires=50, self_trade=SelfTrade.DECREMENT, client_order_id=client_order_id)
+    before = market.find(3)
+    assert (before.filled, before.value, before.average_price, before.created_ms) == (4, 412, 103, 5)
+    market.tick(50)
+    assert market.find(3, "bob") == before._replace(status=OrderStatus.EXPIRED, open=0, updated_ms=50)
+    assert market.find(3, "alice") is None
+
+
+def test_a_repeated_client_order_id_gets_the_first_order():
+    market = RestartingMarket()
+    market.buy(1, 5, at=100, client_order_id="a")
+    assert market.sell(2, 5, at=200, client_order_id="a") == ["accepted 2 rests 5"], "another trader"
+    assert market.cancel("a", trader="bob") == ["cancelled 1 5 requested"]
+    market.do(HaltPair(PAIR))
+    assert market.buy(3, 7, at=100, client_order_id="a") == ["rejected 3 duplicate_client_order_id"]
+    document = to_json(market.reports[0])
+    assert (document["order_id"], document["execution"], document["status"]) == (1, "duplicate", "cancelled")
+
+
+@pytest.mark.parametrize("text", ["a b", "a\n", "é", "x" * 37, 5])
+def test_an_invalid_client_order_id_is_rejected(text):
+    assert Market().buy(1, 5, at=100, client_order_id=text) == ["rejected 1 invalid_client_order_id"]
+
+
+def test_an_id_is_free_when_it_is_neither_kept_nor_reserved():
+    market = RestartingMarket()
+    market.do(Configure(finished_kept=1))
+    market.buy(1, 5, at=100, tif="ioc", client_order_id="a")
+    market.buy(2, 5, at=100, tif="ioc", client_order_id="b")
+    market.tick(119_999)
+    assert market.find("a", "bob").id == 1
+    market.tick(120_000)
+    assert (market.find("a", "bob"), market.find("b", "bob").id) == (None, 2)
+    market.buy(3, 5, at=100, tif="ioc")
+    assert market.find("b", "bob") is None
+
+
+def test_a_busy_trader_does_not_displace_the_orders_of_a_quiet_one():
+    market = Market()
+    market.do(Configure(finished_kept=4))
+    market.sell(500, 1, at=100, tif="ioc")
+    for id in range(1, 60):
+        market.buy(id, 1, at=100, tif="ioc", client_order_id="" if id % 3 else str(id))
+        assert finished(market) == list(range(id, 0, -1))[:4]
+    assert finished(market, "alice") == [500]
+
+
+def test_above_the_bound_for_all_the_traders_lose_orders_in_turn():
+    market = RestartingMarket()
+    market.context.machine_bytes = 3 * c.ROOM_PER_FINISHED
+    for id, trader in enumerate("aabbc", start=1):
+        market.buy(id, 1, at=100, trader=trader, tif="ioc")
+    assert [finished(market, trader) for trader in "abc"] == [[2], [4], [5]]
+
+
+def test_one_trader_cannot_use_up_the_client_order_ids_of_all():
+    market = Market()
+    market.context.machine_bytes = 40 * c.ROOM_PER_RESERVED
+    orders = [PlaceOrder(order(None, Side.BID, 1, 100, "eve", client_order_id=str(n))) for n in range(50)]
+    assert market.do(*orders, CancelAll("eve")).count("rejected 0 too_many_client_order_ids") == 40
+    assert market.buy(1, 1, at=100, client_order_id="a") == ["accepted 1 rests 1"]
+
+
+def test_memory_stays_bounded_and_a_discarded_book_is_freed():
+    def churn(rounds):
+        for number in rounds:
+            name = f"trader {number}"
+            context.elapsed_ms += 10_000
+            commands = [
+                PlaceOco(order(None, Side.ASK, 5, 110, name, client_order_id="a"), 90),
+                PlaceOrder(order(None, Side.BID, 1, 100, name)),
+                CancelAllAfter(200_000, name),
+                CancelAllAfter(c.MAX_TIMEOUT_MS, "eve"),
+            ]
+            machine.apply(context, machine.encode(commands), len(commands))
+        for _ in machine.restore(list(machine.snapshot())):
+            pass
+        gc.collect()
+        return sys.getallocatedblocks()
+
+    market = Market()
+    machine, context = market.machine, market.context
+    context.machine_bytes = 500_000
+    blocks = [churn(range(first, first + 150)) for first in range(0, 900, 150)]
+    assert not any(machine.statistics().rejected)
+    assert blocks[-1] - blocks[1] < 1_000

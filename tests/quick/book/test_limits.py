@@ -1,0 +1,102 @@
+"""The limits on a trader's open orders and command rate are replicated state that only an admin changes."""
+
+from orderbook.book import Configure, Limits, PlaceOrder, Side
+from orderbook.book.constants import EXPIRIES_PER_BATCH
+from support.book.market import Market, order, restored
+
+
+def test_the_open_orders_of_a_trader_are_limited() -> None:
+    market = Market()
+    market.do(Configure(max_open_orders=2))
+    market.buy(1, 10, at=300)
+    market.buy(2, 10, at=300)
+    assert market.buy(3, 10, at=300) == ["rejected 3 too_many_open_orders"]
+    assert market.buy(3, 10, at=300, trader="carol") == ["accepted 3 rests 10"]
+    assert market.buy(4, 10, at=300, tif="ioc") == ["accepted 4 rests 0", "cancelled 4 10 ioc_remainder"]
+    assert market.amend(1, price=301) == ["amended 1 10@301 rests 10"]
+    market.cancel(1)
+    assert market.buy(5, 10, at=300) == ["accepted 5 rests 10"]
+
+
+def test_lowering_a_limit_cancels_nothing() -> None:
+    market = Market()
+    market.buy(1, 10, at=300)
+    market.buy(2, 10, at=300)
+    market.do(Configure(max_open_orders=1))
+    assert market.bids == [(300, 20, 2)]
+    assert market.buy(3, 10, at=300) == ["rejected 3 too_many_open_orders"]
+
+
+def test_the_commands_of_a_trader_in_a_window_are_limited() -> None:
+    market = Market()
+    market.do(Configure(rate_commands=3, rate_window_ms=100))
+    market.context.elapsed_ms = 1_000
+    market.buy(1, 10, at=300)
+    market.context.elapsed_ms = 1_050
+    market.amend(1, quantity=9)
+    market.buy(2, 10, at=300)
+    assert market.buy(3, 10, at=300) == ["rejected 3 rate_limited"]
+    assert market.amend(1, quantity=8) == ["rejected 1 rate_limited"]
+    assert market.buy(4, 10, at=300, trader="carol") == ["accepted 4 rests 10"]
+    market.context.elapsed_ms = 1_099
+    assert market.buy(3, 10, at=300) == ["rejected 3 rate_limited"]
+    market.context.elapsed_ms = 1_100
+    assert market.buy(3, 10, at=300) == ["accepted 3 rests 10"]
+
+
+def test_cancels_are_never_limited_and_rejections_do_not_count() -> None:
+    market = Market()
+    market.do(Configure(rate_commands=2, rate_window_ms=100))
+    market.buy(1, 10, at=300)
+    for _ in range(5):
+        assert market.buy(1, 10, at=300) == ["rejected 1 duplicate_order_id"]
+    market.buy(2, 10, at=300)
+    assert market.buy(3, 10, at=300) == ["rejected 3 rate_limited"]
+    assert market.cancel(1) == ["cancelled 1 10 requested"]
+
+
+def test_a_trader_may_have_individual_limits() -> None:
+    market = Market()
+    market.do(Configure(max_open_orders=1), Configure(max_open_orders=0, trader="bob"))
+    market.buy(1, 10, at=300)
+    assert market.buy(2, 10, at=300) == ["accepted 2 rests 10"]
+    assert market.machine.query(Limits("bob")).max_open_orders == 0
+    market.do(Configure(trader="bob"))
+    assert market.buy(3, 10, at=300) == ["rejected 3 too_many_open_orders"]
+    assert market.machine.query(Limits("bob")).max_open_orders == 1
+
+
+def test_omitted_limits_are_unchanged() -> None:
+    market = Market()
+    market.do(Configure(5, 10, 1_000))
+    assert market.do(Configure(rate_commands=20)) == ["configured 5 20 1000"]
+
+
+def test_an_idle_trader_is_removed() -> None:
+    market = Market()
+    market.context.machine_bytes = 4_000  # too little to keep a finished order
+    market.do(Configure(rate_commands=10, rate_window_ms=100))
+    market.buy(1, 10, at=300)
+    market.cancel(1)
+    assert list(market.machine._book.traders) == ["bob"], "its window is open"
+    market.tick(100)
+    assert market.machine._book.traders == {}
+    assert market.machine._book.windows == []
+
+
+def test_many_traders_are_hashed_during_their_window_and_removed_after_it() -> None:
+    """Changed traders are hashed in groups, and an entry closes a limited number of windows."""
+    market = Market()
+    market.context.machine_bytes = 4_000  # too little to keep a finished order
+    market.do(Configure(rate_commands=10, rate_window_ms=100))
+    count = 4 * EXPIRIES_PER_BATCH + 100
+    for first in range(1, count, 1_000):
+        ids = range(first, min(first + 1_000, count + 1))
+        market.do(*(PlaceOrder(order(id, Side.BID, 1, 300, f"trader {id}", tif="ioc")) for id in ids))
+    assert restored(market.machine).state_hash == market.machine.state_hash
+    open_windows = [count]
+    while open_windows[-1]:
+        market.tick(200)
+        assert restored(market.machine).state_hash == market.machine.state_hash
+        open_windows.append(len(market.machine._book.traders))
+    assert open_windows == [count, *range(count - EXPIRIES_PER_BATCH, 0, -EXPIRIES_PER_BATCH), 0]

@@ -1,0 +1,136 @@
+"""Stops wait outside of the book, and start in the order of the fills that triggered them."""
+
+import pytest
+
+from orderbook.book import (
+    CancelAll,
+    CancelReason,
+    Configure,
+    Execution,
+    HaltPair,
+    OrderCount,
+    Orders,
+    OrderStatus,
+    PlaceOco,
+    PlaceOrder,
+    ResumePair,
+    Side,
+)
+from orderbook.book.events import public
+from support.book.market import PAIR, Market, RestartingMarket, fills, order
+
+
+def started(market):
+    return [report.order_id for report in market.reports if report.execution == Execution.TRIGGERED]
+
+
+@pytest.mark.parametrize(
+    ("side", "take_profit", "miss"),
+    [(Side.BID, False, 99), (Side.ASK, False, 101), (Side.BID, True, 101), (Side.ASK, True, 99)],
+)
+def test_a_stop_starts_at_its_trigger_price_and_is_rejected_after_it(side, take_profit, miss):
+    market = RestartingMarket()
+    stop = PlaceOrder(order(1, side, 5, None, "bob", kind="market", trigger_price=100, take_profit=take_profit))
+    assert market.do(stop) == ["accepted 1 rests 0"]
+    assert market.trade(at=miss) == []
+    assert market.trade(at=100) == ["cancelled 1 5 market_remainder"]
+    assert market.do(stop) == ["rejected 1 would_trigger"]
+
+
+def test_only_the_owner_sees_a_waiting_stop():
+    market = Market()
+    market.buy(1, 5, at=100, trigger_price=100)
+    assert [public(event) for event in market.events] == [None, None]
+    assert (market.bids, market.machine.query(OrderCount())) == ([], 0)
+    assert [view.status for view in market.machine.query(Orders("bob"))] == [OrderStatus.WAITING]
+    assert market.amend(1, price=99) == market.cancel(1, 1) == ["rejected 1 not_amendable"]
+    assert market.cancel(1) == ["cancelled 1 5 while_waiting"]
+    assert [public(event) for event in market.events] == [None, None]
+    assert market.find(1).reason is CancelReason.REQUESTED
+
+
+@pytest.mark.parametrize("matches", [1, 2, 100])
+def test_stops_start_by_fill_and_then_by_arrival_however_many_entries_that_takes(matches):
+    market = RestartingMarket()
+    market.trade(at=90)
+    for price in (100, 110, 120):
+        market.sell(price, 1, at=price)
+    market.buy(1, 1, at=50, trigger_price=120)
+    market.buy(2, 1, at=50, trigger_price=110)
+    market.buy(3, 1, at=120, trigger_price=100)
+    market.buy(4, 1, at=50, trailing_ticks=5)
+    market.sell(5, 1, at=500, trigger_price=91, take_profit=True)
+    market.machine._book.matches_limit = matches
+    market.buy(9, 2, at=110)
+    sequence = started(market)
+    while market.machine.next_deadline() is not None:
+        market.tick(0)
+        sequence += started(market)
+    assert sequence == [3, 4, 5, 2, 1]
+
+
+def test_triggered_stops_make_their_pair_busy_and_wait_during_a_halt():
+    market = Market()
+    market.buy(1, 1, at=50, trigger_price=100)
+    market.machine._book.matches_limit = 1
+    market.trade(at=100)
+    assert market.in_same_entry().buy(2, 1, at=50) == ["rejected 2 pair_busy"]
+    market.in_same_entry().do(HaltPair(PAIR))
+    assert (market.tick(0), market.machine.next_deadline()) == ([], None)
+    market.do(ResumePair(PAIR))
+    market.tick(0)
+    assert started(market) == [1]
+
+
+def test_stops_keep_their_order_while_many_others_come_and_go():
+    market = Market()
+    for id in range(1, 201):
+        market.buy(id, 1, at=50, trigger_price=300 - id)
+        if id % 5:
+            market.cancel(id)
+    market.trade(at=300)
+    assert started(market) == list(range(5, 201, 5))
+
+
+def test_a_trailing_stop_rounds_its_distance_up_and_never_moves_back():
+    market = RestartingMarket()
+    market.sell(1, 1, at=5000, trailing_bps=100)
+    assert market.find(1).trigger_price is None
+    for price, trigger in [(1000, 990), (1010, 999), (1000, 999)]:
+        assert market.trade(at=price) == []
+        assert market.find(1).trigger_price == trigger
+    market.trade(at=999)
+    assert started(market) == [1]
+
+
+def test_the_number_of_stops_is_limited():
+    market = Market()
+    trailing = PlaceOrder(order(None, Side.BID, 1, 50, "bob", trailing_ticks=1))
+    assert market.do(*[trailing] * 51).count("rejected 0 too_many_stops") == 1
+    market.do(Configure(max_stops=51, trader="bob"))
+    assert market.buy(1, 1, at=50, trigger_price=9) == ["accepted 1 rests 0"]
+    assert market.buy(2, 1, at=50, trigger_price=9) == ["rejected 2 too_many_stops"]
+
+
+def linked():
+    """Return a market with an ask (1) at 110, and its stop (2) at 90."""
+    market = RestartingMarket()
+    assert market.do(PlaceOco(order(1, Side.ASK, 5, 110, "alice"), 90, stop_id=2)) == [
+        "accepted 2 rests 0",
+        "accepted 1 rests 5",
+    ]
+    return market
+
+
+def test_the_first_fill_or_trigger_or_cancel_of_a_linked_order_cancels_the_other():
+    assert linked().buy(3, 1, at=110)[1:] == ["cancelled 2 5 while_waiting", "fill 3x1 1@110"]
+    assert linked().trade(at=90) == ["cancelled 1 5 linked_order", "cancelled 2 5 market_remainder"]
+    assert linked().cancel(1) == ["cancelled 1 5 requested", "cancelled 2 5 while_waiting"]
+    assert linked().do(CancelAll("alice"))[1:] == ["cancelled 1 5 linked_order", "cancelled_all alice 2"]
+
+
+def test_a_sweep_that_triggers_the_stop_cannot_fill_its_limit_order():
+    market = linked()
+    market.sell(3, 1, at=90, trader="carol")
+    assert market.buy(4, 2, at=110, tif="fok") == ["rejected 4 would_not_fill"]
+    assert fills(market.buy(4, 2, at=110, tif="ioc")) == ["fill 4x3 1@90"]

@@ -1,0 +1,98 @@
+"""The collar, the largest value, suspensions, and timers."""
+
+import pytest
+
+from orderbook.book import (
+    CancelAllAfter,
+    CancelReason,
+    ChangePair,
+    DefineAsset,
+    Deposit,
+    EnableAccounts,
+    PairSpec,
+    Reinstate,
+    Suspend,
+    Withdraw,
+)
+from orderbook.book import constants as c
+from orderbook.book.events import public
+from support.book.market import PAIR, Market, RestartingMarket
+
+
+def test_the_collar_is_rounded_inwards_and_follows_the_last_trade():
+    market = RestartingMarket(PairSpec(PAIR, collar_bps=250, reference_price=100))
+    assert market.buy(1, 1, at=97) == market.buy(1, 1, at=103) == ["rejected 1 price_outside_collar"]
+    assert "from 98 to 102" in market.events[0].message
+    market.trade(at=102)
+    assert market.buy(1, 1, at=104) == ["accepted 1 rests 1"]
+
+
+def test_a_sweep_does_not_push_the_collar_along():
+    market = Market()
+    market.sell(1, 1, at=110)
+    market.sell(2, 1, at=111)
+    market.buy(4, 1, at=200, trigger_price=110)
+    market.do(ChangePair(PAIR, collar_bps=1000, reference_price=100))
+    assert market.buy(3, 2, at=None, kind="market")[1:] == [
+        "fill 3x1 1@110",
+        "cancelled 3 1 market_remainder",
+        "cancelled 4 1 price_limit",
+    ]
+
+
+@pytest.mark.parametrize(("max_value", "price", "quantity"), [(1000, 100, 10), (None, 2**31 + 1, 2**31 - 1)])
+def test_the_value_of_an_order_is_limited(max_value, price, quantity):
+    market = RestartingMarket(PairSpec(PAIR, max_value=max_value))
+    assert market.buy(1, quantity, at=price) == [f"accepted 1 rests {quantity}"]
+    assert market.amend(1, quantity=quantity + 1) == ["rejected 1 value_above_limit"]
+    assert market.buy(2, c.MAX_INTEGER, at=c.MAX_INTEGER) == ["rejected 2 value_above_limit"]
+    assert str(price * quantity) in market.events[0].message
+
+
+def test_a_suspended_trader_can_only_cancel():
+    market = RestartingMarket()
+    market.buy(1, 5, at=100)
+    assert market.do(Suspend("bob")) == ["suspended bob"]
+    assert market.buy(1, 5, at=100) == market.amend(1, price=99) == ["rejected 1 trader_suspended"]
+    assert market.cancel(1, 1) == ["cancelled 1 1 requested leaves 4"]
+    assert market.do(Suspend("bob", cancel=True))[1] == "cancelled 1 4 suspension"
+    assert [event[-1] for event in map(public, market.events) if event] == [CancelReason.REQUESTED]
+    market.do(Reinstate("bob"))
+    assert market.buy(1, 5, at=100) == ["accepted 1 rests 5"]
+
+
+def test_a_timer_uses_elapsed_time_and_each_renewal_replaces_it():
+    market = RestartingMarket().as_trader("bob")
+    market.buy(1, 5, at=100)
+    market.buy(2, 5, at=100)
+    market.do(CancelAllAfter(10), CancelAllAfter(0))
+    assert market.machine.next_timeout() is None
+    market.do(CancelAllAfter(10))
+    market.context.now_ms = 5_000
+    assert market.do(CancelAllAfter(30)) == ["timer_set bob 30"]
+    assert (market.machine.next_timeout(), market.tick(29)) == (30, [])
+    market.machine._book.pending.limit = 1
+    assert market.tick(30) == ["cancelled 1 5 timer", "cancelled_all bob 1 and more"]
+    assert market.tick(30) == ["cancelled 2 5 timer"]
+    assert market.machine.next_timeout() is None
+
+
+def test_renewals_do_not_accumulate():
+    market = Market()
+    market.do(CancelAllAfter(1, "alice"), *(CancelAllAfter(ms, "eve") for ms in range(2, 999)))
+    assert len(market.machine._book.timers._heap) < 100
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        Suspend("eve"),
+        Reinstate("bob"),
+        EnableAccounts(),
+        DefineAsset("A"),
+        Deposit("bob", "A", 1, 1),
+        Withdraw("bob", "A", 1, 1),
+    ],
+)
+def test_a_trader_cannot_use_the_controls_of_the_venue(command):
+    assert Market().as_trader("bob").do(command) == ["rejected 0 not_permitted"]

@@ -1,0 +1,84 @@
+"""Each command has a --help with an example, and exit code 2 for invalid arguments."""
+
+import re
+
+import pytest
+import typer
+
+from orderbook.cli import app
+from support.cli.run import run
+
+COMMANDS = sorted(typer.main.get_command(app).commands)  # type: ignore[attr-defined]
+DOCUMENTED = {
+    "node", "local", "demo", "place", "cancel", "amend", "book", "fills", "orders", "watch", "status", "members",
+    "pairs", "halt", "resume", "transfer", "snapshot", "recover", "match", "replay", "bench",
+}  # fmt: skip
+
+
+def test_all_documented_commands_exist() -> None:
+    assert set(COMMANDS) >= DOCUMENTED
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_help_has_an_example_that_calls_this_command(name: str) -> None:
+    result = run(name, "--help")
+    assert result.exit_code == 0
+    text = " ".join(re.sub(r"\x1b\[[0-9;]*m", "", result.output).split())
+    assert re.search(rf"Example: (ORDERBOOK_KEY=\S+ )?orderbook {name}", text)
+
+
+@pytest.mark.parametrize("name", ["overview", "batches", "single", "http", "feed", "engine", "failover", "soak"])
+def test_each_benchmark_is_listed_and_has_an_example(name: str) -> None:
+    assert f"\n  {name} " in run("bench", "--help").output
+    assert f"Example: orderbook bench {name}" in run("bench", name, "--help").output
+
+
+def test_an_example_stays_on_one_line() -> None:
+    example = "orderbook recover node-2/8123 --last-term 7 --last-index 5012 --node http://127.0.0.1:8444"
+    assert f"  Example: {example}\n" in run("recover", "--help").output
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_an_unknown_option_is_an_error(name: str) -> None:
+    assert run(name, "--no-such-option").exit_code == 2
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        ("cancel",),
+        ("cancel", 1, "--all"),
+        ("cancel", "--all", "--quantity", "1"),
+        ("cancel", 1, "--pair", "A/B"),
+        ("amend", 1),
+        ("halt",),
+        ("resume", "A/B", "--all"),
+        ("fills", "--since", "nine"),
+        ("fills", "--since", "1_0,0"),
+        ("fills", "--limit", "1_0"),
+        ("fills", "--limit", "10001"),
+        ("fills", "--patience", "nan"),
+        ("fills", "--token-file", ""),
+        ("pairs", "--tick", "0.1"),
+        ("local", "--auth", "none", "--nodes", "0"),
+        ("fills", "A/B", "--pair", "C/D"),
+        ("cancel", "1_0"),
+        ("halt", "ETHUSDC"),
+        ("place", "bid", "A/B", "1", "2", "--key", ""),
+        ("place", "bid", "A/B", "1", "2", "--key", "a\nb"),
+        ("place", "bid", "A/B", "1", "2", "--tif", "gtd", "--expires", "2030-01-01T00:00"),
+        ("orders", "--trader", "bob\udcff"),
+        ("place", "buy", "A/B", "1", "2"),
+        ("local",),
+        ("demo", "--auth", "tokens"),
+        ("pairs", "--node", "ftp://x"),
+        ("bench", "--directory", "no/such/directory"),
+        ("bench", "no-such-workload"),
+        ("bench", "--json", "engine"),
+        ("bench", "engine", "--kills", "1"),
+        ("bench", "single", "--window", "1_0"),
+        ("bench", "feed", "--nodes", "1"),
+    ],
+)
+def test_invalid_arguments_have_exit_code_2(arguments: tuple[object, ...]) -> None:
+    assert run(*arguments).exit_code == 2

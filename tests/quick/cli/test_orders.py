@@ -1,0 +1,63 @@
+"""Requests and output of ``orderbook place`` and ``orderbook orders``."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any
+
+import pytest
+from aiohttp import web
+from aiohttp.test_utils import TestServer
+from typer.testing import CliRunner
+
+from orderbook.cli import app
+from support.cli.run import run
+
+PLACE = ("place", "bid", "ETH/USDC", "1", "5")
+
+
+@pytest.mark.parametrize("options", [("--tif", "gtd"), ("--expires", "2030-01-01T00:00:00Z")])
+def test_gtd_requires_expires_and_the_reverse(options: tuple[str, ...]) -> None:
+    result = CliRunner().invoke(app, [*PLACE, *options])
+    assert result.exit_code == 2
+    assert "--tif gtd requires --expires" in result.output
+
+
+async def test_an_expiry_is_sent_with_milliseconds() -> None:
+    sent: list[Any] = []
+
+    async def pairs(_request: web.Request) -> web.Response:
+        return web.json_response({"pairs": [{"pair": "ETH/USDC", "tick": "0.5", "lot": "1"}]})
+
+    async def orders(request: web.Request) -> web.Response:
+        sent.append(await request.json())
+        return web.json_response({"events": [], "events_omitted": 0})
+
+    application = web.Application()
+    application.add_routes([web.get("/v1/pairs", pairs), web.post("/v1/orders", orders)])
+    until = ("--tif", "gtd", "--expires", "2026-12-31T01:00:00.001+01:00")
+    async with TestServer(application) as server:
+        result = await asyncio.to_thread(run, *PLACE, *until, "--node", server.make_url(""))
+        wrong = await asyncio.to_thread(run, "place", "bid", "ETH/USDC", "1_0", "5", "--node", server.make_url(""))
+    assert (result.exit_code, wrong.exit_code, len(sent)) == (0, 2, 1), result.output
+    assert (sent[0]["price"], sent[0]["expires"]) == (10, 1_798_675_200_001)
+
+
+async def test_orders_of_a_pair_that_the_node_has_only_just_applied() -> None:
+    order = {"id": 7, "pair": "A/B", "side": "bid", "price": 3, "open": 1, "quantity": 2, "trader": "bob"}
+    known: list[dict[str, str]] = []
+
+    async def pairs(_request: web.Request) -> web.Response:
+        return web.json_response({"pairs": known})
+
+    async def orders(_request: web.Request) -> web.Response:
+        """A strong read: it waits until the node has caught up."""
+        known.append({"pair": "A/B", "tick": "0.5", "lot": "1"})
+        return web.json_response({"orders": [order | {"time_in_force": "gtc", "post_only": False}], "more": False})
+
+    application = web.Application()
+    application.add_routes([web.get("/v1/pairs", pairs), web.get("/v1/orders", orders)])
+    async with TestServer(application) as server:
+        result = await asyncio.to_thread(run, "orders", "--node", server.make_url(""))
+    assert result.exit_code == 0, result.output
+    assert "7 A/B bid 1.5 1 2 bob gtc" in " ".join(result.stdout.split())

@@ -1,0 +1,172 @@
+"""Keys, signatures, rate limits, the translation of orders, and errors."""
+
+from __future__ import annotations
+
+from typing import Any
+from unittest.mock import Mock
+
+import pytest
+
+from orderbook.book import RejectReason
+from orderbook.client.api import ApiRejected, Unreachable
+from orderbook.gateway import errors, new_orders
+from orderbook.gateway.errors import SpotError
+from orderbook.gateway.keys import Keys, check_timestamp
+from orderbook.gateway.parameters import Parameters
+from orderbook.gateway.rate_limits import RateLimit
+from orderbook.gateway.symbols import Symbols
+from orderbook.gateway.venue import Issuer
+from orderbook.roles import Role
+from orderbook.sessions.errors import GroupError, OutcomeUnknown, Unavailable
+from orderbook.tokens import TokenKeys, private_pem
+from support.gateway.spot_client import SECRET, key_entry
+from support.gateway.symbols import PAIR, SYMBOL
+from support.server.tokens import Minter
+
+PAIR |= {"min_price": 2, "max_price": 10**6, "max_quantity": 10**6, "max_value": str(10**11)}
+PAIR |= {"maker_fee": 0, "taker_fee": 750}
+LIMIT = "side=BUY&type=LIMIT&timeInForce=GTC&quantity=1&price=100"
+
+
+def translated(query: str, form: str = "") -> dict[str, Any]:
+    parameters = Parameters.parse(query, form)
+    order = new_orders.new_order(parameters, SYMBOL, "id")
+    parameters.reject_unread()
+    return order
+
+
+@pytest.mark.parametrize(
+    ("query", "terms"),
+    [
+        ("type=LIMIT_MAKER&quantity=1.001&price=0.15000000", {"quantity": 1001, "price": 3, "post_only": True}),
+        ("type=MARKET&quoteOrderQty=1.5", {"type": "market", "funds": "1500000"}),
+        ("type=STOP_LOSS&quantity=1&trailingDelta=30", {"type": "market", "quantity": 1000, "trailing_bps": 30}),
+        (
+            "type=TAKE_PROFIT_LIMIT&quantity=1&price=1&stopPrice=2&timeInForce=IOC",
+            {"quantity": 1000, "price": 20, "trigger_price": 40, "take_profit": True, "time_in_force": "ioc"},
+        ),
+    ],
+)
+def test_orders_are_translated_exactly(query: str, terms: dict[str, Any]) -> None:
+    shared = {"pair": "ETH/USDC", "side": "bid", "self_trade": "cancel_oldest", "client_order_id": "id"}
+    assert translated(query, "side=BUY") == shared | terms
+
+
+@pytest.mark.parametrize(
+    ("change", "code", "text"),
+    [
+        ("price=100.01", -1013, "PRICE_FILTER"),
+        ("price=0.05", -1013, "PRICE_FILTER"),
+        ("quantity=0", -1013, "LOT_SIZE"),
+        ("quantity=1.00000000000000000001", -1013, "LOT_SIZE"),
+        ("quantity=1000&price=100.05", -1013, "NOTIONAL"),
+        ("icebergQty=0.009", -1013, "ICEBERG_PARTS"),
+        ("icebergQty=0.5&timeInForce=IOC", -1115, "GTC"),
+        ("price=1e2", -1100, "price"),
+        ("quantity=-1", -1100, "quantity"),
+        ("newClientOrderId=a%0A", -1100, "newClientOrderId"),
+        ("price=1&price=2", -1101, "repeated"),
+        ("price=", -1102, "price"),
+        ("stopPrice=90", -1104, "stopPrice"),
+        ("type=PEGGED", -1116, "LIMIT_MAKER"),
+        ("side=buy", -1117, "BUY, SELL"),
+        ("type=MARKET&quoteOrderQty=1", -1104, "quantity"),
+        ("type=STOP_LOSS_LIMIT&stopPrice=1&trailingDelta=1", -1014, "stopPrice"),
+    ],
+)
+def test_invalid_orders_get_the_code_that_clients_expect(change: str, code: int, text: str) -> None:
+    with pytest.raises(SpotError, match=text) as raised:
+        translated(change, LIMIT)
+    assert raised.value.code == code
+
+
+@pytest.mark.parametrize(("affordable", "worst"), [(5000, 2100), (2040, 2040), (1999, 2000)])
+def test_slippage_of_a_market_bid_is_limited_by_the_balance(affordable: int, worst: int) -> None:
+    expected = new_orders.sweep_price(SYMBOL, [(1990, 4), (2000, 6), (3000, 1)], 10)
+    assert new_orders.worst_price(SYMBOL, expected, 10, affordable * 10 * 50) == worst
+
+
+def test_filters_come_from_the_settings_of_the_pair() -> None:
+    filters = {one.pop("filterType"): one for one in SYMBOL.document()["filters"]}
+    assert filters["PRICE_FILTER"] == {"minPrice": "0.10", "maxPrice": "50000.00", "tickSize": "0.05"}
+    assert filters["LOT_SIZE"] == {"minQty": "0.001", "maxQty": "1000.000", "stepSize": "0.001"}
+    assert filters["PERCENT_PRICE"] == {"multiplierUp": "1.0250", "multiplierDown": "0.9750", "avgPriceMins": 0}
+    assert filters["NOTIONAL"]["maxNotional"] == "100000.000000"
+
+
+def test_pairs_with_the_same_symbol_are_not_offered() -> None:
+    pairs = [PAIR | {"pair": name} for name in ("A/BC", "AB/C", "A/C")]
+    assert list(Symbols(pairs, dict.fromkeys(("A", "AB", "BC", "C"), 8)).by_name) == ["AC"]
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        (key_entry("alice") * 2, r"keys\[1\] repeats"),
+        (key_entry("alice", rights="admin"), r"keys\[0\].rights"),
+        (key_entry("", "name"), "trader must"),
+        (key_entry("alice").replace("secret =", "public_key ="), "Ed25519"),
+        (key_entry("alice").replace("secret =", "#"), "either secret or public_key"),
+        (key_entry("alice").replace("rights", "right"), "unknown field"),
+        (key_entry("alice")[:-2], "Unterminated"),
+    ],
+)
+def test_an_invalid_key_file_is_rejected_without_showing_secrets(text: str, problem: str) -> None:
+    with pytest.raises(ValueError, match=problem) as raised:
+        Keys.parse(text)
+    assert SECRET not in str(raised.value)
+
+
+@pytest.mark.parametrize(
+    ("valid", "invalid"),
+    [("95000", "94999"), ("100999", "101000"), ("40000&recvWindow=60000", "40000&recvWindow=60001")],
+)
+def test_the_limits_of_a_timestamp(valid: str, invalid: str) -> None:
+    check_timestamp(Parameters.parse(f"timestamp={valid}"), 100_000)
+    with pytest.raises(SpotError):
+        check_timestamp(Parameters.parse(f"timestamp={invalid}"), 100_000)
+
+
+def test_a_rate_limit_counts_each_client_until_the_end_of_the_window() -> None:
+    limit = RateLimit("ORDERS", 3, 10, "SECOND")
+    limit.charge("alice", 3, 10_000)
+    limit.charge("bob", 1, 10_000)
+    with pytest.raises(SpotError) as raised:
+        limit.charge("alice", 1, 17_500)
+    assert (raised.value.status, raised.value.code, raised.value.retry_ms) == (429, -1015, 2_500)
+    limit.charge("alice", 3, 20_000)
+
+
+@pytest.mark.parametrize(
+    ("error", "status", "code"),
+    [
+        (OutcomeUnknown("node-1: no answer"), 504, -1007),
+        (Unreachable({"node-1": "refused"}, ""), 503, -1001),
+        (Unavailable("over_budget"), 429, -1003),
+        (ApiRejected(422, {"reason": "pair_busy"}), 503, -1001),
+        (ApiRejected(422, {"reason": "rate_limited"}), 429, -1015),
+        (ApiRejected(422, {"reason": "price_outside_collar"}), 400, -1013),
+        (ApiRejected(401, {"message": "node-1 does not trust the key"}), 502, -1000),
+    ],
+)
+def test_failures_of_the_group_tell_whether_a_retry_is_safe(error: GroupError, status: int, code: int) -> None:
+    found = errors.translate(error)
+    assert (found.status, found.code) == (status, code)
+    assert "node-1" not in str(found.document())
+
+
+def test_the_translated_reasons_exist() -> None:
+    assert {*errors._FILTERS, *errors._REJECTIONS} <= {reason.name.lower() for reason in RejectReason}
+
+
+def test_tokens_are_renewed_before_they_expire_and_after_a_new_signing_key() -> None:
+    runtime, old, new = Mock(), Minter(), Minter()
+    issuer = Issuer(runtime, old.audience)
+    issuer.load(private_pem(old.key))
+    for now in range(0, 3600, 100):
+        runtime.wall_ms.return_value = now * 1000
+        claims = TokenKeys.parse(old.jwks).verify(issuer.token("alice"), old.audience, now + 60)
+        assert (claims.subject, claims.role) == ("alice", Role.TRADER)
+    issuer.token(None)
+    issuer.load(private_pem(new.key))
+    assert TokenKeys.parse(new.jwks).verify(issuer.token(None), new.audience, 3600).role == Role.OBSERVER

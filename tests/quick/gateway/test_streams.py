@@ -1,0 +1,143 @@
+"""The numbering of depth updates, slow readers, changed keys, outages, and invalid messages."""
+
+from __future__ import annotations
+
+import asyncio
+from random import Random
+from typing import Any
+from unittest.mock import AsyncMock, MagicMock, Mock, patch
+
+import pytest
+from aiohttp import web
+from msgspec.json import decode
+from prometheus_client import CollectorRegistry
+
+from orderbook.book import EventKind, Side
+from orderbook.gateway.endpoints import ENDPOINTS, Dispatcher, Request
+from orderbook.gateway.errors import SpotError
+from orderbook.gateway.keys import Keys
+from orderbook.gateway.market import Books, Market
+from orderbook.gateway.parameters import Parameters
+from orderbook.gateway.sockets import MAX_QUEUED_BYTES, MAX_TOTAL_BYTES, SHORT_QUEUE_BYTES, ClientSocket, QueueTotal
+from orderbook.gateway.stream_sockets import StreamConnection
+from orderbook.gateway.streams import Streams, Subscriber
+from orderbook.gateway.websocket_api import ApiConnection
+from orderbook.sessions.errors import Unavailable
+from orderbook.streams.feeds.market_data import Depth, Event, ResumeToken
+from support.gateway.spot_client import SECRET, key_entry
+from support.gateway.symbols import SYMBOL, SYMBOLS
+
+
+def test_depth_updates_continue_a_snapshot_from_any_index() -> None:
+    """Levels often appear and vanish again between two updates, and a snapshot can contain them."""
+    random, streams = Random(1), Streams()
+    updates: list[Any] = []
+    streams.subscribe("ethusdc@depth@100ms", Subscriber(Mock(send=lambda data: updates.append(decode(data)))))
+    books, prices, snapshots = Books(streams, Depth(), 0), set(), {}
+    for index in range(1, 200):
+        if random.random() < 0.7:  # other entries have no event of this pair
+            price = random.randint(10, 13)
+            order = (0, price, SYMBOL.pair, Side.BID, price, 5)
+            fields = (EventKind.EXPIRED, *order, "") if price in prices else (EventKind.ACCEPTED, *order, 5, "", 1, 1)
+            prices ^= {price}
+            books.apply([Event((index, 0), fields)], SYMBOLS)
+        books.publish_depth(SYMBOLS, index * 20)
+        snapshots[index] = dict(SYMBOL.levels((price, 5) for price in prices))
+
+    assert len(updates) > 30
+    assert [update["U"] for update in updates] == [1] + [update["u"] + 1 for update in updates[:-1]]
+    for update in updates:
+        for index in range(max(update["U"] - 1, 1), update["u"]):
+            levels = snapshots[index] | dict(update["b"])
+            assert {price: size for price, size in levels.items() if float(size)} == snapshots[update["u"]]
+
+
+async def test_a_slow_reader_is_disconnected_instead_of_missing_a_message() -> None:
+    response = AsyncMock(can_prepare=Mock())
+    with patch.object(web, "WebSocketResponse", return_value=response):
+        socket = ClientSocket(Mock(), QueueTotal())
+    for _ in range(10):
+        socket.send(bytes(MAX_QUEUED_BYTES // 2))
+    await socket.serve(AsyncMock())
+    assert response.send_frame.await_count == 3
+    assert response.close.await_args.kwargs["message"] == b"the client reads too slowly"
+
+
+def test_slow_readers_without_a_key_share_a_limit() -> None:
+    total, message = QueueTotal(), bytes(SHORT_QUEUE_BYTES)
+    with patch.object(web, "WebSocketResponse"):
+        trader, *others = [ClientSocket(Mock(), total) for _ in range(50)]
+    trader.authenticate(Mock())
+    for socket in (*others, trader):
+        for _ in range(MAX_QUEUED_BYTES // len(message)):
+            socket.send(message)
+    assert total.size < 2 * MAX_TOTAL_BYTES
+    for socket in others:
+        socket.release()
+    assert total.size == MAX_QUEUED_BYTES
+
+
+async def test_a_key_that_is_removed_during_an_earlier_subscription_gets_no_stream() -> None:
+    dispatcher = Mock(keys=Keys.parse(key_entry("alice") + key_entry("bob")))
+    request = Mock(path="/stream", query={"streams": "/".join(key.listen_key for key in dispatcher.keys)})
+
+    async def remove_bob(*_arguments: Any) -> None:
+        dispatcher.keys = Keys.parse(key_entry("alice"))
+
+    connection = StreamConnection(AsyncMock(request=request), Mock(), dispatcher, Streams(), Mock(subscribe=remove_bob))
+    with pytest.raises(SpotError, match="unknown listen key"):
+        await connection.serve()
+
+
+def test_a_new_secret_revokes_the_listen_key() -> None:
+    entry = key_entry("alice")
+    (old,) = Keys.parse(entry)
+    assert Keys.parse(entry).with_listen_key(old.listen_key) == old
+    with pytest.raises(SpotError, match="unknown listen key"):
+        Keys.parse(entry.replace(SECRET, "another secret of alice")).with_listen_key(old.listen_key)
+
+
+async def test_invalid_messages_count_towards_the_rate_limit() -> None:
+    venue, codes = Mock(runtime=Mock(wall_ms=lambda: 0)), []
+
+    async def send_invalid_messages(answer: Any) -> None:
+        codes.extend([decode(await answer(text))["error"]["code"] for text in ("{", '{"method": "none"}', "{")])
+
+    socket = Mock(serve=send_invalid_messages, request=Mock(remote="127.0.0.1", query={}, match_info={}))
+    first, second = (Dispatcher(venue, Mock(), 2, 1, CollectorRegistry()) for _ in range(2))
+    await ApiConnection(venue.runtime, socket, first, Mock()).serve()
+    await StreamConnection(socket, venue, second, Streams(), Mock()).serve()
+    assert codes == [-1135, -1020, -1003] * 2
+
+
+@pytest.mark.parametrize("lost", ["feed", "leader"])
+async def test_a_gateway_that_is_cut_off_serves_no_old_book(lost: str) -> None:
+    clock, sent, closed = asyncio.get_running_loop().time, asyncio.Event(), asyncio.Event()
+    feed = MagicMock(live=True, token=ResumeToken(bytes(16), (1, 0)))
+    feed.__aenter__.return_value, feed.__anext__ = feed, AsyncMock(side_effect=asyncio.Event().wait)
+    runtime = Mock(monotonic=clock, wall_ms=lambda: int(clock() * 1000))
+    venue = AsyncMock(runtime=runtime, symbols=SYMBOLS, patience=0.2, feed=Mock(return_value=feed))
+    venue.api = Mock(return_value=AsyncMock())
+    market = Market(venue)
+    dispatcher = Dispatcher(venue, market, 100, 1, CollectorRegistry())
+    (ticker,) = (endpoint for endpoint in ENDPOINTS if endpoint.route.endswith("bookTicker"))
+    request = Request(Mock(remote="127.0.0.1"), Parameters({}), None, [], None)
+    async with asyncio.timeout(30), asyncio.TaskGroup() as tasks:
+        jobs = [tasks.create_task(market.run()), tasks.create_task(market.close_stale_streams())]
+        await market.is_loaded.wait()
+        socket = Mock(send=lambda _data: sent.set(), close=lambda _reason: closed.set())
+        market.streams.subscribe("ethusdc@depth5@100ms", Subscriber(socket))
+        await sent.wait()
+        assert not closed.is_set()
+
+        feed.live = lost != "feed"
+        venue.api().group.side_effect = Unavailable("no_leader") if lost == "leader" else None
+        await closed.wait()
+        sent.clear()
+        assert (await dispatcher.answer(ticker, request)).result.status == 503
+        assert not sent.is_set()
+
+        feed.live, venue.api().group.side_effect, venue.patience = True, None, 30
+        assert (await dispatcher.answer(ticker, request)).result[0]["symbol"] == "ETHUSDC"
+        for job in jobs:
+            job.cancel()

@@ -1,0 +1,318 @@
+"""A history follows a member in this process, and clients read it through that member."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack, asynccontextmanager, closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+from aiohttp.test_utils import TestServer
+
+from orderbook.archive.source import ArchiveSource
+from orderbook.archive.target import Target
+from orderbook.archive.writer import ArchiveOptions, Archiver
+from orderbook.client.api import ApiClient
+from orderbook.client.history import HistoryClient
+from orderbook.client_credentials import ClientCredentials
+from orderbook.groups.group import Group
+from orderbook.history.database import LOST_TRADES, Database
+from orderbook.history.follower import Follower
+from orderbook.history.source import Source
+from orderbook.server.api.application import client_application
+from orderbook.server.api.history import HISTORY_ROUTES
+from orderbook.server.api.history_link import HistoryLink
+from orderbook.server.history_process import probe_application, query_application
+from orderbook.streams.feeds.publisher import FeedOptions, Feeds
+from orderbook.streams.websockets import WebSocketFeedSource
+from support.faults.bucket import FaultyBucket
+from support.process.processes import free_ports
+from support.server.http_client import CheckedClient
+from support.server.members import PAIR, SECONDS, Members, until
+from support.server.tokens import Minter
+
+KEY = "the key of the tests"
+MINTER = Minter()
+
+
+class Venue(Members):
+    """A group whose feeds keep ``retained`` entries. After ``serve``, one member has an API with tokens."""
+
+    def __init__(self, root: Path, stack: AsyncExitStack, retained: int = 10_000) -> None:
+        super().__init__(root)
+        self.feeds: dict[str, Feeds] = {}
+        self._feed_options = FeedOptions(retained, mark_every=0.02)
+        self._options = self._options._replace(unarchived_entries=10_000, unarchived_bytes=1 << 20)
+        self._stack = stack
+        self._port = free_ports(1)
+        stack.push_async_callback(self.close)
+
+    async def open(self, name: str, size: int, source: Any = None) -> Group:
+        group = await super().open(name, size, source)
+        self.feeds[name] = Feeds(self.runtime, group, self._feed_options)
+        return group
+
+    async def serve(self, name: str, bucket: FaultyBucket | None = None) -> None:
+        group, link = self.groups[name], HistoryLink(f"http://127.0.0.1:{self._port}", KEY)
+        self._stack.push_async_callback(link.close)
+        archiver = bucket and self._stack.enter_context(closing(Archiver(group, bucket, ArchiveOptions(0.05))))
+        parts = self.runtime, group, self.feeds[name], MINTER.access()
+        self.http = await CheckedClient.open(client_application(*parts, archiver=archiver, history=link))
+        self._stack.push_async_callback(self.http.close)
+        self.api = ApiClient(self.runtime, *self._connection("admin"), patience=SECONDS, attempt_timeout=SECONDS)
+        self.history = HistoryClient(self.api)
+
+    def _connection(self, role: str) -> tuple[Any, list[str], ClientCredentials]:
+        client = self.http.client
+        return client.session, [str(client.make_url(""))], ClientCredentials(MINTER.token(role, "a"))
+
+    @asynccontextmanager
+    async def following(
+        self, database: Database, bucket: FaultyBucket | None = None, role: str = "admin", key: str = KEY
+    ) -> AsyncIterator[Follower]:
+        connection = self._connection(role)
+        source = Source(self.runtime, ApiClient(self.runtime, *connection), WebSocketFeedSource(*connection), bucket)
+        follower = Follower(self.runtime, source, database)
+        async with TestServer(query_application(follower, database, key), port=self._port):
+            task = self.runtime.spawn(follower.run(), "follow")
+            try:
+                yield follower
+            finally:
+                task.cancel()
+                await asyncio.wait([task])
+
+    async def trade(self, *prices: int) -> int:
+        """Trade at each price in an entry of its own, and return the last index."""
+        for price in prices:
+            placed = await self.api.place(crossing(price))
+        return placed["index"]
+
+    async def prices(self) -> list[int]:
+        return [fill["price"] for fill in (await self.history.fills(limit=1000, consistency="strong"))["fills"]]
+
+    async def archived(self, index: int) -> None:
+        await until(lambda: self.groups["a"].state.archive.position.index >= index, "the archive")
+
+
+def crossing(price: int) -> list[dict[str, Any]]:
+    order = {"pair": PAIR, "price": price, "quantity": 1}
+    return [{**order, "side": "ask", "trader": "alice"}, {**order, "side": "bid", "trader": "bob"}]
+
+
+@pytest.fixture
+def database_name(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
+    for timeout in ("queries.ANSWER_SECONDS", "database.READ_SECONDS"):  # the database's threads can stall
+        monkeypatch.setattr(f"orderbook.history.{timeout}", SECONDS)
+    return str(tmp_path / "history.sqlite")
+
+
+@pytest.fixture
+async def stack(database: Database) -> AsyncIterator[AsyncExitStack]:
+    async with AsyncExitStack() as opened:
+        yield opened
+
+
+async def alone(root: Path, stack: AsyncExitStack, retained: int = 10_000, bucket: FaultyBucket | None = None) -> Venue:
+    venue = Venue(root, stack, retained)
+    await venue.begin("a")
+    await venue.serve("a", bucket)
+    return venue
+
+
+async def lost_prices(database: Database) -> list[int]:
+    return await database.read(lambda connection: sorted(row.price for row in connection.execute(LOST_TRADES.select())))
+
+
+async def test_each_client_sees_only_its_own_data(tmp_path: Path, stack: AsyncExitStack, database: Database) -> None:
+    venue = await alone(tmp_path, stack)
+
+    async def get(role: str, name: str, path: str, expect: int = 200) -> Any:
+        return (await venue.http.call("GET", f"/v1/history{path}", None, expect, headers=MINTER.header(role, name)))[1]
+
+    async with venue.following(database):
+        await venue.history.status(min_index=await venue.trade(100))
+        for role, name, visible in (
+            ("admin", "root", ["bob", "0", "alice", "0"]),
+            ("trader", "bob", ["bob", "0", "", None]),
+            ("trader", "alice", ["", None, "alice", "0"]),
+            ("observer", "bob", ["", None, "", None]),
+        ):
+            [fill] = (await get(role, name, "/fills"))["fills"]
+            assert [fill[field] for field in ("bid_trader", "bid_fee", "ask_trader", "ask_fee")] == visible
+        for rows, own in (("fills", "own=true"), ("orders", "finished=true")):
+            assert len((await get("trader", "bob", f"/{rows}?{own}"))[rows]) == 1
+            assert len((await get("admin", "root", f"/{rows}?trader=bob"))[rows]) == 1
+            assert (await get("trader", "carol", f"/{rows}?{own}"))[rows] == []
+            await get("trader", "carol", f"/{rows}?trader=bob", 403)
+            await get("observer", "bob", f"/{rows}?{own}", 403)
+        assert (await get("trader", "carol", f"/orders?id={fill['bid_order_id']}"))["orders"] == []
+        for rows, more in (("aggregates", ""), ("statistics", ""), ("candles", "&interval=1d")):
+            assert (await get("observer", "dan", f"/{rows}?pair={PAIR}{more}"))[rows][0]["quantity"] == 1
+            await get("observer", "dan", f"/{rows}?pair=X/Y{more}", 404)
+        assert (await get("observer", "dan", ""))["missing"] == []
+        await venue.http.call("GET", "/v1/history/fills", expect=401)
+    assert venue.http.seen >= {("GET", route.path, 200) for route in HISTORY_ROUTES}
+    assert (await get("admin", "root", "", 503))["error"]["reason"] == "history"
+    async with venue.following(database, key="the key of another group"):
+        assert "group key" in (await get("admin", "root", "", 503))["error"]["message"]
+
+
+async def test_only_an_admin_can_scan_all_trades(tmp_path: Path, stack: AsyncExitStack, database: Database) -> None:
+    venue = await alone(tmp_path, stack)
+    async with venue.following(database):
+        await venue.history.status(min_index=await venue.trade(100))
+        for role, query, status in (
+            ("observer", "fills?start_ms=0", 400),
+            ("trader", "fills?from_id=0", 400),
+            ("observer", f"fills?pair={PAIR}&since=0,0&end_ms=0", 400),
+            ("observer", f"aggregates?pair={PAIR}&from_id=0&end_ms=0", 400),
+            ("observer", f"aggregates?pair={PAIR}&start_ms=0&end_ms=0", 200),
+            ("observer", "fills?since=0,0&before=9,0", 200),
+            ("trader", "fills?own=true&from_id=0&end_ms=0", 200),
+            ("admin", "fills?from_id=0&end_ms=0", 200),
+        ):
+            await venue.http.call("GET", f"/v1/history/{query}", None, status, headers=MINTER.header(role, "dan"))
+
+
+async def test_a_client_reads_its_own_writes(
+    tmp_path: Path, stack: AsyncExitStack, database: Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("orderbook.history.source.BATCH_EVENTS", 700)  # the last entry arrives in parts
+    venue = await alone(tmp_path, stack)
+    async with venue.following(database):
+        for price in range(1, 6):
+            assert (await venue.history.fills(min_index=await venue.trade(price)))["fills"][-1]["price"] == price
+        await venue.api.place([order for price in range(6, 600) for order in crossing(price)])
+        assert await venue.prices() == list(range(1, 600))
+
+
+async def test_the_token_of_a_trader_is_reported(tmp_path: Path, stack: AsyncExitStack, database: Database) -> None:
+    venue = await alone(tmp_path, stack)
+    async with venue.following(database, role="trader") as follower:
+        await until(lambda: "role admin" in follower.problem, "the problem")
+        probes = await stack.enter_async_context(TestServer(probe_application(venue.runtime, follower, database)))
+        async with venue.http.client.session.get(probes.make_url("/metrics")) as response:
+            metrics = dict(line.rsplit(" ", 1) for line in (await response.text()).splitlines())
+    assert float(metrics["orderbook_history_index"]) == 0
+    assert float(metrics['orderbook_history_failures_total{source="group"}']) > 0
+
+
+async def test_it_is_ready_while_its_database_answers(tmp_path: Path, stack: AsyncExitStack) -> None:
+    venue = await alone(tmp_path, stack)
+    database = stack.enter_context(closing(Database(str(tmp_path / "volume" / "history.sqlite"))))
+    async with venue.following(database) as follower:
+        probes = await stack.enter_async_context(TestServer(probe_application(venue.runtime, follower, database)))
+
+        async def status(path: str) -> int:
+            async with venue.http.client.session.get(probes.make_url(path)) as response:
+                return response.status
+
+        assert (await status("/livez"), await status("/readyz")) == (200, 503)
+        (tmp_path / "volume").mkdir()
+        await until(lambda: follower.position.log_index, "the first entries")
+        assert await status("/readyz") == 200
+
+
+async def test_without_an_archive_it_names_the_gap(tmp_path: Path, stack: AsyncExitStack, database: Database) -> None:
+    venue = await alone(tmp_path, stack, retained=20)
+    async with venue.following(database):
+        indexes = {1: await venue.trade(1)}
+        assert await venue.prices() == [1]
+    indexes |= {price: await venue.trade(price) for price in range(2, 40)}
+    async with venue.following(database):
+        prices = await venue.prices()
+        [gap] = (await venue.history.status())["missing"]
+    assert gap["reason"] == "no_archive" and 2 not in prices and 39 in prices
+    assert prices == [price for price, index in indexes.items() if not gap["first"] <= index <= gap["last"]]
+
+
+async def test_it_waits_for_the_archive_and_catches_up(
+    tmp_path: Path, stack: AsyncExitStack, database: Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("orderbook.history.source.BATCH_EVENTS", 20)
+    bucket = FaultyBucket()
+    venue = await alone(tmp_path, stack, 20, bucket)
+    async with venue.following(database, bucket):
+        await venue.archived(await venue.trade(1))
+        assert await venue.prices() == [1]
+    bucket.is_full = True
+    await venue.trade(*range(2, 40))
+    async with venue.following(database, bucket) as follower:
+        await until(lambda: "not yet archived" in follower.problem, "the problem")
+        bucket.is_full = False
+        await venue.trade(40)
+        assert await venue.prices() == list(range(1, 41))
+        assert (await venue.history.status())["gaps"] == 0
+
+
+async def test_the_archive_of_an_idle_group_suffices(tmp_path: Path, stack: AsyncExitStack, database: Database) -> None:
+    """Such an archive ends with the last change, and so before the entries that a restarted node has."""
+    bucket = FaultyBucket()
+    venue = await alone(tmp_path, stack, bucket=bucket)
+    await venue.archived(await venue.trade(1))
+    venue.feeds["a"].recent.restart(venue.groups["a"].state.index + 1)
+    async with venue.following(database, bucket):
+        assert await venue.prices() == [1]
+        assert (await venue.history.status())["gaps"] == 0
+
+
+async def test_a_restore_removes_the_later_trades(tmp_path: Path, stack: AsyncExitStack, database: Database) -> None:
+    bucket, new_bucket = FaultyBucket(), FaultyBucket()
+    venue = await alone(tmp_path / "old", stack, bucket=bucket)
+    async with venue.following(database):
+        index = await venue.trade(1, 2)
+        await venue.archived(await venue.trade(3))
+        assert await venue.prices() == [1, 2, 3]
+    restored = Venue(tmp_path / "new", stack)
+    source = ArchiveSource(restored.runtime, bucket, venue.groups["a"].machine, Target(index))
+    await (await restored.open("a", 1, source)).when(SECONDS).online()
+    await restored.serve("a", new_bucket)
+    await restored.trade(4)
+    async with restored.following(database):
+        assert await restored.prices() == [1, 2, 4]
+        assert (await restored.history.status())["gaps"] == 0
+    assert await lost_prices(database) == [3]
+    async with restored.following(stack.enter_context(closing(Database(str(tmp_path / "empty")))), new_bucket):
+        assert await restored.prices() == [4]
+        [gap] = (await restored.history.status())["missing"]
+        assert gap == {"first": 1, "last": index + 1, "reason": "not_archived"}
+
+
+@pytest.mark.parametrize("shared", [[1, 2], []], ids=["with a shared fill", "with a shared order only"])
+async def test_a_recovery_removes_what_the_survivor_lacks(
+    tmp_path: Path, stack: AsyncExitStack, database: Database, shared: list[int]
+) -> None:
+    venue = Venue(tmp_path, stack)
+    await venue.begin("a", "b", "c")
+    await venue.serve(venue.leader())
+    name, survivor = next(each for each in venue.groups.items() if each[0] != venue.leader())
+    async with venue.following(database):
+        for price in shared:
+            await venue.trade(price)
+        placed = await venue.api.place({"pair": PAIR, "side": "ask", "price": 50, "quantity": 1})
+        await until(lambda: survivor.state.index >= placed["index"], "the survivor to have the order")
+        venue.channels[name].cut()
+        await venue.trade(50)
+        assert await venue.prices() == [*shared, 50]
+    await until(lambda: not survivor.replica.leader, "the survivor to lose its leader")
+    await venue.serve(name)
+    status = await venue.api.group()
+    await venue.api.recover(venue.api.address, name, status["id"], status["last_term"], status["last_index"])
+    await venue.trade(4)
+    async with venue.following(database):
+        assert await venue.prices() == [*shared, 4]
+        assert [(order["status"], order["filled"]) for order in (await venue.history.orders())["orders"]] == [
+            ("open", 0)
+        ]
+    assert await lost_prices(database) == [50]
+
+
+async def test_the_history_of_another_group_stays(tmp_path: Path, stack: AsyncExitStack, database: Database) -> None:
+    venue = await alone(tmp_path / "one", stack)
+    async with venue.following(database):
+        await venue.history.status(min_index=await venue.trade(1))
+    async with (await alone(tmp_path / "other", stack)).following(database) as follower:
+        await until(lambda: "use an empty database" in follower.problem, "the problem")
+    assert await lost_prices(database) == []

@@ -1,0 +1,47 @@
+"""The orders and trades that the history derives from events equal those of the book."""
+
+from __future__ import annotations
+
+from enum import Enum
+from random import Random
+
+import pytest
+
+from orderbook.book import Balances, FindOrder, Side
+from orderbook.history import records
+from support.history.logs import Log, random_log
+
+
+@pytest.mark.parametrize("accounts", [False, True])
+def test_each_order_equals_that_of_the_book_after_each_entry(accounts: bool) -> None:
+    log, random, orders, statuses = Log(accounts), Random(2), {}, set()
+    for _ in range(700):
+        unfinished = [id for id, order in orders.items() if not order.finished]
+        changed = records.apply(orders, [log.do_at_random(random)])
+        for id in {*unfinished, *(order.id for order in changed)}:
+            document = orders[id].document() | {"price": orders[id].price or 0}
+            statuses.add(document["status"])
+            assert document["complete"]
+            for name, value in log.book.query(FindOrder(id, document["trader"]))._asdict().items():
+                if name != "arrival":
+                    expected = value.name.lower() if isinstance(value, Enum) else value
+                    assert document[name] in (expected, str(expected)), (name, document)
+    assert statuses == {"open", "waiting", "filled", "cancelled", "expired"}
+
+
+def test_the_fees_of_all_trades_are_in_the_account_of_the_venue() -> None:
+    log = random_log(200)
+    trades = [trade for entry in log.entries for trade in records.trades_of(entry)]
+    assert {balance.asset: balance.free for balance in log.book.query(Balances("@fees")).balances} == {
+        "A": sum(trade.bid_fee for trade in trades if trade.pair == "A/Q"),
+        "B": sum(trade.bid_fee for trade in trades if trade.pair == "B/Q"),
+        "Q": sum(trade.ask_fee for trade in trades),
+    }
+
+
+def test_the_events_of_version_1_give_trades_without_ids() -> None:
+    log = Log(version=1)
+    log.place(1, Side.ASK, 100, 5, "alice")
+    log.place(2, Side.BID, 100, 2, "bob")
+    assert [(trade.id, trade.quantity) for trade in records.trades_of(log.entries[-1])] == [(0, 2)]
+    assert [(order.status, order.open) for order in records.apply({}, log.entries)] == [("open", 3), ("filled", 0)]

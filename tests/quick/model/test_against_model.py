@@ -1,0 +1,85 @@
+"""The engine follows docs/orders.md: it has the same events and answers as a model that was written from it."""
+
+import re
+from collections import Counter
+from dataclasses import replace
+
+import pytest
+
+from orderbook import book
+from orderbook.book import DefinePair, Order, OrderType, PairSpec, PlaceOrder, Side, TimeInForce
+from support.book.comparison import Comparison
+from support.book.laws import EVENT_NAMES
+from support.book.model.state import ASSIGNED_IDS, MAX_INTEGER
+from support.book.streams import MAGNITUDES, run_streams
+from support.paths import ROOT
+
+PAIR = "ETH/USDC"
+NEED_LARGE_BOOKS = {"rejected level_full", "rejected too_many_pairs", "rejected too_many_assets"}  # see the tests below
+
+
+@pytest.mark.timeout(900)
+def test_random_streams_have_the_same_results_and_reach_every_event_and_reason() -> None:
+    seen = run_streams(range(len(MAGNITUDES)), 300)
+    assert EVENT_NAMES - set(seen) == NEED_LARGE_BOOKS
+    assert seen["fill"] > 5_000
+    assert seen["report triggered"] > 500
+
+
+def test_the_model_imports_nothing_of_the_engine() -> None:
+    sources = "".join(path.read_text() for path in (ROOT / "tests/support/book/model").glob("*.py"))
+    imported = set(re.findall(r"(?:from|import) ((?:orderbook|support)(?:\.\w+){0,2})", sources))
+    assert imported == {"support.book.model"}
+
+
+def run_batches(*batches: list[book.Command]) -> Counter[str]:
+    comparison = Comparison()
+    for batch in batches:
+        comparison.batch(batch)
+        comparison.restore()
+    comparison.compare_queries()
+    return comparison.seen
+
+
+def test_a_full_level_has_room_for_the_next_part_of_an_iceberg() -> None:
+    ask = Order(None, PAIR, Side.ASK, 2, MAX_INTEGER, "alice")
+    bid = Order(None, PAIR, Side.BID, 2, 2**52 - 1, "bob", time_in_force=TimeInForce.FOK)
+    seen = run_batches(
+        [
+            DefinePair(PairSpec(PAIR)),
+            PlaceOrder(replace(ask, display=2**52)),
+            PlaceOrder(replace(ask, trigger_price=2)),
+        ],
+        [PlaceOrder(ask)] * 1022 + [PlaceOrder(replace(ask, quantity=2**52))] * 2,
+        [PlaceOrder(bid), PlaceOrder(replace(bid, quantity=1))],
+    )
+    assert seen["rejected level_full"] == seen["cancelled price_limit"] == seen["continued"] == 1
+
+
+def test_the_numbers_of_pairs_and_assets_are_bounded() -> None:
+    seen = run_batches(
+        [book.EnableAccounts(), *(book.DefineAsset(f"A{number}") for number in range(2047))],
+        [DefinePair(PairSpec(PAIR)), book.DefineAsset("ETH"), book.DefineAsset("USDC")],
+        [DefinePair(PairSpec(f"A{number}/ETH")) for number in range(1025)],
+    )
+    assert (seen["rejected too_many_assets"], seen["rejected too_many_pairs"]) == (2, 1)
+
+
+def test_the_number_of_trailing_stops_is_bounded() -> None:
+    stops = [Order(None, PAIR, Side.ASK, None, 1, f"t{n}", OrderType.MARKET, trailing_ticks=1) for n in range(11)]
+    seen = run_batches([DefinePair(PairSpec(PAIR))], *([PlaceOrder(stop)] * 51 for stop in stops))
+    assert seen["accepted"] == 500
+
+
+def test_only_the_last_thousand_transfers_can_be_repeated() -> None:
+    deposits = [book.Deposit("bob", "ETH", 5, number) for number in range(1, 1003)]
+    seen = run_batches([book.EnableAccounts(), book.DefineAsset("ETH")], deposits, deposits)
+    assert seen["rejected invalid_transfer_number"] == 2
+
+
+def test_assigned_ids_skip_those_that_clients_chose_in_version_1() -> None:
+    comparison = Comparison(version=1)
+    comparison.batch([DefinePair(PairSpec(PAIR)), PlaceOrder(Order(ASSIGNED_IDS[1], PAIR, Side.ASK, 9, 1))])
+    comparison.context.machine_version = 2
+    comparison.batch([book.PlaceOco(Order(None, PAIR, Side.ASK, 9, 1), 5)])
+    assert sorted(order.id for order in comparison.engine.query(book.Orders("root"))) == list(ASSIGNED_IDS[:3])

@@ -1,0 +1,48 @@
+"""Filtering packed events gives the same answer as filtering their tuples."""
+
+from collections.abc import Iterator, Sequence
+from random import Random
+
+import msgpack
+
+from orderbook.book import EventKind, Role
+from orderbook.book.codec import pack
+from orderbook.book.events import Event
+from orderbook.book.visibility import visible
+from orderbook.packing import PackedEvents
+from orderbook.streams.orders import frames
+from support.book.flows import random_row
+from support.book.market import PAIR, Market
+from support.book.streams import Stream
+
+LONG_NAME = "é" * 20
+RENAMED = {"carol": LONG_NAME, "dave": "bobby"}
+READERS = [("root", Role.ADMIN), *((name, Role.TRADER) for name in ("bob", LONG_NAME, PAIR, ""))]
+
+
+def events_with_unusual_names() -> Iterator[Sequence[Event]]:
+    random, market = Random(1), Market(PAIR, "BTC/USDC")
+    machine, context = market.machine, market.context
+    machine._book.matches_limit = 5
+    for _ in range(300):
+        context.index += 1
+        context.now_ms = context.elapsed_ms = context.now_ms + 30
+        rows = [(10, PAIR), *(random_row(random) for _ in range(20))]
+        rows = [tuple(RENAMED.get(str(field), field) for field in row) for row in rows]
+        yield machine.tick(context)
+        yield machine.apply(context, pack(rows), len(rows))
+
+
+def test_packed_events_are_filtered_like_tuples() -> None:
+    random, stream = Random(1), Stream(0, accounts=True)
+    stream.run(400)
+    kinds = set()
+    for events in (*events_with_unusual_names(), *(events for events, _ in stream.comparison.results)):
+        kinds |= {event[0] for event in events}
+        start = random.choice([0, random.randint(0, len(events))])
+        for reader in READERS:
+            packed, expected = visible(events, start, *reader), visible(list(events), start, *reader)
+            assert isinstance(packed, PackedEvents)
+            frame = frames.pack_answer(7, 8, start, packed)
+            assert msgpack.unpackb(frame, use_list=False) == (2, 7, 8, start, tuple(expected))
+    assert kinds == set(EventKind)

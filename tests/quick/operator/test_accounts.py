@@ -1,0 +1,78 @@
+"""Accounts, assets, fees and limits of the spec, and the warning before newer matching rules."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from orderbook_operator import manifests, nodes, status
+from orderbook_operator.actions import ChangePair, DefineAsset, DefinePair
+from orderbook_operator.observation import Observation
+from orderbook_operator.policy import pairs
+from orderbook_operator.policy.decision import NOTHING, Plan, Reason
+from orderbook_operator.resource import Status
+from support.operator import resources
+from support.operator.observed_groups import changed, converged, group, no_leader, observation
+from support.operator.refusals import ETH, SPOT
+
+WITH_FEES = {**SPOT, "pairs": [{**ETH, "fees": {"taker": 2000}, "limits": {"maxValue": 7}}]}
+
+
+def planned(spec: dict[str, Any], **book: Any) -> Plan:
+    return pairs.plan(changed(converged(1), observation(resource=resources.group(spec)), group(**book)))
+
+
+def test_a_pair_is_defined_only_after_the_accounts_and_its_assets() -> None:
+    early = planned(WITH_FEES, version=2, pairs=())
+    assert not early.actions and [wait.reason for wait in early.waits] == [Reason.ACCOUNTS_DIFFER]
+    assert planned(WITH_FEES, version=2, pairs=(), decimals={}).actions == (DefineAsset("USDC", 6),)
+    [defined] = planned(WITH_FEES, version=2, pairs=(), decimals={"USDC": 6}).actions
+    assert isinstance(defined, DefinePair) and defined.pair.limits[-2:] == (("max_value", 7), ("taker_fee", 2000))
+    assert not planned(WITH_FEES, version=2, pairs=(defined.pair,), decimals={"USDC": 6})
+
+
+def test_a_fee_or_limit_that_the_spec_no_longer_has_is_removed() -> None:
+    limits = {"max_quantity": 9, "min_price": 1, "max_price": 8, "max_value": "7", "maker_fee": 0, "taker_fee": 5}
+    pair = {"pair": "ETH/USDC", "tick": "0.01", "lot": "0.001", "halted": False, **limits}
+    answer = {"accounts": "spot", "decimals": {"USDC": 6}, "pairs": [pair]}
+    book = {"version": 2, "pairs": nodes.parse_pairs(answer), "decimals": nodes.parse_decimals(answer)}
+    [change] = planned({**SPOT, "pairs": [ETH]}, **book).actions
+    assert isinstance(change, ChangePair) and change.pair.limits[-2:] == (("max_value", 0), ("taker_fee", 0))
+
+
+def test_other_decimals_in_the_book_are_reported() -> None:
+    [wait] = planned(SPOT, version=2, decimals={"USDC": 8}).waits
+    assert wait.message == "USDC has 8 decimals, which cannot be changed"
+
+
+def test_new_limits_wait_for_version_2() -> None:
+    spec = {"pairs": [{**ETH, "limits": {"collarBps": 500}}]}
+    old = planned(spec, version=1)
+    assert not old.actions and [wait.reason for wait in old.waits] == [Reason.VERSION_TOO_OLD]
+    assert [type(action) for action in planned(spec, version=2).actions] == [ChangePair]
+
+
+@pytest.mark.parametrize(("spec", "values"), [({}, []), (SPOT, ["spot"])])
+def test_only_nodes_with_accounts_get_the_variable(spec: dict[str, Any], values: list[str]) -> None:
+    [container] = manifests.pod_template(resources.group(spec), "image")["spec"]["containers"]
+    assert [one["value"] for one in container["env"] if one["name"] == "ORDERBOOK_ACCOUNTS"] == values
+
+
+def test_one_warning_lasts_from_the_first_updated_node_until_the_raise() -> None:
+    start, last = converged(), Status()
+
+    def step(observed: Observation, *supported: int) -> tuple[str, list[str]]:
+        nonlocal last
+        answers = {f"eth-{n}": replace(start.nodes[f"eth-{n}"], version_supported=v) for n, v in enumerate(supported)}
+        resource = observed.resource.model_copy(update={"status": last})
+        report = status.report(replace(observed, nodes=answers, resource=resource), NOTHING)
+        last = Status.model_validate(report.status)
+        pending = last.condition("VersionRaisePending")
+        return pending.status if pending else "", [one.type for one in report.events if "VersionRaise" in one.reason]
+
+    assert step(start, 1, 1, 1) == ("", [])
+    assert step(start, 1, 1, 2) == ("True", ["Warning"])
+    assert step(start, 1, 1) == step(no_leader(start), 2, 2, 2) == step(start, 2, 2, 2) == ("True", [])
+    assert step(group(version=2)(start), 2, 2, 2) == ("False", ["Normal"])

@@ -1,0 +1,242 @@
+"""The gateway and the history: when they are deployed, what they can reach, their keys and their status."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from orderbook import tokens
+from orderbook_operator import addon_status, credentials, manifests, names, status
+from orderbook_operator.actions import ApplyObject, CreateSecret, DeleteObject, GrowClaim, ReplaceSecret
+from orderbook_operator.observation import ObjectKey, Observation, ObservedClaim, ObservedSecret
+from orderbook_operator.policy import addons, objects, permissions, restore, teardown
+from orderbook_operator.policy.decision import NOTHING, Plan
+from support.operator import resources
+from support.operator.observed_groups import changed, converged, metadata, spec
+from support.operator.policy_evaluator import Source, allows, allows_out
+from support.operator.refusals import EXCHANGE, merged
+from support.operator.resources import NAMESPACE, seeded
+
+CLAIM = ObservedClaim("eth-history", "claim", 0, "4Gi", bound=True, volume="volume")
+PUBLIC = {"service": {"type": "LoadBalancer"}, "clientsFrom": [{"ipBlock": {"cidr": "0.0.0.0/0"}}]}
+ACCESS = ["NetworkPolicy eth-gateway", "Service eth-gateway"]
+
+
+def exchange(**change: Any) -> Observation:
+    """Return a group whose members are up with a spec that has both add-ons."""
+    observed = changed(converged(1), spec(**dict(resources.group(merged(EXCHANGE, change)).spec)))
+    live = observed.objects[observed.stateful_set_key]
+    proven = {names.PROVEN_TEMPLATE: manifests.template_hash(observed.resource, observed.default_image)}
+    found = {**observed.objects, observed.stateful_set_key: merged(dict(live), {"metadata": {"annotations": proven}})}
+    return replace(observed, objects=found, mountable_secrets=frozenset({"api-keys", "database"}))
+
+
+def deployed(observed: Observation, **reported: Any) -> Observation:
+    """Create what the operator plans for the add-ons. The gateway's Deployment reports ``reported``."""
+    found = dict(observed.objects)
+    for action in (objects.plan(observed) + addons.plan(replace(observed, history_claim=CLAIM))).actions:
+        assert isinstance(action, ApplyObject)
+        key, count = objects.key_of(action.manifest), action.manifest["spec"].get("replicas")
+        state = {"observedGeneration": 1, "replicas": count, "updatedReplicas": count, "availableReplicas": count}
+        state |= reported if key.name == "eth-gateway" else {}
+        found[key] = merged(dict(action.manifest), {"metadata": {"generation": 1}, "status": state})
+    [created] = addons.secret(observed, seeded()).actions
+    assert isinstance(created, CreateSecret)
+    return replace(
+        observed, objects=found, history_claim=CLAIM, addon_credentials=ObservedSecret("s", "1", created.data)
+    )
+
+
+def applied(plan: Plan) -> list[str]:
+    return [" ".join(objects.key_of(one.manifest)[1:]) for one in plan.actions if isinstance(one, ApplyObject)]
+
+
+def deleted(plan: Plan) -> set[ObjectKey]:
+    return {action.key for action in plan.actions if isinstance(action, DeleteObject)}
+
+
+def test_the_add_ons_are_deployed_once_and_only_sqlite_gets_a_claim() -> None:
+    both = ["Deployment eth-history", "Deployment eth-gateway"]
+    assert applied(addons.plan(exchange())) == ["PersistentVolumeClaim eth-history", *both]
+    assert applied(addons.plan(exchange(history={"databaseSecret": "database"}))) == both
+    after = deployed(exchange())
+    assert not addons.plan(after) + objects.plan(after) + addons.secret(after, seeded())
+
+
+def test_an_image_reaches_the_add_ons_only_after_the_members() -> None:
+    updating = replace(deployed(exchange()), default_image="registry.example.com/orderbook:2")
+    assert not addons.plan(updating) + objects.plan(updating)
+
+
+def test_nothing_is_deployed_for_a_standby_or_with_the_objects_of_another_owner() -> None:
+    observed = exchange()
+    assert observed.identity is not None
+    assert not addons.plan(replace(observed, identity=replace(observed.identity, incarnation="")))
+    assert not addons.plan(replace(observed, foreign=(ObjectKey("v1", "PersistentVolumeClaim", "eth-history"),)))
+
+
+@pytest.mark.parametrize(
+    ("addon", "field"), [("gateway", "keysSecret"), ("gateway", "tlsSecret"), ("history", "databaseSecret")]
+)
+def test_a_secret_needs_the_consent_of_its_owner(addon: str, field: str) -> None:
+    observed = exchange(**{addon: {field: "passwords"}})
+    plan = addons.plan(observed)
+    assert "NotAllowed" in [one.reason for one in addon_status.conditions(observed)]
+    assert f"Deployment eth-{addon}" not in applied(plan)
+    assert [wait.message.partition(":")[0] for wait in plan.waits] == [f"{addon}.{field}"]
+
+
+def test_annotations_of_the_gateways_service_must_be_allowed() -> None:
+    observed = exchange(gateway={"service": {"annotations": {"example.com/public": "true"}}})
+    assert list(permissions.for_services(observed)) == ["eth-gateway"]
+    assert "Service eth-gateway" not in applied(objects.plan(observed))
+
+
+def test_a_restore_waits_for_the_claim_of_sqlite() -> None:
+    restored = replace(exchange(), stateful_set=None, pods=())
+    [wait] = restore.missing(restored).waits
+    assert "missing: PersistentVolumeClaim eth-history." in wait.message
+    assert not restore.missing(replace(restored, history_claim=CLAIM))
+    assert not restore.missing(changed(restored, metadata(annotations={})))
+    assert not restore.missing(replace(exchange(history={"databaseSecret": "database"}), stateful_set=None, pods=()))
+
+
+def test_a_running_group_gets_its_stateful_set_back_before_a_new_history_has_a_claim() -> None:
+    assert not restore.missing(replace(exchange(), stateful_set=None))
+
+
+def test_the_claim_grows_with_the_spec() -> None:
+    larger = replace(deployed(exchange()), resource=exchange(history={"size": "8Gi"}).resource)
+    assert addons.plan(larger).actions == (GrowClaim(CLAIM.name, CLAIM.uid, "8Gi"),)
+
+
+@pytest.mark.parametrize("retention", ["Retain", "Delete"])
+def test_everything_but_a_retained_claim_is_deleted_with_the_add_ons_or_the_group(retention: str) -> None:
+    before = exchange(storage={"retention": retention})
+    running, claim = deployed(before), ObjectKey("v1", "PersistentVolumeClaim", CLAIM.name)
+    created = running.objects.keys() - before.objects.keys() | {ObjectKey("v1", "Secret", "eth-addons"), claim}
+    expected = created - {claim} if retention == "Retain" else created
+    unset = changed(running, spec(gateway=None, history=None))
+    assert deleted(addons.secret(unset, seeded()) + objects.plan(unset) + addons.plan(unset)) == expected
+    left = {key: live for key, live in running.objects.items() if key != running.stateful_set_key}
+    assert deleted(teardown.plan(replace(running, objects=left, pods=()))) & created == expected
+
+
+def test_the_gateway_mounts_no_key_of_the_members_or_the_history() -> None:
+    volumes = manifests.deployment(resources.group(EXCHANGE), "gateway", "image")["spec"]["template"]["spec"]["volumes"]
+    assert {f"{one['secret']['secretName']}/{item['key']}" for one in volumes for item in one["secret"]["items"]} == {
+        "api-keys/keys.toml",
+        "eth-credentials/ca.crt",
+        "eth-addons/gateway.key",
+        "eth-addons/tls.crt",
+        "eth-addons/tls.key",
+    }
+
+
+def test_the_gateway_can_act_for_traders_but_not_as_an_administrator() -> None:
+    observed = deployed(exchange())
+    assert observed.credentials is not None and observed.addon_credentials is not None
+    trusted = tokens.TokenKeys.parse(observed.credentials.data[names.TOKEN_KEYS].decode())
+    key = tokens.read_private_key(observed.addon_credentials.data[names.GATEWAY_SIGNING_KEY].decode())
+    assert trusted.verify(tokens.mint(key, "alice", "trader", "g", 60, 0), "g", 0).subject == "alice"
+    with pytest.raises(tokens.TokenRefused, match="may sign only for observer, trader"):
+        trusted.verify(tokens.mint(key, "alice", "admin", "g", 60, 0), "g", 0)
+
+
+@pytest.mark.parametrize(("days", "renewed"), [(1, {"history.token"}), (61, {"history.token", "tls.crt", "tls.key"})])
+def test_the_token_and_the_certificate_are_renewed(days: int, renewed: set[str]) -> None:
+    observed = deployed(exchange())
+    [action] = addons.secret(replace(observed, now=observed.now + days * credentials.DAY), seeded(2)).actions
+    assert isinstance(action, ReplaceSecret) and observed.addon_credentials is not None
+    assert {name for name, _ in action.data.items() - observed.addon_credentials.data.items()} == renewed
+
+
+def test_the_policies_allow_exactly_the_needed_connections() -> None:
+    bots, databases = ([{"podSelector": {"matchLabels": {"app": app}}}] for app in ("bot", "database"))
+    closed = {"gateway": {"clientsFrom": bots}, "networkPolicy": {"clientsFrom": [], "egressTo": databases}}
+    policies = manifests.network_policies(resources.group(merged(EXCHANGE, closed)), "orderbook-system")
+    pods = {"node": names.owned_labels("eth"), "bot": {"app": "bot"}, "database": {"app": "database"}}
+    pods |= {addon: names.addon_selector("eth", addon) for addon in names.ADDON_PORTS}
+    ports = [("node", 7400), ("node", 8443), ("database", 5432), *names.ADDON_PORTS.items()]
+
+    def reached(source: str) -> list[int]:
+        return [
+            port
+            for target, port in ports
+            if allows(policies, Source(NAMESPACE, pods[source]), NAMESPACE, pods[target], port)
+            and allows_out(policies, Source(NAMESPACE, pods[target]), NAMESPACE, pods[source], port)
+        ]
+
+    assert (reached("gateway"), reached("history")) == ([8443], [8443, 5432])
+    assert (reached("node"), reached("bot")) == ([7400, 5432, 7480], [5432, 8480])
+
+
+def rollout(reason: str, *more: dict[str, str]) -> dict[str, Any]:
+    return {"availableReplicas": 1, "conditions": [{"type": "Progressing", "reason": reason}, *more]}
+
+
+@pytest.mark.parametrize(
+    ("reported", "reason", "phase"),
+    [
+        ({}, "AllPodsReady", "Ready"),
+        ({"observedGeneration": 0}, "AddonStarting", "Updating"),
+        (rollout("ReplicaSetUpdated"), "AddonStarting", "Updating"),
+        (rollout("ReplicaSetUpdated", {"type": "ReplicaFailure"}), "AddonDown", "Degraded"),
+        (rollout("ProgressDeadlineExceeded"), "AddonDown", "Degraded"),
+        (rollout("NewReplicaSetAvailable"), "AddonDown", "Degraded"),
+    ],
+)
+def test_the_status_reports_an_add_on_and_the_group_stays_ready(
+    reported: dict[str, Any], reason: str, phase: str
+) -> None:
+    found = status.report(deployed(exchange(replicas=1), **reported), NOTHING).status
+    reasons = {one["type"]: one["reason"] for one in found["conditions"]}
+    assert (reasons["GatewayReady"], found["phase"]) == (reason, phase)
+    assert (reasons["Ready"], reasons["HistoryReady"]) == ("AllMembersUp", "AllPodsReady")
+
+
+def with_spec(observed: Observation, **change: Any) -> Observation:
+    return replace(observed, resource=exchange(**change).resource)
+
+
+@pytest.mark.parametrize(
+    ("change", "reason"),
+    [
+        ({"gateway": {"keysSecret": "database"}}, "AddonOutdated"),
+        ({"gateway": {"keysSecret": "database"}, "raft": {"snapshotEvery": 10}}, "AddonOutdated"),
+        ({"gateway": {"keysSecret": "passwords"}}, "NotAllowed"),
+        ({"raft": {"snapshotEvery": 10}}, "AllPodsReady"),
+    ],
+)
+def test_a_change_that_has_not_reached_an_add_on_is_reported(change: dict[str, Any], reason: str) -> None:
+    observed = with_spec(deployed(exchange()), **change)
+    assert [one.reason for one in addon_status.conditions(observed)] == ["AllPodsReady", reason]
+    assert not addon_status.waits(observed), "Progressing and Degraded report the cause"
+
+
+@pytest.mark.parametrize("field", ["keysSecret", "tlsSecret"])
+def test_the_gateway_is_opened_only_when_all_pods_have_its_secrets(field: str) -> None:
+    observed = with_spec(deployed(exchange()), gateway={**PUBLIC, field: "database"})
+    assert not objects.plan(observed)
+    observed = replace(observed, addon_credentials=None)
+    assert not objects.plan(deployed(observed, observedGeneration=0))
+    assert not objects.plan(deployed(observed, replicas=3))
+    assert applied(objects.plan(deployed(observed))) == ACCESS
+
+
+def test_a_gateway_with_previous_secrets_keeps_its_policy() -> None:
+    observed = with_spec(deployed(exchange()), gateway={"tlsSecret": "passwords"}, networkPolicy={"enabled": False})
+    assert {key.name for key in deleted(objects.plan(observed))} & {"eth-gateway", "eth-history"} == {"eth-history"}
+
+
+def test_a_gateway_with_previous_secrets_can_be_closed() -> None:
+    public = deployed(exchange(gateway=PUBLIC))
+    assert applied(objects.plan(with_spec(public, gateway={"tlsSecret": "passwords", "clientsFrom": []}))) == ACCESS
+
+
+@pytest.mark.parametrize(("kind", "policy"), [("LoadBalancer", "Local"), ("NodePort", None), ("ClusterIP", None)])
+def test_a_load_balancer_keeps_the_addresses_of_the_gateways_clients(kind: str, policy: str | None) -> None:
+    found = deployed(exchange(gateway={**PUBLIC, "service": {"type": kind}})).objects
+    assert found[ObjectKey("v1", "Service", "eth-gateway")]["spec"].get("externalTrafficPolicy") == policy

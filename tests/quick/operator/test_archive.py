@@ -1,0 +1,209 @@
+"""Groups that write an archive or start from one: their pods, plans, conditions and Events."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from orderbook_operator import manifests, status
+from orderbook_operator.actions import DISRUPTIVE, Promote
+from orderbook_operator.archive_settings import Archive, Bootstrap
+from orderbook_operator.manifests.pod_template import pod_template
+from orderbook_operator.nodes import parse_archive
+from orderbook_operator.observation import Observation, Origin
+from orderbook_operator.plan import Plan, plan
+from orderbook_operator.plugin.archive import archive_document, has_problem, lines
+from orderbook_operator.policy.decision import Reason
+from orderbook_operator.resource import Status
+from support.operator.observed_groups import changed, converged, down, group, no_leader, observation, pod, spec
+from support.simulation_operator.archive_scenarios import (
+    OTHER,
+    SOURCE,
+    request_promotion,
+    standby_world,
+    starting_world,
+)
+from support.simulation_operator.observe import observe, resource
+from support.simulation_operator.operator_model import Operator
+from support.simulation_operator.scenarios import SECOND, new_world
+from support.simulation_operator.world import STATEFUL_SET
+
+OWN = {**SOURCE, "url": "s3://backups/eth"}
+DENIED = {"reason": "denied", "message": "403"}
+REPORTED = {
+    "url": OWN["url"], "interval": 5, "index": 70, "time_ms": 1_007, "lag_entries": 3, "lag_seconds": 1.5,
+    "writer": "eth-1", "overflowed": False, "gaps": 0, "last_gap": None, "problem": None,
+}  # fmt: skip
+
+
+def conditions(observed: Observation) -> dict[str, str]:
+    found = status.report(observed, Plan()).status["conditions"]
+    return {one["type"]: f"{one['status']} {one['reason']}" for one in found}
+
+
+def events(observed: Observation) -> dict[str, tuple[str, str]]:
+    return {one.reason: (one.type, one.message) for one in status.report(observed, Plan()).events}
+
+
+def reported(observed: Observation) -> Observation:
+    """Store the status in the resource."""
+    stored = Status.model_validate(status.report(observed, Plan()).status)
+    return replace(observed, resource=observed.resource.model_copy(update={"status": stored}))
+
+
+def archiving(**fields: Any) -> Observation:
+    return changed(converged(), spec(archive=Archive(**OWN)), group(archive=parse_archive(REPORTED | fields)))
+
+
+def to_promote() -> Observation:
+    world = standby_world()
+    request_promotion(world, sourceIndex=90)
+    return observe(world)
+
+
+def test_pods_mount_the_credentials_of_each_archive_but_start_without_them():
+    world = new_world(3, archive=OWN, bootstrap={"restore": {**SOURCE, "secret": "reader"}})
+    rendered = pod_template(resource(world), "image")["spec"]
+    [container] = rendered["containers"]
+    variables = {one["name"]: one.get("value") for one in container["env"]}
+    volumes = {one["name"]: one["secret"] for one in rendered["volumes"]}
+    mounted = {one["mountPath"]: volumes.get(one["name"]) for one in container["volumeMounts"]}
+    for part, name in (("ARCHIVE", OWN["secret"]), ("BOOTSTRAP", "reader")):
+        secret = mounted[variables[f"ORDERBOOK_{part}__CREDENTIALS"]]
+        assert (secret["secretName"], secret["optional"]) == (name, True)
+    assert not volumes["identity"]["optional"]
+
+
+@pytest.mark.parametrize(
+    "fields", [{"archive": {**OWN, "secret": "foreign"}}, {"bootstrap": {"standby": {**SOURCE, "secret": "foreign"}}}]
+)
+def test_no_pods_are_created_with_a_secret_that_is_not_mountable(fields):
+    world = new_world(3, **fields)
+    [waiting] = Operator(world).run(5).waits
+    assert waiting.reason is Reason.NOT_ALLOWED and "kubectl label secret foreign" in waiting.message
+    assert STATEFUL_SET not in world.objects
+
+
+def test_other_groups_have_no_conditions_about_archives():
+    assert list(conditions(converged())) == ["Ready", "Quorate", "Progressing", "Degraded", "Paused"]
+
+
+@pytest.mark.parametrize(
+    ("fields", "expected"),
+    [
+        ({}, "True UpToDate"),
+        ({"index": 0}, "False Starting"),
+        ({"lag_seconds": 40, "problem": DENIED}, "True UpToDate"),
+        ({"lag_seconds": 40.1}, "False ArchiveBehind"),
+        ({"index": 0, "problem": DENIED}, "False ArchiveBehind"),
+        ({"overflowed": True}, "False ArchiveBehind"),
+    ],
+)
+def test_an_archive_that_is_behind_degrades_the_group_but_leaves_it_ready(fields, expected):
+    observed = archiving(**fields)
+    found, is_behind = conditions(observed), "Behind" in expected
+    assert (found["Archiving"], found["Ready"]) == (expected, "True AllMembersUp")
+    assert found["Degraded"] == ("True ArchiveBehind" if is_behind else "False Healthy")
+    assert (events(observed).get("NotArchiving", ("",))[0] == "Warning") is is_behind
+
+
+def test_the_progress_of_the_archive_does_not_change_the_status():
+    assert status.report(archiving(), Plan()) == status.report(archiving(index=99, lag_seconds=4), Plan())
+
+
+def test_a_gap_is_reported_once_and_stays_during_an_election():
+    observed = archiving(gaps=1, last_gap={"first": 10, "last": 60})
+    kind, message = events(observed)["ArchiveGap"]
+    assert kind == "Warning" and "entries 10 to 60" in message
+    assert events(reported(observed)) == {}
+    assert conditions(no_leader(reported(observed)))["ArchiveGap"] == "True EntriesMissing"
+
+
+@pytest.mark.parametrize(
+    ("mode", "lost", "reason", "end"),
+    [
+        ("restore", None, "Restored", "state hash 00ff"),
+        ("standby", None, "Promoted", "(number: unknown)"),
+        ("standby", 4, "Promoted", "(number: at least 4)"),
+    ],
+)
+def test_the_start_from_an_archive_is_reported_with_index_time_and_hash(mode, lost, reason, end):
+    origin = Origin(mode, "ab", 70, 1_007, "00ff", lost)
+    observed = changed(converged(), spec(bootstrap=Bootstrap(**{mode: SOURCE})), group(origin=origin))
+    _, message = events(observed)[reason]
+    assert "index 70 of incarnation ab, log time 1970-01-01T00:00:01.007Z, state hash 00ff" in message
+    assert message.endswith(end)
+    assert conditions(no_leader(reported(observed)))[reason] == "True Completed"
+
+
+def test_members_have_time_to_join_after_a_promotion():
+    origin = group(origin=Origin("standby", "ab", 70, 0, "00ff"))
+    observed = changed(converged(), spec(bootstrap=Bootstrap(standby=SOURCE)), origin, reported, down(2))
+    assert conditions(replace(observed, now=observed.now + 30))["Degraded"] == "False Healthy"
+    assert conditions(replace(observed, now=observed.now + 31))["Degraded"] == "True MembersDown"
+
+
+def test_a_restore_onto_the_data_of_an_earlier_group_is_reported_as_ignored():
+    observed = changed(converged(), spec(bootstrap=Bootstrap(restore=SOURCE)))
+    for one in (observed, no_leader(observed)):
+        assert conditions(one)["Restored"] == "False BootstrapIgnored"
+        assert events(one)["NotRestored"][0] == "Warning"
+
+
+def test_a_refused_restore_is_reported_with_the_reason_of_the_nodes():
+    world = starting_world("restore", url=OTHER)
+    Operator(world).run(6)
+    degraded = resource(world).status.condition("Degraded")
+    assert (degraded.reason, degraded.message) == ("RestoreRefused", f"cannot restore from {OTHER} (empty): no objects")
+
+
+def test_a_standby_stays_ready_without_a_leader():
+    world = standby_world()
+    assert not Operator(world).run(20)
+    found = conditions(observe(world))
+    assert (world.status["phase"], world.status["ready"]) == ("Standby", "3/3")
+    assert (found["Ready"], found["Quorate"], found["Promoted"]) == ("True Standby", "False Standby", "False Pending")
+
+
+def test_a_promotion_changes_no_object():
+    observed = to_promote()
+    assert plan(observed, bytes).actions == (Promote("eth-0", 90),)
+    assert manifests.requested_hash(observed.resource) == manifests.requested_hash(resource(standby_world()))
+    assert conditions(observed)["Ready"] == "False Promoting"
+
+
+@pytest.mark.parametrize("change", [pod(1, ready=False), pod(2, terminating=True), spec(paused=True)])
+def test_a_promotion_waits_for_all_nodes_and_for_the_end_of_a_pause(change):
+    assert plan(change(to_promote()), bytes).actions == ()
+
+
+def test_no_pod_is_replaced_without_a_leader_if_the_group_may_have_started():
+    world = starting_world("restore", ticks=20)
+    Operator(world).run(5)
+    world.change_spec(image=SECOND)
+    Operator(world).run(1)
+    observed = observe(world)
+    started = {**observed.nodes, "eth-0": replace(observed.nodes["eth-0"], incarnation="ab", replay=None)}
+    for nodes, replaces in ((observed.nodes, True), (started, False), ({}, False)):
+        actions = plan(observation(nodes=nodes)(observed), bytes).actions
+        assert any(isinstance(action, DISRUPTIVE) for action in actions) is replaces
+
+
+def test_the_plugin_shows_the_archive_as_the_leader_reports_it():
+    leader = {"role": "leader", "term": 1, "applied": 73, "archive": REPORTED}
+    document = archive_document({"eth-1": {**leader, "role": "follower", "archive": None}, "eth-0": leader})
+    assert not has_problem(document)
+    assert list(lines(document)) == [
+        "archive   s3://backups/eth, written by eth-1 every 5 s",
+        "archived  up to index 70 (1970-01-01T00:00:01.007Z)",
+        "behind    3 entries, 1.5 s",
+        "gaps      none",
+    ]
+
+
+def test_the_plugin_shows_why_a_node_cannot_replay():
+    replay = {"mode": "standby", "url": OTHER, "index": 0, "time_ms": 0, "archive_index": 0, "problem": DENIED}
+    document = archive_document({"eth-0": {"role": None, "applied": None, "bootstrap": replay}})
+    assert has_problem(document) and list(lines(document))[-1] == "eth-0  problem (denied): 403"

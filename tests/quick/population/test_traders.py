@@ -1,0 +1,66 @@
+"""Simulated traders decide reproducibly, and make a market on a real book."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+from statistics import median
+
+import pytest
+
+from orderbook.book import DefinePair, EventKind, OrderCount, Pairs, PairSpec, TopOfBook
+from orderbook.population.run import terms_of
+from orderbook.population.traders import Decision, Population, Quote, Terms
+from support.history.logs import Log
+
+PAIR = "ETH/USDC"
+TERMS = Terms(PAIR, 300_000, 200, 1, 10**9, 10**9)
+
+
+def decisions(seed: int, quote: Quote) -> list[list[Decision]]:
+    population = Population(seed, 20, TERMS)
+    return [population.step(quote) for _ in range(50)]
+
+
+def simulate(spec: PairSpec, size: int, steps: int) -> tuple[Log, list[Quote]]:
+    log, quotes = Log(), []
+    log.do(DefinePair(spec))
+    [pair] = [pair._asdict() for pair in log.book.query(Pairs()) if pair.pair == PAIR]
+    population = Population(7, size, terms_of(pair))
+    assert len({trader.name for trader in population.traders}) == size
+    for _ in range(steps):
+        top = log.book.query(TopOfBook(PAIR, 1))
+        quotes.append(Quote(*(levels[0][0] if levels else None for levels in (top.bids, top.asks))))
+        if commands := population.step(quotes[-1]):
+            assert [event for event in log.do(*commands).events if event[0] == EventKind.REJECTED] == []
+    return log, quotes
+
+
+def test_decisions_depend_on_the_seed_and_the_market_data_only() -> None:
+    quote = Quote(299_990, 300_010)
+    assert decisions(7, quote) == decisions(7, quote) != decisions(8, quote)
+    assert decisions(7, quote) != decisions(7, Quote(301_000, 301_020))
+
+
+def test_the_market_is_liquid_and_its_price_moves() -> None:
+    log, quotes = simulate(PairSpec(PAIR, "0.01", "0.001"), 50, 1500)
+    fills = log.fills()
+    prices = [fill["price"] for fill in fills]
+    assert len(fills) > 500 and log.book.query(OrderCount()) < 400
+    assert median(ask - bid for bid, ask in quotes[1:]) < 90  # three basis points
+    assert 1.001 < max(prices) / min(prices) < 1.05
+    assert all(abs(after / before - 1) < 0.005 for before, after in pairwise(prices))
+    assert {fill["bid_trader"].split("-")[1] for fill in fills} == {"maker", "noise", "trend"}
+    assert all(fill["bid_trader"] != fill["ask_trader"] for fill in fills)
+
+
+@pytest.mark.parametrize(
+    "spec",
+    [
+        PairSpec(PAIR),
+        PairSpec(PAIR, "0.00000001", "100"),
+        PairSpec(PAIR, min_price=5, max_price=20, max_quantity=3),
+        PairSpec(PAIR, "0.01", "0.001", max_value=1_000_000, reference_price=50_000, collar_bps=1000),
+    ],
+)
+def test_the_fewest_traders_trade_within_the_limits_of_a_pair(spec: PairSpec) -> None:
+    assert simulate(spec, 3, 400)[0].fills()

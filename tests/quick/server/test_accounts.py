@@ -1,0 +1,203 @@
+"""Accounts and the newer order types in the API: their answers, and what each client may see."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+import pytest_asyncio
+
+from orderbook.book import OrderBook, PlaceOrder, encode_commands, to_json
+from orderbook.server.api.application import client_application
+from orderbook.server.api.orders import NewOrder
+from orderbook.streams.feeds.frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL, FeedFrameKind, unpack_feed_frame
+from orderbook.streams.feeds.publisher import Feeds
+from support.cli.run import run
+from support.server.http_client import CheckedClient
+from support.server.members import PAIR, SECONDS, Members, until
+from support.server.tokens import Minter
+
+MINTER = Minter()
+ROLES = {"alice": "trader", "bob": "trader", "root": "admin", "eve": "observer"}
+RICH = 2**61 + 1  # a float can't represent it
+ASK = {"pair": PAIR, "side": "ask", "price": 100, "quantity": 9}
+ICEBERG = {**ASK, "id": 1, "quantity": 777, "display": 10, "client_order_id": "../secret"}
+
+
+class Venue:
+    def __init__(self, members: Members, http: CheckedClient) -> None:
+        self.group = members.groups["a"]
+        self.http = http
+
+    async def call(self, name: str, request: str, body: Any = None, expect: int = 200) -> Any:
+        method, path = request.split()
+        reply = await self.http.call(method, f"/v1/{path}", body, expect, headers=MINTER.header(ROLES[name], name))
+        return reply.document.get("error", reply.document)
+
+    async def stream(self, name: str, path: str, protocol: str = JSON_SUBPROTOCOL) -> Any:
+        headers = MINTER.header(ROLES[name], name)
+        return await self.http.client.ws_connect(f"/v1/streams/{path}", protocols=[protocol], headers=headers)
+
+    async def feed(self, name: str, path: str, protocol: str, until: str) -> list[dict[str, Any]]:
+        """Return the events of a feed, up to one of the kind ``until``."""
+        events: list[dict[str, Any]] = []
+        async with await self.stream(name, path, protocol) as socket, asyncio.timeout(SECONDS):
+            while until not in kinds(events):
+                if protocol == JSON_SUBPROTOCOL:
+                    events += (await socket.receive_json()).get("events", [])
+                elif (frame := unpack_feed_frame(await socket.receive_bytes()))[0] == FeedFrameKind.EVENTS:
+                    events += [to_json(event) for _, _, rows in frame[1] for _, event in rows]
+        return events
+
+    async def batch(self, name: str, *commands: dict[str, Any]) -> list[list[dict[str, Any]]]:
+        async with await self.stream(name, "orders") as socket, asyncio.timeout(SECONDS):
+            await socket.send_json({"type": "open", "request": 1, "timeout_ms": 600_000})
+            session = (await socket.receive_json())["session"]
+            await socket.send_json(
+                {"type": "batch", "request": 2, "session": session, "first": 1, "commands": commands}
+            )
+            return (await socket.receive_json())["results"]
+
+
+def kinds(events: list[dict[str, Any]]) -> list[str]:
+    return [event["event"] for event in events]
+
+
+@pytest_asyncio.fixture
+async def venue(tmp_path: Path) -> AsyncIterator[Venue]:
+    """A group with accounts, in which alice has ETH and bob has USDC."""
+    members = Members(tmp_path, tick=0.01, accounts=True)
+    await members.begin("a")
+    feeds = Feeds(members.runtime, members.groups["a"])
+    application = client_application(members.runtime, members.groups["a"], feeds, MINTER.access())
+    venue = Venue(members, await CheckedClient.open(application))
+    for trader, asset in (("alice", "ETH"), ("bob", "USDC")):
+        deposit = {"trader": trader, "asset": asset, "amount": str(RICH), "number": 1}
+        await venue.call("root", "POST deposits", deposit, 201)
+    yield venue
+    await venue.http.close()
+    feeds.close()
+    await members.close()
+
+
+async def test_large_amounts_are_exact(venue: Venue) -> None:
+    stop = {"pair": PAIR, "side": "bid", "type": "market", "funds": str(RICH - 2), "trigger_price": 7}
+    id = (await venue.call("bob", "POST orders", stop, 201))["order_id"]
+    order = (await venue.call("bob", f"GET orders/{id}"))["order"]
+    assert (order["funds"], order["price"], order["status"]) == (str(RICH - 2), None, "waiting")
+    [balance] = (await venue.call("bob", "GET balances"))["balances"]
+    assert balance == {"asset": "USDC", "decimals": 8, "free": "2", "held": str(RICH - 2)}
+    for wrong in ({"funds": 5}, {"funds": "1.5"}, {"funds": str(2**62)}, {"funds": None}, {"quantity": 1}):
+        assert "funds" in (await venue.call("bob", "POST orders", stop | wrong, 400))["message"]
+
+
+async def test_traders_reach_only_their_own_orders_and_accounts(venue: Venue) -> None:
+    await venue.call("alice", "POST orders", ICEBERG, 201)
+    repeated = await venue.call("alice", "POST orders", {**ICEBERG, "id": 2}, 422)
+    assert (repeated["reason"], repeated["events"][1]["order_id"]) == ("duplicate_client_order_id", 1)
+    await venue.call("bob", "GET orders/1", expect=404)
+    await venue.call("bob", "DELETE client_order?id=../secret", expect=422)
+    assert (await venue.call("alice", "DELETE client_order?id=../secret"))["order_id"] == 1
+    for path in ("orders/1", "client_order?id=../secret"):
+        await venue.call("bob", f"GET {path}", expect=404)
+        assert (await venue.call("alice", f"GET {path}"))["order"]["status"] == "cancelled"
+    for path in ("balances?", "transfers?", "finished_orders?", "orders/1?", "client_order?id=../secret&"):
+        for name, status in (("alice", 200), ("root", 200), ("bob", 403), ("eve", 403)):
+            await venue.call(name, f"GET {path}trader=alice", expect=status)
+    for request in ("POST deposits", "POST withdrawals", "POST reinstate", "GET assets", "GET laws"):
+        await venue.call("bob", request, expect=403)
+    await venue.call("bob", "GET streams/events?trader=alice", expect=403)
+
+
+@pytest.mark.parametrize("protocol", [JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL])
+async def test_feeds_and_answers_hide_what_belongs_to_another_trader(venue: Venue, protocol: str) -> None:
+    await venue.call("alice", "POST orders", ICEBERG, 201)
+    await venue.call("alice", "POST orders", {**ASK, "id": 555, "trigger_price": 50}, 201)
+    await venue.call("alice", "POST cancel_all_after", {"timeout_ms": 86_400_000})
+    answer = await venue.call("bob", "POST orders", {**ASK, "side": "bid", "quantity": 12}, 201)
+    await venue.call("root", "POST suspend", {"trader": "alice", "cancel": True})
+    await venue.call("root", "POST halt")
+
+    def revealed(events: list[dict[str, Any]]) -> list[object]:
+        return [secret for secret in secrets if any(secret in event.values() for event in events)]
+
+    secrets = ["alice", "../secret", 777, 767, 765, 555, "timer_set", "suspended", "suspension"]
+    seen = {name: await venue.feed(name, "events?from=oldest", protocol, "killed") for name in ROLES}
+    assert revealed(seen["alice"]) == revealed(seen["root"]) == secrets
+    assert revealed(seen["bob"]) == revealed(seen["eve"]) == revealed(answer["events"]) == []
+    assert kinds(seen["eve"]) == ["accepted", "fill", "continued", "fill", "cancelled", "killed"]
+    assert await venue.feed("root", "events?from=oldest&trader=bob", protocol, "killed") == seen["bob"]
+    for name in ROLES:
+        assert [fill["trade_id"] for fill in await venue.feed(name, "fills?from=oldest", protocol, "fill")] == [1, 2]
+
+
+async def test_the_json_stream_accepts_linked_orders_timers_and_client_order_ids(venue: Venue) -> None:
+    oco = {"op": "oco", "order": ASK, "trigger_price": 90, "stop_client_order_id": "stop"}
+    results = await venue.batch(
+        "alice", oco, {"op": "cancel", "id": "stop"}, {"op": "cancel_all_after", "timeout_ms": 0}
+    )
+    assert list(map(kinds, results)) == [["accepted", "report"] * 2, ["cancelled", "report"] * 2, ["timer_set"]]
+    placed = await venue.call(
+        "alice", "POST oco_orders", {"order": {**ASK, "id": 4}, "trigger_price": 9, "stop_id": 5}, 201
+    )
+    assert (placed["order_id"], placed["stop_order_id"]) == (4, 5)
+
+
+async def test_status_fails_if_a_law_is_broken(venue: Venue) -> None:
+    async def status(name: str) -> tuple[int, str]:
+        options = ("--node", venue.http.client.make_url(""), "--token", MINTER.token(ROLES[name], name))
+        result = await asyncio.to_thread(run, "status", "--patience", SECONDS, *options)
+        return result.exit_code, result.stdout.splitlines()[-1].split(": ")[1]
+
+    assert await status("root") == (0, "all hold")
+    venue.group.machine._book.ledger.assets["ETH"].supply += 1
+    assert await status("root") == (1, "BROKEN")
+    assert await status("eve") == (0, "not checked")
+
+
+async def test_a_group_without_accounts_says_so(http: CheckedClient) -> None:
+    for name in ("balances", "transfers", "assets", "laws"):
+        assert (await http.call("GET", f"/v1/{name}", expect=404)).error["code"] == "no_accounts"
+    assert (await http.call("GET", "/v1/pairs")).document["accounts"] == "none"
+
+
+async def test_new_commands_name_the_version_until_it_is_raised(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    members = Members(tmp_path, tick=0.01)
+    with monkeypatch.context() as older_program:
+        older_program.setattr(OrderBook, "version", 1)
+        await members.begin("a")
+    venue = Venue(members, await CheckedClient.open(client_application(members.runtime, members.groups["a"])))
+    requests = [
+        ("POST orders", ICEBERG, 201),
+        ("POST orders", {**ASK, "self_trade": "decrement"}, 201),
+        ("POST oco_orders", {"order": ASK, "trigger_price": 90}, 201),
+        ("DELETE client_order?id=../secret", None, 200),
+        (f"PATCH pairs/{PAIR}", {"max_value": "9999"}, 200),
+        ("PUT configuration", {"limits": {"max_stops": 5}}, 200),
+        ("POST suspend", {"trader": "bob"}, 200),
+    ]
+    try:
+        assert (await venue.call("root", "GET group"))["version_raise"]["version"] == 2
+        for request, body, _ in requests:
+            assert (await venue.call("root", request, body, 422))["reason"] == "version_not_active"
+        [new], [old] = await venue.batch("root", {"op": "place", **ICEBERG}, {"op": "cancel", "id": 9})
+        assert "needs version 2" in new["message"] and "message" not in old
+        await venue.call("root", "PUT configuration", {"settings": {"version_soak_ms": 0}})
+        await until(lambda: venue.group.state.machine_version == 2, "the raise")
+        for request in requests:
+            await venue.call("root", *request)
+        assert (await venue.call("root", "GET group"))["version_raise"] is None
+    finally:
+        await venue.http.close()
+        await members.close()
+
+
+@pytest.mark.parametrize("more", [{}, {"id": 7, "trader": "bob"}, {"trader": None, "price": None}])
+def test_the_short_path_of_a_plain_order_gives_the_same_bytes(more: dict[str, Any]) -> None:
+    order = NewOrder(**ASK | more)
+    assert encode_commands([order.command()]) == encode_commands([PlaceOrder(order.order())])

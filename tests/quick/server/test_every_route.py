@@ -1,0 +1,109 @@
+"""Every route returns each of its successful responses."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from orderbook.archive.source import ArchiveSource
+from orderbook.archive.writer import ArchiveOptions, Archiver
+from orderbook.groups.administration import promote
+from orderbook.groups.group import Group
+from orderbook.server.api.application import client_application
+from orderbook.server.api.history import HISTORY_ROUTES
+from orderbook.server.api.routes import ROUTES
+from support.faults.bucket import FaultyBucket
+from support.server.http_client import CheckedClient
+from support.server.members import PAIR, SECONDS, Members, until
+from support.server.trio import Trio, identities
+
+
+async def test_every_successful_response_of_every_route(trio: Trio, tmp_path: Path) -> None:
+    http: CheckedClient = trio.clients[trio.leader()]
+    order = {"id": 1, "pair": PAIR, "side": "bid", "price": 5, "quantity": 9, "trader": "alice"}
+    await http.call("POST", "/v1/orders", order, 201)
+    await http.call("POST", "/v1/orders", [{**order, "id": 2}])
+    await http.call("PATCH", "/v1/orders/1", {"price": 6})
+    await http.call("GET", "/v1/orders/1")
+    await http.call("GET", "/v1/orders?trader=alice")
+    await http.call("DELETE", "/v1/orders/1")
+    await http.call("DELETE", "/v1/orders?trader=alice")
+    await http.call("POST", "/v1/pairs", {"pair": "A/B"}, 201)
+    await http.call("POST", "/v1/pairs", {"pair": "A/B"}, 200)
+    await http.call("PATCH", "/v1/pairs/A/B", {"max_price": 7})
+    await http.call("POST", "/v1/pairs/A/B/halt")
+    await http.call("POST", "/v1/pairs/A/B/resume")
+    await http.call("POST", "/v1/halt")
+    await http.call("POST", "/v1/resume")
+    await http.call("PUT", "/v1/configuration", {"settings": {"max_sessions": 9}})
+    for path in ("/v1/configuration", f"/v1/book/{PAIR}", "/v1/fills", "/v1/pairs"):
+        await http.call("GET", path)
+    await http.call("POST", "/v1/log_time")
+    await http.call("POST", "/v1/snapshot")
+    leading = trio.clients[trio.leader()]
+    status = (await leading.call("GET", "/v1/group")).document
+    voters = identities(status)
+    rest = [voter for voter in voters if voter["name"] != trio.follower]
+    change = {"voters": rest, "expected_configuration_index": status["configuration"]["index"]}
+    await leading.call("PUT", "/v1/members", change)
+    [heir] = [voter["name"] for voter in rest if voter["name"] != trio.leader()]
+    await leading.call("POST", "/v1/leadership", {"to": heir})
+    trio.channels[heir].cut()  # only one of the two voters remains
+    survivor = trio.groups[status["name"]]
+    await until(lambda: not survivor.replica.leader, "the leader to be lost")
+    left = (await http.call("GET", "/v1/group")).document
+    named = {key: left[key] for key in ("name", "id", "last_term", "last_index")}
+    await http.call("POST", "/v1/recovery", {**named, "last_index": 0}, 409)
+    recovered = (await http.call("POST", "/v1/recovery", named)).document
+    await until(lambda: survivor.is_online, "the survivor to continue")
+    alone = (await http.call("GET", "/v1/group?consistency=strong")).document
+    assert alone["incarnation"] == recovered["incarnation"] != left["incarnation"]
+    routes = [route for route in ROUTES if route not in HISTORY_ROUTES]  # unit/history checks those in this way
+    good = {(route.method, route.path, status) for route in routes for status in route.responses}
+    seen = http.seen | leading.seen | await use_accounts(tmp_path) | await promote_a_standby_of(survivor, tmp_path)
+    assert good == {answer for answer in seen if answer[2] < 300}
+
+
+async def use_accounts(root: Path) -> set[tuple[str, str, int]]:
+    members = Members(root, accounts=True)
+    await members.begin("spot")
+    http = await CheckedClient.open(client_application(members.runtime, members.groups["spot"]))
+    try:
+        transfer = {"trader": "admin", "asset": "ETH"}
+        for status in (201, 200):
+            await http.call("POST", "/v1/assets", {"asset": "SOL"}, status)
+            await http.call("POST", "/v1/deposits", {**transfer, "amount": "900000000", "number": 1}, status)
+            await http.call("POST", "/v1/withdrawals", {**transfer, "amount": "1", "number": 2}, status)
+        order = {"pair": PAIR, "side": "ask", "price": 5, "quantity": 1}
+        await http.call("POST", "/v1/oco_orders", {"order": order, "trigger_price": 3}, 201)
+        await http.call("POST", "/v1/orders", {**order, "client_order_id": "x"}, 201)
+        for method, body in (("GET", None), ("PATCH", {"price": 6}), ("DELETE", None)):
+            await http.call(method, "/v1/client_order?id=x", body)
+        await http.call("POST", "/v1/cancel_all_after", {"timeout_ms": 0})
+        await http.call("POST", "/v1/suspend", {"trader": "bob"})
+        await http.call("POST", "/v1/reinstate", {"trader": "bob"})
+        for name in ("orders", "finished_orders", "balances", "transfers", "assets", "laws", "pairs"):
+            await http.call("GET", f"/v1/{name}")
+    finally:
+        await http.close()
+        await members.close()
+    return http.seen
+
+
+async def promote_a_standby_of(group: Group, root: Path) -> set[tuple[str, str, int]]:
+    bucket, members = FaultyBucket(), Members(root)
+    archiver = Archiver(group, bucket, ArchiveOptions())
+    await until(lambda: group.state.archive.position.index, "an archive")
+    archiver.close()
+    standby = await members.open("standby", 1, ArchiveSource(members.runtime, bucket, group.machine, None))
+    http = await CheckedClient.open(client_application(members.runtime, standby))
+    try:
+        await until(lambda: standby.standby_state, "the state of the standby")
+        for path in ("/v1/group", "/v1/configuration", f"/v1/book/{PAIR}", "/v1/fills", "/v1/pairs"):
+            await http.call("GET", path)
+        await promote(standby, "admin", timeout=SECONDS)  # the route would wait for less time
+        await http.call("POST", "/v1/group/promote")
+        await http.call("GET", "/v1/group")
+    finally:
+        await http.close()
+        await members.close()
+    return http.seen

@@ -1,0 +1,28 @@
+"""A real member ends gathering without the help of ticks. ``unit/groups/test_log_queue.py`` tests the rules."""
+
+import pytest
+
+from orderbook.book import Order, PlaceOrder, Side, encode_commands
+from orderbook.groups.group_commit import BUSY, MANY
+from orderbook.roles import Role
+from orderbook.sessions.envelope import EntryType, Request
+from support.groups.real_members import until
+from support.server.members import PAIR
+
+ORDER = Request(EntryType.PLAIN_COMMANDS, encode_commands([PlaceOrder(Order(None, PAIR, Side.BID, 9, 1, "bob"))]), 1)
+
+
+@pytest.mark.parametrize("burst", [BUSY, MANY])
+async def test_a_single_request_after_a_burst_is_answered(alone, burst):
+    replica, errors = alone.groups["a"].replica, []
+    replica._ticker.stop()
+
+    def done(result, error):
+        errors.append(error)
+        if len(errors) == burst:
+            replica.submit("bob", Role.TRADER, ORDER, done)
+
+    for _ in range(burst):
+        replica.submit("bob", Role.TRADER, ORDER, done)
+    await until(lambda: len(errors) > burst, "the last request is answered")
+    assert not any(errors)

@@ -1,0 +1,146 @@
+"""/openapi.json is complete and consistent with the application."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from typing import Any, get_type_hints
+
+import pytest
+from pydantic import ValidationError
+
+from orderbook.book.events import VIEWS, to_json
+from orderbook.server.api.application import client_application
+from orderbook.server.api.errors import error_of
+from orderbook.server.api.openapi import STREAMS, document
+from orderbook.server.api.responses import ERROR_CODES, EVENT_MODELS
+from orderbook.server.api.routes import ROUTES
+from orderbook.sessions.errors import Unavailable
+from orderbook.streams.feeds.publisher import Feeds
+from orderbook.streams.topics.broker import TopicBroker
+from support.faults.network import FaultyNetwork
+from support.server.http_client import CheckedClient
+from support.server.json_schema import Schema
+from support.server.members import Members
+
+DESCRIBED = document(ROUTES)
+
+
+def operations() -> Iterator[tuple[str, str, dict[str, Any]]]:
+    for path, methods in DESCRIBED["paths"].items():
+        for method, operation in methods.items():
+            yield path, method, operation
+
+
+def references(node: Any) -> Iterator[str]:
+    if isinstance(node, dict):
+        if isinstance(node.get("$ref"), str):
+            yield node["$ref"]
+        for value in node.values():
+            yield from references(value)
+    elif isinstance(node, list):
+        for value in node:
+            yield from references(value)
+
+
+async def test_the_document_contains_exactly_the_served_routes(alone: Members) -> None:
+    group = alone.groups["a"]
+    feeds = Feeds(alone.runtime, group)
+    channel = FaultyNetwork(alone.runtime, alone.runtime.random).attach("a", alone.runtime)
+    application = client_application(alone.runtime, group, feeds, streams=TopicBroker(alone.runtime, channel, "a"))
+    served = {  # {pair} is {base}/{quote} with an encoded slash
+        (route.method, route.resource.canonical)
+        for route in application.router.routes()
+        if route.resource is not None and route.method != "HEAD" and "{pair}" not in route.resource.canonical
+    }
+    described = {(method.upper(), path) for path, method, _ in operations()}
+    page = {("GET", path) for path in ("/", "/page/nodes.json", "/page/{file}")}
+    assert served - {("GET", "/openapi.json")} - page == described
+    feeds.close()
+
+
+async def test_without_feeds_only_the_order_stream_is_described(http: CheckedClient) -> None:
+    assert {path for path in http.described["paths"] if path in STREAMS} == {"/v1/streams/orders"}
+
+
+def test_it_is_a_valid_openapi_document() -> None:
+    assert DESCRIBED["openapi"].startswith("3.1.")
+    assert {"title", "version"} <= DESCRIBED["info"].keys()
+    names = [operation["operationId"] for _, _, operation in operations()]
+    assert len(names) == len(set(names))
+    json.dumps(DESCRIBED)
+
+
+def test_every_reference_exists() -> None:
+    schema = Schema(DESCRIBED, {})
+    for reference in references(DESCRIBED):
+        assert isinstance(schema.resolve(reference), dict)
+
+
+def test_path_parameters_match_the_templates() -> None:
+    for path, _, operation in operations():
+        named = {parameter["name"] for parameter in operation["parameters"] if parameter["in"] == "path"}
+        assert named == {part[1:-1] for part in path.split("/") if part.startswith("{")}
+        assert all(parameter["required"] for parameter in operation["parameters"] if parameter["in"] == "path")
+
+
+@pytest.mark.parametrize("reason", Unavailable.REASONS)
+def test_the_code_of_every_error_is_described(reason: str) -> None:
+    error = error_of(Unavailable(reason))
+    assert error is not None and error.code in ERROR_CODES
+
+
+def test_every_error_has_the_same_schema() -> None:
+    for path, _, operation in operations():
+        for status, response in operation["responses"].items():
+            if status[0] in "45":
+                shape = response["content"]["application/json"]["schema"]["$ref"].rsplit("/", 1)[1]
+                assert shape == ("StreamErrorResponse" if path in STREAMS else "ErrorResponse")
+
+
+@pytest.mark.parametrize("route", [route for route in ROUTES if route.body is not None], ids=lambda r: r.path)
+@pytest.mark.parametrize(
+    "value",
+    [
+        {}, [], None, 5, "text", {"pair": "A/B"}, {"pair": "A/B", "tick": 0.1}, {"to": ""}, {"to": "a"},
+        {"cancel": True}, {"cancel": "yes"}, {"price": 5}, {"price": 0}, {"price": 5.0}, {"quantity": 1 << 53},
+        {"max_price": 1, "more": 1}, {"settings": {"max_keys": 5}}, {"settings": {"max_keys": -5}},
+        {"pair": "A/B", "side": "bid", "quantity": 1}, {"pair": "AB", "side": "bid", "quantity": 1},
+        {"pair": "A/B", "side": "buy", "quantity": 1}, {"id": 1 << 52, "pair": "A/B", "side": "bid", "quantity": 1},
+        {"pair": "A/B", "side": "bid", "quantity": 1, "type": "stop"},
+        {"voters": [{"name": "a", "id": "5"}], "expected_configuration_index": 0},
+        {"voters": [], "expected_configuration_index": 0},
+        {"voters": [{"name": "", "id": "5"}], "expected_configuration_index": 0},
+    ],
+)  # fmt: skip
+def test_bodies_are_validated_as_described(route: Any, value: Any) -> None:
+    """Only rules that JSON Schema can't express may reject a body that the document allows."""
+    described = Schema(DESCRIBED, {"$ref": f"#/components/schemas/{route.body.__name__}"}).allows(value)
+    try:
+        route.body.model_validate_json(json.dumps(value))
+        checked, beyond = True, False
+    except ValidationError as error:
+        checked, beyond = False, all(problem["type"] == "value_error" for problem in error.errors())
+    assert described == checked or (described and beyond)
+
+
+def test_all_events_match_their_description() -> None:
+    examples = {str: "x", int: 1, bool: True}
+    for code, view in VIEWS.items():
+        types = list(get_type_hints(view).values())
+        event = (code, 0, *[examples[kind] for kind in types[2:]])
+        schema = EVENT_MODELS[code].model_json_schema(mode="serialization")
+        Schema(schema, schema).check(to_json(event, sequence=(5, 0)))
+
+
+def test_rules_about_several_keys_are_described() -> None:
+    schemas = document(ROUTES)["components"]["schemas"]
+    for model, good, bad in (
+        ("Amendment", [{"price": 5}, {"price": None, "quantity": 5}], [{}, {"price": None}, {"trader": "alice"}]),
+        ("PairLimits", [{"min_price": 5}], [{}, {"max_price": None}]),
+        ("Configuration", [{"limits": {}}, {"settings": {}, "limits": None}], [{}, {"settings": {}, "limits": {}}]),
+        ("MemberIdentity", [{"name": "a", "id": 1}, {"name": "a", "id": "1"}], [{"name": "a", "id": 0}]),
+    ):
+        schema = Schema({"components": {"schemas": schemas}}, schemas[model])
+        assert [schema.allows(each) for each in good] == [True] * len(good), model
+        assert [schema.allows(each) for each in bad] == [False] * len(bad), model

@@ -1,0 +1,190 @@
+"""Requests of the order stream, the entries that they become, and the replies."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+from typing import Any, cast
+
+import msgpack
+import pytest
+
+from orderbook.groups.group import Group
+from orderbook.roles import Role
+from orderbook.sessions.envelope import (
+    EntryType,
+    Request,
+)
+from orderbook.sessions.errors import GroupError, OutcomeUnknown, Unavailable
+from orderbook.sessions.state import Outcome, Result
+from orderbook.streams.orders.entry import JOINED_REPLY_BYTES, OrderEntry
+from orderbook.streams.orders.frames import ReplyKind, RequestKind, pack
+from support.groups.virtual_runtime import VirtualRuntime
+
+Done = Any
+
+
+class Client:
+    """A client of the order stream. The test answers its requests with ``answer``."""
+
+    def __init__(self, role: Role = Role.TRADER) -> None:
+        self.principal = "alice"
+        self.role = role
+        self.takes = True
+        self.reason = ""
+        self.replies: list[list[Any]] = []
+        self.asked: list[tuple[str, Role, Request, Done, Any]] = []
+        self.runtime = VirtualRuntime()
+        machine = SimpleNamespace(
+            visible=lambda events, start, principal, role: events[start:], holds=lambda body, count: body != b"rubbish"
+        )
+        replica = SimpleNamespace(
+            submit=self.submit, spans=None, state=SimpleNamespace(machine=machine, machine_version=2)
+        )
+        self.group = SimpleNamespace(replica=replica, setup=SimpleNamespace(runtime=self.runtime))
+        self.entry = OrderEntry(cast("Group", self.group), self)
+
+    def submit(self, principal: str, role: Role, request: Request, done: Done, metadata: Any = None) -> None:
+        self.asked.append((principal, role, request, done, metadata))
+
+    def send(self, data: bytes) -> bool:
+        self.replies.append(msgpack.unpackb(data))
+        return self.takes
+
+    def close(self, reason: str) -> None:
+        self.reason = reason
+
+    def ask(self, kind: RequestKind, number: int, *fields: Any) -> None:
+        self.entry.on_message(pack(kind, number, *fields))
+
+    def batch(self, number: int, body: bytes = b"") -> None:
+        self.ask(RequestKind.BATCH, number, 12, 1, 1, 0, body)
+
+    def answer(self, place: int = 0, error: GroupError | None = None, outcome: Outcome = Outcome.OK) -> None:
+        _, _, request, done, _ = self.asked.pop(place)
+        opened = 50 if request.type is EntryType.OPEN_SESSION else 0
+        events: list[Any] = [(9,), (1, 0), (1, 1)]
+        done(None if error else Result(40, 5, 1, events, outcome, 33, opened), error)
+        self.runtime.advance(0)
+
+
+@pytest.mark.parametrize(
+    ("kind", "fields", "asked"),
+    [
+        (RequestKind.OPEN, (30_000, True), (EntryType.OPEN_SESSION, 0, 0, 0, 0, msgpack.packb([30_000, True]))),
+        (RequestKind.BATCH, (12, 5, 3, 4, b"body"), (EntryType.COMMANDS, 12, 5, 3, 4, b"body")),
+        (RequestKind.KEEP_ALIVE, (12, 4), (EntryType.KEEP_ALIVE, 12, 0, 0, 4, b"")),
+        (RequestKind.CLOSE, (12,), (EntryType.CLOSE_SESSION, 12, 0, 0, 0, b"")),
+    ],
+)
+def test_requests_become_entries_of_the_connected_principal(kind: RequestKind, fields: Any, asked: Any) -> None:
+    client = Client()
+    client.ask(kind, 7, *fields)
+    [(principal, role, request, _, metadata)] = client.asked
+    assert (request.type, request.session, request.first, request.commands, request.acked, request.body) == asked
+    assert (principal, role, metadata) == ("alice", Role.TRADER, None)
+
+
+@pytest.mark.parametrize(
+    ("kind", "fields", "reply"),
+    [
+        (RequestKind.OPEN, (1, True), [ReplyKind.OPENED, 7, 50, 33]),
+        (RequestKind.BATCH, (12, 1, 2, 0, b""), [ReplyKind.ANSWER, 7, 40, 6, [[1, 0], [1, 1]]]),
+        (RequestKind.KEEP_ALIVE, (12, 4), [ReplyKind.DONE, 7]),
+        (RequestKind.CLOSE, (12,), [ReplyKind.DONE, 7]),
+    ],
+)
+def test_the_reply_has_the_kind_of_the_request(kind: RequestKind, fields: Any, reply: list[Any]) -> None:
+    client = Client()
+    client.ask(kind, 7, *fields)
+    client.answer()
+    assert client.replies == [reply]
+
+
+def test_failed_requests_get_a_reply_with_the_reason() -> None:
+    client = Client()
+    for number in (1, 2, 3):
+        client.batch(number)
+    client.answer(error=Unavailable("no_leader"))
+    client.answer(error=OutcomeUnknown("no answer in time"))
+    client.answer(outcome=Outcome.SEQUENCE_GAP)
+    assert client.replies == [
+        [ReplyKind.UNAVAILABLE, 1, "no_leader"],
+        [ReplyKind.OUTCOME_UNKNOWN, 2, "no answer in time"],
+        [ReplyKind.REJECTED, 3, Outcome.SEQUENCE_GAP, 33],
+    ]
+
+
+def test_a_malformed_batch_is_rejected_before_it_enters_the_log() -> None:
+    client = Client()
+    client.batch(1, b"rubbish")
+    assert client.replies == [[ReplyKind.REJECTED, 1, Outcome.MALFORMED, 0]]
+    assert client.asked == []
+
+
+def test_nothing_is_sent_after_the_connection_has_closed() -> None:
+    client = Client()
+    client.batch(1)
+    client.batch(2)
+    client.takes = False
+    client.answer()
+    client.answer()
+    assert len(client.replies) == 1
+
+
+def test_requests_of_observers_and_without_a_group_do_not_reach_the_replica() -> None:
+    observer, early = Client(Role.OBSERVER), Client()
+    early.group.replica = None
+    observer.batch(1)
+    early.batch(1)
+    assert observer.replies == [[ReplyKind.REJECTED, 1, Outcome.NOT_PERMITTED, 0]]
+    assert early.replies == [[ReplyKind.UNAVAILABLE, 1, "not_online"]]
+    assert observer.asked == early.asked == []
+
+
+def test_a_malformed_message_closes_the_connection() -> None:
+    client = Client()
+    client.entry.on_message(b"\xc1")
+    assert client.reason.startswith("malformed request: not msgpack")
+
+
+def with_batches(count: int) -> tuple[Client, list[Done]]:
+    client = Client()
+    for number in range(count):
+        client.batch(number)
+    return client, [asked[3] for asked in client.asked]
+
+
+def test_replies_of_one_iteration_share_a_frame_and_the_last_reply_does_not_wait() -> None:
+    client, done = with_batches(3)
+    done[0](Result(40), None)
+    done[1](None, Unavailable("no_leader"))
+    assert not client.replies
+    client.runtime.advance(0)
+    done[2](Result(41), None)
+    assert client.replies == [
+        [ReplyKind.SEVERAL, 0, [[ReplyKind.ANSWER, 0, 40, 0, []], [ReplyKind.UNAVAILABLE, 1, "no_leader"]]],
+        [ReplyKind.ANSWER, 2, 41, 0, []],
+    ]
+
+
+def test_a_large_reply_does_not_wait() -> None:
+    client, done = with_batches(2)
+    done[0](Result(40, events=[(1, 0, "x" * JOINED_REPLY_BYTES)]), None)
+    assert len(client.replies) == 1
+
+
+def test_waiting_replies_are_sent_before_a_malformed_message_closes_the_connection() -> None:
+    client, done = with_batches(2)
+    done[0](Result(40), None)
+    client.entry.on_message(b"")
+    assert client.replies and client.reason
+
+
+def test_a_client_that_does_not_accept_joined_replies_gets_one_frame_for_each() -> None:
+    client = Client()
+    client.entry = OrderEntry(cast("Group", client.group), client, joins_replies=False)
+    for number in range(2):
+        client.batch(number)
+    for asked in client.asked:
+        asked[3](Result(40), None)
+    assert client.replies == [[ReplyKind.ANSWER, number, 40, 0, []] for number in range(2)]

@@ -1,0 +1,153 @@
+"""The limits of feeds, topics and order streams at their exact values, on a virtual clock."""
+
+from typing import NamedTuple
+from unittest.mock import Mock
+
+import msgpack
+import pytest
+from msgspec import Raw
+
+from orderbook.book import Order, OrderType, PlaceOco, PlaceOrder, Side
+from orderbook.book import constants as c
+from orderbook.roles import Role
+from orderbook.streams.feeds.frames import FeedKind
+from orderbook.streams.feeds.local import LocalConnection
+from orderbook.streams.feeds.packets import PacketCache
+from orderbook.streams.feeds.recent_events import RecentEvents
+from orderbook.streams.orders.client import OrderStream
+from orderbook.streams.orders.drop_copy import DropCopy, order_of
+from orderbook.streams.orders.frames import Batch
+from orderbook.streams.topics.frames import MessageCodec
+from support.groups.virtual_runtime import VirtualRuntime
+from support.streams.log_node import PAIR, LogNode, ask
+
+MIB = 1 << 20
+
+
+@pytest.fixture
+def node():
+    node = LogNode()
+    node.define()
+    return node
+
+
+def reader_after_a_round(node, seconds, events):
+    """Send ``events`` in a round that takes ``seconds``, and apply one more."""
+    reader = node.listen()
+
+    def send_slowly_once(packet):
+        del reader.send_packet
+        node.runtime.now += seconds
+        return reader.send_packet(packet)
+
+    reader.send_packet = send_slowly_once
+    node.do(*[ask(None, 300)] * events)
+    node.runtime.now = seconds  # ``advance`` has set the clock back
+    node.do(ask(None, 300))
+    return reader
+
+
+@pytest.mark.parametrize(("seconds", "pause"), [(0.005, 0.03), (0.02, 0.08)])
+def test_the_pause_after_a_round_is_six_times_as_long_and_at_most_80_ms(node, seconds, pause):
+    reader = reader_after_a_round(node, seconds, 1)
+    assert node.runtime.advance_until(lambda: len(reader.rows()) == 2, 1)
+    assert node.runtime.now == pytest.approx(seconds + pause)
+
+
+@pytest.mark.parametrize(("events", "received"), [(1999, 1999), (2000, 2001)])
+def test_no_pause_follows_a_round_of_2000_events(node, events, received):
+    assert len(reader_after_a_round(node, 0.005, events).rows()) == received
+
+
+@pytest.mark.parametrize(("kind", "limit"), [(FeedKind.EVENTS, MIB), (FeedKind.BOOK, 32 << 10)])
+def test_a_subscriber_gets_more_when_its_queue_has_shrunk_to_the_limit(node, kind, limit):
+    reader = node.listen(kind)
+    reader.data.clear()
+    reader.queued_bytes = limit + 1
+    node.do(ask(1, 300))
+    assert not reader.data
+    reader.queued_bytes = limit
+    node.runtime.advance(0.02)
+    assert len(reader.data) == 1
+
+
+def recent_events(sizes, max_bytes=1 << 40):
+    recent = RecentEvents(1000, max_bytes)
+    for index, size in enumerate(sizes, start=1):
+        recent.record(index, 0, [(1, 0)] * size)
+    return recent
+
+
+def test_old_events_are_dropped_only_until_the_others_fit():
+    assert recent_events([1, 1, 1, 2], max_bytes=3 * 256).first == 3
+
+
+@pytest.mark.parametrize(
+    ("sizes", "start", "end"),
+    [
+        ([999, 1, 1], (1, 0), (3, 0)),
+        ([2000], (1, 0), (2, 0)),
+        ([2001], (1, 1999), (1, 2000)),
+        ([4000], (1, 2000), (2, 0)),
+        ([4001], (1, 2000), (1, 4000)),
+        ([1, 2001], (1, 0), (2, 2000)),
+    ],
+)
+def test_an_excerpt_ends_after_1000_events_or_within_an_entry_at_a_multiple_of_2000(sizes, start, end):
+    assert PacketCache(recent_events(sizes), MIB, False).excerpt(start, len(sizes)).end == end
+
+
+def test_beyond_16_mebibytes_the_oldest_excerpt_is_dropped():
+    cache = PacketCache(recent_events([2000] * 33), MIB, False)
+    excerpts = {index: cache.excerpt((index, 0), 33) for index in range(1, 34)}
+    assert [index for index in reversed(excerpts) if cache.excerpt((index, 0), 33) is not excerpts[index]] == [1]
+
+
+def test_a_local_reader_can_have_32_mebibytes_unread():
+    connection = LocalConnection("alice", Role.TRADER)
+    assert all(map(connection.send, [bytes(MIB)] * 32))
+    assert not connection.send(b"x")
+
+
+def test_5000_orders_are_copied_in_each_second():
+    clock = VirtualRuntime()
+    copy = DropCopy(clock, None)
+    assert [copy.allow(3000) for clock.now in (0, 0.5, 0.99, 1, 1.5, 1.99)] == [3000, 2000, 0] * 2
+
+
+def test_a_copied_order_has_6_to_20_fields():
+    row = (c.PLACE, 1, PAIR, c.BID, 100, 1, *[None] * 17)
+    assert [length for length in range(23) if order_of(row[:length], "bob")] == list(range(6, 21))
+
+
+def test_a_copied_order_keeps_its_terms():
+    stop = Order(None, PAIR, Side.BID, None, 0, "bob", OrderType.MARKET, funds=2**61, trailing_bps=5)
+    iceberg = Order(1, PAIR, Side.ASK, 100, 9, "bob", client_order_id="a", display=3)
+    assert order_of(PlaceOrder(stop).encoded(), "admin") == stop
+    assert order_of(PlaceOco(iceberg, 90).encoded(), "admin") == iceberg
+
+
+@pytest.mark.parametrize(("size", "kind"), [(8192, str), (8193, bytes)])
+def test_metadata_is_decoded_up_to_8192_bytes(size, kind):
+    assert type(Batch(1, 1, 1, 1, 0, b"", Raw(msgpack.packb("x" * (size - 3)))).trace_context()) is kind
+
+
+class Note(NamedTuple):
+    text: str
+
+
+def test_a_message_of_a_topic_has_up_to_a_mebibyte():
+    codec, largest = MessageCodec(Note), Note("x" * (MIB - 6))
+    assert codec.decode(codec.encode(largest)) == largest
+    with pytest.raises(ValueError, match=f"not {MIB + 1}"):
+        codec.encode(Note(largest.text + "x"))
+
+
+def test_a_request_expires_15_seconds_after_the_first_check_that_follows_it():
+    stream, ended = OrderStream(Mock(spawn=lambda coroutine, name: coroutine.close()), None, ["http://a"]), []
+    stream.is_connected = True
+    for now in (0, 1):
+        stream.keep_alive(5, 0, lambda _, error, now=now: ended.append(now))
+        stream._expire(now)
+    seen = [(stream._expire(now), ended[:]) for now in (14.9, 15, 15.9, 16)]
+    assert seen == [(False, []), (True, [0]), (False, [0]), (True, [0, 1])]

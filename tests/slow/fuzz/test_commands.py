@@ -1,0 +1,108 @@
+"""No command raises in ``apply`` or breaks a law, whatever value is in any of its fields.
+
+Each field of each command gets each of the ``VALUES``. Then the book trades and cancels, because a value that was
+accepted can do its harm later.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Any
+
+import msgpack
+import pytest
+
+from orderbook import book
+from orderbook.book import Order, OrderBook, OrderType, PairSpec, PlaceOrder, Side, TimeInForce
+from orderbook.book.events import to_json
+from support.book.invariants import check_structure
+from support.book.laws import Audit
+from support.book.market import PAIR, Context, restored
+
+VALUES = (
+    None, True, False, -1, 0, 1, 2, 10_000, 1_000_000, 2**31, 2**53 - 1, 2**53, 2**64 - 1, -(2**63), 1.5, b"1", [], "",
+    "0", "-1", "²", "٣", "\0", "first", str(2**62 - 1), str(2**62), "9" * 19, "9" * 5_000, "@fees",
+)  # fmt: skip
+LIMIT = Order(None, PAIR, Side.BID, 101, 9, "bob")
+MARKET = replace(LIMIT, price=None, type=OrderType.MARKET, worst_price=110)
+ASK = Order(None, PAIR, Side.ASK, 101, 5, "alice")
+COMMANDS: list[book.Command] = [
+    PlaceOrder(replace(LIMIT, client_order_id="a", display=3, time_in_force=TimeInForce.GTD, expires=9_000)),
+    PlaceOrder(replace(MARKET, quantity=0, funds=70_000, trigger_price=101)),
+    PlaceOrder(replace(MARKET, trailing_bps=50)),
+    PlaceOrder(replace(MARKET, side=Side.ASK, worst_price=None, trailing_ticks=1)),
+    book.PlaceOco(replace(LIMIT, price=98), 101, None, 105, 77, "stop"),
+    book.CancelOrder("first", 1, "alice"),
+    book.AmendOrder("first", 99, 7, "alice"),
+    book.CancelAll("alice", PAIR),
+    book.CancelAllAfter(1, "alice"),
+    book.DefinePair(PairSpec("BTC/USDC", "0.5", "2", 1, 9, 1, 9, 9, 9, 9, 0, 0)),
+    book.ChangePair(PAIR, 99, 1, 999, 10**9, 900, 100, 0, 0),
+    book.HaltPair(PAIR, True),
+    book.ResumePair(PAIR),
+    book.Configure(9, 9, 9, "", 9, 9),
+    book.Halt(True),
+    book.Resume(),
+    book.Suspend("alice", True),
+    book.Reinstate("alice"),
+    book.EnableAccounts(),
+    book.DefineAsset("BTC", 2),
+    book.Deposit("bob", "ETH", 5, 3),
+    book.Withdraw("bob", "ETH", 5, 3),
+]
+ACCOUNTS: list[book.Command] = [
+    book.EnableAccounts(),
+    *(book.DefineAsset(asset, 2) for asset in ("ETH", "USDC")),
+    *(book.Deposit(name, asset, 2**60, n) for name in ("alice", "bob") for n, asset in enumerate(("ETH", "USDC"), 1)),
+    book.DefinePair(PairSpec(PAIR, maker_fee=999, taker_fee=999_999)),
+]
+BEFORE = [book.DefinePair(PairSpec(PAIR)), PlaceOrder(replace(ASK, client_order_id="first", display=3))]
+AFTER = [PlaceOrder(order) for order in (LIMIT, replace(ASK, price=1, quantity=30), LIMIT, ASK, MARKET, MARKET)]
+
+
+def variants(row: tuple[Any, ...]) -> Iterator[tuple[Any, ...]]:
+    for place in range(len(row) + 1):
+        yield row[:place]
+        for value in VALUES:
+            yield (*row[:place], value, *row[place + 1 :])
+
+
+def apply_between_trades(row: tuple[Any, ...], accounts: bool, version: int) -> list[Any]:
+    """Return the events of ``row``."""
+    machine, context, audit = OrderBook(), Context(), Audit()
+    context.machine_version = version
+    before = [command.encoded() for command in ACCOUNTS * accounts + BEFORE]
+    events = list(machine.apply(context, msgpack.packb(before), len(before)))
+    state_hash = machine.state_hash
+    own = list(machine.apply(context, msgpack.packb([row]), 1))
+    json.dumps([to_json(event) for event in own])
+    if own[0][0] == book.EventKind.REJECTED:
+        assert machine.state_hash == state_hash
+        return own
+    machine = restored(machine)
+    events += [*own, *machine.apply(context, machine.encode(AFTER), len(AFTER))]
+    audit.check(machine, events, version)
+    check_structure(machine)
+    context.index = context.now_ms = context.elapsed_ms = 10**9
+    audit.check(machine, machine.apply(context, machine.encode([book.Halt(True)]), 1), version)
+    return own
+
+
+@pytest.mark.parametrize(("accounts", "version"), [(True, 2), (False, 2), (False, 1)])
+def test_any_value_in_any_field(accounts: bool, version: int) -> None:
+    for command in COMMANDS:
+        for row in variants(command.encoded()):
+            try:
+                apply_between_trades(row, accounts, version)
+            except Exception as error:
+                error.add_note(f"command: {row!r:.300}")
+                raise
+
+
+def test_the_original_commands_are_valid_and_of_every_kind() -> None:
+    kinds = {each for each in vars(book.commands).values() if hasattr(each, "encoded")} - {book.Command}
+    assert set(map(type, COMMANDS)) == kinds
+    for command in COMMANDS:
+        assert apply_between_trades(command.encoded(), True, 2)[0][0] != book.EventKind.REJECTED, command

@@ -1,0 +1,436 @@
+"""Gateways in front of a node that requires tokens. Each test has its own pair, traders and gateway."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import json
+import os
+import time
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack
+from itertools import count
+from pathlib import Path
+from typing import Any
+from unittest.mock import AsyncMock
+from urllib.parse import urlencode
+
+import aiohttp
+import pytest
+import pytest_asyncio
+
+from orderbook.asyncio_runtime import AsyncioRuntime
+from orderbook.client.api import ApiClient
+from orderbook.client.history import HistoryClient
+from orderbook.client_credentials import ClientCredentials, trusting
+from orderbook.gateway import service
+from orderbook.gateway.endpoints import ENDPOINTS
+from orderbook.server import local_tls
+from orderbook.server.local_group import LocalGroup
+from orderbook.sessions.errors import OutcomeUnknown
+from orderbook.streams.feeds.client import Feed
+from orderbook.streams.feeds.market_data import Gap
+from orderbook.tokens import new_private_key, private_pem, read_private_key
+from support.gateway.spot_client import SpotClient, check, key_entry, key_of, signature, stamped
+from support.server.tokens import Minter
+
+pytestmark = pytest.mark.asyncio(loop_scope="module")
+
+SECONDS = 120.0
+MINTER = Minter("orderbook")
+PRIVATE_KEY = new_private_key()
+_numbers = count()
+
+
+@pytest_asyncio.fixture(scope="module", loop_scope="module")
+async def group(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[LocalGroup]:
+    root = tmp_path_factory.mktemp("group")
+    (root / "tokens.json").write_text(MINTER.jwks)
+    nodes = LocalGroup(AsyncioRuntime(print), root, 1, ["--accounts=spot", "--auth=tokens"], history=True)
+    access = {"ORDERBOOK_AUTH__KEYS": f"{root}/tokens.json", "ORDERBOOK_TOKEN": MINTER.token("admin", "history")}
+    try:
+        await nodes.start({"ORDERBOOK_KEY": os.urandom(16).hex(), **access})
+        yield nodes
+    finally:
+        await nodes.stop()
+
+
+class Spot:
+    """Alice and Bob each have 100 of the base asset and 10,000 USD. The maker pays 0.1 %, and the taker 0.2 %."""
+
+    def __init__(self, group: LocalGroup, root: Path, http: aiohttp.ClientSession, cleanup: AsyncExitStack) -> None:
+        self.failures: list[BaseException] = []
+        self.runtime = AsyncioRuntime(self.failures.append)
+        self.http = http
+        self.base = f"C{next(_numbers)}"
+        self.pair, self.symbol = f"{self.base}/USD", f"{self.base}USD"
+        self.traders = {name: f"{name}-{self.base}" for name in ("alice", "bob")}
+        admin = ClientCredentials(MINTER.token("admin", "admin"))
+        self.admin = ApiClient(self.runtime, http, group.addresses(), admin, patience=SECONDS)
+        self.keys = root / "keys.toml"
+        entries = [key_entry(trader, name) for name, trader in self.traders.items()]
+        entries += [key_entry(self.traders["alice"], right, right) for right in ("read", "trade")]
+        self.keys.write_text("".join(entries) + key_entry(self.traders["alice"], "ed25519", private_key=PRIVATE_KEY))
+        (root / "signing.pem").write_text(private_pem(MINTER.key))
+        self._settings = service.Settings(
+            group.addresses(), self.keys, signing_key=root / "signing.pem", patience=SECONDS
+        )
+        self._cleanup = cleanup
+
+    async def start(self) -> None:
+        await self.admin.define_pair(
+            {"pair": self.pair, "tick": "0.01", "lot": "0.1", "maker_fee": 1000, "taker_fee": 2000}
+        )
+        for trader in self.traders.values():
+            await self.admin.deposit(trader, self.base, 100 * 10**8, 1)
+            await self.admin.deposit(trader, "USD", 10_000 * 10**8, 2)
+        self.gateway = await self.another_gateway(request_weight=10**9)
+        self.alice, self.bob = self.client("alice"), self.client("bob")
+
+    async def another_gateway(self, **changes: Any) -> service.Gateway:
+        return await self._cleanup.enter_async_context(
+            service.running(self.runtime, self._settings._replace(**changes))
+        )
+
+    def client(self, name: str, gateway: service.Gateway | None = None) -> SpotClient:
+        return SpotClient(self.http, (gateway or self.gateway).server.url, self.symbol, key_of(name))
+
+    async def socket(self, path: str, gateway: service.Gateway | None = None) -> Any:
+        url = (gateway or self.gateway).server.url + path.replace("*", self.symbol.lower())
+        return await self._cleanup.enter_async_context(self.http.ws_connect(url))
+
+    async def user_data(self, gateway: service.Gateway | None = None) -> Any:
+        return await self.socket("/ws/" + (await self.alice("POST userDataStream"))["listenKey"], gateway)
+
+    async def metrics(self) -> str:
+        async with self.http.get(f"{self.gateway.probes.url}/metrics") as response:
+            return await response.text()
+
+
+@pytest_asyncio.fixture(loop_scope="module")
+async def spot(group: LocalGroup, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Spot]:
+    monkeypatch.setattr(service, "RELOAD_SECONDS", 0.05)
+    async with aiohttp.ClientSession() as http, AsyncExitStack() as cleanup:
+        made = Spot(group, tmp_path, http, cleanup)
+        await made.start()
+        yield made
+    assert made.failures == []
+
+
+async def first(socket: Any, **fields: Any) -> Any:
+    """Return the next message that has these fields."""
+    async with asyncio.timeout(SECONDS):
+        while True:
+            message = await socket.receive_json()
+            if all(message.get(name) == value for name, value in fields.items()):
+                return message
+
+
+async def ask(socket: Any, method: str, params: Any = ()) -> Any:
+    await socket.send_json({"id": method, "method": method} | ({"params": params} if params else {}))
+    return await first(socket, id=method)
+
+
+async def test_a_trade_is_the_same_in_the_answer_the_queries_and_the_account(spot: Spot) -> None:
+    await spot.bob.limit("SELL", 1, 100)
+    await spot.bob.limit("SELL", 1, 101)
+    placed = await spot.alice.limit("BUY", 3, 102, icebergQty=0.5)
+    check(placed, status="PARTIALLY_FILLED", executedQty="2.0", cummulativeQuoteQty="201.00000000", icebergQty="0.5")
+    check(placed["fills"][1], tradeId=2, price="101.00", qty="1.0", commission="0.00200000", commissionAsset=spot.base)
+
+    order = await spot.alice("GET order", orderId=placed["orderId"])
+    check(placed, **order)
+    check(order, avgPrice="100.50000000")
+    assert await spot.alice("GET openOrders") == await spot.alice("GET allOrders") == [order]
+    (trade,) = await spot.bob("GET myTrades", fromId=2)
+    check(trade, id=2, isBuyer=False, isMaker=True, commission="0.10100000", commissionAsset="USD")
+    assert (await spot.alice("GET account", omitZeroBalances="true"))["balances"] == [
+        {"asset": spot.base, "free": "101.99600000", "locked": "0.00000000"},
+        {"asset": "USD", "free": "9697.00000000", "locked": "102.00000000"},
+    ]
+    check((await spot.alice("GET account/commission"))["standardCommission"], maker="0.001000", taker="0.002000")
+
+
+async def test_a_repeat_at_another_gateway_is_rejected_with_the_first_order(spot: Spot) -> None:
+    await spot.bob.limit("SELL", 5, 100)
+    placed = await spot.alice.limit("BUY", 1, 100, newClientOrderId="a:/1")
+    repeat = await spot.client("alice", await spot.another_gateway()).limit("BUY", 1, 100, newClientOrderId="a:/1")
+    check(repeat, code=-2010, msg="Duplicate order sent.")
+    check(repeat["data"], orderId=placed["orderId"], status="FILLED")
+    assert len(await spot.alice("GET myTrades")) == 1
+
+
+async def test_an_order_that_the_group_has_dropped_comes_from_the_history(spot: Spot) -> None:
+    order = {"trader": spot.traders["alice"], "pair": spot.pair, "side": "bid", "price": 1, "quantity": 1}
+    id = (await spot.admin.place(order))["order_id"]
+    (listed,) = await spot.alice("GET openOrders")
+    check(await spot.alice("DELETE order", origClientOrderId=listed["clientOrderId"]), orderId=id, status="CANCELED")
+    kept = await spot.alice("GET order", orderId=id)
+    await spot.admin.place([order] * 1001)  # more than a page, and more than are kept
+    assert len(await spot.alice("GET openOrders")) == 1001
+    assert {one["status"] for one in await spot.alice("DELETE openOrders")} == {"CANCELED"}
+    assert await spot.alice("GET order", orderId=id) == kept
+
+
+async def test_a_market_bid_can_spend_the_whole_balance(spot: Spot) -> None:
+    check(await spot.alice("POST order", side="BUY", type="MARKET", quantity=1), status="EXPIRED")
+    await spot.bob.limit("SELL", 20, 1000)
+    check(await spot.alice("POST order", side="BUY", type="MARKET", quantity=10.1), code=-2010)
+    check(await spot.alice("POST order", side="BUY", type="MARKET", quantity=10), status="FILLED")
+    trailing = await spot.bob("POST order", side="BUY", type="STOP_LOSS", quantity=1, trailingDelta=100)
+    check(trailing, status="NEW", isWorking=False, stopPrice="1010.00", trailingDelta=100)
+
+
+async def test_a_market_ask_by_amount_receives_at_most_that_amount(spot: Spot) -> None:
+    for price in (100, 50, 1):
+        await spot.bob.limit("BUY", 1, price)
+    check(await spot.alice("POST order", side="SELL", type="MARKET", quoteOrderQty=9), status="EXPIRED")
+    sold = await spot.alice("POST order", side="SELL", type="MARKET", quoteOrderQty=124)
+    check(sold, status="FILLED", executedQty="1.4", cummulativeQuoteQty="120.00000000")
+
+
+async def test_cancel_replace_reports_both_steps(spot: Spot) -> None:
+    id = (await spot.alice.limit("BUY", 1, 100))["orderId"]
+
+    async def replace(quantity: float, mode: str = "STOP_ON_FAILURE") -> Any:
+        route = "POST order/cancelReplace"
+        return await spot.alice.limit("BUY", quantity, 99, route, cancelOrderId=id, cancelReplaceMode=mode)
+
+    check(await replace(0.01), code=-1013)  # cancels nothing
+    check((await replace(1000))["data"], cancelResult="SUCCESS", newOrderResult="FAILURE")
+    assert spot.alice.status == 409
+    check((await replace(1))["data"], cancelResult="FAILURE", newOrderResult="NOT_ATTEMPTED")
+    check((await replace(2, "ALLOW_FAILURE"))["data"], cancelResult="FAILURE", newOrderResult="SUCCESS")
+    assert await spot.alice.limit("BUY", 3, 100, "POST order/test") == {}
+    assert [order["origQty"] for order in await spot.alice("GET openOrders")] == ["2.0"]
+
+
+async def test_a_cancel_replace_with_a_used_id_changes_nothing_and_returns_that_order(spot: Spot) -> None:
+    await spot.alice.limit("BUY", 1, 100, newClientOrderId="old")
+
+    async def replace(id: str) -> Any:
+        terms = {"cancelOrigClientOrderId": id, "newClientOrderId": "new", "cancelReplaceMode": "STOP_ON_FAILURE"}
+        return await spot.alice.limit("BUY", 1, 99, "POST order/cancelReplace", **terms)
+
+    placed = (await replace("old"))["newOrderResponse"]
+    for id in ("old", "new"):  # a repeat, and an attempt to keep the id
+        answer = await replace(id)
+        check(answer, code=-2010, msg="Duplicate order sent.")
+        check(answer["data"], orderId=placed["orderId"], status="NEW")
+
+
+async def test_an_unknown_outcome_has_the_id_for_the_repeat(spot: Spot, monkeypatch: pytest.MonkeyPatch) -> None:
+    place = ApiClient.place
+
+    async def lose_answer(api: ApiClient, order: Any) -> None:
+        await place(api, order)
+        raise OutcomeUnknown("no answer")
+
+    replacing = {"route": "POST order/cancelReplace", "cancelOrderId": 1, "cancelReplaceMode": "ALLOW_FAILURE"}
+    monkeypatch.setattr(ApiClient, "place", lose_answer)
+    for terms in ({}, replacing):
+        unknown = await spot.alice.limit("BUY", 1, 100, **terms)
+        check(unknown, code=-1007)
+        repeat = await spot.alice.limit("BUY", 1, 100, newClientOrderId=unknown["data"]["clientOrderId"], **terms)
+        check(repeat, msg="Duplicate order sent.")
+
+
+async def test_an_order_that_ended_in_a_gap_is_not_open(spot: Spot, monkeypatch: pytest.MonkeyPatch) -> None:
+    order = await spot.admin.order((await spot.alice.limit("BUY", 1, 100))["orderId"])
+    outdated = order | {"id": 1, "complete": False}
+    monkeypatch.setattr(HistoryClient, "orders", AsyncMock(return_value={"orders": [outdated]}))
+    check(await spot.alice("GET order", orderId=1), code=-2026)
+
+
+async def test_one_order_of_a_list_ends_the_other(spot: Spot) -> None:
+    terms = {"side": "BUY", "quantity": 1, "belowType": "LIMIT_MAKER", "belowPrice": 90}
+    terms |= {"aboveType": "STOP_LOSS", "aboveStopPrice": 110}
+    placed = await spot.alice("POST orderList/oco", listClientOrderId="first", **terms)
+    assert await spot.alice("GET openOrderList") == [placed]
+    check(await spot.alice("DELETE orderList", listClientOrderId="first"), listOrderStatus="ALL_DONE")
+
+    id = (await spot.alice("POST orderList/oco", **terms))["orderListId"]
+    await spot.bob.limit("SELL", 1, 90)
+    stop, limit = (await spot.alice("GET orderList", orderListId=id))["orderReports"]
+    check(stop, type="STOP_LOSS", status="EXPIRED", orderListId=id)
+    check(limit, type="LIMIT_MAKER", status="FILLED", orderListId=id)
+
+
+async def test_a_key_has_only_its_rights_and_its_traders_orders(spot: Spot) -> None:
+    id = (await spot.alice.limit("BUY", 1, 100))["orderId"]
+    check(await spot.bob("GET order", orderId=id), code=-2013)
+    check(await spot.bob("DELETE order", orderId=id), code=-2011)
+    check(await spot.client("read")("DELETE order", orderId=id), code=-2015)
+    check(await spot.client("trade")("POST userDataStream"), code=-2015)
+    check(await spot.client("unknown")("GET account"), code=-2015)
+    check(await spot.alice("DELETE order", orderId=id, timestamp=1), code=-1021)
+    spot.alice.secret = "another secret"
+    check(await spot.alice("DELETE order", orderId=id), code=-1022)
+    check(await spot.client("read")("GET order", orderId=id), status="NEW")
+
+
+async def test_the_signature_covers_the_query_and_the_body(spot: Spot) -> None:
+    query, form = f"symbol={spot.symbol}&side=SELL", urlencode(stamped(type="MARKET", quantity=1))
+    url, headers = f"{spot.gateway.server.url}/api/v3/order/test?{query}", {"X-MBX-APIKEY": spot.alice.key}
+    for payload, status in ((query + form, 200), (form, 400), (query, 400)):
+        async with spot.http.post(url, data=f"{form}&signature={signature(payload)}", headers=headers) as response:
+            assert response.status == status
+
+
+async def test_no_parameter_causes_a_server_error(spot: Spot) -> None:
+    await spot.bob.limit("SELL", 1, 100)
+    await spot.alice.limit("BUY", 1, 100)
+    for route in (one.route.replace("/api/v3/", "") for one in ENDPOINTS if "/api/" in one.route):
+        for names in ("orderId orderListId fromId", "startTime", "endTime limit origClientOrderId"):
+            for value in (0, 2**53 - 1, "é\0"):
+                answer = await spot.alice(route, **dict.fromkeys(names.split(), value), interval="1M")
+                assert spot.alice.status < 500, (route, names, value, answer)
+    check(await spot.alice("GET margin"), code=-1020)
+    for path in ("/ws", "/ws-api/v3"):
+        socket = await spot.socket(path)
+        for text in ("{", "[" * 20_000, '{"method": "x"}', '{"method": "depth", "params": {"symbol": "\\ud800"}}'):
+            await socket.send_str(text)
+            assert "error" in await first(socket)
+
+
+async def test_rate_limits_have_headers_and_spare_cancels(spot: Spot, monkeypatch: pytest.MonkeyPatch) -> None:
+    gateway = await spot.another_gateway(orders=1)
+    alice, bob = spot.client("alice", gateway), spot.client("bob", gateway)
+    now = spot.runtime.wall_ms() // 10_000 * 10_000
+    monkeypatch.setattr(spot.runtime, "wall_ms", lambda: now)
+    placed = await alice.limit("BUY", 1, 100, timestamp=now)
+    check(await alice.limit("BUY", 1, 100, timestamp=now), code=-1015)
+    check(alice.headers, **{"Retry-After": "10", "X-MBX-ORDER-COUNT-10S": "1", "X-MBX-USED-WEIGHT-1M": "2"})
+    check(await alice("DELETE order", orderId=placed["orderId"], timestamp=now), status="CANCELED")
+    check(await bob.limit("BUY", 1, 100, timestamp=now), status="NEW")
+
+
+async def test_an_invalid_key_file_changes_nothing_and_a_removed_key_loses_its_stream(spot: Spot) -> None:
+    stream = await spot.user_data()
+    spot.keys.write_text("[[keys")
+    while "orderbook_gateway_invalid_files 1" not in await spot.metrics():  # noqa: ASYNC110
+        await asyncio.sleep(0.02)
+    check(await spot.alice("GET account"), canTrade=True)
+
+    spot.keys.write_text(key_entry(spot.traders["alice"], "new"))
+    assert (await stream.receive(SECONDS)).extra == "the API key was changed or removed"
+    check(await spot.alice("GET account"), code=-2015)
+    check(await spot.client("new")("GET account"), canTrade=True)
+
+
+async def test_a_listen_key_works_at_every_gateway(spot: Spot) -> None:
+    stream = await spot.user_data(await spot.another_gateway())
+    await spot.alice.limit("BUY", 2, 100, newClientOrderId="mine")
+    await spot.alice.limit("BUY", 2, 100, newClientOrderId="mine")  # has no report
+    await spot.bob.limit("SELL", 0.5, 100)
+    await spot.alice("DELETE order", origClientOrderId="mine")
+    await spot.admin.withdraw(spot.traders["alice"], "USD", 50 * 10**8, 3)
+
+    new, trade, end = [await first(stream, e="executionReport") for _ in range(3)]
+    check(new, x="NEW", X="NEW", c="mine", q="2.0", t=-1, w=True)
+    check(trade, x="TRADE", X="PARTIALLY_FILLED", l="0.5", L="100.00", n="0.00050000", N=spot.base, m=True, t=1)
+    check(end, x="CANCELED", X="CANCELED", C="mine", z="0.5", Z="50.00000000", w=False)
+    check(await first(stream, e="balanceUpdate"), a="USD", d="-50.00000000")
+    while {"a": "USD", "f": "9900.00000000", "l": "0.00000000"} not in (await first(stream))["B"]:
+        pass
+
+
+async def test_a_session_needs_no_further_signatures_until_it_logs_out(spot: Spot) -> None:
+    socket = await spot.socket("/ws-api/v3")
+    check(await ask(socket, "userDataStream.subscribe"), status=401)
+    logon = stamped(apiKey=key_of("ed25519"))
+    for key, status in ((new_private_key(), 400), (PRIVATE_KEY, 200)):
+        signed = base64.b64encode(read_private_key(key).sign(urlencode(sorted(logon.items())).encode())).decode()
+        check(await ask(socket, "session.logon", logon | {"signature": signed}), status=status)
+    order = stamped(symbol=spot.symbol, side="BUY", type="LIMIT_MAKER", quantity=0.1, price=1)
+    check((await ask(socket, "order.place", order))["result"], status="NEW")
+    check(await ask(socket, "order.place", order | {"apiKey": spot.bob.key}), status=400)
+    check(await ask(socket, "userDataStream.subscribe"), result={"subscriptionId": 0})
+    await spot.alice("DELETE openOrders")
+    while (await first(socket, subscriptionId=0))["event"].get("X") != "CANCELED":
+        pass
+    await ask(socket, "session.logout")
+    check(await ask(socket, "order.place", order), status=401)
+
+
+async def test_streams_agree_with_the_rest_api(spot: Spot) -> None:
+    kinds = ("aggTrade", "bookTicker", "depth5@100ms", "kline_1s", "ticker")
+    aggregates, best, partial, klines, tickers = [await spot.socket(f"/ws/*@{kind}") for kind in kinds]
+    for price in (100, 100, 103):
+        await spot.bob.limit("SELL", 1, price)
+    await spot.alice.limit("BUY", 2.5, 103)
+    await HistoryClient(spot.admin).status(consistency="strong")
+
+    listed = await spot.alice("GET aggTrades")
+    assert [(row["f"], row["l"], row["q"], row["m"]) for row in listed] == [(1, 2, "2.0", False), (3, 3, "0.5", False)]
+    for row in listed:
+        check(await first(aggregates), **row)
+    assert [trade["id"] for trade in await spot.alice("GET trades", limit=2)] == [2, 3]
+    check(await first(best, a="103.00"), A="0.5", b="0.00")
+    await first(partial, bids=[], asks=[["103.00", "0.5"]])
+    check(await first(tickers, n=3), o="100.00", c="103.00", P="3.000", w="100.60000000", q="251.50000000")
+    check(await spot.alice("GET ticker/price"), price="103.00")
+
+    start, volumes = listed[0]["T"] // 1000 * 1000, ["2.5", "251.50000000"]
+    expected = [start, "100.00", "103.00", "100.00", "103.00", "2.5", start + 999, volumes[1], 3, *volumes, "0"]
+    assert await spot.alice("GET klines", interval="1s", startTime=0, limit=1) == [expected]
+    closed: list[Any] = []
+    while len(closed) < 2:
+        closed += [kline for kline in [(await first(klines))["k"]] if kline["x"]]
+    check(closed[1], t=closed[0]["T"] + 1, n=0, o="103.00", c="103.00")
+
+
+async def test_depth_updates_of_one_gateway_continue_the_snapshot_of_another(spot: Spot) -> None:
+    await spot.bob.limit("SELL", 1, 100)
+    socket, name = await spot.socket("/stream", await spot.another_gateway()), f"{spot.symbol.lower()}@depth@100ms"
+    assert "error" in await ask(socket, "SUBSCRIBE", [name, name + "x"])
+    check(await ask(socket, "LIST_SUBSCRIPTIONS"), result=[])
+    await ask(socket, "SUBSCRIBE", [name])
+    await spot.bob.limit("SELL", 10, 101, icebergQty=1)
+    snapshot = await spot.alice("GET depth")
+    await spot.alice.limit("BUY", 3.3, 101)
+    await spot.bob.limit("SELL", 1, 200)
+
+    asks, last = dict(snapshot["asks"]), snapshot["lastUpdateId"]
+    while "200.00" not in asks:
+        update = (await first(socket, stream=name))["data"]
+        if update["u"] > last:
+            assert update["U"] <= last + 1
+            asks, last = asks | dict(update["a"]), update["u"]
+    assert asks == {"100.00": "0.0", "101.00": "0.7", "200.00": "1.0"}
+
+
+async def test_missing_events_close_the_streams_and_new_ones_work(spot: Spot, monkeypatch: pytest.MonkeyPatch) -> None:
+    def lose_entry(feed: Feed[Any], index: int, *_others: Any) -> None:
+        feed._continue_at((index + 1, 0), Gap((index, 0), (index + 1, 0)))
+
+    market, own = await spot.socket("/ws/*@trade"), await spot.user_data()
+    with monkeypatch.context() as patch:
+        patch.setattr(Feed, "_on_entry", lose_entry)
+        await spot.alice.limit("BUY", 1, 100)
+        for socket in (market, own):
+            while (message := await socket.receive(SECONDS)).type is aiohttp.WSMsgType.TEXT:
+                pass
+            assert message.extra.endswith("data was interrupted")
+
+    market, own = await spot.socket("/ws/*@bookTicker"), await spot.user_data()
+    await spot.bob.limit("SELL", 0.4, 100)
+    check(await first(market), b="100.00", B="0.6")
+    check(await first(own, x="TRADE"), z="0.4")
+
+
+async def test_a_halt_reaches_the_symbol(spot: Spot) -> None:
+    await spot.admin.halt(spot.pair)
+    check(await spot.alice.limit("BUY", 1, 100), code=-2010, msg="Market is closed.")
+    while '"HALT"' not in json.dumps(await spot.alice("GET exchangeInfo")):  # noqa: ASYNC110
+        await asyncio.sleep(0.02)
+
+
+async def test_the_clients_port_can_use_tls(spot: Spot, tmp_path: Path) -> None:
+    local_tls.write_certificates(tmp_path, time.time())
+    files = local_tls.environment(tmp_path)
+    tls = Path(files["ORDERBOOK_TLS__CERTIFICATE"]), Path(files["ORDERBOOK_TLS__KEY"])
+    gateway = await spot.another_gateway(tls=tls)
+    url = f"https://{gateway.server.address}/api/v3/ping"
+    async with spot.http.get(url, ssl=trusting(tmp_path / local_tls.CA_FILE)) as response:
+        assert await response.json() == {}

@@ -1,0 +1,82 @@
+"""The simulated workload covers all commands and events of the order book."""
+
+from collections import Counter
+from collections.abc import Iterator
+
+import pytest
+
+from orderbook.book import RejectReason
+from orderbook.book import commands as all_commands
+from orderbook.sessions.envelope import EntryType
+from support.book.laws import EVENT_NAMES
+from support.simulation.client import Status, WriteMode
+from support.simulation.machine import ACCOUNTS, BOOK
+from support.simulation.schedule import Fault
+from support.simulation.trading import KINDS, TERMS, MalformedCommand, Trading
+from support.simulation.world import World, draw_shape
+
+SEEDS = 200  # at most; the test ends when it has seen everything
+BEYOND_SMALL_WORLDS = {  # these need huge books or unusual values; the streams of support/book reach them
+    RejectReason.LEVEL_FULL,
+    RejectReason.TOO_MANY_PAIRS,
+    RejectReason.INVALID_LIMIT,
+    RejectReason.INVALID_INCREMENT,
+    RejectReason.INVALID_ASSET,
+    RejectReason.UNKNOWN_ASSET,
+    RejectReason.ASSET_EXISTS,
+    RejectReason.TOO_MANY_ASSETS,
+    RejectReason.TOO_FEW_DECIMALS,
+    RejectReason.INVALID_AMOUNT,
+    RejectReason.SUPPLY_ABOVE_LIMIT,
+}
+RARE_REJECTIONS = {  # to save time, these commands are more frequent until their rejections were seen
+    Trading._malformed: [f"invalid_{name}" for name in ("side", "pair", "trader", "expiry", "self_trade")],
+    Trading._amend: ["quantity_below_filled", "not_amendable"],
+    Trading._configure: ["too_many_stops"],
+    Trading._change_pair: ["quantity_above_limit"],
+    Trading._halt_pair: ["cancels_pending"],
+}
+
+
+@pytest.mark.timeout(900)
+def test_every_command_is_sent_and_every_event_seen(monkeypatch):
+    usual = dict(KINDS)
+    seen: Counter[object] = Counter()
+    for world in _worlds():
+        for kind, reasons in RARE_REJECTIONS.items():
+            is_missing = any(not seen[f"rejected {reason}"] for reason in reasons)
+            monkeypatch.setitem(KINDS, kind, usual[kind] * (10 if is_missing else 1))
+        report = world.run()
+        seen += report.commands + report.events + report.entries
+        seen.update((write.mode, write.status) for client in world.clients for write in client.writes)
+        if not _wanted() - set(seen):
+            return
+    pytest.fail(f"never seen: {sorted(map(str, _wanted() - set(seen)))}")
+
+
+def _worlds() -> Iterator[World]:
+    """Yield usual worlds, each with a short one whose book is so small that one trader reaches its share."""
+    for seed in range(SEEDS):
+        shape = draw_shape(seed)._replace(workload=(BOOK, ACCOUNTS)[seed % 2], clients=6, versions=False)
+        yield World(seed, shape=shape)
+        small = shape._replace(workload=BOOK, clients=2, seconds=4.0)
+        yield World(seed, [Fault(1.5, "shrink_the_book", str(seed)), Fault(2.5, "jump_all_clocks", str(seed))], small)
+
+
+def _wanted() -> set[object]:
+    names = {name for name, each in vars(all_commands).items() if hasattr(each, "encoded")} - {"Command", "PlaceOrder"}
+    modes = {(mode, Status.REFUSED if mode is WriteMode.REUSED_KEY else Status.ANSWERED) for mode in WriteMode}
+    kept_out = {EntryType.RECOVERY, EntryType.SET_MACHINE_VERSION}  # these need other shapes
+    kept_out |= {EntryType.ARCHIVE_CUT, EntryType.ARCHIVED, EntryType.RESTORED}  # see test_archive
+    entries = {entry.name.lower() for entry in set(EntryType) - kept_out}
+    return names | _places() | _events() | {MalformedCommand.__name__} | entries | modes
+
+
+def _places() -> set[str]:
+    limits = {f"place limit {in_force}" for in_force in ("gtc", "ioc", "fok", "gtd")}
+    terms = {f"place with {term}" for term in TERMS}
+    return limits | terms | {f"place market {in_force}" for in_force in ("gtc", "ioc", "fok")}
+
+
+def _events() -> set[str]:
+    return EVENT_NAMES - {f"rejected {reason.name.lower()}" for reason in BEYOND_SMALL_WORLDS}

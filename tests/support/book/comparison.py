@@ -1,0 +1,173 @@
+"""Runs the engine and the model side by side, and compares their events and the answers to queries."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import fields, is_dataclass
+from enum import Enum
+from itertools import groupby, zip_longest
+from math import isclose
+from typing import Any
+
+from orderbook import book
+from orderbook.book import Command, OrderBook, view
+from orderbook.book.events import AMOUNT_FIELDS, Event, to_json
+from support.book.invariants import check_structure
+from support.book.laws import Audit, name_of
+from support.book.market import Context, restored
+from support.book.market_data import MarketData
+from support.book.model.machine import Model
+from support.book.model.state import MAX_AMOUNT, Order
+
+
+class Comparison:
+    """A second engine, which ``restore`` replaces through a snapshot, must have the same events and hashes."""
+
+    def __init__(self, matches: int = 8192, cancels: int = 4096, version: int = 2) -> None:
+        self._bounds = (matches, cancels)
+        self.engine, self._copy = self._bounded(OrderBook()), self._bounded(OrderBook())
+        self.model = Model(matches, cancels)
+        self.context = Context()
+        self.context.machine_version, self.context.now_ms = version, 1_000_000
+        self.seen: Counter[str] = Counter()
+        self.results: list[tuple[Sequence[Event], int]] = []  # the packed events and the state hash after each call
+        self._audit, self._market_data = Audit(), MarketData()
+
+    def _bounded(self, engine: OrderBook) -> OrderBook:
+        engine._book.matches_limit, engine._book.pending.limit = self._bounds
+        return engine
+
+    def restore(self) -> None:
+        self._copy = self._bounded(restored(self._copy))
+        check_structure(self._copy)
+
+    def batch(self, commands: Sequence[Command], *, joined: bool = False) -> None:
+        """Apply a batch. If it is ``joined``, it shares the entry of the previous one."""
+        self.context.index += not joined
+        body = self.engine.encode(commands)
+        expected = self.model.apply(self.context, [(type(each).__name__, _plain(each)) for each in commands])
+        self._compare(lambda engine: engine.apply(self.context, body, len(commands)), expected, commands)
+
+    def tick(self) -> None:
+        self.context.index += 1
+        self._compare(lambda engine: engine.tick(self.context), self.model.tick(self.context))
+
+    def close_session(self) -> None:
+        self.context.index += 1
+        self._compare(lambda engine: engine.session_closed(self.context, True), self.model.session_closed(self.context))
+
+    def _compare(
+        self, call: Callable[[OrderBook], Sequence[Event]], expected: list[Any], commands: Sequence[Command] = ()
+    ) -> None:
+        engine, state = self.engine, self.model.state
+        packed = call(engine)
+        events = list(packed)
+        self.results.append((packed, engine.state_hash))
+        for event, wanted in zip_longest(map(_in_words, events), expected):
+            if event != wanted:
+                offset = min(each[1] for each in (event, wanted) if each)
+                raise AssertionError(f"engine: {event}\nmodel:  {wanted}\ncommand: {commands[offset : offset + 1]}")
+        _same("events after a restore", list(call(self._copy)), events)
+        _same("hash after a restore", self._copy.state_hash, engine.state_hash)
+        _same("deadline", engine.next_deadline(), self.model.next_deadline())
+        _same("timeout", engine.next_timeout(), min(state.timers.values(), default=None))
+        _same("size", engine.statistics().size, state.size())
+        self._audit.check(engine, events, state.version)
+        self._market_data.follow(events)
+        self.seen.update(map(name_of, events))
+
+    def compare_queries(self, traders: Iterable[str] = (), ids: Sequence[int | str] = ()) -> None:
+        """Compare the pairs, the given traders and all that have state, and their orders with these ids."""
+        for engine in (self.engine, self._copy):
+            check_structure(engine)
+            self._compare_pairs(engine)
+            for trader in sorted(self.model.state.traders().union(traders)):
+                self._compare_orders(engine, trader, ids)
+                self._compare_account(engine, trader)
+
+    def _compare_pairs(self, engine: OrderBook) -> None:
+        state = self.model.state
+        for found, pair in zip(engine.query(book.Pairs()), state.pairs.values(), strict=True):
+            values = vars(pair) | {"pair": pair.name} | ({} if state.version > 1 else {"last_price": 0})
+            _same("pair", found._asdict(), {name: values[name] for name in found._fields})
+            for side, levels in zip(("bid", "ask"), engine.query(book.TopOfBook(pair.name, 10**6))[1:], strict=True):
+                queue = [(order.price, order.id, order.shown) for order in state.queue(pair, side)]
+                parts = {price: [row[2] for row in rows] for price, rows in groupby(queue, lambda row: row[0])}
+                _same("levels", levels, [(price, sum(each), len(each)) for price, each in parts.items()])
+                published = self._market_data.orders.items()
+                rows = [(price, id, shown) for id, (*where, price, shown) in published if where == [pair.name, side]]
+                _same("market data", sorted(rows, key=lambda row: row[0], reverse=side == "bid"), queue)
+
+    def _compare_orders(self, engine: OrderBook, trader: str, ids: Sequence[int | str]) -> None:
+        state = self.model.state
+        orders = state.orders_of(trader) + state.kept.get(trader, [])[::-1]
+        views = engine.query(book.Orders(trader)) + engine.query(book.FinishedOrders(trader))
+        _same(f"orders of {trader}", [each.id for each in views], [order.id for order in orders])
+        for found, order in zip(views, orders, strict=True):
+            _compare_order(found, order)
+        by_id = {order.id: order for order in reversed(orders)}
+        for id in ids:
+            found = engine.query(book.FindOrder(id, trader))
+            wanted = state.named(trader, id) if isinstance(id, str) else by_id.get(id)
+            _same(f"order {id} of {trader}", found and found.id, wanted and wanted.id)
+            if wanted:
+                _compare_order(found, wanted)
+
+    def _compare_account(self, engine: OrderBook, trader: str) -> None:
+        state = self.model.state
+        limits = {name: state.limit_of(trader, name) for name in state.limits[""]}
+        flags = {"halted": state.halted, "suspended": trader in state.suspended, "has_timer": trader in state.timers}
+        expected = limits | flags | {"finished_kept": state.finished_kept}
+        _same("limits", engine.query(book.Limits(trader))._asdict(), expected)
+        balances = [
+            (asset, decimals, state.free(trader, asset), state.held(trader, asset))
+            for asset, decimals in sorted(state.decimals.items())
+            if state.owned[trader, asset]
+        ]
+        account = (trader, balances, len(state.transfers[trader]) + 1)
+        _same("account", engine.query(book.Balances(trader)), account if state.has_accounts else None)
+        _same("transfers", engine.query(book.Transfers(trader)), state.transfers[trader][-1000:])
+
+
+def _compare_order(found: Any, order: Order) -> None:
+    expected = vars(order) | {
+        "pair": order.pair.name,
+        "price": order.price or 0,
+        "open": order.reported_open,
+        "status": order.status,
+        "filled": order.filled,
+        "value": min(order.value, MAX_AMOUNT),
+        "fee": min(order.fee, MAX_AMOUNT),
+        "trigger_price": order.trigger_price or None,
+        "linked_order_id": order.linked and order.linked.id,
+    }
+    for name, value in found._asdict().items():
+        if name == "average_price":
+            average = order.value / order.pair.quote_units / order.filled if order.fills and order.created_ms else 0
+            assert isclose(value or 0, average) or order.value >= MAX_AMOUNT, f"{found} has the average {average}"
+        elif name != "arrival" or not order.is_finished:
+            word = value.name.lower() if isinstance(value, Enum) else value
+            assert word == expected[name], f"{name} should be {expected[name]} in {found}"
+
+
+def _same(what: str, found: Any, expected: Any) -> None:
+    assert found == expected, f"{what}:\nfound:    {found}\nexpected: {expected}"
+
+
+def _plain(value: Any) -> Any:
+    if isinstance(value, Enum):
+        return value.name.lower()
+    if value is None or isinstance(value, int | str) or not is_dataclass(value):
+        return value
+    return {field.name: _plain(getattr(value, field.name)) for field in fields(value)}
+
+
+def _in_words(event: Event) -> list[Any]:
+    document = to_json(view(event))
+    document.pop("message", None)
+    kind, *values = (int(value or 0) if name in _NUMBERS else value for name, value in document.items())
+    return [kind, event[1], *values]
+
+
+_NUMBERS = {*AMOUNT_FIELDS, "price"}

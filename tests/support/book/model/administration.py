@@ -1,0 +1,171 @@
+"""The commands of administrators."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from fractions import Fraction
+from functools import partial
+from operator import attrgetter
+from typing import Any
+
+from support.book.model import matching
+from support.book.model.state import DAY_MS, MAX_AMOUNT, Pair, State, require, within
+
+ASSET = re.compile(r"[A-Za-z0-9._-]{1,32}")
+PAIR = re.compile(f"{ASSET.pattern}/{ASSET.pattern}")
+
+_band = attrgetter("max_quantity", "min_price", "max_price")
+_controls = attrgetter("max_value", "collar_bps", "reference_price", "maker_fee", "taker_fee")
+
+
+def _given(fields: dict[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in fields.items() if value is not None}
+
+
+def _pair(state: State, name: str) -> Pair:
+    require(name in state.pairs, "unknown_pair")
+    return state.pairs[name]
+
+
+def _check_pair_limits(state: State, pair: Pair) -> None:
+    require(all(map(within, _band(pair))) and pair.min_price <= pair.max_price, "invalid_limit")
+    require(within(pair.fills_kept, 0, 100_000) and within(pair.max_value, 0, MAX_AMOUNT), "invalid_limit")
+    require(within(pair.collar_bps, 0, 10_000) and within(pair.reference_price, 0), "invalid_limit")
+    require(within(pair.maker_fee, 0, 10**6) and within(pair.taker_fee, 0, 10**6), "invalid_limit")
+    require(state.has_accounts or not (pair.maker_fee or pair.taker_fee), "no_accounts")
+
+
+def define_pair(state: State, spec: dict[str, Any]) -> None:
+    new = Pair(spec["pair"], **_given(spec | {"pair": None}))
+    require(PAIR.fullmatch(new.name) and not (state.has_accounts and len(set(new.assets)) == 1), "invalid_pair")
+    require(Fraction(new.tick) > 0 and Fraction(new.lot) > 0, "invalid_increment")
+    _check_pair_limits(state, new)
+    pair = state.pairs.get(new.name, new)
+    require((pair.tick, pair.lot) == (new.tick, new.lot), "pair_exists")
+    require(len({*state.pairs, pair.name}) <= 1024, "too_many_pairs")
+    if state.has_accounts:
+        decimals = state.decimals | {asset: state.decimals.get(asset, 8) for asset in pair.assets}
+        require(len(decimals) <= 2048, "too_many_assets")
+        base, quote = (Fraction(pair.lot) * 10 ** decimals[asset] for asset in pair.assets)
+        quote *= Fraction(pair.tick)
+        require(base.denominator == quote.denominator == 1, "too_few_decimals")
+        require(max(base, quote) <= MAX_AMOUNT, "invalid_increment")
+        state.decimals, pair.base_units, pair.quote_units = decimals, int(base), int(quote)
+    state.pairs[pair.name] = pair
+    fixed = (pair.name, pair.tick, pair.lot, pair.fills_kept)
+    state.emit("pair_defined", *fixed, *_band(pair), pair is new, *_controls(pair))
+
+
+def change_pair(state: State, pair: str, **limits: int | None) -> None:
+    changed = _pair(state, pair)
+    _check_pair_limits(state, replace(changed, **_given(limits)))
+    vars(changed).update(_given(limits))
+    state.emit("pair_changed", pair, *_band(changed), *_controls(changed))
+
+
+def halt_pair(state: State, pair: str, cancel: bool) -> None:
+    _pair(state, pair).halted = True
+    state.emit("halted", pair)
+    if cancel:
+        matching.cancel_pair(state, state.pairs[pair])
+
+
+def resume_pair(state: State, pair: str) -> None:
+    require(_pair(state, pair) not in state.closing_pairs, "cancels_pending")
+    state.pairs[pair].halted = False
+    state.emit("resumed", pair)
+
+
+def halt(state: State, cancel: bool) -> None:
+    state.halted = True
+    state.emit("killed")
+    for pair in state.pairs.values() if cancel else ():
+        matching.cancel_pair(state, pair)
+
+
+def resume(state: State) -> None:
+    require(not state.closing_pairs, "cancels_pending")
+    state.halted = False
+    state.emit("resumed", "")
+
+
+def configure(state: State, trader: str, finished_kept: int | None, **limits: int | None) -> None:
+    require(len(trader) <= 256, "invalid_trader")
+    require(all(within(limit, 0, 10**9) for limit in limits.values()), "invalid_limit")
+    require(within(limits["rate_window_ms"], 1, DAY_MS), "invalid_limit")
+    require(finished_kept is None or (not trader and 1 <= finished_kept <= 10_000), "invalid_limit")
+    state.finished_kept = finished_kept or state.finished_kept
+    state.limits.setdefault(trader, {}).update(_given(limits))
+    if trader and not _given(limits):
+        del state.limits[trader]
+    values = [*(state.limits.get(trader, {}).get(name, -1) for name in limits), -1 if trader else state.finished_kept]
+    if limits["max_stops"] is None and finished_kept is None:
+        values[-2:] = (-1, -1)
+    state.emit("configured", trader, *values)
+
+
+def suspend(state: State, trader: str, cancel: bool) -> None:
+    require(1 <= len(trader) <= 256, "invalid_trader")
+    state.suspended.add(trader)
+    state.emit("suspended", trader)
+    if cancel:
+        matching.cancel_trader(state, trader, None, "suspension")
+
+
+def reinstate(state: State, trader: str) -> None:
+    require(1 <= len(trader) <= 256, "invalid_trader")
+    state.suspended.discard(trader)
+    state.emit("reinstated", trader)
+
+
+def enable_accounts(state: State) -> None:
+    require(state.has_accounts or not state.pairs, "accounts_fixed")
+    state.emit("accounts_enabled", not state.has_accounts)
+    state.has_accounts = True
+
+
+def define_asset(state: State, asset: str, decimals: int) -> None:
+    require(state.has_accounts, "no_accounts")
+    require(ASSET.fullmatch(asset) and 0 <= decimals <= 18, "invalid_asset")
+    require(state.decimals.get(asset, decimals) == decimals, "asset_exists")
+    require(asset in state.decimals or len(state.decimals) < 2048, "too_many_assets")
+    state.emit("asset_defined", asset, decimals, asset not in state.decimals)
+    state.decimals[asset] = decimals
+
+
+def transfer(state: State, trader: str, asset: str, amount: int, number: int, is_deposit: bool) -> None:
+    require(1 <= len(trader) <= 256, "invalid_trader")
+    require(state.has_accounts, "no_accounts")
+    require(asset in state.decimals, "unknown_asset")
+    require(1 <= amount <= MAX_AMOUNT, "invalid_amount")
+    done, content = state.transfers[trader], (number, asset, amount, is_deposit)
+    require(max(0, len(done) - 1000) < number <= len(done) + 1, "invalid_transfer_number")
+    is_new = number > len(done)
+    if is_new:
+        if is_deposit:
+            require(state.supply(asset) + amount <= MAX_AMOUNT, "supply_above_limit")
+            require(state.size() < state.room, "book_full")
+        else:
+            require(amount <= state.free(trader, asset), "insufficient_funds")
+        state.owned[trader, asset] += amount if is_deposit else -amount
+        done.append((*content, state.free(trader, asset), state.held(trader, asset), state.now))
+    require(done[number - 1][:4] == content, "transfer_number_used")
+    state.emit("transferred", trader, *done[number - 1], is_new)
+
+
+COMMANDS = {
+    "DefinePair": define_pair,
+    "ChangePair": change_pair,
+    "HaltPair": halt_pair,
+    "ResumePair": resume_pair,
+    "Halt": halt,
+    "Resume": resume,
+    "Configure": configure,
+    "Suspend": suspend,
+    "Reinstate": reinstate,
+    "EnableAccounts": enable_accounts,
+    "DefineAsset": define_asset,
+    "Deposit": partial(transfer, is_deposit=True),
+    "Withdraw": partial(transfer, is_deposit=False),
+}

@@ -1,0 +1,113 @@
+"""A naive model of the whole order book, written from docs/orders.md. It imports nothing of the engine.
+
+It keeps all orders in one list, and computes with integers and fractions of any size. A command is the name of its
+class and its fields. An event is a list of its fields, with words instead of codes.
+
+The model omits values of a wrong type (see tests/slow/fuzz), the messages of rejections, and the bounds on expiries, timers,
+search steps and the stops of a pair (see tests/quick/book).
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from support.book.model import administration, matching, trading
+from support.book.model.state import ASSIGNED_IDS, Rejected, State, require, within
+
+ROLES = {1: "observer", 2: "trader", 3: "admin"}
+COMMANDS: dict[str, Any] = trading.COMMANDS | administration.COMMANDS
+
+
+class Model:
+    """``matches`` and ``cancels`` are the bounds on the work of a batch."""
+
+    def __init__(self, matches: int, cancels: int) -> None:
+        self.state = State()
+        self._matches, self._cancels = matches, cancels
+
+    def apply(self, context: Any, commands: list[tuple[str, dict[str, Any]]]) -> list[list[Any]]:
+        is_first = context.index != self.state.index
+        state = self._begin(context)
+        self._pass_time()
+        if is_first and state.version > 1:
+            matching.continue_busy_pairs(state)
+        state.matches = self._matches
+        for state.offset, (name, fields) in enumerate(commands):
+            state.busy = list(filter(state.is_busy, state.busy))
+            try:
+                require(name in COMMANDS, "malformed")
+                require(name in trading.COMMANDS or state.role == "admin", "not_permitted")
+                COMMANDS[name](state, **fields)
+            except Rejected as rejection:
+                self._reject(name, fields.get("order") or fields.get("spec") or fields, rejection)
+        return state.events
+
+    def tick(self, context: Any) -> list[list[Any]]:
+        state = self._begin(context)
+        self._pass_time()
+        state.cancels = min(state.cancels, 2048)
+        matching.continue_mass_cancels(state)
+        matching.continue_busy_pairs(state)
+        return state.events
+
+    def session_closed(self, context: Any) -> list[list[Any]]:
+        matching.cancel_session(self._begin(context), context.session)
+        return self.state.events
+
+    def next_deadline(self) -> int | None:
+        state = self.state
+        can_continue = not state.halted and any(state.is_busy(pair) and not pair.halted for pair in state.busy)
+        if can_continue or state.closing_pairs or state.closing_sessions or state.scans:
+            return state.now
+        return min((order.expires for order in state.orders if order.expires), default=None)
+
+    def _begin(self, context: Any) -> State:
+        state = self.state
+        if context.machine_version > state.version:
+            self._raise_version()
+        state.index, state.now, state.elapsed = context.index, context.now_ms, context.elapsed_ms
+        state.principal, state.role, state.session = context.principal, ROLES[context.role], context.session
+        state.room, state.matches, state.cancels = context.machine_bytes, min(self._matches, 2048), self._cancels
+        state.offset, state.events = -1, []
+        return state
+
+    def _raise_version(self) -> None:
+        state = self.state
+        state.version, state.next_id = 2, ASSIGNED_IDS[0]
+        for pair in state.pairs.values():
+            pair.last_price = pair.last_price if pair.fills_kept else 0
+
+    def _pass_time(self) -> None:
+        state = self.state
+        due = [order for order in state.orders if order.expires and order.expires <= state.now]
+        for order in sorted(due, key=lambda order: order.expires):
+            if not order.is_finished:
+                matching.end(state, order, None)
+        state.windows = {trader: window for trader, window in state.windows.items() if window[0] > state.elapsed}
+        state.reserved = {order: end for order, end in state.reserved.items() if end > state.elapsed}
+        for _, trader in sorted((end, trader) for trader, end in state.timers.items() if end <= state.elapsed):
+            del state.timers[trader]
+            matching.cancel_trader(state, trader, None, "timer")
+
+    def _reject(self, name: str, fields: dict[str, Any], rejection: Rejected) -> None:
+        state = self.state
+        id, pair, trader = fields.get("id"), fields.get("pair") or "", fields.get("trader", "")
+        acts_for_trader = state.role == "admin" and name in trading.COMMANDS and 1 <= len(trader) <= 256
+        state.emit(
+            "rejected",
+            id if isinstance(id, int) and within(id) else 0,
+            _AnyOf(rejection.args),
+            trader if acts_for_trader else state.principal,
+            pair if administration.PAIR.fullmatch(pair) else "",
+            state.now,
+        )
+        if isinstance(rejection, trading.Duplicate):
+            matching.report(state, rejection.first, "duplicate")
+
+
+class _AnyOf(tuple[str, ...]):
+    """Equals each of its items."""
+
+    __slots__ = ()
+    __eq__ = tuple.__contains__
+    __hash__ = tuple.__hash__

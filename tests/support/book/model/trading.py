@@ -1,0 +1,337 @@
+"""The commands of traders. The steps are those of "The order of checks" in docs/orders.md."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from itertools import groupby
+from typing import Any
+
+from support.book.model import matching
+from support.book.model.state import ASSIGNED_IDS, DAY_MS, MAX_AMOUNT, Order, Rejected, State, require, within
+
+CLIENT_ORDER_ID = re.compile(r"[A-Za-z0-9.:/_-]{1,36}")
+SELF_TRADE_MODES = ("allow", "cancel_newest", "cancel_oldest", "cancel_both", "decrement")
+END_OF_9999 = 253_402_300_799_999
+
+
+class Duplicate(Rejected):
+    def __init__(self, first: Order) -> None:
+        super().__init__("duplicate_client_order_id")
+        self.first = first
+
+
+def place_order(state: State, order: dict[str, Any]) -> None:
+    _place(state, _read(state, order))
+
+
+def place_oco(state: State, order: dict[str, Any], trigger_price: int, **terms: Any) -> None:
+    limit = _read(state, order)
+    require(limit.can_rest and not limit.is_stop, "invalid_type")
+    price = terms["stop_limit_price"]
+    stop = Order(
+        terms["stop_id"], limit.pair, limit.side, price, limit.quantity, limit.trader,
+        "market" if price is None else "limit", limit.time_in_force, limit.expires, limit.self_trade,
+        client_order_id=terms["stop_client_order_id"], worst_price=terms["stop_worst_price"],
+        trigger_price=trigger_price, linked=limit,
+    )  # fmt: skip
+    limit.linked = stop
+    require(stop.id is None or (_may_choose(state, stop.id) and stop.id != limit.id), "invalid_id")
+    _check_prices(stop)
+    require(not stop.client_order_id or stop.client_order_id != limit.client_order_id, "invalid_client_order_id")
+    _check_details(stop)
+    _place(state, limit, stop)
+
+
+def _place(state: State, *orders: Order) -> None:
+    for earlier, order in enumerate(orders):
+        order.open = order.pair.max_quantity if order.funds else order.quantity
+        order.limit = (order.price or order.worst_price or 0) if order.is_stop else order.limit_now()
+        _check_client_order_id(state, order)
+        _check_limits(state, order)
+        _check_capacity(state, order, earlier)
+        require(not state.has_accounts or order.need <= state.free(order.trader, order.gives), "insufficient_funds")
+    _check_liquidity(state, orders[0])
+    _count_command(state, orders[0].trader)
+    for order in orders:
+        while order.id is None:
+            order.id = None if any(each.id == state.next_id for each in state.orders) else state.next_id
+            state.next_id += 1
+    for order in reversed(orders):
+        _accept(state, order)
+    matching.start_stops(state, orders[0].pair)
+
+
+def _accept(state: State, order: Order) -> None:
+    pair = order.pair
+    order.session, order.maker_fee, order.taker_fee = state.session, pair.maker_fee, pair.taker_fee
+    order.created_ms = state.now if state.version > 1 else None
+    details = (order.client_order_id, order.display, order.funds, order.worst_price, order.is_stop, order.linked)
+    order.has_reports = any(details)
+    terms = (order.expires or 0, order.post_only, order.self_trade) if state.version > 1 else (0, False, "allow")
+    event = matching.emit(state, "accepted", order, order.shown_total)
+    if order.is_stop:
+        matching.arrive(state, order, "waiting")
+    if order.is_trailing and pair.last_price:
+        order.trail(pair.last_price)
+    matching.report(state, order, "new")
+    resting = 0 if order.is_stop else matching.execute(state, order)
+    event += (resting, order.trader, order.type, order.time_in_force, *terms)
+
+
+def _owner(state: State, trader: str) -> str:
+    require(state.role != "observer", "not_permitted")
+    require(len(trader) <= 256, "invalid_trader")
+    require(state.role == "admin" or trader in ("", state.principal), "not_owner")
+    return trader or state.principal
+
+
+def _may_choose(state: State, id: int) -> bool:
+    return 1 <= id < 2**52 and (state.version == 1 or id not in ASSIGNED_IDS)
+
+
+def _read(state: State, fields: dict[str, Any]) -> Order:
+    """Steps 1 to 4."""
+    trader = _owner(state, fields["trader"])
+    require(fields["pair"] in state.pairs, "unknown_pair")
+    order = Order(**fields | {"trader": trader, "pair": state.pairs[fields["pair"]]})
+    require(order.side in ("bid", "ask"), "invalid_side")
+    require(order.id is None or _may_choose(state, order.id), "invalid_id")
+    require(within(order.quantity) if order.funds is None else order.quantity == 0, "invalid_quantity")
+    require(order.type in ("limit", "market"), "invalid_type")
+    require(order.time_in_force in ("gtc", "ioc", "fok", "gtd"), "invalid_time_in_force")
+    require((order.expires is not None) == (order.time_in_force == "gtd"), "invalid_expiry")
+    require(within(order.expires, 1, END_OF_9999), "invalid_expiry")
+    require(order.self_trade in SELF_TRADE_MODES, "invalid_self_trade")
+    require(order.type == "limit" or order.is_stop or not order.expires, "invalid_time_in_force")
+    require(order.can_rest or not order.post_only, "invalid_post_only")
+    _check_prices(order)
+    _check_details(order)
+    return order
+
+
+def _check_prices(order: Order) -> None:
+    if order.type == "limit":
+        require(order.price and within(order.price) and order.worst_price is None, "invalid_price")
+    else:
+        require(order.price is None and within(order.worst_price), "invalid_price")
+
+
+def _check_details(order: Order) -> None:
+    require(not order.client_order_id or CLIENT_ORDER_ID.fullmatch(order.client_order_id), "invalid_client_order_id")
+    if order.display is not None:
+        require(order.can_rest and 1 <= order.display <= order.quantity <= 100 * order.display, "invalid_display")
+    if order.funds is not None:
+        require(order.type == "market" and order.is_bid and within(order.funds, 1, MAX_AMOUNT), "invalid_funds")
+        require(order.time_in_force != "fok" and order.self_trade != "decrement", "invalid_funds")
+    if order.is_stop:
+        triggers = (order.trigger_price, order.trailing_ticks, order.trailing_bps)
+        require(triggers.count(None) == 2 and all(map(within, triggers)), "invalid_trigger")
+        require(within(order.trailing_bps, 1, 9_999), "invalid_trigger")
+        require(order.time_in_force != "fok" and not order.post_only, "invalid_trigger")
+    require(order.trigger_price or not order.take_profit, "invalid_trigger")
+
+
+def _check_client_order_id(state: State, order: Order) -> None:
+    """Step 5."""
+    if order.client_order_id:
+        if first := state.named(order.trader, order.client_order_id):
+            raise Duplicate(first)
+        allowed = state.room // 2048
+        own = sum(each.trader == order.trader for each in (*state.reserved, *state.orders) if each.client_order_id)
+        require(len(state.reserved) < allowed and own < allowed // 4, "too_many_client_order_ids")
+
+
+def _check_halts(state: State, order: Order) -> None:
+    require(not state.halted, "halted")
+    require(not order.pair.halted, "pair_halted")
+    require(order.trader not in state.suspended, "trader_suspended")
+
+
+def _check_limits(state: State, order: Order) -> None:
+    """Steps 6 and 7."""
+    pair = order.pair
+    _check_halts(state, order)
+    require(not _open_order(state, order.id, order.trader), "duplicate_order_id")
+    require(not state.is_busy(pair), "pair_busy")
+    require(order.quantity <= pair.max_quantity, "quantity_above_limit")
+    price = order.price
+    if price:
+        require(pair.in_band(price), "price_out_of_band")
+        require(order.is_stop or pair.in_collar(price), "price_outside_collar")
+    elif order.is_bid and not order.funds:
+        price = order.limit if order.worst_price or pair.collar() else 0
+        require(price or not state.has_accounts, "worst_price_required")
+    _check_value(state, order, price or order.trigger_price or pair.last_price or pair.reference_price)
+    require(order.expires is None or order.expires > state.now, "expiry_passed")
+    _check_rate(state, order.trader)
+
+
+def _check_value(state: State, order: Order, price: int) -> None:
+    value = order.funds or price * order.quantity * order.pair.quote_units
+    require(state.version == 1 or value <= (order.pair.max_value or MAX_AMOUNT), "value_above_limit")
+
+
+def _check_rate(state: State, trader: str) -> None:
+    _, commands = state.windows.get(trader, (0, 0))
+    require(not 0 < state.limit_of(trader, "rate_commands") <= commands, "rate_limited")
+
+
+def _count_command(state: State, trader: str) -> None:
+    if state.limit_of(trader, "rate_commands"):
+        end, commands = state.windows.get(trader, (state.elapsed + state.limit_of(trader, "rate_window_ms"), 0))
+        state.windows[trader] = (end, commands + 1)
+
+
+def _check_capacity(state: State, order: Order, earlier: int) -> None:
+    """Step 8. ``earlier`` counts the orders of the same command."""
+    if not order.can_rest and not order.is_stop:
+        return
+    own = state.orders_of(order.trader)
+    require(state.size() < state.room, "book_full")
+    if most := state.limit_of(order.trader, "max_open_orders"):
+        require(len(own) + earlier < most, "too_many_open_orders")
+    else:
+        require(sum(each.size for each in own) + 300 * earlier < state.room / 4, "share_of_book_full")
+    if not order.is_stop:
+        require(state.level_has_room(order), "level_full")
+        return
+    stops = sum(each.phase == "waiting" for each in own)
+    require(not 0 < state.limit_of(order.trader, "max_stops") <= stops, "too_many_stops")
+    if order.is_trailing:
+        owners = [each.trader for each in state.orders_in(order.pair, "waiting") if each.is_trailing]
+        require(len(owners) < 500 and owners.count(order.trader) < 50, "too_many_stops")
+    require(not order.is_triggered_by(order.pair.last_price), "would_trigger")
+
+
+def _check_liquidity(state: State, order: Order) -> None:
+    """Step 10."""
+    if order.post_only:
+        crosses, matches = _search(state, replace(order, open=1, self_trade="allow"))
+        reasons = ["would_cross"] if crosses else []
+    elif order.time_in_force == "fok":
+        fills, matches = _search(state, order)
+        reasons = [] if fills else ["would_not_fill"]
+    else:
+        return
+    if matches > state.matches:
+        reasons.append("search_limit_exceeded")
+    if reasons:
+        raise Rejected(*reasons)
+
+
+def _search(state: State, taker: Order) -> tuple[bool, int]:
+    """Return whether the order would be filled, and the matches that count towards the bound."""
+    missing, matches = taker.open, 0
+    prices: list[int] = []  # of the fills so far
+    for price, level in groupby(state.makers_for(taker), lambda order: order.price):
+        met = []
+        for maker in level:
+            matches += 1
+            if state.pending_cancel(maker) or (maker.partner and any(map(maker.partner.is_triggered_by, prices))):
+                continue
+            if maker.trader != taker.trader or taker.self_trade == "allow":
+                missing -= maker.part
+                met.append(maker)
+                prices.append(price)
+            elif taker.self_trade != "cancel_oldest":
+                return False, matches
+            if missing <= 0:
+                return True, matches
+        missing -= sum(maker.open - maker.part for maker in met)
+        matches += sum(len(range(maker.part, maker.open, maker.display)) for maker in met if maker.display)
+        if missing <= 0:
+            return True, matches
+    return False, matches
+
+
+def _open_order(state: State, id: int | str | None, trader: str) -> Order | None:
+    for order in state.orders:
+        if order.id == id or (order.client_order_id == id and order.trader == trader):
+            if state.pending_cancel(order) == "linked_order":
+                return order
+            return None if matching.remove_if_cancelled(state, order) else order
+    return None
+
+
+def _own_order(state: State, id: int | str, trader: str, quantity: int | None = None) -> Order:
+    owner = _owner(state, trader)
+    require(CLIENT_ORDER_ID.fullmatch(id) if isinstance(id, str) else within(id), "invalid_id")
+    require(within(quantity), "invalid_quantity")
+    order = _open_order(state, id, owner)
+    if order is None:
+        raise Rejected("unknown_order")
+    require(order.trader == owner or (state.role == "admin" and not trader), "not_owner")
+    return order
+
+
+def cancel_order(state: State, id: int | str, quantity: int | None, trader: str) -> None:
+    order = _own_order(state, id, trader, quantity)
+    quantity = quantity or order.open
+    require(quantity >= order.reported_open or (order.phase != "waiting" and not order.partner), "not_amendable")
+    matching.cancel_part(state, order, quantity, "requested")
+
+
+def amend_order(state: State, id: int | str, price: int | None, quantity: int | None, trader: str) -> None:
+    order = _own_order(state, id, trader)
+    require(order.phase != "waiting" and not order.partner, "not_amendable")
+    require(within((order.price or 0) if price is None else price), "invalid_price")
+    require(within(quantity), "invalid_quantity")
+    price, quantity = price or order.price, quantity or order.quantity
+    keeps_place = price == order.price and quantity <= order.quantity
+    new = replace(order, price=price, limit=price, quantity=quantity, open=quantity - order.filled)
+    _check_amend(state, order, new, keeps_place)
+    _count_command(state, order.trader)
+    old = (order.price, order.shown_total, order.shown)
+    matching.shrink(order, order.quantity - quantity)
+    if not keeps_place:
+        matching.take_out(state, order)
+        order.price = order.limit = price
+    event = matching.emit(state, "amended", order, order.shown_total, order.shown)
+    matching.report(state, order, "amended")
+    event += (order.shown if keeps_place else matching.execute(state, order), order.trader, *old, keeps_place)
+    matching.start_stops(state, order.pair)
+
+
+def _check_amend(state: State, old: Order, new: Order, keeps_place: bool) -> None:
+    pair = old.pair
+    _check_halts(state, old)
+    require(not state.is_busy(pair), "pair_busy")
+    require(new.open > 0, "quantity_below_filled")
+    require(new.quantity <= max(old.quantity, pair.max_quantity), "quantity_above_limit")
+    require(not old.display or new.quantity <= 100 * old.display, "invalid_display")
+    if not keeps_place:
+        require(pair.in_band(new.price), "price_out_of_band")
+        require(pair.in_collar(new.price), "price_outside_collar")
+        _check_value(state, new, new.price)
+    _check_rate(state, old.trader)
+    require(keeps_place or state.level_has_room(new), "level_full")
+    require(not state.has_accounts or new.need - old.need <= state.free(old.trader, old.gives), "insufficient_funds")
+    _check_liquidity(state, new)
+
+
+def cancel_all(state: State, trader: str, pair: str | None) -> None:
+    owner = _owner(state, trader)
+    require(pair is None or pair in state.pairs, "unknown_pair")
+    matching.cancel_trader(state, owner, pair, "requested")
+
+
+def cancel_all_after(state: State, timeout_ms: int, trader: str) -> None:
+    owner = _owner(state, trader)
+    require(within(timeout_ms, 0, DAY_MS), "invalid_timeout")
+    if timeout_ms:
+        require(owner in state.traders() or state.size() < state.room, "book_full")
+        state.timers[owner] = state.elapsed + timeout_ms
+    else:
+        state.timers.pop(owner, None)
+    state.emit("timer_set", owner, timeout_ms)
+
+
+COMMANDS = {
+    "PlaceOrder": place_order,
+    "PlaceOco": place_oco,
+    "CancelOrder": cancel_order,
+    "AmendOrder": amend_order,
+    "CancelAll": cancel_all,
+    "CancelAllAfter": cancel_all_after,
+}

@@ -1,0 +1,336 @@
+"""Random streams of all commands. Each seed has its own bounds, magnitudes and proportions (swarm testing).
+
+The generator reads the model's state, so that commands name open orders, and amounts are often exactly at a limit.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, fields, replace
+from random import Random
+from typing import Any
+
+from orderbook import book
+from orderbook.book import (
+    Command,
+    Order,
+    OrderType,
+    PairSpec,
+    Role,
+    SelfTrade,
+    Side,
+    TimeInForce,
+)
+from support.book.comparison import Comparison
+from support.book.model.state import ASSIGNED_IDS, FEES, MAX_AMOUNT, MAX_INTEGER
+
+TRADERS = ("alice", "bob", "carol", "dave")
+PAIRS = ("ETH/USDC", "BTC/ETH")  # one asset is both a base and a quote
+ASSETS = ("ETH", "USDC", "BTC")
+MAGNITUDES = (  # the usual price and the largest quantity
+    *[(100, 12)] * 4, (100, 300), (4, 12), (10**6, 10**8), (2**31, 2**27), (2**31, 2**31),
+    (MAX_INTEGER - 4, 12), (MAX_INTEGER - 4, 600), (20, MAX_INTEGER),
+)  # fmt: skip
+EDGES = (-1, 0, 1, 7, 9_999, 10_000, 10_001, 10**6 + 1, ASSIGNED_IDS[1], 2**52, MAX_INTEGER, 2**53, MAX_AMOUNT, 2**62)
+TEXTS = ("a b", "é", "x" * 36, "x" * 37, "x" * 257, "NO/PAIR", FEES)
+FEE_RATES = (0, 1, 2_500, 333_333, 999_999, 1_000_000)
+FEATURES = ("market", "stop", "trailing", "iceberg", "funds", "client id", "self trade", "post only")
+OLD_FIELDS = ("id", "pair", "side", "price", "quantity", "trader", "type", "time_in_force", "expires")
+
+
+@dataclass
+class UnknownCommand:
+    def encoded(self) -> tuple[int]:
+        return (99,)
+
+
+class Stream:
+    """A stream that begins with ``version`` 1 raises it after a third of its entries."""
+
+    def __init__(self, seed: int, *, accounts: bool = False, version: int = 2) -> None:
+        random = self._random = Random(f"{seed} {accounts} {version}")
+        self.comparison = Comparison(random.choice((1, 2, 3, 8, 8192, 8192)), random.choice((1, 3, 4096)), version)
+        self._context, self._state = self.comparison.context, self.comparison.model.state
+        self._accounts = accounts
+        self._centre, self._most = MAGNITUDES[seed % len(MAGNITUDES)]
+        self._chances = {feature: random.choice((0.03, 0.2, 0.45)) for feature in FEATURES}
+        self._weights = {kind: weight * random.choice((0.2, 1, 2)) for kind, weight in (OLD_KINDS | NEW_KINDS).items()}
+        self._weights[Stream._place] = OLD_KINDS[Stream._place]
+        self._rooms = random.choice(((2**40,), (2**40,), (2**40, 150_000, 60_000, 30_000, 15_000, 9_000)))
+        self._busiest = random.choice(((), (), ("bob",) * 12))  # one trader can then reach its share of the book
+        self._open_the_venue()
+
+    def _open_the_venue(self) -> None:
+        decimals = self._pick(0, 1, 3) if self._centre * self._most < 2**50 else 0
+        if self._accounts:
+            self.comparison.batch([book.EnableAccounts(), *(book.DefineAsset(asset, decimals) for asset in ASSETS)])
+        tick = "0.5" if decimals else "1"
+        self.comparison.batch([book.DefinePair(PairSpec(pair, tick, "1", self._pick(0, 5))) for pair in PAIRS])
+        if self._accounts:
+            amount = min(self._centre * self._most * 10**decimals * self._pick(3, 30), MAX_AMOUNT // len(TRADERS))
+            for number, asset in enumerate(ASSETS, 1):
+                self.comparison.batch([book.Deposit(trader, asset, amount, number) for trader in TRADERS])
+            self.comparison.batch([self._change_fees(), self._change_fees()])
+
+    def run(self, entries: int) -> None:
+        for number in range(1, entries + 1):
+            if number > entries // 3:
+                self._context.machine_version = 2
+            self._entry()
+            if self._chance(0.05) or number == entries // 3:
+                self.comparison.restore()
+            if self._chance(0.02) or number == entries:
+                self.comparison.compare_queries(TRADERS, [self._any_id(), self._client_id(), self._client_id()])
+
+    def _entry(self) -> None:
+        context = self._context
+        context.now_ms += self._pick(0, 1, 10)
+        context.elapsed_ms += self._pick(60_000, 119_990) if self._chance(0.02) else self._pick(0, 10)
+        context.session = self._pick(0, 0, 1 + context.index // 40, 2 + context.index // 40)
+        if self._chance(0.05):
+            context.machine_bytes = self._pick(*self._rooms)
+        if self._chance(0.5 if self.comparison.model.next_deadline() == self._state.now else 0.03):
+            self.comparison.tick()
+        elif context.session and self._chance(0.02):
+            self.comparison.close_session()
+        else:
+            for batch in range(self._pick(1, 1, 1, 2)):
+                context.role = self._random.choices(list(Role), (1, 10, 89))[0]
+                context.principal = "root" if context.role is Role.ADMIN else self._pick(*TRADERS)
+                self.comparison.batch([self.command() for _ in range(self._pick(1, 2, 4, 8))], joined=batch > 0)
+
+    def command(self) -> Command:
+        if self._chance(0.15) and (restrictions := self._restrictions()):
+            return self._pick(*restrictions)
+        kinds = list(self._weights if self._is_new else OLD_KINDS)
+        command = self._random.choices(kinds, [self._weights[kind] for kind in kinds])[0](self)
+        while self._chance(0.08):
+            command = self._disturbed(command)
+        return command
+
+    def _restrictions(self) -> list[Command]:
+        """Return the commands that end the present halts and suspensions."""
+        state = self._state
+        commands: list[Command] = [book.Reinstate(trader) for trader in sorted(state.suspended)]
+        commands += [book.ResumePair(pair.name) for pair in state.pairs.values() if pair.halted]
+        return [*commands, book.Resume()] if state.halted else commands
+
+    def _disturbed(self, command: Any) -> Any:
+        """Give one field an unusual value of its type."""
+        if hasattr(command, "order") and (isinstance(command, book.PlaceOrder) or self._chance(0.5)):
+            return replace(command, order=self._disturbed(command.order))
+        names = [field.name for field in fields(command) if field.name not in ("order", "spec")]
+        names = [name for name in names if self._is_new or name in OLD_FIELDS]
+        if not names:
+            return command
+        name = self._pick(*names)
+        old = getattr(command, name)
+        if name in ("side", "type", "time_in_force", "self_trade"):
+            return replace(command, **{name: self._pick(0, 6)})
+        values = (not old,) if isinstance(old, bool) else TEXTS if isinstance(old, str) or name == "pair" else EDGES
+        return replace(command, **{name: self._pick(*values)})
+
+    # --- values -------------------------------------------------------------------------------------------------------
+
+    @property
+    def _is_new(self) -> bool:
+        return self._context.machine_version > 1
+
+    def _pick(self, *values: Any) -> Any:
+        return self._random.choice(values)
+
+    def _chance(self, chance: float) -> bool:
+        return self._random.random() < chance
+
+    def _uses(self, feature: str) -> bool:
+        return self._chance(self._chances[feature])
+
+    def _pair(self) -> str:
+        return PAIRS[self._chance(0.25)]
+
+    def _trader(self) -> str:
+        return self._pick(*TRADERS, *self._busiest) if self._context.role == Role.ADMIN or self._chance(0.1) else ""
+
+    def _price(self, shift: int = 0) -> int:
+        return max(1, min(self._centre + shift + self._random.randint(-4, 4), MAX_INTEGER))
+
+    def _quantity(self) -> int:
+        return self._random.randint(1, self._pick(self._most, self._most // 4))
+
+    def _any_id(self) -> int:
+        return self._random.randint(1, 300)
+
+    def _client_id(self) -> str:
+        return f"c.{self._any_id()}"
+
+    def _trigger(self, pair: str, rises: bool) -> int:
+        distance = self._random.randint(0, 4)
+        return (self._state.pairs[pair].last_price or self._centre) + (distance if rises else -distance)
+
+    def _target(self) -> tuple[int | str, str]:
+        """Return the id and the trader for a cancel or an amend. Orders in the middle of their work are preferred."""
+        state = self._state
+        busy = [each for each in state.orders if each.phase == "unfinished" or {each, each.linked} & {*state.triggered}]
+        if not state.orders or self._chance(0.05):
+            return self._client_id() if self._is_new and self._chance(0.5) else self._any_id(), self._trader()
+        order = self._pick(*(busy if busy and self._chance(0.4) else state.orders))
+        return self._pick(order.id, order.client_order_id or order.id), self._pick(order.trader, order.trader, "")
+
+    def _order(self, *, linked: bool = False) -> Order:
+        side, is_market = self._pick(*Side), not linked and self._uses("market")
+        in_force = self._random.choices(list(TimeInForce), (30, 1, 1, 8) if linked else (10, 1, 2, 2))[0]
+        spread = -2 if in_force in (TimeInForce.IOC, TimeInForce.FOK) else 1
+        modes = [mode for mode in SelfTrade if self._is_new or mode is not SelfTrade.DECREMENT]
+        return Order(
+            self._pick(None, self._any_id()),
+            self._pair(),
+            side,
+            None if is_market else self._price(-spread if side is Side.BID else spread),
+            self._quantity(),
+            self._trader(),
+            OrderType.MARKET if is_market else OrderType.LIMIT,
+            in_force,
+            self._context.now_ms + self._pick(0, 1, 10, 50, 300, 300) if in_force is TimeInForce.GTD else None,
+            self._uses("post only") and self._chance(0.3),
+            self._pick(*modes) if self._uses("self trade") else SelfTrade.ALLOW,
+        )
+
+    def _with_details(self, order: Order) -> Order:
+        if self._uses("client id"):
+            order = replace(order, client_order_id=self._client_id())
+        if order.price and order.time_in_force in (TimeInForce.GTC, TimeInForce.GTD) and self._uses("iceberg"):
+            return replace(
+                order, display=max(1, order.quantity // self._pick(2, 2, 3, 3, 5, 100) + self._pick(0, 0, 1))
+            )
+        if not order.price and self._chance(0.6):
+            order = replace(order, worst_price=self._price(2 if order.side is Side.BID else -2))
+        if not order.price and order.side is Side.BID and (self._uses("funds") or self._chance(0.2)):
+            value = order.quantity * self._price() * self._state.pairs[order.pair].quote_units
+            order = replace(order, quantity=0, funds=min(value, 2**62) + self._pick(-1, 0, 1))
+        return order
+
+    # --- kinds of commands --------------------------------------------------------------------------------------------
+
+    def _place(self) -> Command:
+        if not self._is_new:
+            return book.PlaceOrder(self._order())
+        order = self._with_details(self._order())
+        if order.post_only or order.time_in_force is TimeInForce.FOK:
+            return book.PlaceOrder(order)
+        if self._uses("stop"):
+            take_profit = self._chance(0.3)
+            trigger = self._trigger(order.pair, (order.side is Side.BID) != take_profit)
+            order = replace(order, trigger_price=trigger, take_profit=take_profit)
+        elif self._uses("trailing") and self._chance(0.4):
+            distances = {"trailing_ticks": self._pick(1, 2, 5)}, {"trailing_bps": self._pick(1, 100, 250, 9_999)}
+            order = replace(order, **self._pick(*distances))
+        return book.PlaceOrder(order)
+
+    def _place_oco(self) -> Command:
+        order = self._with_details(self._order(linked=True))
+        prices = self._pick((self._price(), None), (None, self._price()), (None, None))
+        ids = (self._pick(None, self._any_id()), self._pick("", self._client_id()))
+        if self._chance(0.04):
+            ids = (order.id, order.client_order_id)
+        return book.PlaceOco(order, self._trigger(order.pair, order.side is Side.BID), *prices, *ids)
+
+    def _cancel(self) -> Command:
+        id, trader = self._target()
+        return book.CancelOrder(id, self._pick(None, 1, self._quantity()), trader)
+
+    def _amend(self) -> Command:
+        id, trader = self._target()
+        return book.AmendOrder(id, self._pick(None, self._price()), self._pick(None, self._quantity()), trader)
+
+    def _cancel_all(self) -> Command:
+        return book.CancelAll(self._trader(), self._pick(None, self._pair()))
+
+    def _set_timer(self) -> Command:
+        return book.CancelAllAfter(self._pick(0, 0, 10, 100, 86_400_000, 86_400_001), self._trader())
+
+    def _halt(self) -> Command:
+        return self._pick(book.HaltPair(self._pair(), self._chance(0.4)), book.Halt(self._chance(0.2)))
+
+    def _suspend(self) -> Command:
+        return book.Suspend(self._pick(*TRADERS), self._chance(0.5))
+
+    def _change_band(self) -> Command:
+        narrow = (self._most // 2, self._price(-5), self._price(5))
+        return book.ChangePair(self._pair(), *(narrow if self._chance(0.15) else (MAX_INTEGER, 1, MAX_INTEGER)))
+
+    def _change_controls(self) -> Command:
+        pair = self._pair()
+        value = min(self._centre * self._most // 2 * self._state.pairs[pair].quote_units, MAX_AMOUNT)
+        collar, reference = self._pick(0, 0, 0, 250, 500, 10_000), self._pick(0, self._price())
+        return book.ChangePair(pair, None, None, None, self._pick(0, 0, 0, 0, value), collar, reference)
+
+    def _change_fees(self) -> Command:
+        return book.ChangePair(self._pair(), maker_fee=self._pick(*FEE_RATES), taker_fee=self._pick(*FEE_RATES))
+
+    def _configure(self) -> Command:
+        limits = self._pick((), *[(0, 0)] * 5, (6,), (None, 4, 30))
+        return book.Configure(*limits, trader=self._pick("", "bob"))
+
+    def _configure_stops_and_history(self) -> Command:
+        stops = book.Configure(trader=self._pick("", "bob"), max_stops=self._pick(0, 0, 2))
+        return self._pick(stops, book.Configure(finished_kept=self._pick(1, 3, 20)))
+
+    def _define_pair(self) -> Command:
+        name = self._pick(*PAIRS, "SOL/USDC", "SOL/DOT", "DOT/ADA", "SOL/SOL", "SOL")
+        tick, lot = (self._pick("1", "0.5", "0.00001", "0", "1000000000000") for _ in range(2))
+        return self._pick(*[book.DefinePair(PairSpec(name, tick, lot))] * 4, UnknownCommand())
+
+    def _define_asset(self) -> Command:
+        asset = book.DefineAsset(self._pick("SOL", "DOT", "ETH"), self._pick(0, 8, 18, 19))
+        return self._pick(asset, asset, book.EnableAccounts())
+
+    def _transfer(self) -> Command:
+        state, trader, asset = self._state, self._pick(*TRADERS, FEES), self._pick(*ASSETS * 5, "SOL")
+        done = state.transfers[trader]
+        if done and self._chance(0.2):
+            number, asset, amount, *_ = self._pick(*done)
+            return self._pick(book.Deposit, book.Withdraw)(trader, asset, amount, number)
+        kind = self._pick(book.Deposit, book.Deposit, book.Withdraw)
+        most = MAX_AMOUNT - state.supply(asset) if kind is book.Deposit else max(0, state.free(trader, asset))
+        amount = self._pick(most, most + 1) if self._chance(0.2) else min(most, state.supply(asset)) // 4
+        return kind(trader, asset, amount, len(done) + self._pick(*[1] * 8, 0, 2))
+
+
+OLD_KINDS = {
+    Stream._place: 60,
+    Stream._cancel: 6,
+    Stream._amend: 10,
+    Stream._cancel_all: 1,
+    Stream._halt: 0.4,
+    Stream._change_band: 1,
+    Stream._configure: 1,
+    Stream._define_pair: 0.7,
+}
+NEW_KINDS = {
+    Stream._place_oco: 8,
+    Stream._set_timer: 1,
+    Stream._suspend: 0.4,
+    Stream._change_controls: 1,
+    Stream._change_fees: 0.7,
+    Stream._configure_stops_and_history: 1,
+    Stream._define_asset: 0.4,
+    Stream._transfer: 3,
+}
+
+VENUES = ({"accounts": False}, {"accounts": True}, {"version": 1})
+
+
+def run_streams(seeds: range, entries: int) -> Counter[str]:
+    seen: Counter[str] = Counter()
+    for seed in seeds:
+        for venue in VENUES:
+            stream = Stream(seed, **venue)
+            try:
+                stream.run(entries)
+            except Exception as error:
+                error.add_note(
+                    f"at index {stream.comparison.context.index} of Stream({seed}, **{venue}).run({entries})"
+                )
+                raise
+            seen += stream.comparison.seen
+    return seen

@@ -1,0 +1,76 @@
+"""Create the screenshots of the page, in a real group with accounts, a history and simulated traders.
+
+    python -m support.browser.pictures docs/images/page.png [--seconds 100]
+
+The picture of a phone is written beside it.
+"""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import tempfile
+from pathlib import Path
+
+from orderbook.client.api import ApiClient
+from support.browser.browsing import chromium, has_text, is_live, shown
+from support.process.processes import STABLE_LEADER, running_group
+
+PAIR = "ETH/USDC"
+SETTINGS = f"{PAIR}:tick=0.01:lot=0.001:maker_fee=800:taker_fee=1000"
+PHONE = {"viewport": {"width": 390, "height": 844}, "is_mobile": True, "has_touch": True}
+
+
+async def place_own_orders(api: ApiClient) -> None:
+    """Place a few orders as the user of the page."""
+    for asset, amount in (("ETH", 12), ("USDC", 50_000)):
+        await api.deposit("admin", asset, amount * 10**8, (await api.balances("admin"))["next_transfer"])
+    book = await api.book(PAIR, depth=20)
+    low, high = book["bids"][-1][0], book["asks"][-1][0]
+    orders = [
+        {"side": "bid", "quantity": 400, "price": high},
+        {"side": "bid", "quantity": 1500, "price": low, "post_only": True},
+        {"side": "ask", "quantity": 1200, "price": high + 170},
+        {"side": "ask", "quantity": 5000, "price": round(high * 1.02), "display": 500},
+        {"side": "ask", "quantity": 2000, "price": round(low * 0.96), "trigger_price": round(low * 0.97)},
+    ]
+    for order in orders:
+        await api.place({"pair": PAIR, **order})
+
+
+async def take(to: Path, seconds: float, scheme: str) -> None:
+    environment = {**STABLE_LEADER, "ORDERBOOK_ACCOUNTS": "spot"}
+    with tempfile.TemporaryDirectory() as root:
+        async with (
+            running_group(Path(root), 1, [SETTINGS], environment, history=True) as running,
+            chromium() as browser,
+        ):
+            await running.group.start_service("population", ["population", "--seed", "7", "--rate", "20"])
+            await asyncio.sleep(seconds)
+            await place_own_orders(running.api)
+            [url] = running.group.addresses()
+            for path, options in ((to, {}), (to.with_stem(f"{to.stem}-phone"), PHONE)):
+                async with shown(browser, url, color_scheme=scheme, **options) as page:
+                    await is_live(page)
+                    await has_text(page, "#own tbody", "Cancel")
+                    if options is not PHONE:
+                        await page.locator("#asks tr").nth(2).click()
+                        await page.fill("#entry-quantity", "2.500")
+                        await page.mouse.move(0, 0)
+                    await page.wait_for_function("() => orderBookPage.market.candles.isStored")
+                    await asyncio.sleep(2)  # the chart is drawn
+                    await page.screenshot(path=path)
+
+
+def main() -> None:
+    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    arguments.add_argument("to", type=Path)
+    arguments.add_argument("--seconds", type=float, default=100.0, help="duration of trading before the screenshot")
+    arguments.add_argument("--scheme", choices=("light", "dark"), default="dark")
+    given = arguments.parse_args()
+    asyncio.run(take(given.to, given.seconds, given.scheme))
+    print(f"{given.to}: {given.to.stat().st_size:,} bytes")
+
+
+if __name__ == "__main__":
+    main()

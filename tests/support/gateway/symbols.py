@@ -1,0 +1,9 @@
+"""The symbols that the tests of the gateway use."""
+
+from __future__ import annotations
+
+from orderbook.gateway.symbols import Symbols
+
+PAIR = {"pair": "ETH/USDC", "tick": "0.05", "lot": "0.001", "quote_units": "50", "halted": False, "collar_bps": 250}
+SYMBOLS = Symbols([PAIR], {"ETH": 8, "USDC": 6})
+SYMBOL = SYMBOLS.named("ETHUSDC")

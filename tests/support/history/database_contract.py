@@ -1,0 +1,185 @@
+"""Tests of the writer and the reader, for any database. They need the fixtures ``database_name`` and ``database``."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import closing
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+from sqlalchemy import Connection
+
+from orderbook.book import CancelOrder, Side
+from orderbook.history import queries, reader, writer
+from orderbook.history.candles import DAY, INTERVALS
+from orderbook.history.database import POSITION, TABLES, Database, DatabaseError
+from orderbook.history.queries import Aggregates, Candles, Fills, Orders, Page, Statistics
+from orderbook.history.records import Batch
+from support.history.logs import PAIRS, START_MS, Log, check_candles, figures, period_start, random_log
+
+PAIR = PAIRS[0]
+
+
+@pytest.fixture(scope="module")
+def log() -> Log:
+    return random_log(250)
+
+
+async def write(database: Database, *batches: Batch, incarnation: str = "one") -> None:
+    await database.write(writer.prepare)
+    await database.write(writer.rewind, "", incarnation, 0)
+    for batch in batches:
+        await database.write(writer.append, incarnation, batch)
+
+
+async def ask(database: Database, query: queries.Query, now_ms: int = START_MS) -> dict[str, Any]:
+    return await database.read(reader.answer, queries.Request(query, "one", now_ms))
+
+
+def content(connection: Connection) -> dict[str, set[tuple[Any, ...]]]:
+    return {name: set(map(tuple, connection.execute(table.select()))) for name, table in TABLES.tables.items()}
+
+
+async def content_after(batch: Batch, directory: Path, incarnation: str = "one") -> dict[str, set[tuple[Any, ...]]]:
+    with closing(Database(str(directory / "expected.sqlite"))) as database:
+        await write(database, batch, incarnation=incarnation)
+        return await database.read(content)
+
+
+async def test_concurrent_writers_write_each_entry_once(
+    database: Database, database_name: str, log: Log, tmp_path: Path
+) -> None:
+    await write(database)
+    with closing(Database(database_name)) as other:
+        for last in range(10, 251, 10):
+            await asyncio.gather(
+                database.write(writer.append, "one", log.batch(last - 9, last - 4)),
+                other.write(writer.append, "one", log.batch(max(1, last - 15), last)),
+            )
+    assert await database.read(content) == await content_after(log.batch(), tmp_path)
+
+
+async def test_a_failed_transaction_changes_nothing(database: Database, log: Log) -> None:
+    def fail_at_the_end(connection: Connection) -> None:
+        writer.append(connection, "one", log.batch(31, 60))
+        connection.exec_driver_sql("SELECT * FROM no_such_table")
+
+    await write(database, log.batch(1, 30))
+    before = await database.read(content)
+    with pytest.raises(DatabaseError, match="no_such_table"):
+        await database.write(fail_at_the_end)
+    for incarnation, first in (("one", 32), ("two", 31)):
+        with pytest.raises(DatabaseError, match="position has changed to 30"):
+            await database.write(writer.append, incarnation, log.batch(first))
+    assert await database.read(content) == before
+    await database.write(lambda connection: connection.execute(POSITION.update().values(schema_version=99)))
+    with pytest.raises(DatabaseError, match="version 99"):
+        await write(database, log.batch(31))
+
+
+async def test_a_rewind_restores_the_earlier_content(database: Database, log: Log, tmp_path: Path) -> None:
+    await write(database, log.batch())
+    await database.write(writer.rewind, "one", "two", 120)
+    rewound = await database.read(content)
+    assert rewound | {"lost_trades": set()} == await content_after(log.batch(1, 120), tmp_path, "two")
+    lost = {("one", *fill["sequence"]) for fill in log.fills() if fill["sequence"][0] > 120}
+    assert {row[:3] for row in rewound["lost_trades"]} == lost != set()
+    with pytest.raises(reader.Behind):
+        await ask(database, queries.Status())
+
+
+async def test_candles_and_windows_equal_those_of_the_fills(database: Database, log: Log) -> None:
+    await write(database, *(log.batch(last - 24, last) for last in range(25, 251, 25)))
+    fills, now_ms, random = log.fills(PAIR), log.context.now_ms, Random(3)
+    assert now_ms - START_MS > 40 * DAY
+    for interval in INTERVALS:
+        time_ms = random.choice(fills)["time_ms"]
+        start_ms = period_start(interval, time_ms)
+        for page, place in ((Page(30, start_ms=start_ms - 1), 0), (Page(30, end_ms=time_ms), -1)):
+            candles = (await ask(database, Candles(page, PAIR, interval), now_ms))["candles"]
+            assert candles[place]["start_ms"] == start_ms
+            check_candles(candles, interval, fills)
+        [window] = (await ask(database, Statistics(PAIR, now_ms - time_ms), now_ms))["statistics"]
+        earlier = [fill["price"] for fill in fills if fill["time_ms"] // 1000 < time_ms // 1000]
+        assert window.items() >= figures(fills[len(earlier) :]).items()
+        assert window["previous_close"] == (earlier[-1] if earlier else None)
+    assert (await ask(database, Candles(Page(start_ms=1 << 62), PAIR, "1M"), now_ms))["candles"] == []
+    days = (await ask(database, Candles(Page(), PAIR, "1d"), START_MS))["candles"]  # asked before the trades
+    assert sum(day["trades"] for day in days) == len(fills)
+    quiet = (await ask(database, Statistics(None, DAY), now_ms + 2 * DAY))["statistics"]
+    assert [(each["trades"], each["open"]) for each in quiet] == [(0, log.fills(pair)[-1]["price"]) for pair in PAIRS]
+
+
+async def test_pages_select_the_first_or_the_last_rows(database: Database, log: Log) -> None:
+    await write(database, log.batch())
+    for trader in (None, "bob"):
+        fills = [fill for fill in log.fills(PAIR) if trader in (None, fill["bid_trader"], fill["ask_trader"])]
+        sequence, time_ms = tuple(fills[20]["sequence"]), fills[20]["time_ms"]
+        for page, expected in (
+            (Page(1000, since=(0, 0), before=(1 << 59, 0)), fills),
+            (Page(5), fills[-5:]),
+            (Page(5, since=sequence), fills[21:26]),
+            (Page(5, before=sequence), fills[15:20]),
+            (Page(5, from_id=fills[20]["trade_id"]), fills[20:25]),
+            (Page(5, start_ms=time_ms), [fill for fill in fills if fill["time_ms"] >= time_ms][:5]),
+            (Page(5, end_ms=time_ms), [fill for fill in fills if fill["time_ms"] <= time_ms][-5:]),
+        ):
+            answer = await ask(database, Fills(page, None, PAIR, trader))
+            assert [fill["sequence"] for fill in answer["fills"]] == [fill["sequence"] for fill in expected]
+            assert answer["more"] == (page.limit == 5)
+
+
+async def test_aggregates_and_orders_are_found(database: Database) -> None:
+    log = Log()
+    for id, price in ((1, 100), (2, 100), (3, 101)):
+        log.place(id, Side.ASK, price, 2, "alice", client_order_id=f"ask-{id}")
+    log.place(4, Side.BID, 101, 5, "bob")
+    log.place(4, Side.BID, 101, 3, "bob")
+    await write(database, log.batch())
+    runs = (await ask(database, Aggregates(Page(), PAIR)))["aggregates"]
+    assert [(run["first_id"], run["last_id"], run["quantity"]) for run in runs] == [(1, 2, 4), (3, 3, 1), (4, 4, 1)]
+    of_order = (await ask(database, Fills(Page(), None, trader="alice", order_id=3)))["fills"]
+    assert [fill["trade_id"] for fill in of_order] == [3, 4]
+    for query, expected in (
+        (Orders(Page(1), "bob", id=4), [(4, 1)]),
+        (Orders(Page(), "bob", finished=True), [(4, 5)]),
+        (Orders(Page(), "bob", pair=PAIRS[1]), []),
+        (Orders(Page(), "alice", client_order_id="ask-2"), [(2, 2)]),
+        (Orders(Page(from_id=2), "alice"), [(2, 2), (3, 2)]),
+    ):
+        assert [(order["id"], order["filled"]) for order in (await ask(database, query))["orders"]] == expected
+
+
+async def test_extreme_numbers_and_names_stay_exact(database: Database) -> None:
+    log, price, quantity, name = Log(), (1 << 31) - 1, (1 << 31) + 1, "a\0%00'\\"
+    for _ in range(9):
+        log.place(None, Side.ASK, price, quantity, name)
+        log.place(None, Side.BID, price, quantity, "bob")
+    await write(database, log.batch(1, 13), log.batch(14))
+    [candle] = (await ask(database, Candles(Page(), PAIR, "1d")))["candles"]
+    assert candle["value"] == 9 * ((1 << 62) - 1)
+    [order] = (await ask(database, Orders(Page(1), name)))["orders"]
+    assert (order["trader"], order["value"]) == (name, str((1 << 62) - 1))
+
+
+async def test_orders_that_were_open_in_a_gap_are_marked(database: Database) -> None:
+    log = Log()
+    log.place(1, Side.ASK, 100, 5, "alice")
+    log.place(2, Side.ASK, 101, 5, "alice", client_order_id="reported")
+    log.do(CancelOrder(1))  # this entry and the next are missing
+    log.place(1, Side.ASK, 100, 5, "carol")
+    log.place(3, Side.BID, 101, 10, "bob")
+    await write(database, log.batch(1, 3), Batch(4, 5, [], "no_archive"), log.batch(6))
+    orders = (await ask(database, Orders(Page(), "alice")))["orders"]
+    assert [(order["filled"], order["complete"]) for order in orders] == [(0, False), (5, True)]
+    missing = [{"first": 4, "last": 5, "reason": "no_archive"}]
+    assert await ask(database, queries.Status()) == {"index": 6, "gaps": 1, "missing": missing}
+
+
+async def test_an_endless_read_is_ended(database: Database, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("orderbook.history.database.READ_SECONDS", 0.05)
+    endless = "WITH RECURSIVE ones(one) AS (SELECT 1 UNION ALL SELECT one FROM ones) SELECT count(*) FROM ones"
+    with pytest.raises(DatabaseError, match=r"interrupted|statement timeout"):
+        await database.read(lambda connection: connection.exec_driver_sql(endless).all())

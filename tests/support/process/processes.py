@@ -1,0 +1,295 @@
+"""Start, observe and stop groups of real node processes."""
+
+from __future__ import annotations
+
+import asyncio
+import atexit
+import json
+import os
+import re
+import signal
+import socket
+import sys
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping
+from contextlib import asynccontextmanager, suppress
+from functools import cache
+from itertools import cycle, islice
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import aiohttp
+
+from orderbook.asyncio_runtime import AsyncioRuntime
+from orderbook.bench.nodes import until_applied, until_online
+from orderbook.bench.order_flow import PAIRS, OrderFlow
+from orderbook.bench.order_ledger import OrderLedger
+from orderbook.bench.paced_load import EventReader, PacedTrader
+from orderbook.client.api import ApiClient, ApiRejected
+from orderbook.server.local_group import LocalGroup, NodeProcess, last_lines
+from orderbook.sessions.errors import OutcomeUnknown
+from orderbook.streams.orders.client import OrderStream
+from orderbook.streams.websockets import WebSocketFeedSource
+
+SECONDS = 200.0  # timeout for steps that are quick on an idle machine
+KEY = f"the key of the tests {os.getpid()}"  # a node of a parallel test can get the peer port of a killed one
+ENVIRONMENT = {"ORDERBOOK_KEY": KEY}
+# The environment for tests that depend on which node leads. A stall below five seconds causes no election. The start
+# and the failover after a kill are as quick as usual.
+STABLE_LEADER = {
+    **ENVIRONMENT,
+    "ORDERBOOK_RAFT__ELECTION_TIMEOUT": "5",
+    "PYTHONPATH": str(Path(__file__).with_name("stable_leader")),
+}
+LIKE_MACOS = {**ENVIRONMENT, "PYTHONPATH": str(Path(__file__).with_name("like_macos"))}
+ORDERBOOK = (sys.executable, "-m", "orderbook")
+BATCH = 50
+PORTS = range(20_000, 32_000)  # below the ephemeral ports
+PORTS_PER_PROCESS = 200
+
+
+class Running(NamedTuple):
+    """A group that is online. ``api`` uses any of its nodes."""
+
+    group: LocalGroup
+    runtime: AsyncioRuntime
+    http: aiohttp.ClientSession
+    api: ApiClient
+
+    @property
+    def nodes(self) -> str:
+        """The addresses in the format of ``--node`` and ``--group``."""
+        return ",".join(self.group.addresses())
+
+    async def leader(self) -> NodeProcess:
+        name = None
+        while name is None:  # a node can lose its leader between the strong read and its answer
+            name = (await self.api.group(consistency="strong"))["leader"]
+        return next(node for node in self.group.nodes if node.name == name)
+
+    async def make_leader(self, node: NodeProcess) -> None:
+        """Transfer the leadership to ``node``. A transfer fails if a node stalls for an election timeout."""
+        while await self.leader() is not node:
+            with suppress(ApiRejected, OutcomeUnknown):
+                await self.api.transfer(node.name)
+
+    async def caught_up(self) -> None:
+        """Wait until all nodes are online and have applied what is committed now. Use it under load."""
+        index = (await self.api.group(consistency="strong"))["index"]
+        while True:
+            statuses = await until_online(self.http, self.group)
+            if all(status["online"] and status["applied"] >= index for status in statuses):
+                return
+            await asyncio.sleep(0.02)
+
+    async def until_metric(self, line: str) -> None:
+        """Wait until the metrics of the first node contain ``line``."""
+        while True:
+            async with self.http.get(f"{self.group.nodes[0].endpoints().probes}/metrics") as response:
+                if line in (await response.text()).splitlines():
+                    return
+            await asyncio.sleep(0.05)
+
+    async def settled(self) -> list[dict[str, Any]]:
+        """Wait until all nodes are online with the same applied index, and return their statuses."""
+        while True:
+            statuses = await until_applied(self.http, self.group)
+            if all(status["online"] for status in statuses):  # nodes that have applied nothing also have one index
+                return statuses
+            await asyncio.sleep(0.02)
+
+    async def agreed(self) -> list[dict[str, Any]]:
+        """Like ``settled``, but also assert that the state hashes are equal."""
+        statuses = await self.settled()
+        hashes = {status["name"]: status["state_hash"] for status in statuses}
+        assert len(set(hashes.values())) == 1, f"the state hashes differ: {hashes}"
+        return statuses
+
+
+@asynccontextmanager
+async def running_group(
+    root: Path,
+    size: int = 3,
+    pairs: Iterable[str] = (),
+    environment: Mapping[str, str] = ENVIRONMENT,
+    *,
+    history: bool = False,
+) -> AsyncIterator[Running]:
+    """Run ``size`` nodes with their data under ``root``. Each keeps its client port across restarts."""
+    runtime = AsyncioRuntime(raise_it)
+    options = [part for pair in pairs for part in ("--pair", pair)]
+    group = LocalGroup(runtime, root, size, options, free_ports(size), history=history)
+    async with aiohttp.ClientSession() as http:
+        try:
+            await group.start(environment)
+            api = ApiClient(runtime, http, group.addresses(), patience=SECONDS)
+            running = Running(group, runtime, http, api)
+            await running.settled()
+            yield running
+        except BaseException:
+            for node in group.nodes:
+                print(f"--- {node.name}: {last_lines(node.log_file, 20)}")
+            raise
+        finally:
+            await end_group(group)
+
+
+async def end_group(group: LocalGroup) -> None:
+    for node in group.nodes:
+        if node.running and node.process is not None:
+            node.process.send_signal(signal.SIGCONT)
+    try:
+        async with asyncio.timeout(SECONDS):
+            await group.stop()
+    except TimeoutError:
+        for node in group.nodes:
+            await group.kill(node)
+        raise
+
+
+async def under_load(running: Running, job: Callable[[], Awaitable[None]], rate: int = 2000) -> int:
+    """Run ``job`` while a client sends orders, and return the number of acknowledged commands.
+
+    Assert that each of them is in the log exactly once, and that all nodes have the same state.
+    """
+    for pair in PAIRS:
+        await running.api.define_pair({"pair": pair.pair, "tick": pair.tick, "lot": pair.lot})
+    ledger = OrderLedger()
+    reader = EventReader(running.runtime, WebSocketFeedSource(running.http, running.group.addresses()), ledger)
+    await reader.ready()
+    answered, ended = asyncio.Event(), asyncio.Event()
+
+    def on_answer(answer: Any, _sent: float) -> None:
+        ledger.answered(BATCH, answer.log_index, answer.first_ordinal, answer.events)
+        answered.set()
+
+    stream = OrderStream(running.runtime, running.http, running.group.addresses())
+    trader = PacedTrader(running.runtime, stream, OrderFlow(1), BATCH, on_answer)
+    sending = asyncio.create_task(trader.run(BATCH / rate, ended))
+    try:
+        for step in (answered.wait, job):
+            await step()
+            answered.clear()
+        await answered.wait()  # orders are still answered after the step
+        ended.set()
+        await sending
+        statuses = await running.agreed()
+        await reader.reached(statuses[0]["applied"])
+    finally:
+        sending.cancel()
+        with suppress(asyncio.CancelledError):
+            await sending
+        await trader.close()
+        await reader.close()
+    assert not trader.errors, f"{len(trader.errors)} batches failed, the first with {trader.errors[0]!r}"
+    assert not ledger.lost and not ledger.duplicated, f"{ledger.lost} lost, {ledger.duplicated} duplicated"
+    assert ledger.acknowledged == trader.commands > 0, f"{ledger.acknowledged} of {trader.commands} answered"
+    return ledger.acknowledged
+
+
+class Finished(NamedTuple):
+    code: int
+    out: str
+    err: str
+
+
+async def start_command(*arguments: object, program: Iterable[object] = ORDERBOOK) -> asyncio.subprocess.Process:
+    """Start ``orderbook`` as a subprocess."""
+    words = [str(argument) for argument in (*program, *arguments)]
+    pipe = asyncio.subprocess.PIPE
+    return await asyncio.create_subprocess_exec(*words, stdout=pipe, stderr=pipe)
+
+
+async def finish(process: asyncio.subprocess.Process) -> Finished:
+    try:
+        async with asyncio.timeout(SECONDS):
+            out, err = await process.communicate()
+    except TimeoutError:
+        process.kill()
+        raise
+    assert process.returncode is not None
+    return Finished(process.returncode, out.decode(), err.decode())
+
+
+async def command(*arguments: object) -> Finished:
+    return await finish(await start_command(*arguments))
+
+
+class Local:
+    """A running ``orderbook local``. ``nodes`` has the format of ``--node``, and ``ended`` is set after its exit."""
+
+    nodes: str
+    ended: Finished
+
+    def __init__(self, process: asyncio.subprocess.Process) -> None:
+        self.process = process
+        self.printed = ""
+
+    async def line(self, pattern: str) -> re.Match[str]:
+        """Read the output until a line matches."""
+        async with asyncio.timeout(SECONDS):
+            async for line in self.process.stdout:
+                self.printed += line.decode()
+                if found := re.match(pattern, line.decode()):
+                    return found
+        raise AssertionError(f"no line matches {pattern!r}:\n{self.printed}{await self.process.stderr.read()}")
+
+
+@asynccontextmanager
+async def local(directory: Path, *options: object, program: Iterable[object] = ORDERBOOK) -> AsyncIterator[Local]:
+    """Run ``orderbook local`` until it has printed its addresses. Send SIGINT on exit."""
+    arguments = ("local", "--dir", directory, "--auth", "none", "--port", 0, *options)
+    running = Local(await start_command(*arguments, program=program))
+    try:
+        running.nodes = (await running.line("export ORDERBOOK_NODES=(.*)"))[1]
+        yield running
+    finally:
+        with suppress(ProcessLookupError):
+            running.process.send_signal(signal.SIGINT)
+        running.ended = await finish(running.process)
+
+
+async def until(condition: Callable[[], object], what: str) -> None:
+    try:
+        async with asyncio.timeout(SECONDS):
+            while not condition():  # noqa: ASYNC110 - an arbitrary condition must be polled
+                await asyncio.sleep(0.02)
+    except TimeoutError:
+        raise AssertionError(f"timed out, expected: {what}") from None
+
+
+def free_ports(count: int) -> int:
+    """Return the first of ``count`` consecutive free ports, which no parallel test will take."""
+    while True:
+        ports = list(islice(_own_ports(), count))
+        if ports == sorted(ports) and all(map(is_free, ports)):
+            return ports[0]
+
+
+@cache
+def _own_ports() -> Iterator[int]:
+    """Claim a range of TCP ports for this process, and cycle through it. Its first UDP port serves as the lock."""
+    lock = socket.socket(type=socket.SOCK_DGRAM)
+    atexit.register(lock.close)
+    for first in PORTS[::PORTS_PER_PROCESS]:
+        with suppress(OSError):
+            lock.bind(("127.0.0.1", first))
+            return cycle(range(first, first + PORTS_PER_PROCESS))
+    raise AssertionError(f"other test processes have claimed all ports in {PORTS}")
+
+
+def is_free(port: int) -> bool:
+    with socket.socket() as probe:
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            probe.bind(("127.0.0.1", port))
+        except OSError:
+            return False
+        return True
+
+
+def json_lines(text: str) -> list[dict[str, Any]]:
+    return [json.loads(line) for line in text.splitlines()]
+
+
+def raise_it(error: BaseException) -> None:
+    raise error
