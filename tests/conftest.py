@@ -8,12 +8,16 @@ random ones (``make new-examples``).
 
 import gc
 import os
+import signal
 
 import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
 pytest.register_assert_rewrite("support")
+
+# A shell starts background jobs with SIGINT ignored. The programs that tests interrupt would inherit that.
+signal.signal(signal.SIGINT, signal.default_int_handler)
 
 USERS_KUBECONFIG = os.environ.get("KUBECONFIG", "")
 os.environ["KUBECONFIG"] = os.devnull

@@ -28,7 +28,7 @@ from typing import Any
 import typer
 
 from orderbook.cli.output import run_program
-from orderbook.cli.program import Command, Subcommands, build
+from orderbook.cli.program import Command, Subcommands, build, importing
 
 # heading of --help -> (module, its commands)
 _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
@@ -89,7 +89,9 @@ def _load(module: str, name: str) -> Callable[..., Any] | Subcommands:
 
 
 def main() -> None:
-    run_program(application(sys.argv[1] if len(sys.argv) > 1 else None))
+    with importing():
+        program = application(sys.argv[1] if len(sys.argv) > 1 else None)
+    run_program(program)
 
 
 def __getattr__(name: str) -> Any:

@@ -7,6 +7,7 @@ from typing import Annotated, Literal
 
 import typer
 
+from orderbook.cli.program import importing
 from orderbook.server.configuration import ConfigurationError, load
 
 PairsOption = Annotated[
@@ -100,6 +101,7 @@ def node(
     except ConfigurationError as error:
         typer.echo(f"Error: {error}", err=True)
         raise typer.Exit(2) from error
-    from orderbook.server.node import run  # the rest of the command line starts faster without it
+    with importing():
+        from orderbook.server.node import run  # the rest of the command line starts faster without it
 
     raise typer.Exit(run(configuration))

@@ -9,10 +9,12 @@ an empty path as the current directory.
 
 from __future__ import annotations
 
+import gc
 import inspect
 import platform
 import re
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from typing import Annotated, Any, NamedTuple, get_args, get_origin
@@ -41,6 +43,17 @@ class Command(NamedTuple):
     heading: str
     name: str
     load: Callable[[], Callable[..., Any] | Subcommands]
+
+
+@contextmanager
+def importing() -> Iterator[None]:
+    """Pause the garbage collector, which otherwise takes a quarter of the time of large imports and finds nothing."""
+    gc.disable()
+    try:
+        yield
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 def build(program: str, help: str, commands: Iterable[Command], **options: Any) -> typer.Typer:

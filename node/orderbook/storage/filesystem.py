@@ -1,7 +1,7 @@
 """The blocking file operations that storage needs.
 
-Every implementation guarantees the following. ``tests/quick/storage/test_filesystem.py`` checks it for the real disk and
-for the simulated one.
+Every implementation guarantees the following. ``tests/quick/storage/test_filesystem.py`` checks it for the real disk
+and for the simulated one.
 
 - ``File.write`` is visible to all readers at once. After a power failure any of its sectors may be lost.
 - ``File.sync`` and ``File.write_durable`` return when the data and the file size survive a power failure. If they raise

@@ -126,6 +126,7 @@ async def test_a_feed_continues_at_the_next_node_without_gaps_and_duplicates(nod
         nodes.do(ask(number, 300), bid(100 + number, 300, 5))
         seen += await take(feed, 1)
         if number in (10, 20):
+            await until(lambda: feed.address not in nodes.down and feed.live)  # the items may all have been buffered
             nodes.kill(feed.address)
     seen += await take(feed, len(nodes.logged()) - len(seen))
     assert [(event.sequence, event.fields) for event in seen] == nodes.logged()

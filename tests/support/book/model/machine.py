@@ -3,8 +3,8 @@
 It keeps all orders in one list, and computes with integers and fractions of any size. A command is the name of its
 class and its fields. An event is a list of its fields, with words instead of codes.
 
-The model omits values of a wrong type (see tests/slow/fuzz), the messages of rejections, and the bounds on expiries, timers,
-search steps and the stops of a pair (see tests/quick/book).
+The model omits values of a wrong type (see tests/slow/fuzz), the messages of rejections, and the bounds on expiries,
+timers, search steps and the stops of a pair (see tests/quick/book).
 """
 
 from __future__ import annotations
