@@ -23,8 +23,6 @@ from support.gateway.spot_client import SECRET, key_entry
 from support.gateway.symbols import PAIR, SYMBOL
 from support.server.tokens import Minter
 
-PAIR |= {"min_price": 2, "max_price": 10**6, "max_quantity": 10**6, "max_value": str(10**11)}
-PAIR |= {"maker_fee": 0, "taker_fee": 750}
 LIMIT = "side=BUY&type=LIMIT&timeInForce=GTC&quantity=1&price=100"
 
 

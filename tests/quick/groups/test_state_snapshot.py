@@ -301,7 +301,7 @@ def hash_of(state):
 
 
 def test_the_hash_and_the_snapshot_do_not_depend_on_the_hash_seed():
-    program = "from unit.groups.test_state_snapshot import print_hashes; print_hashes()"
+    program = f"import runpy; runpy.run_path({__file__!r})['print_hashes']()"
     outputs = []
     for seed in ("1", "2"):
         environment = {**os.environ, "PYTHONHASHSEED": seed, "PYTHONPATH": os.pathsep.join(sys.path)}

@@ -396,7 +396,7 @@ def test_the_image_of_the_spec_has_precedence() -> None:
 
 def test_the_hash_is_the_same_in_every_process() -> None:
     program = (
-        "from unit.operator.resources import group; from orderbook_operator import manifests;"
+        "from support.operator.resources import group; from orderbook_operator import manifests;"
         f"print(manifests.template_hash(group({SPECS['streams']!r}), {IMAGE!r}))"
     )
     path = os.pathsep.join(sys.path)

@@ -18,6 +18,7 @@ async def test_the_status_of_a_single_member(http: CheckedClient) -> None:
             "id": status["id"],
             "role": "voter",
             "leader": True,
+            "connected": True,
             "match": status["last_index"],
             "lag": 0,
             "active": True,
