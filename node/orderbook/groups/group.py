@@ -65,7 +65,7 @@ class Group:
         self._conditions = Conditions()
         self._session: SessionClient | None = None
         self._membership: Membership | None = None
-        self._reentering = False  # the old membership ends, and the next one isn't there yet
+        self._reentering = asyncio.Lock()  # held while the old membership ends, and the next one isn't there yet
         self._recovering: tuple[Member, int, int] | None = None  # the request in progress
         self._recovery_lock = asyncio.Lock()
         self._closed = False
@@ -90,8 +90,9 @@ class Group:
         if self._session is not None:
             self._session.close()
         self._conditions.fail(Unavailable("stopped"))
-        if self._membership is not None:
-            await self._membership.close()
+        async with self._reentering:
+            if self._membership is not None:
+                await self._membership.close()
 
     async def resign(self, timeout: float) -> None:
         """If this member is the leader, transfer the leadership, and wait for at most ``timeout`` seconds."""
@@ -124,7 +125,7 @@ class Group:
 
     async def _recover(self, survivor: Member, last_term: int, last_index: int, principal: str) -> bytes:
         membership, replica = self._membership, self._member()
-        if membership is None or self._reentering:
+        if membership is None or self._reentering.locked():
             raise NotBootstrapped("the group is being opened")
         node, identity = replica.node, membership.identity
         if is_repeated(identity, await self.ancestors(), survivor, last_term, last_index):
@@ -198,26 +199,25 @@ class Group:
 
         A removed member waits until it is added to the same group again. It never starts another group.
         """
-        if self._closed or self._reentering or self._membership is None:
+        if self._closed or self._reentering.locked() or self._membership is None:
             return
-        self._reentering = True
-        if self._session is not None:
-            self._session.close()
-            self._session = None
-        left = self._membership
-        incarnation = left.superseded_by or left.identity.incarnation
-        await left.close()
-        if left.replica is not None:
-            await left.replica.snapshots.wait_idle()
-        setup = self.setup
-        if move_directory_aside:
-            setup = setup._replace(options=setup.options._replace(incarnation=incarnation))
-            worker = self._runtime.worker("set aside")
-            await run_on(worker, lambda: set_aside(setup.filesystem, setup.directory, incarnation))
-            worker.close()
-        if not self._closed:
-            self._membership = await Membership.enter(setup, self._entered, self._leave, recovered_by)
-        self._reentering = False
+        async with self._reentering:
+            if self._session is not None:
+                self._session.close()
+                self._session = None
+            left = self._membership
+            incarnation = left.superseded_by or left.identity.incarnation
+            await left.close()
+            if left.replica is not None:
+                await left.replica.snapshots.wait_idle()
+            setup = self.setup
+            if move_directory_aside:
+                setup = setup._replace(options=setup.options._replace(incarnation=incarnation))
+                worker = self._runtime.worker("set aside")
+                await run_on(worker, lambda: set_aside(setup.filesystem, setup.directory, incarnation))
+                worker.close()
+            if not self._closed:
+                self._membership = await Membership.enter(setup, self._entered, self._leave, recovered_by)
         self._changed()
 
     def _entered(self, replica: Replica) -> None:
@@ -228,12 +228,12 @@ class Group:
 
     def _turned(self, replica: Replica) -> None:
         self._conditions.check()
-        if replica.node.removed() and not self._reentering:
+        if replica.node.removed() and not self._reentering.locked():
             self._leave()
 
     def _leave(self) -> None:
         """Move the data directory aside, because the group continues without it, and return as a new member."""
-        if not self._reentering:
+        if not self._reentering.locked():
             self._runtime.spawn(self._reenter(move_directory_aside=True), "return as a new member")
 
     # --- state of this member -----------------------------------------------------------------------------------------

@@ -13,6 +13,7 @@ from orderbook.groups.administration import change_members
 from orderbook.groups.frames import FrameKind
 from orderbook.groups.group import Consistency
 from orderbook.groups.local import LocalTransport
+from orderbook.groups.membership import Membership
 from orderbook.groups.recovery import RecoveryRefused
 from orderbook.groups.replica import Phase
 from orderbook.groups.snapshots import ContradictoryData, restored_state
@@ -25,6 +26,7 @@ from orderbook.sessions.envelope import (
 )
 from orderbook.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, Unavailable
 from orderbook.sessions.state import Result
+from orderbook.storage import Disk
 from orderbook.storage.disk import DiskFile
 from support.groups.real_members import SECONDS, RealMembers, until
 
@@ -179,6 +181,27 @@ async def test_a_removed_member_can_be_added_again(members):
     await gone.execute(order(1000, Side.ASK, 100))
     assert len((await gone.query(Fills())).value) == 1
     await members.equal()
+
+
+async def test_a_member_that_is_closed_while_it_comes_back_releases_its_directory(members, monkeypatch):
+    await members.start("a", size=1)
+    await members.online()
+    first, enter, entering = members.groups["a"], Membership.enter, asyncio.Event()
+
+    async def enter_and_tell(*arguments):
+        entering.set()
+        membership = await enter(*arguments)
+        entering.clear()
+        return membership
+
+    await members.open("b", 1, first.identity.incarnation)
+    monkeypatch.setattr(Membership, "enter", enter_and_tell)
+    removal = asyncio.create_task(set_voters(members, "b"))
+    await entering.wait()
+    await first.close()
+    await until(lambda: not entering.is_set(), "the next membership has begun")
+    Disk().lock(str(members.root / "a")).release()
+    removal.cancel()
 
 
 class Held:
