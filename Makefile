@@ -28,11 +28,13 @@ export RECORDED_FLOW LOCAL_CLUSTER IMAGE PYTHONHASHSEED
 
 # A variable of the environment must not select a cluster.
 ifneq ($(filter test-cluster test-long,$(MAKECMDGOALS)),)
-ifneq ($(origin CONTEXT),command line)
+ifneq ($(if $(CONTEXT),$(origin CONTEXT)),command line)
 $(error these tests drain nodes and replace the CRD; name a cluster that nothing else needs: make $(MAKECMDGOALS) CONTEXT=name)
 endif
 endif
 
+# Several targets install into the same environment.
+.NOTPARALLEL:
 .PHONY: demo test test-slow test-all test-cluster test-clients test-long new-examples simulate simulate-coverage check format generate dashboards pictures bench build image install-operator kind lock clean
 
 ## Run three durable nodes, two traders and an observer, then kill the leader.
@@ -62,7 +64,7 @@ test-long: build $(VENV)/dev.installed
 test-clients: build $(VENV)/dev.installed $(CLIENTS:%=$(VENV)/clients/%/installed)
 	$(BIN)/pytest -m "long or not long" -rsP tests/clients
 
-## Run property tests with random examples until one fails or MINUTES have passed. `make test` uses fixed examples.
+## Run property tests with random examples until one fails or MINUTES have passed (needs `timeout`).
 new-examples: build $(VENV)/dev.installed
 	timeout $(MINUTES)m sh -c 'while $(BIN)/pytest -q -x $(PARALLEL) -m hypothesis \
 	  --hypothesis-profile "new examples" tests/quick tests/slow; do :; done'; test $$? -eq 124
@@ -114,12 +116,12 @@ build: $(VENV)/image.installed $(VENV)/build.installed
 # The program with the packages that a node needs. The engine is not compiled.
 $(VENV)/installed: pyproject.toml requirements/demo.lock
 	@$(PYTHON) -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null || \
-	  { echo "$(PYTHON) is not Python 3.11 or newer with venv (on Debian: apt install python3-venv)"; exit 1; }
+	  { echo "$(PYTHON) is not Python 3.11 or newer with venv (on Debian: apt install python3-venv); to use another one: make demo PYTHON=python3.13"; exit 1; }
 	@echo "creating the environment $(VENV)..."
 	@$(PYTHON) -m venv $(VENV)
 	@echo "installing the packages of requirements/demo.lock..."
 	@$(BIN)/pip install --quiet --no-compile --require-hashes -r requirements/demo.lock
-	@echo "installing orderbook; its engine is interpreted until you run make build..."
+	@echo "installing orderbook; make build compiles its engine later..."
 	@NO_MYPYC=1 $(BIN)/pip install --quiet --no-deps --no-build-isolation -e .
 	@touch $@
 

@@ -50,6 +50,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 def _use_the_context(request: pytest.FixtureRequest, users_kubeconfig: str) -> Iterator[None]:
     """Let KUBECONFIG name a file with only this context. End the run if the cluster has groups of its users."""
     context = request.config.getoption("--context")
+    assert context, "kubectl would use its current context"
     view = ["kubectl", "config", "view", "--raw", "--minify", "--flatten", "--context", context]
     environment = {**os.environ, "KUBECONFIG": users_kubeconfig}
     found = subprocess.run(view, env=environment, capture_output=True, text=True, check=False)

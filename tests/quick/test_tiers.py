@@ -54,8 +54,9 @@ def test_the_users_kubeconfig_is_not_enough_for_cluster_tests(tmp_path: Path) ->
 
 
 @pytest.mark.parametrize("target", ["test-cluster", "test-long"])
-def test_make_takes_the_context_only_from_its_command_line(target: str) -> None:
+@pytest.mark.parametrize("arguments", [[], ["CONTEXT="]])
+def test_make_takes_the_context_only_from_its_command_line(target: str, arguments: list[str]) -> None:
     environment = {"PATH": os.environ["PATH"], "CONTEXT": "production"}
-    command = ["make", "--dry-run", target]
+    command = ["make", "--dry-run", target, *arguments]
     done = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
     assert done.returncode != 0 and f"make {target} CONTEXT=name" in done.stderr

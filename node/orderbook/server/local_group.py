@@ -195,9 +195,9 @@ class LocalGroup:
         deadline = self._runtime.monotonic() + START_SECONDS
         while node.endpoints() is None:
             if not node.running:
-                self.check()
-                raise NodeDied(f"{node.name} ended: {last_lines(node.log_file)}")
+                raise _died(node)
             if self._runtime.monotonic() > deadline:
+                await self.kill(node)
                 raise TimeoutError(f"{node.name} did not listen within {START_SECONDS} s: {last_lines(node.log_file)}")
             await asyncio.sleep(0.02)
 
@@ -205,8 +205,7 @@ class LocalGroup:
         """Raise NodeDied if a node has failed. Nodes that were stopped or killed are no error."""
         for node in self.nodes:
             if node.process is not None and (node.process.returncode or 0) > 0:
-                code = node.process.returncode
-                raise NodeDied(f"{node.name} ended with exit code {code}: {last_lines(node.log_file)}")
+                raise _died(node)
 
     async def kill(self, node: NodeProcess | ServiceProcess) -> None:
         """Kill a node or a service with SIGKILL and wait until it has ended."""
@@ -237,6 +236,11 @@ class LocalGroup:
     def addresses(self) -> list[str]:
         """Return the client URLs of the nodes that listen."""
         return [endpoints.clients for node in self.nodes if (endpoints := node.endpoints()) is not None]
+
+
+def _died(node: NodeProcess) -> NodeDied:
+    code = node.process and node.process.returncode
+    return NodeDied(f"{node.name} ended with exit code {code}: {last_lines(node.log_file)}")
 
 
 def _prepare_child(parent: int, measured: bool) -> None:

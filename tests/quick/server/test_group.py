@@ -40,6 +40,13 @@ async def test_only_the_leader_reports_the_lag(trio: Trio) -> None:
     assert [member["lag"] for member in other["configuration"]["members"]] == [None] * 3
 
 
+async def test_a_follower_reports_a_member_that_is_down(trio: Trio) -> None:
+    down, up = sorted(set("abc") - {trio.leader()})
+    trio.groups[down].setup.channel.cut()
+    members = (await trio.group(up))["configuration"]["members"]
+    assert [member["name"] for member in members if not member["connected"]] == [down]
+
+
 async def test_members_at_the_same_index_have_the_same_hash(trio: Trio) -> None:
     order = {"pair": PAIR, "side": "bid", "price": 1, "quantity": 1}
     written = (await trio.clients[trio.follower].call("POST", "/v1/orders", order, 201)).document["index"]
