@@ -19,6 +19,7 @@ from orderbook.groups.membership import Membership
 from orderbook.groups.snapshots import Snapshots
 from orderbook.groups.state import ReplicatedState
 from support.simulation.archive_world import ARCHIVE_SEEDS, ArchiveWorld, world_of
+from support.simulation.small_worlds import run
 from support.simulation.successor import Successor, SuccessorNode
 
 Patch = pytest.MonkeyPatch
@@ -33,7 +34,7 @@ def test_a_restore_has_the_state_that_the_group_had(seed: int) -> None:
 @pytest.mark.long
 @pytest.mark.timeout(3600)
 def test_many_worlds_have_gaps_and_competing_writers() -> None:
-    counts = sum((world_of(seed).run().counts for seed in ARCHIVE_SEEDS[:200]), Counter())
+    counts = sum((run(seed).counts for seed in ARCHIVE_SEEDS[:200]), Counter())
     assert counts["gaps"] and counts["objects written twice"]
 
 

@@ -179,3 +179,8 @@ def test_a_node_that_is_stopped_before_it_stores_its_incarnation_reports_no_fail
 def test_clients_whose_timeout_is_shorter_than_a_commit_are_answered_after_the_faults():
     """They repeated their requests every half second, and the repeats kept the slow disk of the only member busy."""
     World(75296).run()
+
+
+def test_a_slow_disk_with_reduced_limits_catches_up_after_the_faults():
+    """With 300 bytes in flight and 0.3 s for a write, the follower fell further behind."""
+    World(1_000_000_019).run()

@@ -169,6 +169,11 @@ class Node:
         runtime.end(cut_short)
         self.disk = disk.crash() if how is End.POWER else disk.kill()
 
+    def set_disk_speed(self, disk_seconds: tuple[float, float]) -> None:
+        self.environment = self.environment._replace(disk_seconds=disk_seconds)
+        if self.runtime is not None:
+            self.runtime.durations = Durations(Random(self._random.getrandbits(64)), *disk_seconds)
+
     def wipe(self) -> None:
         """Replace the disk by an empty one."""
         assert not self.up

@@ -101,7 +101,7 @@ class SimulatedRuntime:
         self.fork_fails = False  # the next forked job is killed after some of its operations on the disk, or all
         self.scheduler = scheduler
         self._clock = clock or Clock()
-        self._durations = durations or Durations(Random(random.getrandbits(64)))
+        self.durations = durations or Durations(Random(random.getrandbits(64)))
         self._on_failure = on_failure
         self._on_crash = on_crash
         self._loop = VirtualLoop(scheduler, self, self._clock, self._report)
@@ -191,7 +191,7 @@ class SimulatedRuntime:
     # --- used by the world --------------------------------------------------------------------------------------------
 
     def duration(self) -> float:
-        return self._durations.draw()
+        return self.durations.draw()
 
     def run(self, event: Event) -> None:
         try:

@@ -3,6 +3,7 @@
 from orderbook.groups.options import ReplicaOptions
 from support.faults.network import Conditions
 from support.simulation import __main__ as runner
+from support.simulation.archive_world import world_of
 from support.simulation.machine import REGISTERS
 from support.simulation.world import World, draw_shape
 
@@ -38,7 +39,7 @@ def when(world, condition, action):
 
 def run(seed):
     try:
-        return World(seed).run()
+        return world_of(seed).run()
     except Exception as error:
         error.add_note(f"seed {seed}; again: {runner.repeat_command(seed)}")
         raise

@@ -357,6 +357,9 @@ class World:
         for number, node in enumerate(self.nodes.values()):
             node.trap = None
             node.is_busy = False
+            # With a few hundred bytes in flight, the slow disk takes fewer entries than an idle group appends.
+            if self.shape.tight and node.environment.disk_seconds != self.shape.disk_seconds:
+                node.set_disk_speed(self.shape.disk_seconds)
             disk = node.disk
             disk.clear()
             disk.crash_at = disk.fail_at = disk.fail_sync_at = None
