@@ -214,13 +214,17 @@ async def _until_stopped(job: Coroutine[Any, Any, None], stop: asyncio.Event) ->
 
 
 async def _print_leader(group: LocalGroup, api: ApiClient) -> None:
+    spare_nodes = sum(node.running for node in group.nodes) - (len(group.nodes) // 2 + 1)
+    if spare_nodes < 0:
+        typer.echo("the group takes no orders until a majority of its nodes runs")
+        return
     try:
         status = await api.group(consistency="strong")
     except GroupError as error:
         typer.echo(f"the group is not online: {error}", err=True)
         return
     typer.echo("standby" if status["phase"] == "standby" else f"online, leader: {status['leader']}")
-    if sum(node.running for node in group.nodes) - 1 > len(group.nodes) // 2:
+    if spare_nodes:
         for node in group.nodes:
             if node.name == status["leader"] and node.process is not None:
                 typer.echo(f"to see the group continue without its leader: kill -9 {node.process.pid}")

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import logging
+import os
 import sys
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
@@ -53,9 +54,13 @@ class HumanFormatter(_Formatter):
 def set_up(
     style: Literal["auto", "human", "json"], node: str, status: StatusFields, stream: TextIO | None = None
 ) -> None:
-    """Send all logs of this process to ``stream``, by default standard error."""
+    """Send all logs of this process to ``stream``, by default standard error.
+
+    The style "auto" is that of the variable ORDERBOOK_LOG. Without it, only a terminal gets "human".
+    """
     out = stream if stream is not None else sys.stderr
-    human = style == "human" or (style == "auto" and out.isatty())
+    chosen = os.environ.get("ORDERBOOK_LOG", "auto") if style == "auto" else style
+    human = chosen == "human" or (chosen == "auto" and out.isatty())
     handler = logging.StreamHandler(out)
     handler.setFormatter((HumanFormatter if human else JsonFormatter)(node, status))
     root = logging.getLogger()

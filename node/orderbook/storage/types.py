@@ -83,18 +83,18 @@ class Recovered(NamedTuple):
 class StoreOptions(NamedTuple):
     """Options of a store. Sizes are in bytes and times in seconds.
 
-    An empty store takes up to four times ``segment_bytes``, and ``ballast_snapshot_bytes``. The defaults suit a laptop;
-    ``orderbook node`` sets both to 64 MiB.
+    A new store takes four times ``segment_bytes`` of the disk, plus ``ballast_snapshot_bytes``. The defaults suit a
+    laptop; ``orderbook node`` sets both to 64 MiB.
     """
 
-    segment_bytes: int = 4 * MIB
+    segment_bytes: int = 2 * MIB
     write_bytes: int = 8 * MIB  # maximum size of a combined write
     slice_bytes: int = MIB // 4  # zeros written at a time when a segment is allocated: 0.4 ms on an SSD
     idle_seconds: float = 0.1  # after this time without a write, the next segment is allocated at once
     tail_entries: int = 10_000  # kept before the older snapshot for slow followers, in whole segments,
     tail_bytes: int = 64 * MIB  # limited by whichever is reached first
     watermark_bytes: int = 128 * MIB  # with fewer free bytes, health is "full"
-    ballast_snapshot_bytes: int = 4 * MIB  # reserved for a snapshot; 1.5 times the newest one if that is more
+    ballast_snapshot_bytes: int = 2 * MIB  # reserved for a snapshot; 1.5 times the newest one if that is more
     stall_seconds: float = 1.0  # with a longer write in progress, health is "stalled"
     space_check_seconds: float = 1.0
 

@@ -52,6 +52,7 @@ async def test_simulated_traders_fill_the_history(tmp_path: Path) -> None:
                 await asyncio.sleep(0.1)
         assert fills[0]["pair"] == "ETH/USDC" and fills[0]["bid_trader"].startswith("sim-")
     assert group.ended.code == 0 and "exited" not in group.ended.err
+    assert "{" not in (tmp_path / "history.log").read_text(), "services also write plain logs"
 
 
 async def test_a_failed_start_can_be_retried(tmp_path: Path) -> None:
