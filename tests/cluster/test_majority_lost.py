@@ -34,8 +34,10 @@ async def group(operator: OperatorRelease) -> AsyncIterator[GroupUnderTest]:
 
 @pytest_asyncio.fixture(scope="module", loop_scope="session")
 async def trader(group: GroupUnderTest) -> AsyncIterator[ClientPod]:
+    """Yield a client that has placed the order ORDER."""
     pod = idle_client(group)
     await pod.start()
+    await pod.run("orderbook", "place", "ask", "ETH/USDC", "1.5", "3005.00", "--id", str(ORDER))
     yield pod
     await pod.remove()
 
@@ -56,7 +58,6 @@ async def test_a_group_with_a_leader_is_not_recovered(group: GroupUnderTest) -> 
 async def test_a_lost_majority_is_recovered_only_with_consent(
     group: GroupUnderTest, trader: ClientPod, figures: Figures
 ) -> None:
-    await trader.run("orderbook", "place", "ask", "ETH/USDC", "1.5", "3005.00", "--id", str(ORDER))
     await _wait_for_equal_state(group, trader)
     before = await group.status()
     members, leader = ids(before), await group.leader()
@@ -103,31 +104,9 @@ async def test_a_lost_majority_is_recovered_only_with_consent(
     assert str(ORDER) in await trader.run("orderbook", "orders", "--id", str(ORDER))
 
 
-@pytest.mark.long  # the operator's simulation covers this
-async def test_a_leftover_annotation_causes_no_second_recovery(
-    group: GroupUnderTest, operator: OperatorRelease
-) -> None:
-    await group.ready(3)
-    resource = await group.get()
-    assert names.RECOVER in resource["metadata"]["annotations"]
-    uids, passes = await group.uids(), await operator.metric("orderbook_operator_reconcile_seconds_count")
-    async with operator.stopped():
-        pass  # the restart discards the operator's in-memory state
-
-    async def was_reconciled() -> bool:
-        return await operator.metric("orderbook_operator_reconcile_seconds_count") >= 2
-
-    await eventually(was_reconciled, "the new operator reconciled twice", LONG, 0.5)
-    assert passes > 0
-    await group.ready(3)
-    assert await group.uids() == uids
-    assert (await group.status())["incarnation"] == resource["status"]["incarnation"]
-    assert [event.count for event in await events(group, "Recovered")] == [1]
-
-
 @pytest.mark.long
 async def test_a_majority_without_volumes_rejoins_the_new_incarnation_as_empty_members(
-    group: GroupUnderTest, trader: ClientPod
+    group: GroupUnderTest, trader: ClientPod, operator: OperatorRelease
 ) -> None:
     """The new pods wait for the recovery. They must not bootstrap a second group."""
     await group.ready(3)
@@ -156,6 +135,26 @@ async def test_a_majority_without_volumes_rejoins_the_new_incarnation_as_empty_m
     after = (await group.ready(3))["status"]
     assert ids(after)[survivor] not in ids(before).values(), "the survivor also gets a new id"
     assert str(ORDER) in await trader.run("orderbook", "orders", "--id", str(ORDER))
+    await _assert_that_the_leftover_annotation_causes_no_second_recovery(group, operator)
+
+
+async def _assert_that_the_leftover_annotation_causes_no_second_recovery(
+    group: GroupUnderTest, operator: OperatorRelease
+) -> None:
+    resource, uids = await group.get(), await group.uids()
+    assert names.RECOVER in resource["metadata"]["annotations"]
+    recoveries = [event.count for event in await events(group, "Recovered")]
+    async with operator.stopped():
+        pass  # the restart discards the operator's in-memory state
+
+    async def was_reconciled() -> bool:
+        return await operator.metric("orderbook_operator_reconcile_seconds_count") >= 2
+
+    await eventually(was_reconciled, "the new operator reconciled twice", LONG, 0.5)
+    await group.ready(3)
+    assert await group.uids() == uids
+    assert (await group.status())["incarnation"] == resource["status"]["incarnation"]
+    assert [event.count for event in await events(group, "Recovered")] == recoveries != []
 
 
 def _consent(status: dict[str, Any], survivor: str) -> str:
