@@ -24,7 +24,6 @@ from typing import NamedTuple
 
 from support.simulation.archive_world import world_of
 from support.simulation.minimise import Minimised, minimised
-from support.simulation.reached import reached, table
 from support.simulation.schedule import draw_schedule
 from support.simulation.world import Report, draw_shape
 
@@ -140,6 +139,8 @@ def run_many(first: int, last: int, processes: int) -> int:
 
 
 def cover(first: int, last: int, processes: int) -> int:
+    from support.simulation.reached import reached, table  # `make test` does not install coverage.py
+
     files, failed = reached(first, last, processes)
     print(table(files))
     return 1 if failed else 0
