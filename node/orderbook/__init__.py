@@ -40,12 +40,9 @@ if TYPE_CHECKING:
         Withdraw,
     )
     from orderbook.client.network import ClientNetwork
+    from orderbook.client.producer import OrderOutcome
     from orderbook.embed.network import Network
-    from orderbook.groups.group import Consistency, Group, QueryResult
-    from orderbook.groups.options import ReplicaOptions
-    from orderbook.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, RequestRejected, Unavailable
-    from orderbook.state_machine import ApplyContext, StateMachine
-    from orderbook.streams.feeds.market_data import (
+    from orderbook.protocol.market_data import (
         BookDelta,
         BookSnapshot,
         Depth,
@@ -55,25 +52,28 @@ if TYPE_CHECKING:
         ResumeToken,
         SubscriptionRejected,
     )
-    from orderbook.streams.orders.producer import OrderOutcome
-    from orderbook.streams.topics.consumer import Disconnected
+    from raftgroup.groups.group import Consistency, Group, QueryResult
+    from raftgroup.groups.options import ReplicaOptions
+    from raftgroup.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, RequestRejected, Unavailable
+    from raftgroup.state_machine import ApplyContext, StateMachine
+    from raftgroup.streams.consumer import Disconnected
 
 _MODULES = {
-    "book": (
+    "orderbook.book": (
         "AmendOrder", "Balances", "CancelAll", "CancelAllAfter", "CancelOrder", "DefinePair", "Deposit", "Fill",
         "Fills", "FindOrder", "FinishedOrders", "Order", "OrderBook", "OrderById", "OrderCount", "OrderStatus",
         "OrderType", "Orders", "PairSpec", "PlaceOco", "PlaceOrder", "RejectReason", "Report", "SelfTrade", "Side",
         "TimeInForce", "TopOfBook", "Withdraw",
     ),
-    "client.network": ("ClientNetwork",),
-    "embed.network": ("Network",),
-    "streams.orders.producer": ("OrderOutcome",),
-    "sessions.errors": ("GroupError", "NotBootstrapped", "OutcomeUnknown", "RequestRejected", "Unavailable"),
-    "groups.group": ("Consistency", "Group", "QueryResult"),
-    "groups.options": ("ReplicaOptions",),
-    "state_machine": ("ApplyContext", "StateMachine"),
-    "streams.topics.consumer": ("Disconnected",),
-    "streams.feeds.market_data": (
+    "orderbook.client.network": ("ClientNetwork",),
+    "orderbook.embed.network": ("Network",),
+    "orderbook.client.producer": ("OrderOutcome",),
+    "raftgroup.sessions.errors": ("GroupError", "NotBootstrapped", "OutcomeUnknown", "RequestRejected", "Unavailable"),
+    "raftgroup.groups.group": ("Consistency", "Group", "QueryResult"),
+    "raftgroup.groups.options": ("ReplicaOptions",),
+    "raftgroup.state_machine": ("ApplyContext", "StateMachine"),
+    "raftgroup.streams.consumer": ("Disconnected",),
+    "orderbook.protocol.market_data": (
         "BookDelta", "BookSnapshot", "Depth", "Event", "Gap", "Reset", "ResumeToken", "SubscriptionRejected",
     ),
 }  # fmt: skip
@@ -93,7 +93,7 @@ __all__ = [
 def __getattr__(name: str) -> Any:
     if name not in _HOME:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module(f"{__name__}.{_HOME[name]}"), name)
+    return getattr(import_module(_HOME[name]), name)
 
 
 def __dir__() -> list[str]:

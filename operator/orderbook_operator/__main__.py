@@ -21,11 +21,7 @@ import typer
 from aiohttp import web
 from prometheus_client import disable_created_metrics
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.cli.program import with_strict_values
-from orderbook.network.http_server import HttpServer
-from orderbook.network.listener import ALL_ADDRESSES
-from orderbook.runtime import Runtime
 from orderbook.server import logs
 from orderbook_operator import act, names, probes
 from orderbook_operator.allowed import Allowed
@@ -39,6 +35,10 @@ from orderbook_operator.nodes import open_node_clients
 from orderbook_operator.observe import ClusterCache, Observer
 from orderbook_operator.reconcile import Reconciler
 from orderbook_operator.watches import Watches
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.network.http_server import HttpServer
+from raftgroup.network.listener import ALL_ADDRESSES
+from raftgroup.runtime import Runtime
 
 IN_CLUSTER_NAMESPACE = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 STOP_SECONDS = 3.0

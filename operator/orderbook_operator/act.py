@@ -13,7 +13,6 @@ from enum import Enum
 from typing import Any, NamedTuple
 
 from orderbook.client.api import ApiRejected
-from orderbook.sessions.errors import GroupError, Unavailable
 from orderbook_operator import names
 from orderbook_operator.actions import (
     Action,
@@ -54,6 +53,7 @@ from orderbook_operator.manifests.compare import reclaimed
 from orderbook_operator.nodes import NodeAccess, NodeClients
 from orderbook_operator.observation import Manifest, ObjectKey
 from orderbook_operator.observe import Snapshot
+from raftgroup.sessions.errors import GroupError, Unavailable
 
 EXIT_FAILPOINT = 86
 RECLAIM_ATTEMPTS = 3

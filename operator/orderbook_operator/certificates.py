@@ -1,4 +1,4 @@
-"""Reads certificates from Secrets. ``orderbook.network.certificates`` creates them.
+"""Reads certificates from Secrets. ``raftgroup.network.certificates`` creates them.
 
 Times are seconds since the epoch.
 """
@@ -14,7 +14,7 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization
 
-from orderbook.network.certificates import BACKDATED_SECONDS
+from raftgroup.network.certificates import BACKDATED_SECONDS
 
 _Kind = TypeVar("_Kind", bound=x509.ExtensionType)
 _PEM = re.compile(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----")

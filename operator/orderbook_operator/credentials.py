@@ -47,14 +47,14 @@ from typing import NamedTuple
 
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
-from orderbook import tokens
-from orderbook.network import certificates
-from orderbook.network.certificates import Issued
+from orderbook.protocol import tokens
 from orderbook_operator import names
 from orderbook_operator.actions import Action, CreateSecret, ReplaceSecret
 from orderbook_operator.certificates import Certificate, read_bundle, read_certificate
 from orderbook_operator.observation import LoadedCredentials, Observation, ObservedSecret
 from orderbook_operator.resource import OrderBookGroup
+from raftgroup.network import certificates
+from raftgroup.network.certificates import Issued
 
 DAY = 86400
 AUTHORITY_LIFETIME = 3650 * DAY

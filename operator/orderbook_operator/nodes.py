@@ -22,10 +22,7 @@ from typing import Any, TypeVar
 import aiohttp
 
 from orderbook.client.api import ApiClient
-from orderbook.client_credentials import ClientCredentials
-from orderbook.network.addresses import join_address
-from orderbook.runtime import Runtime
-from orderbook.sessions.errors import GroupError
+from orderbook.client.credentials import ClientCredentials
 from orderbook_operator import credentials, names
 from orderbook_operator.observation import (
     LIMITS,
@@ -45,6 +42,9 @@ from orderbook_operator.observation import (
     Replay,
 )
 from orderbook_operator.resource import OrderBookGroup
+from raftgroup.network.addresses import join_address
+from raftgroup.runtime import Runtime
+from raftgroup.sessions.errors import GroupError
 
 Json = dict[str, Any]
 

@@ -15,7 +15,6 @@ import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
-from orderbook.sessions.errors import GroupError
 from orderbook_operator import names
 from orderbook_operator.addon_settings import Gateway, History
 from orderbook_operator.allowed import Allowed
@@ -66,6 +65,7 @@ from orderbook_operator.observation import (
     ObservedSecret,
 )
 from orderbook_operator.resource import OrderBookGroup
+from raftgroup.sessions.errors import GroupError
 
 OWNED_KINDS = (STATEFUL_SET, DEPLOYMENT, SERVICE, DISRUPTION_BUDGET, NETWORK_POLICY, SERVICE_ACCOUNT)
 ADDON_KINDS = (DEPLOYMENT, SERVICE, NETWORK_POLICY)

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from orderbook.groups.identity import group_id
-from orderbook.storage import OBSTACLES
 from orderbook_operator import names
 from orderbook_operator.from_manifests import epoch
 from orderbook_operator.observation import Observation, ObservedClaim, ObservedPod
 from orderbook_operator.policy import bootstrap, rolling_update, template
 from orderbook_operator.policy.decision import Reason, Wait
 from orderbook_operator.policy.quorum import down
+from raftgroup.groups.identity import group_id
+from raftgroup.storage import OBSTACLES
 
 _STARTING = ("", "ContainerCreating", "PodInitializing", "Pending")
 JOINING_SECONDS = 30.0  # after a restore or promotion; the age of the pods says nothing then

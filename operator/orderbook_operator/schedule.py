@@ -11,8 +11,8 @@ from collections.abc import Hashable
 from dataclasses import dataclass, field
 from random import Random
 
-from orderbook.backoff import Backoff
 from orderbook_operator.metrics import ReconcileResult
+from raftgroup.backoff import Backoff
 
 MIN_DELAY = 0.1
 CONVERGED_DELAY = 10.0

@@ -32,7 +32,6 @@ from aiohttp import (
 )
 from yarl import URL
 
-from orderbook.backoff import Backoff
 from orderbook_operator import names
 from orderbook_operator.cluster import (
     CLAIM,
@@ -47,6 +46,7 @@ from orderbook_operator.cluster import (
     Cluster,
     ClusterError,
 )
+from raftgroup.backoff import Backoff
 
 WATCHED = (GROUP, POD, SERVICE, SERVICE_ACCOUNT, CLAIM, STATEFUL_SET, DEPLOYMENT, DISRUPTION_BUDGET, NETWORK_POLICY)
 FIRST_DELAY = 0.5

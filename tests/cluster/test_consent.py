@@ -12,8 +12,8 @@ import pytest
 import pytest_asyncio
 from kubernetes.aio import client
 
-from orderbook.network import certificates
 from orderbook_operator import names
+from raftgroup.network import certificates
 from support.cluster.api import SECONDS, group
 from support.cluster.commands import attempt, run
 from support.cluster.group_under_test import GroupUnderTest, condition, message, reason

@@ -13,8 +13,8 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from orderbook.asyncio_runtime import AsyncioRuntime
-from orderbook.storage.disk import Disk, DiskFile
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.storage.disk import Disk, DiskFile
 from support.stall_free_clock import StallFreeClock
 
 

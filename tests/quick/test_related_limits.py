@@ -4,22 +4,26 @@ from itertools import pairwise
 
 import pytest
 
-from orderbook import client_credentials, tokens, tracing
 from orderbook.book import constants as book
 from orderbook.book.visibility import MOST_NAMED
-from orderbook.groups import frames, group, log_queue, proposals, recovery, replica, snapshots
-from orderbook.groups.options import ReplicaOptions
-from orderbook.network import addresses, certificates, http_server, messages
-from orderbook.network.types import NetworkOptions
+from orderbook.client import credentials as client_credentials
+from orderbook.client import order_stream as client
+from orderbook.client import producer
+from orderbook.protocol import tokens
+from orderbook.protocol.order_frames import MAX_REQUEST_BYTES
 from orderbook.server import node, open_telemetry
 from orderbook.server.api import application, calls, orders, websockets
-from orderbook.sessions import envelope
-from orderbook.streams.feeds import publisher
-from orderbook.streams.orders import client, entry, producer
-from orderbook.streams.orders.frames import MAX_REQUEST_BYTES
-from orderbook.streams.topics.frames import MAX_MESSAGE_BYTES
+from orderbook.server.feeds import publisher
+from orderbook.server.orders import entry
 from orderbook_operator import cluster, credentials, groups, nodes, probes, schedule, spec, watches
 from orderbook_operator.manifests.pod_template import GRACE_SECONDS
+from raftgroup import tracing
+from raftgroup.groups import frames, group, log_queue, proposals, recovery, replica, snapshots
+from raftgroup.groups.options import ReplicaOptions
+from raftgroup.network import addresses, certificates, http_server, messages
+from raftgroup.network.types import NetworkOptions
+from raftgroup.sessions import envelope
+from raftgroup.streams.frames import MAX_MESSAGE_BYTES
 
 REPLICA, NETWORK, FEEDS = ReplicaOptions(), NetworkOptions(), publisher.FeedOptions()
 ASCENDING = {

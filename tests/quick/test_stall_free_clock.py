@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from orderbook.asyncio_runtime import AsyncioRuntime
+from raftgroup.asyncio_runtime import AsyncioRuntime
 
 
 async def test_a_stall_expires_no_timeout() -> None:

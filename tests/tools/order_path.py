@@ -1,4 +1,4 @@
-"""Print the files of ``node/orderbook`` that run on the leader from ``POST /v1/orders`` to the fill event.
+"""Print the files of ``node`` that run on the leader from ``POST /v1/orders`` to the fill event.
 
     .venv/bin/python tests/tools/order_path.py [--functions]
 
@@ -25,14 +25,14 @@ from time import monotonic
 import aiohttp
 
 import orderbook
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.bench.nodes import define_pairs, until_online
 from orderbook.book._compiled import COMPILED, OPTION
 from orderbook.server.local_group import LocalGroup
+from raftgroup.asyncio_runtime import AsyncioRuntime
 
 ORDERS = 40
 PAUSE_SECONDS = (0.05, 0.1)  # random, so that orders are not in phase with a timer
-PACKAGE = f"{Path(orderbook.__file__).parent}/"
+PACKAGE = f"{Path(orderbook.__file__).parents[1]}/"
 
 # Each node imports this as ``sitecustomize``. A coroutine that resumes is recorded as a call, too.
 RECORDER = f"""
@@ -122,7 +122,7 @@ def main() -> None:
     with_functions = parser.parse_args().functions
     with tempfile.TemporaryDirectory() as root:
         path = path_of(*asyncio.run(record_orders(Path(root))))
-    compiled = {f"book/{name}.py" for name in COMPILED}
+    compiled = {f"orderbook/book/{name}.py" for name in COMPILED}
     for file, functions in path.items():
         print(f"{file} (compiled)" if file in compiled else file)
         if with_functions:

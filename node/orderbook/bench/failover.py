@@ -23,11 +23,11 @@ from orderbook.bench.paced_load import EventReader, PacedTrader
 from orderbook.bench.throughput import Trader, prepared_batches
 from orderbook.book import Side
 from orderbook.client.api import ApiClient
-from orderbook.runtime import Runtime
+from orderbook.client.order_stream import BatchAnswer, OrderStream
+from orderbook.client.websockets import WebSocketFeedSource
 from orderbook.server.local_group import LocalGroup
-from orderbook.sessions.errors import GroupError
-from orderbook.streams.orders.client import BatchAnswer, OrderStream
-from orderbook.streams.websockets import WebSocketFeedSource
+from raftgroup.runtime import Runtime
+from raftgroup.sessions.errors import GroupError
 
 BEFORE_KILL_SECONDS = (0.5, 1.5)  # range of the random time under load before each kill
 AFTER_ANSWER_SECONDS = 0.5  # of load

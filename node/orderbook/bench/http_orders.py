@@ -22,9 +22,9 @@ import uvloop
 
 from orderbook.bench.nodes import NodeTimes, define_pairs, leader_first, percentiles, until_applied, urls_of
 from orderbook.bench.order_flow import PAIRS
-from orderbook.client_credentials import trusting
-from orderbook.runtime import Runtime
+from orderbook.client.credentials import trusting
 from orderbook.server.local_group import LocalGroup
+from raftgroup.runtime import Runtime
 
 MIX = "limit orders, 11 % of them at or across the middle price; 1 pair, 1,000 traders"
 DISTINCT_ORDERS = 10_000  # they are sent repeatedly; the group assigns the ids

@@ -13,8 +13,8 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from orderbook.bench.order_flow import PAIRS
 from orderbook.client.api import ApiClient
-from orderbook.runtime import Runtime
 from orderbook.server.local_group import LocalGroup, NodeProcess
+from raftgroup.runtime import Runtime
 
 POLL_SECONDS = 0.02
 SCRAPE_SECONDS = 5.0

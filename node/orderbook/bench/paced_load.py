@@ -9,14 +9,14 @@ from time import perf_counter
 from orderbook.bench.order_flow import OrderFlow
 from orderbook.bench.order_ledger import OrderLedger
 from orderbook.book.codec import pack
-from orderbook.runtime import Runtime
-from orderbook.sessions.client import SessionClient
-from orderbook.sessions.errors import GroupError
-from orderbook.streams.feeds.client import Feed
-from orderbook.streams.feeds.frames import FeedKind
-from orderbook.streams.feeds.market_data import Event
-from orderbook.streams.orders.client import BatchAnswer, OrderStream
-from orderbook.streams.websockets import WebSocketFeedSource
+from orderbook.client.feed import Feed
+from orderbook.client.order_stream import BatchAnswer, OrderStream
+from orderbook.client.websockets import WebSocketFeedSource
+from orderbook.protocol.feed_frames import FeedKind
+from orderbook.protocol.market_data import Event
+from raftgroup.runtime import Runtime
+from raftgroup.sessions.client import SessionClient
+from raftgroup.sessions.errors import GroupError
 
 MAX_UNANSWERED = 200  # batches; sending pauses beyond that
 PATIENCE_SECONDS = 120.0

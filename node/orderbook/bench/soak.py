@@ -26,10 +26,10 @@ from orderbook.bench.nodes import NodeSample, Trend, define_pairs, percentiles, 
 from orderbook.bench.order_flow import SteadyFlow
 from orderbook.bench.order_ledger import OrderLedger
 from orderbook.bench.paced_load import EventReader, PacedTrader
-from orderbook.runtime import Runtime
+from orderbook.client.order_stream import BatchAnswer, OrderStream
+from orderbook.client.websockets import WebSocketFeedSource
 from orderbook.server.local_group import LocalGroup
-from orderbook.streams.orders.client import BatchAnswer, OrderStream
-from orderbook.streams.websockets import WebSocketFeedSource
+from raftgroup.runtime import Runtime
 
 FULL_SPEED = 400_000  # orders per second, more than any group answers
 CALIBRATION_SECONDS = 10.0

@@ -19,13 +19,13 @@ from typing import Any, NamedTuple, cast
 
 from orderbook.bench.http_orders import MIX, Dialler, post_orders_in_child
 from orderbook.bench.nodes import define_pairs, leader_first, percentiles, until_applied, urls_of
-from orderbook.network.http_server import room_for_connections
-from orderbook.runtime import Runtime
+from orderbook.client.feed import Feed, FeedConnection
+from orderbook.client.websockets import WebSocketFeedSource
+from orderbook.protocol.feed_frames import MSGPACK_SUBPROTOCOL, FeedKind, FeedRequest
+from orderbook.protocol.market_data import Event
 from orderbook.server.local_group import LocalGroup
-from orderbook.streams.feeds.client import Feed, FeedConnection
-from orderbook.streams.feeds.frames import MSGPACK_SUBPROTOCOL, FeedKind, FeedRequest
-from orderbook.streams.feeds.market_data import Event
-from orderbook.streams.websockets import WebSocketFeedSource
+from raftgroup.network.http_server import room_for_connections
+from raftgroup.runtime import Runtime
 
 PROBES = 4
 LINGER_SECONDS = 0.5  # the sinks stay for so long after the last order, while its events are sent

@@ -16,11 +16,11 @@ from orderbook.bench.engine import EntryContext, open_book
 from orderbook.bench.nodes import NodeTimes, define_pairs, leader_first, percentiles, until_applied, urls_of
 from orderbook.bench.order_flow import MIX, OrderFlow, Row
 from orderbook.book.codec import pack
-from orderbook.runtime import Runtime
+from orderbook.client.order_stream import BatchAnswer, OrderStream
 from orderbook.server.local_group import LocalGroup
-from orderbook.sessions.client import SessionClient
-from orderbook.sessions.errors import GroupError
-from orderbook.streams.orders.client import BatchAnswer, OrderStream
+from raftgroup.runtime import Runtime
+from raftgroup.sessions.client import SessionClient
+from raftgroup.sessions.errors import GroupError
 
 _APPLIED_POLL_SECONDS = 0.002  # part of the measured time
 

@@ -14,7 +14,7 @@ import msgspec
 
 from orderbook.book.commands import Command
 from orderbook.book.constants import MAX_COMMAND_BYTES
-from orderbook.packing import unpack
+from raftgroup.packing import unpack
 
 _CONTAINERS = bytes([*range(0x80, 0xA0), 0xDC, 0xDD, 0xDE, 0xDF])  # first bytes of arrays and maps
 _FEW_CONTAINERS = 16  # per command; such bytes also occur inside numbers and names

@@ -20,7 +20,7 @@ from orderbook.book import constants as c
 from orderbook.book._compiled import i16, i32, u8
 from orderbook.book.orders import Details, LiveOrder, pack_text
 from orderbook.book.pairs import Trade
-from orderbook.packing import PackedEvents
+from raftgroup.packing import PackedEvents
 
 NO_COMMAND: Final = -1
 _MAX_EVENT_BYTES: Final = 200  # on average; the limits for stored events count a fixed size for each

@@ -48,7 +48,7 @@ from orderbook.book.pairs import Pair
 from orderbook.book.pending_cancels import TraderCancel
 from orderbook.book.state import Book
 from orderbook.book.transfers import connect_assets
-from orderbook.packing import unpack
+from raftgroup.packing import unpack
 
 _PAIRS_PER_CHUNK = 128
 _FILLS_PER_CHUNK = 80

@@ -16,7 +16,7 @@ from mypy_extensions import i64
 
 from orderbook.book import constants as c
 from orderbook.book.events import VIEWS, Event, Filled, traders_of
-from orderbook.packing import PackedEvents
+from raftgroup.packing import PackedEvents
 
 MOST_NAMED: Final = 65_536
 _MANY: Final = (c.FILL, c.CANCELLED, c.EXPIRED, c.REPORT)

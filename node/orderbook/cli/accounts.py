@@ -16,7 +16,7 @@ from orderbook.cli.orders import TraderName
 from orderbook.cli.tables import PlainTable, printable, show
 from orderbook.client.api import ApiClient, Document
 from orderbook.server.initial_market import parse_asset
-from orderbook.sessions.errors import OutcomeUnknown
+from raftgroup.sessions.errors import OutcomeUnknown
 
 Owner = Annotated[str, typer.Argument(help="Owner of the account.")]
 Amount = Annotated[str, typer.Argument(help="Amount, such as 12.5.")]

@@ -26,9 +26,9 @@ from orderbook.cli.output import make_output_optional
 from orderbook.cli.tables import PlainTable, printable, show
 from orderbook.client.api import ApiRejected
 from orderbook.installation import INTERPRETED
-from orderbook.network.admission import Place
-from orderbook.raft.errors import TransferReason
-from orderbook.sessions.errors import GroupError, Unavailable
+from raftgroup.network.admission import Place
+from raftgroup.raft.errors import TransferReason
+from raftgroup.sessions.errors import GroupError, Unavailable
 
 CATCH_UP_SECONDS = 60.0
 POLL_SECONDS = 0.1

@@ -14,7 +14,6 @@ from typing import Annotated, Any, NamedTuple
 import typer
 import uvloop
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.bench import engine as engine_bench
 from orderbook.bench import failover as failover_bench
 from orderbook.bench import http_orders, throughput
@@ -27,6 +26,7 @@ from orderbook.cli.output import check_files, open_text_output
 from orderbook.cli.program import Subcommands
 from orderbook.cli.tables import show_values
 from orderbook.server.local_group import LocalGroup
+from raftgroup.asyncio_runtime import AsyncioRuntime
 
 # Orders for streams are generated in advance. These rates, in orders per second, convert --seconds into their number.
 BATCH_RATE = 150_000

@@ -9,7 +9,7 @@ import typer
 
 from orderbook.cli.connection import DEFAULT_NODES, AsJson, Connection, Nodes, Patience, run
 from orderbook.cli.tables import printable, show_values
-from orderbook.strict import whole_number
+from orderbook.protocol.strict import whole_number
 
 LIMITS = ("max_open_orders", "rate_commands", "rate_window_ms", "max_stops", "finished_kept")
 

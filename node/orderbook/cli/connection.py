@@ -18,14 +18,14 @@ from urllib.parse import urlsplit
 import aiohttp
 import typer
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.cli.output import EXIT_OUTCOME_UNKNOWN, make_output_optional
 from orderbook.client.addresses import node_urls
 from orderbook.client.api import ApiClient, ApiRejected
-from orderbook.client_credentials import ANONYMOUS, ClientCredentials
-from orderbook.network.sockets import DialledSocket
+from orderbook.client.credentials import ANONYMOUS, ClientCredentials
 from orderbook.server.configuration import LOOPBACK
-from orderbook.sessions.errors import GroupError, OutcomeUnknown, Unavailable
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.network.sockets import DialledSocket
+from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
 
 EXIT_REJECTED = 1
 EXIT_USAGE = 2

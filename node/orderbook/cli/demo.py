@@ -18,19 +18,19 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 import aiohttp
 import typer
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.book import Fill, Order, Side
 from orderbook.book.events import Accepted
 from orderbook.cli.connection import DEFAULT_NODES, EXIT_REJECTED
 from orderbook.client.api import ApiClient
+from orderbook.client.feed import Feed
+from orderbook.protocol.market_data import Event
 from orderbook.server.local_group import LocalGroup, NodeDied, NodeProcess
-from orderbook.sessions.errors import GroupError
-from orderbook.streams.feeds.client import Feed
-from orderbook.streams.feeds.market_data import Event
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.sessions.errors import GroupError
 
 if TYPE_CHECKING:  # importing them takes long
     from orderbook.client.network import ClientNetwork
-    from orderbook.streams.orders.producer import OrderOutcome, OrderProducer
+    from orderbook.client.producer import OrderOutcome, OrderProducer
 
 PAIR = "ETH/USDC"
 NODES = 3

@@ -11,7 +11,8 @@ from typing import Annotated
 import typer
 import uvloop
 
-from orderbook.asyncio_runtime import AsyncioRuntime
+from orderbook.addons.binance.service import InvalidFile, Settings, running
+from orderbook.addons.binance.venue import PATIENCE_SECONDS, UnsuitableGroup
 from orderbook.cli.connection import (
     DEFAULT_NODES,
     EXIT_REJECTED,
@@ -23,10 +24,9 @@ from orderbook.cli.connection import (
     use_credentials,
 )
 from orderbook.cli.program import Subcommands
-from orderbook.client_credentials import ClientCredentials
-from orderbook.gateway.service import InvalidFile, Settings, running
-from orderbook.gateway.venue import PATIENCE_SECONDS, UnsuitableGroup
+from orderbook.client.credentials import ClientCredentials
 from orderbook.server import logs
+from raftgroup.asyncio_runtime import AsyncioRuntime
 
 
 def spot_api(

@@ -10,10 +10,10 @@ from typing import Annotated
 import typer
 import uvloop
 
-from orderbook.archive.bucket import Bucket
 from orderbook.cli.connection import DEFAULT_NODES, EXIT_REJECTED, Nodes, parse_nodes, used_credentials
-from orderbook.server.api import patterns
+from orderbook.protocol import patterns
 from orderbook.server.credentials import CredentialError, CredentialFiles
+from raftgroup.archive.bucket import Bucket
 
 DatabaseName = Annotated[
     str,
@@ -54,8 +54,8 @@ def history(
     Example: ORDERBOOK_KEY=secret-of-the-group orderbook history --database history.sqlite
     """
     # Importing SQLAlchemy would delay the help of all commands.
-    from orderbook.history.database import Database, DatabaseError
-    from orderbook.server.history_process import HistorySetup, run
+    from orderbook.addons.history.database import Database, DatabaseError
+    from orderbook.addons.history.process import HistorySetup, run
 
     tls = CredentialFiles(tls_certificate, tls_key, tls_ca)
     if any(tls) and not (tls_certificate and tls_key and tls_ca):
@@ -86,6 +86,6 @@ def _bucket(url: str | None, credentials: Path | None) -> Bucket | None:
         return None
     if not re.fullmatch(patterns.ARCHIVE, url):
         raise typer.BadParameter(f"--archive: {patterns.MEANINGS[patterns.ARCHIVE]}, not {url!r}")
-    from orderbook.archive.object_store import ObjectStoreBucket
+    from raftgroup.archive.object_store import ObjectStoreBucket
 
     return ObjectStoreBucket(url, credentials)

@@ -9,7 +9,7 @@ import typer
 
 from orderbook.book.constants import MAX_AMOUNT, MAX_INTEGER
 from orderbook.cli.connection import Connection
-from orderbook.strict import decimal
+from orderbook.protocol.strict import decimal
 
 
 class OffIncrement(typer.BadParameter):

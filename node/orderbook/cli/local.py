@@ -13,7 +13,7 @@ from typing import Annotated, Any
 
 import typer
 
-from orderbook.asyncio_runtime import AsyncioRuntime
+from orderbook.addons.population.traders import MAX_TRADERS, MIN_TRADERS
 from orderbook.book import FORM
 from orderbook.cli.connection import EXIT_REJECTED, EXIT_USAGE
 from orderbook.cli.local_gateway import start_gateway
@@ -21,11 +21,11 @@ from orderbook.cli.node import AccountsOption, AssetsOption, PairsOption
 from orderbook.cli.output import make_output_optional
 from orderbook.client.api import ApiClient
 from orderbook.installation import INTERPRETED
-from orderbook.population.traders import MAX_TRADERS, MIN_TRADERS
-from orderbook.server.api import patterns
+from orderbook.protocol import patterns
 from orderbook.server.initial_market import order_book
 from orderbook.server.local_group import LocalGroup, NodeDied, NodeProcess, ServiceProcess, last_lines
-from orderbook.sessions.errors import GroupError
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.sessions.errors import GroupError
 
 KEY_FILE = "group.key"
 ONLINE_SECONDS = 60.0

@@ -10,12 +10,12 @@ from pathlib import Path
 import aiohttp
 import typer
 
+from orderbook.addons.binance.keys import Keys
 from orderbook.book.constants import MAX_AMOUNT
 from orderbook.client.api import ApiClient
-from orderbook.gateway.keys import Keys
-from orderbook.runtime import Runtime
 from orderbook.server.local_group import START_SECONDS, LocalGroup, NodeDied, last_lines
 from orderbook.server.local_tls import write_private
+from raftgroup.runtime import Runtime
 
 KEYS_FILE = "keys.toml"
 TRADER = "admin"  # the web page and the commands act under this name too, so they show the program's orders

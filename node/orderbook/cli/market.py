@@ -15,7 +15,7 @@ from orderbook.cli.increments import Increments, all_increments, increments_of
 from orderbook.cli.tables import PlainTable, show
 from orderbook.client.api import ApiRejected
 from orderbook.client.history import MAX_ROWS, NO_HISTORY, HistoryClient
-from orderbook.strict import whole_number
+from orderbook.protocol.strict import whole_number
 
 Weak = Annotated[bool, typer.Option("--weak", help="Read the node's own state, which may be stale.")]
 Levels = list[list[int]]

@@ -16,7 +16,7 @@ from orderbook.cli.order_text import finished_table, open_table, print_events
 from orderbook.cli.program import option_parser
 from orderbook.cli.tables import show
 from orderbook.client.api import ApiRejected, checked_key
-from orderbook.sessions.errors import OutcomeUnknown
+from raftgroup.sessions.errors import OutcomeUnknown
 
 FINISHED = ("filled", "cancelled", "expired")
 PAGE_ORDERS = 1000

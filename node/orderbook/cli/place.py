@@ -12,7 +12,7 @@ from orderbook.cli.increments import Increments, increments_of
 from orderbook.cli.market import PairArgument
 from orderbook.cli.order_text import MARKET, print_events
 from orderbook.cli.orders import Key, TraderName
-from orderbook.server.api.fields import SelfTradeName, SideName, TimeInForceName
+from orderbook.protocol.fields import SelfTradeName, SideName, TimeInForceName
 
 EPOCH = datetime.fromtimestamp(0, UTC)
 

@@ -11,12 +11,12 @@ from typing import Annotated
 
 import typer
 
+from orderbook.addons.population.run import PopulationRun
+from orderbook.addons.population.traders import MAX_TRADERS, MIN_TRADERS
 from orderbook.book import Order
 from orderbook.cli.connection import DEFAULT_NODES, Connection, Nodes, Patience, run
 from orderbook.client.api import ApiClient, Document
 from orderbook.client.network import ClientStreams
-from orderbook.population.run import PopulationRun
-from orderbook.population.traders import MAX_TRADERS, MIN_TRADERS
 
 POLL_SECONDS = 0.2
 

@@ -3,7 +3,7 @@
 ``orderbook`` and ``kubectl orderbook`` are both built here, so help, errors and values look the same in both. Help and
 errors are plain text, as in kubectl and psql: an error is one line on standard error that a script can search.
 
-Numbers and paths are parsed by ``orderbook.strict``. Typer accepts ``1_0`` as 10, ``nan`` as a number of seconds, and
+Numbers and paths are parsed by ``protocol.strict``. Typer accepts ``1_0`` as 10, ``nan`` as a number of seconds, and
 an empty path as the current directory.
 """
 
@@ -24,7 +24,7 @@ from pydantic_core import PydanticCustomError
 from typer.core import TyperCommand, TyperGroup
 from typer.models import ArgumentInfo
 
-from orderbook.strict import decimal, path, whole_number
+from orderbook.protocol.strict import decimal, path, whole_number
 
 WIDTH = 100  # of help texts, at most
 _PLACEHOLDERS = {int: "N", float: "SECONDS", Path: "FILE", str: "TEXT"}
@@ -168,7 +168,7 @@ def option_parser(parse: Callable[[Any], Any]) -> Callable[[Any], Any]:
 
 
 def with_strict_values(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Make ``command`` parse its number and path parameters with ``orderbook.strict``, and return it."""
+    """Make ``command`` parse its number and path parameters with ``orderbook.protocol.strict``, and return it."""
     signed = inspect.unwrap(command, stop=lambda one: hasattr(one, "__signature__"))  # as inspect.signature does
     annotations: dict[str, Any] = inspect.get_annotations(signed, eval_str=True)
     signed.__annotations__ = annotations  # typer would otherwise evaluate the text again and get other objects

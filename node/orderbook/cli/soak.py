@@ -27,8 +27,8 @@ from orderbook.book.constants import FIRST_ASSIGNED_ID
 from orderbook.cli.connection import DEFAULT_NODES, EXIT_REJECTED, EXIT_USAGE, Connection, Nodes, Patience, run
 from orderbook.cli.output import make_output_optional
 from orderbook.cli.tables import show_values
-from orderbook.streams.orders.client import BatchAnswer, OrderStream
-from orderbook.streams.websockets import WebSocketFeedSource
+from orderbook.client.order_stream import BatchAnswer, OrderStream
+from orderbook.client.websockets import WebSocketFeedSource
 
 FIRST_IDS = (1 << 40, FIRST_ASSIGNED_ID // 2)  # range of the first order id of a run
 REPORT_SECONDS = 1.0

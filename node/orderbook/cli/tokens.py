@@ -13,8 +13,8 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from orderbook.cli.connection import EXIT_REJECTED, EXIT_USAGE
 from orderbook.cli.output import OutputError
+from orderbook.protocol.tokens import mint, new_private_key, public_jwks, read_private_key
 from orderbook.server.local_tls import write_private
-from orderbook.tokens import mint, new_private_key, public_jwks, read_private_key
 
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 

@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from urllib.parse import SplitResult, urlsplit
 
-from orderbook.client_credentials import ClientCredentials
+from orderbook.client.credentials import ClientCredentials
 
 
 def node_urls(addresses: str | Sequence[str], credentials: ClientCredentials) -> list[str]:

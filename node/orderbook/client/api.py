@@ -33,11 +33,11 @@ from urllib.parse import quote
 
 import aiohttp
 
-from orderbook.backoff import Backoff
-from orderbook.client_credentials import ANONYMOUS, ClientCredentials
-from orderbook.runtime import Runtime
-from orderbook.sessions.errors import GroupError, OutcomeUnknown, Unavailable
-from orderbook.sessions.idempotency_keys import MAX_KEY_BYTES, is_key
+from orderbook.client.credentials import ANONYMOUS, ClientCredentials
+from raftgroup.backoff import Backoff
+from raftgroup.runtime import Runtime
+from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
+from raftgroup.sessions.idempotency_keys import MAX_KEY_BYTES, is_key
 
 Document = dict[str, Any]
 

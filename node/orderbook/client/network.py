@@ -25,19 +25,19 @@ from typing import Any, TypeVar, overload
 
 import aiohttp
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.book import Fill, Order
-from orderbook.client_credentials import ClientCredentials
-from orderbook.network.sockets import DialledSocket
-from orderbook.runtime import Runtime
-from orderbook.sessions.client import SessionClient
-from orderbook.streams.feeds.client import FEEDS, Feed, open_feed
-from orderbook.streams.feeds.market_data import BookDelta, BookSnapshot, Event, EventSequence, ResumeToken
-from orderbook.streams.orders.client import OrderStream
-from orderbook.streams.orders.producer import SESSION_TIMEOUT_MS, OrderProducer
-from orderbook.streams.topics.client import RemoteConsumer
-from orderbook.streams.websockets import WebSocketConnector, WebSocketFeedSource
-from orderbook.tracing import Tracer
+from orderbook.client.credentials import ClientCredentials
+from orderbook.client.feed import FEEDS, Feed, open_feed
+from orderbook.client.order_stream import OrderStream
+from orderbook.client.producer import SESSION_TIMEOUT_MS, OrderProducer
+from orderbook.client.topics import RemoteConsumer
+from orderbook.client.websockets import WebSocketConnector, WebSocketFeedSource
+from orderbook.protocol.market_data import BookDelta, BookSnapshot, Event, EventSequence, ResumeToken
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.network.sockets import DialledSocket
+from raftgroup.runtime import Runtime
+from raftgroup.sessions.client import SessionClient
+from raftgroup.tracing import Tracer
 
 logger = logging.getLogger("orderbook.network")
 

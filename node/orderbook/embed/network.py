@@ -13,25 +13,25 @@ from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 from typing import NamedTuple, Self
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.client.addresses import node_urls
+from orderbook.client.credentials import ClientCredentials
 from orderbook.client.network import ClientNetwork
-from orderbook.client_credentials import ClientCredentials
 from orderbook.embed.streams import NetworkStreams
-from orderbook.groups.group import Group, GroupSetup
-from orderbook.groups.identity import group_id
-from orderbook.groups.options import ReplicaOptions
-from orderbook.network.http_server import HttpServer
-from orderbook.network.peers import Peers
-from orderbook.network.types import NetworkOptions
 from orderbook.server.api.access import HostNames, OpenAccess
 from orderbook.server.api.application import client_application
-from orderbook.state_machine import StateMachine
-from orderbook.storage import Disk, StoreOptions
-from orderbook.streams.feeds.publisher import Feeds
-from orderbook.streams.orders.drop_copy import DropCopy
-from orderbook.streams.topics.broker import TopicBroker, stream_channel_id
-from orderbook.tracing import Tracer
+from orderbook.server.feeds.publisher import Feeds
+from orderbook.server.orders.drop_copy import DropCopy
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.groups.group import Group, GroupSetup
+from raftgroup.groups.identity import group_id
+from raftgroup.groups.options import ReplicaOptions
+from raftgroup.network.http_server import HttpServer
+from raftgroup.network.peers import Peers
+from raftgroup.network.types import NetworkOptions
+from raftgroup.state_machine import StateMachine
+from raftgroup.storage import Disk, StoreOptions
+from raftgroup.streams.broker import TopicBroker, stream_channel_id
+from raftgroup.tracing import Tracer
 
 logger = logging.getLogger("orderbook.network")
 

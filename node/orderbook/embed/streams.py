@@ -17,22 +17,22 @@ from contextlib import suppress
 from typing import Any, TypeVar, overload
 
 from orderbook.book import Fill, Order
-from orderbook.groups.group import Group
-from orderbook.groups.local import LocalTransport
-from orderbook.runtime import Runtime
-from orderbook.sessions.client import Answered, Opened, SessionClient
-from orderbook.sessions.errors import GroupError, Unavailable
-from orderbook.sessions.state import Result
-from orderbook.streams.feeds.client import FEEDS, Feed, open_feed
-from orderbook.streams.feeds.local import LocalFeedSource
-from orderbook.streams.feeds.market_data import BookDelta, BookSnapshot, Event
-from orderbook.streams.feeds.publisher import Feeds
-from orderbook.streams.orders.client import BatchAnswer
-from orderbook.streams.orders.producer import SESSION_TIMEOUT_MS, OrderProducer
-from orderbook.streams.topics.broker import TopicBroker
-from orderbook.streams.topics.consumer import Consumer
-from orderbook.streams.topics.producer import Producer
-from orderbook.tracing import Context
+from orderbook.client.feed import FEEDS, Feed, open_feed
+from orderbook.client.order_stream import BatchAnswer
+from orderbook.client.producer import SESSION_TIMEOUT_MS, OrderProducer
+from orderbook.protocol.market_data import BookDelta, BookSnapshot, Event
+from orderbook.server.feeds.local import LocalFeedSource
+from orderbook.server.feeds.publisher import Feeds
+from raftgroup.groups.group import Group
+from raftgroup.groups.local import LocalTransport
+from raftgroup.runtime import Runtime
+from raftgroup.sessions.client import Answered, Opened, SessionClient
+from raftgroup.sessions.errors import GroupError, Unavailable
+from raftgroup.sessions.state import Result
+from raftgroup.streams.broker import TopicBroker
+from raftgroup.streams.consumer import Consumer
+from raftgroup.streams.producer import Producer
+from raftgroup.tracing import Context
 
 T = TypeVar("T")
 

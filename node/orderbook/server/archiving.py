@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from orderbook.archive.bucket import Bucket
-from orderbook.archive.catalog import Retention
-from orderbook.archive.source import ArchiveSource
-from orderbook.archive.target import parse_target
-from orderbook.archive.writer import ArchiveOptions, Archiver
-from orderbook.groups.group import Group
-from orderbook.groups.options import ReplicaOptions
-from orderbook.groups.state import Applied
-from orderbook.runtime import Runtime
 from orderbook.server.configuration import ArchiveSection, BootstrapSection
-from orderbook.state_machine import StateMachine
+from raftgroup.archive.bucket import Bucket
+from raftgroup.archive.catalog import Retention
+from raftgroup.archive.source import ArchiveSource
+from raftgroup.archive.target import parse_target
+from raftgroup.archive.writer import ArchiveOptions, Archiver
+from raftgroup.groups.group import Group
+from raftgroup.groups.options import ReplicaOptions
+from raftgroup.groups.state import Applied
+from raftgroup.runtime import Runtime
+from raftgroup.state_machine import StateMachine
 
 MAX_DEFAULT_KEEP_BYTES = 1 << 30
 ENTRY_BYTES = 512  # limits the number of small entries, whose objects in memory are larger than their payloads
@@ -46,7 +46,7 @@ def source_of(runtime: Runtime, machine: StateMachine, bootstrap: BootstrapSecti
 
 
 def _bucket(url: str, credentials: Path | None) -> Bucket:
-    from orderbook.archive.object_store import ObjectStoreBucket
+    from raftgroup.archive.object_store import ObjectStoreBucket
 
     return ObjectStoreBucket(url, credentials)
 

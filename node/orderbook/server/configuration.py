@@ -27,13 +27,12 @@ from pydantic import (
     model_validator,
 )
 
-from orderbook import strict
-from orderbook.archive.target import parse_target
-from orderbook.network.addresses import is_address
-from orderbook.server.api import patterns
+from orderbook.protocol import patterns, strict
 from orderbook.server.api.access import HostNames, host_of
 from orderbook.server.api.websockets import MAX_STREAMS, MAX_STREAMS_PER_PRINCIPAL
 from orderbook.server.initial_market import order_book, parse_asset, parse_pair
+from raftgroup.archive.target import parse_target
+from raftgroup.network.addresses import is_address
 
 ENVIRONMENT_PREFIX = "ORDERBOOK_"
 CLIENT_VARIABLES = (  # read by the commands that connect to nodes
@@ -60,7 +59,7 @@ Seconds = Annotated[float, Field(gt=0, le=3600)]
 
 
 class _Section(BaseModel):
-    """Parses numbers and paths with ``orderbook.strict``. pydantic would accept ``true`` as 1."""
+    """Parses numbers and paths with ``orderbook.protocol.strict``. pydantic would accept ``true`` as 1."""
 
     model_config = ConfigDict(extra="forbid", frozen=True)
 

@@ -23,7 +23,9 @@ from typing import NamedTuple
 
 from cryptography import x509
 
-from orderbook.network.tls import (
+from orderbook.protocol.tokens import TokenKeys
+from orderbook.server.configuration import NodeConfiguration
+from raftgroup.network.tls import (
     PEER_NAME,
     ReplaceableContext,
     client_listener_context,
@@ -33,9 +35,7 @@ from orderbook.network.tls import (
     peer_server_context,
     try_handshake,
 )
-from orderbook.runtime import Runtime, run_on
-from orderbook.server.configuration import NodeConfiguration
-from orderbook.tokens import TokenKeys
+from raftgroup.runtime import Runtime, run_on
 
 REFRESH_SECONDS = 2.0
 MAX_FILE_BYTES = 1 << 20

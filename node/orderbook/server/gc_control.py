@@ -17,7 +17,7 @@ from __future__ import annotations
 import gc
 import time
 
-from orderbook.runtime import Runtime, Timer
+from raftgroup.runtime import Runtime, Timer
 
 STEP_SECONDS = 0.1
 MAX_COLLECTION_SECONDS = 0.002  # processor time, for about 20,000 objects

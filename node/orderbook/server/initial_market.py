@@ -10,10 +10,10 @@ from typing import Any
 from orderbook.book import OrderBook, PairSpec, RejectReason, Role, view
 from orderbook.book.constants import MAX_DECIMALS
 from orderbook.book.events import Rejected
-from orderbook.groups.settings import Settings, shares
-from orderbook.server.api import patterns
-from orderbook.state_machine import ApplyContext
-from orderbook.strict import whole_number
+from orderbook.protocol import patterns
+from orderbook.protocol.strict import whole_number
+from raftgroup.groups.settings import Settings, shares
+from raftgroup.state_machine import ApplyContext
 
 _SETTINGS = [field.name for field in fields(PairSpec)][1:]
 

@@ -20,13 +20,13 @@ from typing import NamedTuple
 
 import aiohttp
 
-from orderbook.asyncio_runtime import end_with_parent
-from orderbook.client_credentials import trusting
-from orderbook.network.sockets import DialledSocket
-from orderbook.runtime import Runtime
+from orderbook.client.credentials import trusting
 from orderbook.server import local_tls
 from orderbook.server.endpoints import Endpoints, forget_endpoints, read_endpoints
-from orderbook.storage import StoreOptions
+from raftgroup.asyncio_runtime import end_with_parent
+from raftgroup.network.sockets import DialledSocket
+from raftgroup.runtime import Runtime
+from raftgroup.storage import StoreOptions
 
 TLS_DIRECTORY = "tls"
 START_SECONDS = 60.0

@@ -6,7 +6,7 @@ few processors. Delays from 100 ms on matter, because they delay heartbeats.
 
 from __future__ import annotations
 
-from orderbook.runtime import Runtime, Timer
+from raftgroup.runtime import Runtime, Timer
 
 INTERVAL_SECONDS = 0.025
 WINDOW_SECONDS = 15.0

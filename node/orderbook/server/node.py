@@ -19,18 +19,8 @@ from typing import TYPE_CHECKING, Any
 import uvloop
 from aiohttp import web
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.book import FORM
-from orderbook.groups.group import Group, GroupSetup
-from orderbook.groups.identity import group_id
-from orderbook.groups.options import ReplicaOptions
-from orderbook.groups.snapshots import ContradictoryData
 from orderbook.installation import INTERPRETED
-from orderbook.network.addresses import join_address
-from orderbook.network.http_server import HttpServer, room_for_connections
-from orderbook.network.peers import Peers
-from orderbook.network.service_records import ServiceLookup
-from orderbook.network.types import NetworkOptions
 from orderbook.server import logs
 from orderbook.server.api.access import Access, OpenAccess, TokenAccess
 from orderbook.server.api.application import HTTP_STATISTICS, client_application
@@ -41,18 +31,28 @@ from orderbook.server.archiving import source_of, start_archiver, with_unarchive
 from orderbook.server.configuration import NodeConfiguration, StreamsSection
 from orderbook.server.credentials import CredentialError, CredentialFiles, Credentials, CredentialWatcher, load
 from orderbook.server.endpoints import Endpoints, write_endpoints
+from orderbook.server.feeds.publisher import FeedOptions, Feeds
 from orderbook.server.gc_control import GcControl
 from orderbook.server.initial_market import order_book
 from orderbook.server.loop_lag import LoopLag
 from orderbook.server.memory import memory_limit
+from orderbook.server.orders.drop_copy import DropCopy
 from orderbook.server.probes import NodeHealth, probe_application
 from orderbook.server.state_logger import StateLogger
-from orderbook.sessions.envelope import UnknownFormat
-from orderbook.storage import DirectoryLocked, Disk, LogCorrupt, StorageError, StoreOptions
-from orderbook.storage import UnknownFormat as UnknownStorageFormat
-from orderbook.streams.feeds.publisher import FeedOptions, Feeds
-from orderbook.streams.orders.drop_copy import DropCopy
-from orderbook.streams.topics.broker import TopicBroker, stream_channel_id
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.groups.group import Group, GroupSetup
+from raftgroup.groups.identity import group_id
+from raftgroup.groups.options import ReplicaOptions
+from raftgroup.groups.snapshots import ContradictoryData
+from raftgroup.network.addresses import join_address
+from raftgroup.network.http_server import HttpServer, room_for_connections
+from raftgroup.network.peers import Peers
+from raftgroup.network.service_records import ServiceLookup
+from raftgroup.network.types import NetworkOptions
+from raftgroup.sessions.envelope import UnknownFormat
+from raftgroup.storage import DirectoryLocked, Disk, LogCorrupt, StorageError, StoreOptions
+from raftgroup.storage import UnknownFormat as UnknownStorageFormat
+from raftgroup.streams.broker import TopicBroker, stream_channel_id
 
 if TYPE_CHECKING:
     from orderbook.server.open_telemetry import NodeTracing

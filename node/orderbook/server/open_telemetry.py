@@ -1,6 +1,6 @@
 """Traces with OpenTelemetry. This module requires the extra ``tracing`` and is imported only if tracing is on.
 
-``OpenTelemetryTracer`` implements ``orderbook.tracing.Tracer``. A program that already uses OpenTelemetry creates one
+``OpenTelemetryTracer`` implements ``raftgroup.tracing.Tracer``. A program that already uses OpenTelemetry creates one
 with its own provider. A node uses ``NodeTracing``, which sends spans to a collector with OTLP over HTTP. A thread of
 the SDK sends them in batches, so the event loop never waits. Spans are dropped and counted if the queue is full or the
 collector fails.
@@ -24,7 +24,7 @@ from opentelemetry.trace import TracerProvider as AnyProvider
 from opentelemetry.trace.propagation import set_span_in_context
 from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 
-from orderbook.tracing import Attributes, Context, Kind, Span
+from raftgroup.tracing import Attributes, Context, Kind, Span
 
 MAX_QUEUED = 4096  # spans that wait for the collector
 CLOSE_SECONDS = 1.0  # for sending the last spans when the node stops

@@ -22,18 +22,18 @@ from typing import TYPE_CHECKING
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
-from orderbook.archive.writer import Archiver
-from orderbook.groups.group import Group
-from orderbook.groups.replica import Phase
-from orderbook.network.peers import Peers
-from orderbook.runtime import Runtime
 from orderbook.server.api.access import Access, HostNames
 from orderbook.server.api.application import HttpStatistics
 from orderbook.server.credentials import CredentialWatcher
+from orderbook.server.feeds.publisher import Feeds
 from orderbook.server.loop_lag import LoopLag
 from orderbook.server.metrics.exposition import Metrics, Scraper
-from orderbook.streams.feeds.publisher import Feeds
-from orderbook.streams.orders.entry import OrderStreamStatistics
+from orderbook.server.orders.entry import OrderStreamStatistics
+from raftgroup.archive.writer import Archiver
+from raftgroup.groups.group import Group
+from raftgroup.groups.replica import Phase
+from raftgroup.network.peers import Peers
+from raftgroup.runtime import Runtime
 
 if TYPE_CHECKING:
     from orderbook.server.open_telemetry import NodeTracing

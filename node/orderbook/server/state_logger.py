@@ -12,11 +12,11 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from orderbook.book import Assets, OrderBook, Pairs
-from orderbook.groups.group import Group
-from orderbook.groups.leadership import VersionRaise
-from orderbook.groups.replica import Phase
-from orderbook.runtime import Runtime, Timer
-from orderbook.storage import OBSTACLES, Health
+from raftgroup.groups.group import Group
+from raftgroup.groups.leadership import VersionRaise
+from raftgroup.groups.replica import Phase
+from raftgroup.runtime import Runtime, Timer
+from raftgroup.storage import OBSTACLES, Health
 
 CHECK_SECONDS = 1.0
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
-from orderbook.network.listener import ALL_ADDRESSES
 from orderbook_operator import names
 from orderbook_operator.addon_settings import Gateway, History
 from orderbook_operator.manifests.metadata import document, owned
@@ -24,6 +23,7 @@ from orderbook_operator.manifests.pod_template import (
 from orderbook_operator.manifests.stateful_set import claim_spec
 from orderbook_operator.network_settings import Service
 from orderbook_operator.resource import OrderBookGroup
+from raftgroup.network.listener import ALL_ADDRESSES
 
 SECRETS = "/etc/orderbook"
 DRAIN_SECONDS = 3  # a terminating pod gets connections until all proxies have removed it

@@ -12,11 +12,11 @@ import json
 from hashlib import sha256
 from typing import Any
 
-from orderbook.network.listener import ALL_ADDRESSES
 from orderbook_operator import names
 from orderbook_operator.manifests.metadata import document
 from orderbook_operator.resource import OrderBookGroup
 from orderbook_operator.scalars import Duration
+from raftgroup.network.listener import ALL_ADDRESSES
 
 USER = 10001  # the user in the image, and owner of the volume
 GRACE_SECONDS = 30

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 
 from orderbook.cli.connection import EXIT_UNAVAILABLE, EXIT_USAGE
-from orderbook.client_credentials import ClientCredentials
+from orderbook.client.credentials import ClientCredentials
 from orderbook_operator import credentials, names
 from orderbook_operator.certificates import read_certificate
 from orderbook_operator.cluster import POD, SECRET, Refused

@@ -15,9 +15,9 @@ from contextlib import suppress
 from random import Random
 from time import monotonic
 
-from orderbook.backoff import Backoff
 from orderbook.cli.connection import EXIT_UNAVAILABLE
 from orderbook_operator.plugin.kubernetes import CommandError, Kubernetes
+from raftgroup.backoff import Backoff
 
 READY_SECONDS = 30.0
 END_SECONDS = 5.0

@@ -17,11 +17,11 @@ from orderbook.cli.connection import EXIT_UNAVAILABLE, EXIT_USAGE, Connection, c
 from orderbook.cli.output import make_output_optional
 from orderbook.cli.tokens import parse_duration
 from orderbook.client.api import ApiClient
-from orderbook.client_credentials import ClientCredentials
-from orderbook.streams.feeds.client import Feed
-from orderbook.streams.feeds.frames import FeedKind
-from orderbook.streams.feeds.market_data import SubscriptionRejected
-from orderbook.streams.websockets import WebSocketFeedSource
+from orderbook.client.credentials import ClientCredentials
+from orderbook.client.feed import Feed
+from orderbook.client.websockets import WebSocketFeedSource
+from orderbook.protocol.feed_frames import FeedKind
+from orderbook.protocol.market_data import SubscriptionRejected
 from orderbook_operator import names
 from orderbook_operator.cluster import GROUP, AlreadyExists, ClusterError, Conflict
 from orderbook_operator.plugin.endpoints import (

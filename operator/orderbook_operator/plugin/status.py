@@ -16,7 +16,6 @@ from orderbook.cli.admin import engine_problem, log_time_problem, version_proble
 from orderbook.cli.connection import Connection, connect, use_credentials
 from orderbook.cli.output import make_output_optional
 from orderbook.cli.tables import PlainTable, printable, show
-from orderbook.sessions.errors import GroupError
 from orderbook_operator.archive_status import log_time
 from orderbook_operator.cluster import ClusterError
 from orderbook_operator.observation import ObservedPod
@@ -36,6 +35,7 @@ from orderbook_operator.plugin.options import (
 )
 from orderbook_operator.resource import Condition, OrderBookGroup
 from orderbook_operator.status import image_tag
+from raftgroup.sessions.errors import GroupError
 
 Json = dict[str, Any]
 

@@ -2,11 +2,11 @@
 
 import pytest
 
-from orderbook.archive.bucket import ArchiveError
-from orderbook.archive.catalog import DAY_MS, Catalog, Retention, lineage, new_branch
-from orderbook.archive.objects import Branch, LogName, SnapshotName
-from orderbook.archive.writer import turn_of
-from orderbook.groups.archive_state import MAX_CUTS, NO_ARCHIVE, Cut, Position
+from raftgroup.archive.bucket import ArchiveError
+from raftgroup.archive.catalog import DAY_MS, Catalog, Retention, lineage, new_branch
+from raftgroup.archive.objects import Branch, LogName, SnapshotName
+from raftgroup.archive.writer import turn_of
+from raftgroup.groups.archive_state import MAX_CUTS, NO_ARCHIVE, Cut, Position
 
 
 def catalog_of(snapshots, *logs):

@@ -12,16 +12,16 @@ import msgpack
 import pytest
 from typer.testing import CliRunner
 
-from orderbook.archive.objects import Branch, Log, LogName, Snapshot, SnapshotName, branch_name, encode
-from orderbook.archive.target import time_text
 from orderbook.book import Halt, Order, OrderBook, PlaceOrder, Side
 from orderbook.cli import application
-from orderbook.groups.settings import encode_changes
-from orderbook.groups.state import ReplicatedState
-from orderbook.raft import Entry, EntryKind
-from orderbook.roles import Role
 from orderbook.server.configuration import ConfigurationError, load
-from orderbook.sessions.envelope import EntryType, Proposal, Request
+from raftgroup.archive.objects import Branch, Log, LogName, Snapshot, SnapshotName, branch_name, encode
+from raftgroup.archive.target import time_text
+from raftgroup.groups.settings import encode_changes
+from raftgroup.groups.state import ReplicatedState
+from raftgroup.raft import Entry, EntryKind
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import EntryType, Proposal, Request
 from support.groups.log_writer import apply_entry, entry_of
 
 INCARNATION = "a" * 32

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from orderbook.archive.bucket import ArchiveError
-from orderbook.archive.object_store import ObjectStoreBucket
+from raftgroup.archive.bucket import ArchiveError
+from raftgroup.archive.object_store import ObjectStoreBucket
 
 USUAL = {"AWS_ENDPOINT_URL": "http://127.0.0.1:1", "AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret"}
 

@@ -10,7 +10,7 @@ import pytest
 
 from orderbook.book import CancelAll, Order, OrderBook, PlaceOrder, Side
 from orderbook.book.constants import MAX_COMMAND_BYTES, MAX_INTEGER, MAX_TRADER
-from orderbook.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
+from raftgroup.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
 
 LONGEST = "\U0001f4b9" * MAX_TRADER
 

@@ -27,7 +27,7 @@ def copy(tmp_path: Path) -> Path:
     """Return a copy of the package without its compiled modules."""
     target = tmp_path / "orderbook" / "book"
     shutil.copytree(BOOK, target, ignore=shutil.ignore_patterns("*.so", "__pycache__"))
-    shutil.copy(BOOK.parent / "packing.py", tmp_path / "orderbook")
+    (tmp_path / "raftgroup").symlink_to(BOOK.parents[1] / "raftgroup")
     (tmp_path / "orderbook" / "__init__.py").write_text("")
     return target
 

@@ -4,7 +4,7 @@ import pytest
 
 from orderbook.book import PlaceOrder, Role, Side
 from orderbook.book.event_writer import EventWriter
-from orderbook.packing import PackedEvents
+from raftgroup.packing import PackedEvents
 from support.book.market import Market, order
 
 BOUNDARIES = [1, 127, 128, 255, 256, 2**16, 2**31 - 1, 2**31, 2**32, 2**53 - 1]

@@ -20,7 +20,7 @@ from orderbook.book import (
     Role,
     Side,
 )
-from orderbook.roles import Role as WireRole
+from raftgroup.roles import Role as WireRole
 from support.book.market import PAIR, Market
 
 TRADING: list[Command] = [

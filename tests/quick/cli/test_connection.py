@@ -10,9 +10,9 @@ from aiohttp.test_utils import TestServer
 from orderbook.cli.connection import Connection, connect, exit_code_of, parse_nodes
 from orderbook.client.api import ApiRejected, Unreachable
 from orderbook.embed.network import Network
-from orderbook.sessions.client import SessionLost
-from orderbook.sessions.errors import OutcomeUnknown, RequestRejected, Unavailable
-from orderbook.sessions.state import Outcome
+from raftgroup.sessions.client import SessionLost
+from raftgroup.sessions.errors import OutcomeUnknown, RequestRejected, Unavailable
+from raftgroup.sessions.state import Outcome
 from support.cli.run import run
 
 

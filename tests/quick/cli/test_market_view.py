@@ -8,7 +8,7 @@ from orderbook.book import Fill, Side
 from orderbook.book.levels import LevelChange
 from orderbook.cli.increments import Increments
 from orderbook.cli.watch.market_view import CHANGE_SHOWN_MS, NOTE_SHOWN_MS, Level, MarketView, Trade
-from orderbook.streams.feeds.market_data import BookDelta, BookSnapshot, Gap
+from orderbook.protocol.market_data import BookDelta, BookSnapshot, Gap
 
 PAIR = "A/B"
 

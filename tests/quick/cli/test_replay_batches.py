@@ -11,7 +11,7 @@ from orderbook.book import constants as c
 from orderbook.book.codec import decode_commands, holds_commands
 from orderbook.cli.match.matcher import InvalidLine, Line
 from orderbook.cli.replay.batches import NO_LINE, Batch, BatchLimits, divide
-from orderbook.sessions.envelope import MAX_BODY_BYTES
+from raftgroup.sessions.envelope import MAX_BODY_BYTES
 
 
 def place(number: int, pair: str | None = "A/B", time_ms: int | None = None, trader: str = "bob") -> Line:

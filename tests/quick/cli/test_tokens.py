@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from orderbook.roles import Role
-from orderbook.tokens import TokenKeys
+from orderbook.protocol.tokens import TokenKeys
+from raftgroup.roles import Role
 from support.cli.run import run
 from support.paths import needs_dev_full
 

@@ -12,10 +12,10 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestServer, unused_port
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.client.api import KEY_HEADER, ApiClient, ApiRejected, Unreachable
-from orderbook.client_credentials import ClientCredentials
-from orderbook.sessions.errors import OutcomeUnknown, Unavailable
+from orderbook.client.credentials import ClientCredentials
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
 
 
 def failed(error: BaseException) -> None:

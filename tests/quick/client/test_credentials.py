@@ -13,13 +13,13 @@ from aiohttp import web
 
 from orderbook.book import Order, Side
 from orderbook.client.api import ApiClient, ApiRejected
-from orderbook.client_credentials import ClientCredentials, NotAuthorized
+from orderbook.client.credentials import ClientCredentials, NotAuthorized
 from orderbook.embed.network import Network
-from orderbook.network.certificates import new_authority
+from orderbook.protocol.tokens import TokenKeys
 from orderbook.server.api.application import client_application
 from orderbook.server.api.websockets import ClientSockets
-from orderbook.streams.feeds.publisher import Feeds
-from orderbook.tokens import TokenKeys
+from orderbook.server.feeds.publisher import Feeds
+from raftgroup.network.certificates import new_authority
 from support.server.members import PAIR, SECONDS, Members, until
 from support.server.tokens import Minter
 

@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 import yaml
 
-from orderbook.groups.administration import UNASSIGNED
-from orderbook.groups.replica import Phase
-from orderbook.raft import RaftRole
 from orderbook.server.metrics.exposition import FAMILIES
 from orderbook_dashboards import replication
 from orderbook_operator.metrics import Metrics
+from raftgroup.groups.administration import UNASSIGNED
+from raftgroup.groups.replica import Phase
+from raftgroup.raft import RaftRole
 from support.dashboards.committed import BY_NAME, NAMES, Query, queries
 
 METRIC = re.compile(r"\b(?:orderbook|process)_[a-z_]+\b|\bup\b|\bALERTS\b")

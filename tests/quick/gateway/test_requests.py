@@ -7,18 +7,18 @@ from unittest.mock import Mock
 
 import pytest
 
+from orderbook.addons.binance import errors, new_orders
+from orderbook.addons.binance.errors import SpotError
+from orderbook.addons.binance.keys import Keys, check_timestamp
+from orderbook.addons.binance.parameters import Parameters
+from orderbook.addons.binance.rate_limits import RateLimit
+from orderbook.addons.binance.symbols import Symbols
+from orderbook.addons.binance.venue import Issuer
 from orderbook.book import RejectReason
 from orderbook.client.api import ApiRejected, Unreachable
-from orderbook.gateway import errors, new_orders
-from orderbook.gateway.errors import SpotError
-from orderbook.gateway.keys import Keys, check_timestamp
-from orderbook.gateway.parameters import Parameters
-from orderbook.gateway.rate_limits import RateLimit
-from orderbook.gateway.symbols import Symbols
-from orderbook.gateway.venue import Issuer
-from orderbook.roles import Role
-from orderbook.sessions.errors import GroupError, OutcomeUnknown, Unavailable
-from orderbook.tokens import TokenKeys, private_pem
+from orderbook.protocol.tokens import TokenKeys, private_pem
+from raftgroup.roles import Role
+from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
 from support.gateway.spot_client import SECRET, key_entry
 from support.gateway.symbols import PAIR, SYMBOL
 from support.server.tokens import Minter

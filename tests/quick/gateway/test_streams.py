@@ -12,18 +12,24 @@ from aiohttp import web
 from msgspec.json import decode
 from prometheus_client import CollectorRegistry
 
+from orderbook.addons.binance.endpoints import ENDPOINTS, Dispatcher, Request
+from orderbook.addons.binance.errors import SpotError
+from orderbook.addons.binance.keys import Keys
+from orderbook.addons.binance.market import Books, Market
+from orderbook.addons.binance.parameters import Parameters
+from orderbook.addons.binance.sockets import (
+    MAX_QUEUED_BYTES,
+    MAX_TOTAL_BYTES,
+    SHORT_QUEUE_BYTES,
+    ClientSocket,
+    QueueTotal,
+)
+from orderbook.addons.binance.stream_sockets import StreamConnection
+from orderbook.addons.binance.streams import Streams, Subscriber
+from orderbook.addons.binance.websocket_api import ApiConnection
 from orderbook.book import EventKind, Side
-from orderbook.gateway.endpoints import ENDPOINTS, Dispatcher, Request
-from orderbook.gateway.errors import SpotError
-from orderbook.gateway.keys import Keys
-from orderbook.gateway.market import Books, Market
-from orderbook.gateway.parameters import Parameters
-from orderbook.gateway.sockets import MAX_QUEUED_BYTES, MAX_TOTAL_BYTES, SHORT_QUEUE_BYTES, ClientSocket, QueueTotal
-from orderbook.gateway.stream_sockets import StreamConnection
-from orderbook.gateway.streams import Streams, Subscriber
-from orderbook.gateway.websocket_api import ApiConnection
-from orderbook.sessions.errors import Unavailable
-from orderbook.streams.feeds.market_data import Depth, Event, ResumeToken
+from orderbook.protocol.market_data import Depth, Event, ResumeToken
+from raftgroup.sessions.errors import Unavailable
 from support.gateway.spot_client import SECRET, key_entry
 from support.gateway.symbols import SYMBOL, SYMBOLS
 

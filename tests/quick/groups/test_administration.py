@@ -9,17 +9,17 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
-from orderbook.groups.administration import (
+from raftgroup.groups.administration import (
     NotTransferred,
     change_members,
     snapshot,
     status,
     transfer_leadership,
 )
-from orderbook.groups.replica import Phase
-from orderbook.raft import RawNode
-from orderbook.raft.types import Member
-from orderbook.sessions.errors import OutcomeUnknown, Unavailable
+from raftgroup.groups.replica import Phase
+from raftgroup.raft import RawNode
+from raftgroup.raft.types import Member
+from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
 from support.server.members import SECONDS, Members, until
 
 

@@ -2,9 +2,9 @@
 
 from unittest.mock import Mock
 
-from orderbook.groups.administration import change_members, status
-from orderbook.groups.replica import Phase
-from orderbook.storage import Identity
+from raftgroup.groups.administration import change_members, status
+from raftgroup.groups.replica import Phase
+from raftgroup.storage import Identity
 from support.raft import alone
 
 

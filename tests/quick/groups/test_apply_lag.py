@@ -11,12 +11,12 @@ from typing import Any
 import pytest
 
 from orderbook.book import Order, PlaceOrder, Side
-from orderbook.groups.administration import NotTransferred, transfer_leadership
-from orderbook.groups.replica import Phase
-from orderbook.groups.ticker import ApplyLag
-from orderbook.raft import RawNode
-from orderbook.storage.disk import Disk, DiskFile
-from orderbook.storage.filesystem import File
+from raftgroup.groups.administration import NotTransferred, transfer_leadership
+from raftgroup.groups.replica import Phase
+from raftgroup.groups.ticker import ApplyLag
+from raftgroup.raft import RawNode
+from raftgroup.storage.disk import Disk, DiskFile
+from raftgroup.storage.filesystem import File
 from support.groups import real_members
 from support.groups.real_members import RealMembers, until
 
@@ -145,8 +145,8 @@ async def test_a_restarted_member_is_online_when_it_has_caught_up(
     name = members.a_follower().identity.name
     await members.close(name)
     leader = members.leader()
-    monkeypatch.setattr("orderbook.groups.log_queue.JOINED_BYTES", 0)  # an entry for each order
-    monkeypatch.setattr("orderbook.groups.proposals.JOINED_BYTES", 0)
+    monkeypatch.setattr("raftgroup.groups.log_queue.JOINED_BYTES", 0)  # an entry for each order
+    monkeypatch.setattr("raftgroup.groups.proposals.JOINED_BYTES", 0)
     await asyncio.gather(*(leader.execute(order(id)) for id in range(1, 1001)))
     committed = leader.replica.state.index  # type: ignore[union-attr]
     again = await members.open(name)

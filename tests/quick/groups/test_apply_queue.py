@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from orderbook.groups.apply_queue import ApplyQueue
-from orderbook.raft import Entry, EntryKind
+from raftgroup.groups.apply_queue import ApplyQueue
+from raftgroup.raft import Entry, EntryKind
 from support.groups.virtual_runtime import VirtualRuntime
 
 SLICE = 0.01

@@ -4,11 +4,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orderbook.groups.archive_state import Origin, Promotion
-from orderbook.groups.bootstrap import Begin, Join, View, Wait, decide, view_from_wire
-from orderbook.groups.identity import first_incarnation, group_id, recovered_incarnation
-from orderbook.groups.log_verification import KnownLog
-from orderbook.raft.types import Member
+from raftgroup.groups.archive_state import Origin, Promotion
+from raftgroup.groups.bootstrap import Begin, Join, View, Wait, decide, view_from_wire
+from raftgroup.groups.identity import first_incarnation, group_id, recovered_incarnation
+from raftgroup.groups.log_verification import KnownLog
+from raftgroup.raft.types import Member
 
 GROUP = b"g" * 16
 A, B, C, D = Member("a", 11), Member("b", 22), Member("c", 33), Member("d", 44)

@@ -2,10 +2,10 @@
 
 import pytest
 
-from orderbook.groups.bootstrap import BootstrapProtocol, View, pack_announcement
-from orderbook.groups.frames import Announce, FrameKind, pack_frame, unpack_frame
-from orderbook.groups.identity import first_incarnation
-from orderbook.raft.types import Member
+from raftgroup.groups.bootstrap import BootstrapProtocol, View, pack_announcement
+from raftgroup.groups.frames import Announce, FrameKind, pack_frame, unpack_frame
+from raftgroup.groups.identity import first_incarnation
+from raftgroup.raft.types import Member
 from support.groups.bootstrap_world import GROUP, World
 from support.groups.virtual_runtime import VirtualRuntime
 

@@ -6,9 +6,9 @@ from typing import Any, cast
 
 import pytest
 
-from orderbook.groups.leadership import CommitNotifier
-from orderbook.raft import RawNode
-from orderbook.runtime import Runtime
+from raftgroup.groups.leadership import CommitNotifier
+from raftgroup.raft import RawNode
+from raftgroup.runtime import Runtime
 from support.groups.virtual_runtime import VirtualRuntime
 
 OWN, OTHER = 1, 2

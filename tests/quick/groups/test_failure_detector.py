@@ -6,9 +6,9 @@ from typing import cast
 
 import pytest
 
-from orderbook.groups.ticker import GRACE_TICKS, FailureDetector
-from orderbook.network.channel import Channel
-from orderbook.raft import RawNode
+from raftgroup.groups.ticker import GRACE_TICKS, FailureDetector
+from raftgroup.network.channel import Channel
+from raftgroup.raft import RawNode
 
 
 class Scene:

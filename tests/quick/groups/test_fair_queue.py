@@ -6,8 +6,8 @@ from collections import Counter
 
 import pytest
 
-from orderbook.groups import fair_queue
-from orderbook.groups.fair_queue import FairQueue
+from raftgroup.groups import fair_queue
+from raftgroup.groups.fair_queue import FairQueue
 
 Work = tuple[str, float]  # principal, and seconds that the work takes
 

@@ -4,8 +4,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import astuple
 
-from orderbook.groups.frames import Frame, FrameKind, LogEnd, MalformedFrame, pack_frame, unpack_frame
-from orderbook.raft.messages import TimeoutNow
+from raftgroup.groups.frames import Frame, FrameKind, LogEnd, MalformedFrame, pack_frame, unpack_frame
+from raftgroup.raft.messages import TimeoutNow
 from support.too_deep import frames_with_one_too_deep
 
 INCARNATION = b"i" * 16
@@ -55,7 +55,7 @@ def test_a_malformed_header_is_rejected(values):
 def test_the_maximum_size_is_accepted(monkeypatch):
     most = (1 << 63) - 1
     packed = pack_frame(FrameKind.LOG_END, b"", most, most, *SAMPLES[FrameKind.LOG_END])
-    monkeypatch.setattr("orderbook.groups.frames.MAX_FRAME_BYTES", len(packed))
+    monkeypatch.setattr("raftgroup.groups.frames.MAX_FRAME_BYTES", len(packed))
     assert unpack_frame(packed) == LogEnd(b"", most, most, *SAMPLES[FrameKind.LOG_END])
     with pytest.raises(MalformedFrame, match=f"the limit is {len(packed)}"):
         unpack_frame(packed + b"x")

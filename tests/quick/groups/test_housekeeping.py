@@ -3,9 +3,9 @@
 import msgpack
 import pytest
 
-from orderbook.groups.leadership import Housekeeping
-from orderbook.groups.state import CheckResult, ReplicatedState
-from orderbook.sessions.envelope import (
+from raftgroup.groups.leadership import Housekeeping
+from raftgroup.groups.state import CheckResult, ReplicatedState
+from raftgroup.sessions.envelope import (
     EntryType,
     Request,
 )

@@ -5,8 +5,8 @@ from unittest.mock import Mock, call
 
 import pytest
 
-from orderbook.groups.log_verification import KnownLog, KnownLogs, LogVerification, known_logs_from_wire
-from orderbook.raft import Configuration, Member
+from raftgroup.groups.log_verification import KnownLog, KnownLogs, LogVerification, known_logs_from_wire
+from raftgroup.raft import Configuration, Member
 from support.groups.virtual_runtime import VirtualRuntime
 from support.raft import alone
 

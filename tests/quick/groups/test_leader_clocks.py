@@ -2,7 +2,7 @@
 
 import pytest
 
-from orderbook.groups.leadership import LeaderClocks
+from raftgroup.groups.leadership import LeaderClocks
 
 
 class Machine:

@@ -6,8 +6,8 @@ from itertools import pairwise
 
 import pytest
 
-from orderbook.groups.options import ReplicaOptions
-from orderbook.sessions.envelope import (
+from raftgroup.groups.options import ReplicaOptions
+from raftgroup.sessions.envelope import (
     EntryType,
     decode_entry,
 )

@@ -5,9 +5,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from orderbook.groups.leadership import CommitNotifier, MemberReports
-from orderbook.raft import Entry, JointQuorum, Member
-from orderbook.sessions.envelope import EntryType
+from raftgroup.groups.leadership import CommitNotifier, MemberReports
+from raftgroup.raft import Entry, JointQuorum, Member
+from raftgroup.sessions.envelope import EntryType
 from support.groups.leader_scene import ENTRY, Scene
 from support.groups.virtual_runtime import VirtualRuntime
 
@@ -35,7 +35,7 @@ def test_a_leader_starts_each_term_before_it_accepts_requests(scene, monkeypatch
     assert scene.leadership.propose([ENTRY]) == "no_leader"
     assert scene.leadership.log_time_ahead_ms() is None
     with monkeypatch.context() as patch:
-        patch.setattr("orderbook.raft.RawNode.has_committed_in_term", False)
+        patch.setattr("raftgroup.raft.RawNode.has_committed_in_term", False)
         assert not scene.leadership.committed()
     assert [scene.leadership.committed(), scene.leadership.committed()] == [True, False]
     assert isinstance(scene.leadership.propose([ENTRY]), list)

@@ -4,13 +4,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from orderbook.groups import settings
-from orderbook.groups.bootstrap import view_from_wire
-from orderbook.groups.frames import FrameKind, MalformedFrame, pack_frame, unpack_frame
-from orderbook.groups.reads import Reads
-from orderbook.groups.recovery import longer_logs, recovered_entries
-from orderbook.raft import HardState, encode_configuration
-from orderbook.storage import Identity, SnapshotInfo
+from raftgroup.groups import settings
+from raftgroup.groups.bootstrap import view_from_wire
+from raftgroup.groups.frames import FrameKind, MalformedFrame, pack_frame, unpack_frame
+from raftgroup.groups.reads import Reads
+from raftgroup.groups.recovery import longer_logs, recovered_entries
+from raftgroup.raft import HardState, encode_configuration
+from raftgroup.storage import Identity, SnapshotInfo
 from support.raft.cluster import configuration
 
 MIB = 1 << 20

@@ -9,9 +9,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from orderbook.groups.group_commit import ENOUGH, MANY, MAX_SECONDS, GroupCommit
-from orderbook.groups.log_queue import FIRST_PACE, REQUEST_BYTES, LogQueue, Pending
-from orderbook.groups.options import ReplicaOptions
+from raftgroup.groups.group_commit import ENOUGH, MANY, MAX_SECONDS, GroupCommit
+from raftgroup.groups.log_queue import FIRST_PACE, REQUEST_BYTES, LogQueue, Pending
+from raftgroup.groups.options import ReplicaOptions
 from support.groups.virtual_runtime import VirtualRuntime
 
 ME, OTHER = 1, 2

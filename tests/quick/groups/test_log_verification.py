@@ -8,12 +8,12 @@ from types import SimpleNamespace
 import pytest
 
 from orderbook.book import Order, OrderCount, PlaceOrder, Side
-from orderbook.groups.administration import status
-from orderbook.groups.group import Consistency, Group
-from orderbook.groups.log_verification import KnownLog, KnownLogs, LogVerification, lacks_entries
-from orderbook.groups.replica import Phase
-from orderbook.raft import Member
-from orderbook.sessions.errors import Unavailable
+from raftgroup.groups.administration import status
+from raftgroup.groups.group import Consistency, Group
+from raftgroup.groups.log_verification import KnownLog, KnownLogs, LogVerification, lacks_entries
+from raftgroup.groups.replica import Phase
+from raftgroup.raft import Member
+from raftgroup.sessions.errors import Unavailable
 from support.groups.real_members import SECONDS, RealMembers, until
 
 

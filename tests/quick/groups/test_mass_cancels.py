@@ -4,8 +4,8 @@ import pytest
 
 from orderbook.book import CancelAll, EventKind, Order, OrderCount, PlaceOrder, Side
 from orderbook.book.constants import CANCELS_PER_BATCH
-from orderbook.groups.group import Consistency
-from orderbook.sessions.envelope import EntryType
+from raftgroup.groups.group import Consistency
+from raftgroup.sessions.envelope import EntryType
 from support.groups.real_members import OPTIONS, RealMembers, until
 
 

@@ -4,9 +4,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orderbook.groups.leadership import KEPT_CHECKS, MemberReports
-from orderbook.groups.state import CheckResult
-from orderbook.raft import JointQuorum
+from raftgroup.groups.leadership import KEPT_CHECKS, MemberReports
+from raftgroup.groups.state import CheckResult
+from raftgroup.raft import JointQuorum
 
 VOTERS = JointQuorum((1, 2, 3))
 JOINT = JointQuorum((1,), (1, 2, 3))  # the group is being reduced to the leader

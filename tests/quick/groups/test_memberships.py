@@ -9,25 +9,25 @@ import msgpack
 import pytest
 
 from orderbook.book import Fills, Order, OrderBook, OrderCount, Pairs, PlaceOrder, Side
-from orderbook.groups.administration import change_members
-from orderbook.groups.frames import FrameKind
-from orderbook.groups.group import Consistency
-from orderbook.groups.local import LocalTransport
-from orderbook.groups.membership import Membership
-from orderbook.groups.recovery import RecoveryRefused
-from orderbook.groups.replica import Phase
-from orderbook.groups.snapshots import ContradictoryData, restored_state
-from orderbook.groups.state import ReplicatedState
-from orderbook.raft import Member, MembershipRejected
-from orderbook.roles import Role
-from orderbook.sessions.envelope import (
+from raftgroup.groups.administration import change_members
+from raftgroup.groups.frames import FrameKind
+from raftgroup.groups.group import Consistency
+from raftgroup.groups.local import LocalTransport
+from raftgroup.groups.membership import Membership
+from raftgroup.groups.recovery import RecoveryRefused
+from raftgroup.groups.replica import Phase
+from raftgroup.groups.snapshots import ContradictoryData, restored_state
+from raftgroup.groups.state import ReplicatedState
+from raftgroup.raft import Member, MembershipRejected
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import (
     EntryType,
     Request,
 )
-from orderbook.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, Unavailable
-from orderbook.sessions.state import Result
-from orderbook.storage import Disk
-from orderbook.storage.disk import DiskFile
+from raftgroup.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, Unavailable
+from raftgroup.sessions.state import Result
+from raftgroup.storage import Disk
+from raftgroup.storage.disk import DiskFile
 from support.groups.real_members import SECONDS, RealMembers, until
 
 

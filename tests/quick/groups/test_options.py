@@ -10,14 +10,14 @@ import pytest
 import pytest_asyncio
 
 from orderbook.book import Order, OrderBook, PlaceOrder, Side
-from orderbook.groups.options import ReplicaOptions
-from orderbook.groups.replica import Replica
-from orderbook.roles import Role
-from orderbook.sessions.envelope import (
+from raftgroup.groups.options import ReplicaOptions
+from raftgroup.groups.replica import Replica
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import (
     EntryType,
     Request,
 )
-from orderbook.sessions.errors import GroupError, OutcomeUnknown, Unavailable
+from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
 from support.groups.real_members import OPTIONS, RealMembers, until
 
 OPTIONS_OF_ONE = OPTIONS._replace(

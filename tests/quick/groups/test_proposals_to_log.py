@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from orderbook.groups.frames import FrameKind
-from orderbook.groups.log_queue import FIRST_PACE, JOINED_BYTES, JOINED_SECONDS, REQUEST_BYTES
-from orderbook.roles import Role
-from orderbook.sessions.envelope import (
+from raftgroup.groups.frames import FrameKind
+from raftgroup.groups.log_queue import FIRST_PACE, JOINED_BYTES, JOINED_SECONDS, REQUEST_BYTES
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import (
     COMMAND_TYPES,
     JOINED_BODY_BYTES,
     EntryType,
@@ -18,8 +18,8 @@ from orderbook.sessions.envelope import (
     Request,
     encode_proposal,
 )
-from orderbook.sessions.errors import OutcomeUnknown, Unavailable
-from orderbook.sessions.state import Result
+from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
+from raftgroup.sessions.state import Result
 from support.groups.proposing_member import ME, TERM, TIMEOUT, ProposingMember
 
 OTHER, THIRD = 2, 3

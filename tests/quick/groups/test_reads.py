@@ -2,7 +2,7 @@
 
 import pytest
 
-from orderbook.groups.reads import Reads
+from raftgroup.groups.reads import Reads
 
 
 class Scene:

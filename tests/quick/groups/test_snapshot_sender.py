@@ -2,8 +2,8 @@
 
 import pytest
 
-from orderbook.groups.snapshots import GIVE_UP_SECONDS, RESEND_SECONDS, SnapshotSender
-from orderbook.storage import SnapshotInfo
+from raftgroup.groups.snapshots import GIVE_UP_SECONDS, RESEND_SECONDS, SnapshotSender
+from raftgroup.storage import SnapshotInfo
 from support.groups.virtual_runtime import VirtualRuntime
 
 CHUNK_BYTES = 1000

@@ -6,11 +6,11 @@ from unittest.mock import AsyncMock, Mock, call
 
 import pytest
 
-from orderbook.groups.frames import FrameKind
-from orderbook.groups.options import ReplicaOptions
-from orderbook.groups.snapshots import Snapshots, meta_of
-from orderbook.raft import InstallSnapshot, RawNode, encode_configuration
-from orderbook.storage import SnapshotInfo, Store
+from raftgroup.groups.frames import FrameKind
+from raftgroup.groups.options import ReplicaOptions
+from raftgroup.groups.snapshots import Snapshots, meta_of
+from raftgroup.raft import InstallSnapshot, RawNode, encode_configuration
+from raftgroup.storage import SnapshotInfo, Store
 from support.groups.virtual_runtime import ImmediateRuntime
 from support.raft.alone import THREE
 
@@ -209,7 +209,7 @@ def test_a_malformed_offer_is_rejected(scene, fields):
 async def test_an_installation_keeps_the_vote_and_excludes_other_snapshots_until_it_is_durable(
     scene, monkeypatch, stopped
 ):
-    monkeypatch.setattr("orderbook.groups.snapshots.restored_state", lambda *_: asyncio.sleep(0, "state"))
+    monkeypatch.setattr("raftgroup.groups.snapshots.restored_state", lambda *_: asyncio.sleep(0, "state"))
     scene.files += [info(20), info(50)]
     scene.snapshots.install(meta_of(info(50)))
     scene.offer()

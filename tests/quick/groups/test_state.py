@@ -5,14 +5,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orderbook.groups.settings import ALLOWED, Settings, encode_changes
-from orderbook.groups.state import CheckResult, ReplicatedState
-from orderbook.roles import Role
-from orderbook.sessions.envelope import (
+from raftgroup.groups.settings import ALLOWED, Settings, encode_changes
+from raftgroup.groups.state import CheckResult, ReplicatedState
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import (
     EntryType,
     UnknownFormat,
 )
-from orderbook.sessions.state import KeptResult, Outcome, Result, Session, Sessions
+from raftgroup.sessions.state import KeptResult, Outcome, Result, Session, Sessions
 from support.groups.counter_machine import Counter
 from support.groups.log_writer import LogWriter
 

@@ -3,14 +3,14 @@
 import msgpack
 import pytest
 
-from orderbook.groups.state import ReplicatedState
-from orderbook.roles import Role
-from orderbook.sessions.envelope import (
+from raftgroup.groups.state import ReplicatedState
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import (
     EntryType,
     Proposal,
     Request,
 )
-from orderbook.sessions.state import Outcome
+from raftgroup.sessions.state import Outcome
 from support.groups.counter_machine import Counter
 from support.groups.log_writer import LogWriter, apply_entry, entry_of
 

@@ -4,11 +4,11 @@ import msgpack
 import pytest
 from msgspec.structs import replace
 
-from orderbook.groups.state import ReplicatedState
-from orderbook.sessions.envelope import (
+from raftgroup.groups.state import ReplicatedState
+from raftgroup.sessions.envelope import (
     EntryType,
 )
-from orderbook.sessions.state import CLOSED_BYTES_PER_ENTRY, CLOSED_PER_ENTRY, EVENT_BYTES, Outcome
+from raftgroup.sessions.state import CLOSED_BYTES_PER_ENTRY, CLOSED_PER_ENTRY, EVENT_BYTES, Outcome
 from support.groups.counter_machine import Counter
 from support.groups.log_writer import LogWriter
 

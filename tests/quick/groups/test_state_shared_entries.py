@@ -17,11 +17,11 @@ from orderbook.book import (
     encode_commands,
 )
 from orderbook.book.constants import CANCELS_PER_BATCH
-from orderbook.groups.state import ReplicatedState
-from orderbook.packing import PackedEvents
-from orderbook.roles import Role
-from orderbook.sessions.envelope import EntryType, Proposal, Request
-from orderbook.sessions.state import Outcome
+from raftgroup.groups.state import ReplicatedState
+from raftgroup.packing import PackedEvents
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import EntryType, Proposal, Request
+from raftgroup.sessions.state import Outcome
 from support.groups.counter_machine import Counter
 from support.groups.log_writer import LogWriter
 

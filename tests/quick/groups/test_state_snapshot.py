@@ -11,13 +11,13 @@ from hypothesis import strategies as st
 
 from orderbook.book.commands import CancelOrder, DefinePair, Order, PairSpec, PlaceOrder, Side, TimeInForce
 from orderbook.book.machine import OrderBook
-from orderbook.groups.state import ReplicatedState
-from orderbook.roles import Role
-from orderbook.sessions.envelope import (
+from raftgroup.groups.state import ReplicatedState
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import (
     EntryType,
     UnknownFormat,
 )
-from orderbook.sessions.state import Outcome
+from raftgroup.sessions.state import Outcome
 from support.groups.counter_machine import Counter
 from support.groups.log_writer import LogWriter, apply_entry, restored
 from support.histories import histories

@@ -3,9 +3,9 @@
 import pytest
 
 from orderbook.book import Order, OrderCount, PlaceOrder, Side
-from orderbook.raft import Member
-from orderbook.sessions.errors import NotBootstrapped
-from orderbook.storage import Disk, StorageError, add_ancestor, ancestors
+from raftgroup.raft import Member
+from raftgroup.sessions.errors import NotBootstrapped
+from raftgroup.storage import Disk, StorageError, add_ancestor, ancestors
 from support.groups.real_members import RealMembers, until
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import cast
 
-from orderbook.groups.ticker import Ticker
-from orderbook.runtime import Runtime
+from raftgroup.groups.ticker import Ticker
+from raftgroup.runtime import Runtime
 from support.groups.virtual_runtime import VirtualRuntime
 
 PERIOD = 0.05

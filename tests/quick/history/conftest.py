@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from orderbook.history.database import Database
+from orderbook.addons.history.database import Database
 
 
 @pytest.fixture

@@ -11,22 +11,22 @@ from typing import Any
 import pytest
 from aiohttp.test_utils import TestServer
 
-from orderbook.archive.source import ArchiveSource
-from orderbook.archive.target import Target
-from orderbook.archive.writer import ArchiveOptions, Archiver
+from orderbook.addons.history.database import LOST_TRADES, Database
+from orderbook.addons.history.follower import Follower
+from orderbook.addons.history.process import probe_application, query_application
+from orderbook.addons.history.source import Source
 from orderbook.client.api import ApiClient
+from orderbook.client.credentials import ClientCredentials
 from orderbook.client.history import HistoryClient
-from orderbook.client_credentials import ClientCredentials
-from orderbook.groups.group import Group
-from orderbook.history.database import LOST_TRADES, Database
-from orderbook.history.follower import Follower
-from orderbook.history.source import Source
+from orderbook.client.websockets import WebSocketFeedSource
 from orderbook.server.api.application import client_application
 from orderbook.server.api.history import HISTORY_ROUTES
 from orderbook.server.api.history_link import HistoryLink
-from orderbook.server.history_process import probe_application, query_application
-from orderbook.streams.feeds.publisher import FeedOptions, Feeds
-from orderbook.streams.websockets import WebSocketFeedSource
+from orderbook.server.feeds.publisher import FeedOptions, Feeds
+from raftgroup.archive.source import ArchiveSource
+from raftgroup.archive.target import Target
+from raftgroup.archive.writer import ArchiveOptions, Archiver
+from raftgroup.groups.group import Group
 from support.faults.bucket import FaultyBucket
 from support.process.processes import free_ports
 from support.server.http_client import CheckedClient
@@ -104,7 +104,7 @@ def crossing(price: int) -> list[dict[str, Any]]:
 @pytest.fixture
 def database_name(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
     for timeout in ("queries.ANSWER_SECONDS", "database.READ_SECONDS"):  # the database's threads can stall
-        monkeypatch.setattr(f"orderbook.history.{timeout}", SECONDS)
+        monkeypatch.setattr(f"orderbook.addons.history.{timeout}", SECONDS)
     return str(tmp_path / "history.sqlite")
 
 
@@ -179,7 +179,7 @@ async def test_only_an_admin_can_scan_all_trades(tmp_path: Path, stack: AsyncExi
 async def test_a_client_reads_its_own_writes(
     tmp_path: Path, stack: AsyncExitStack, database: Database, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("orderbook.history.source.BATCH_EVENTS", 700)  # the last entry arrives in parts
+    monkeypatch.setattr("orderbook.addons.history.source.BATCH_EVENTS", 700)  # the last entry arrives in parts
     venue = await alone(tmp_path, stack)
     async with venue.following(database):
         for price in range(1, 6):
@@ -231,7 +231,7 @@ async def test_without_an_archive_it_names_the_gap(tmp_path: Path, stack: AsyncE
 async def test_it_waits_for_the_archive_and_catches_up(
     tmp_path: Path, stack: AsyncExitStack, database: Database, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("orderbook.history.source.BATCH_EVENTS", 20)
+    monkeypatch.setattr("orderbook.addons.history.source.BATCH_EVENTS", 20)
     bucket = FaultyBucket()
     venue = await alone(tmp_path, stack, 20, bucket)
     async with venue.following(database, bucket):

@@ -7,8 +7,8 @@ from random import Random
 
 import pytest
 
+from orderbook.addons.history import records
 from orderbook.book import Balances, FindOrder, Side
-from orderbook.history import records
 from support.history.logs import Log, random_log
 
 

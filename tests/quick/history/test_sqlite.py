@@ -2,7 +2,7 @@
 
 import pytest
 
-from orderbook.history.database import Database, DatabaseError
+from orderbook.addons.history.database import Database, DatabaseError
 from support.history.database_contract import *  # noqa: F403 - its tests
 
 

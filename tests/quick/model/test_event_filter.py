@@ -9,8 +9,8 @@ from orderbook.book import EventKind, Role
 from orderbook.book.codec import pack
 from orderbook.book.events import Event
 from orderbook.book.visibility import visible
-from orderbook.packing import PackedEvents
-from orderbook.streams.orders import frames
+from orderbook.protocol import order_frames as frames
+from raftgroup.packing import PackedEvents
 from support.book.flows import random_row
 from support.book.market import PAIR, Market
 from support.book.streams import Stream

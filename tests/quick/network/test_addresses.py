@@ -1,6 +1,6 @@
 import pytest
 
-from orderbook.network.addresses import MAX_ADDRESSES, MAX_NAMES, MAX_SHARED_BYTES, AddressBook, Source
+from raftgroup.network.addresses import MAX_ADDRESSES, MAX_NAMES, MAX_SHARED_BYTES, AddressBook, Source
 
 
 @pytest.fixture

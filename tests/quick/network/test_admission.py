@@ -2,8 +2,8 @@
 
 import itertools
 
-from orderbook.network.admission import Claim, NameConflict, NameOwnership, Place, own_dial_wins, why_refused
-from orderbook.network.messages import Reason
+from raftgroup.network.admission import Claim, NameConflict, NameOwnership, Place, own_dial_wins, why_refused
+from raftgroup.network.messages import Reason
 from support.groups.virtual_runtime import VirtualRuntime
 
 PROCESS, RESTARTED = b"process", b"restarted"
@@ -59,7 +59,7 @@ def test_both_peers_keep_the_same_one_of_two_simultaneous_dials():
 
 
 def test_too_many_conflicts_displace_the_one_reported_least_recently(monkeypatch):
-    monkeypatch.setattr("orderbook.network.admission._MAX_CONFLICTS", 2)
+    monkeypatch.setattr("raftgroup.network.admission._MAX_CONFLICTS", 2)
     names = NameOwnership(VirtualRuntime(), 1.0, lambda why: None, lambda: None)
     for name in ("a", "b", "a", "c"):
         names.report(NameConflict(name, Place("first:1", ""), Place("second:1", "")))

@@ -4,8 +4,8 @@ from dataclasses import replace
 import pytest
 import uvloop
 
-from orderbook.network.messages import Reason
-from orderbook.network.peers import Peers
+from raftgroup.network.messages import Reason
+from raftgroup.network.peers import Peers
 from support.network.channel_contract import CONTRACT
 from support.network.members import GROUP, KEY, NETWORK, QUICK
 from support.runtime.driving import LoopDriver

@@ -7,7 +7,7 @@ from ipaddress import IPv6Address
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orderbook.network.connection_slots import ConnectionSlots
+from raftgroup.network.connection_slots import ConnectionSlots
 
 EACH = 8  # slots of each kind; an address gets 4 unauthenticated ones, a principal 2 authenticated ones
 

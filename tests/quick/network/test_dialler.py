@@ -4,10 +4,10 @@ from random import Random
 
 import pytest
 
-from orderbook.network.discovery import DialResult, Discovery, PeerUnreachable
-from orderbook.network.messages import Reason
-from orderbook.network.service_records import ServiceRecords
-from orderbook.network.types import NetworkOptions
+from raftgroup.network.discovery import DialResult, Discovery, PeerUnreachable
+from raftgroup.network.messages import Reason
+from raftgroup.network.service_records import ServiceRecords
+from raftgroup.network.types import NetworkOptions
 from support.simulation.runtime import SimulatedRuntime
 from support.simulation.scheduler import Scheduler
 

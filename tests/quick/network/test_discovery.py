@@ -5,9 +5,9 @@ import logging
 import pytest
 from aiohttp import web
 
-from orderbook.network.discovery import PeerUnreachable
-from orderbook.network.messages import ControlKind
-from orderbook.network.service_records import ServiceLookup
+from raftgroup.network.discovery import PeerUnreachable
+from raftgroup.network.messages import ControlKind
+from raftgroup.network.service_records import ServiceLookup
 from support.network.dns_server import DnsServer
 from support.network.members import until
 from support.network.raw_peer import RawPeer

@@ -6,10 +6,10 @@ import pytest
 from aiohttp import ClientSession, web
 from aiohttp.test_utils import TestServer
 
-from orderbook.asyncio_runtime import AsyncioRuntime
-from orderbook.network.connection import Connection, NetworkOptions, Reason
-from orderbook.network.sockets import DialledSocket, websocket_frame
-from orderbook.streams.websockets import WebSocketFeedConnection
+from orderbook.client.websockets import WebSocketFeedConnection
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.network.connection import Connection, NetworkOptions, Reason
+from raftgroup.network.sockets import DialledSocket, websocket_frame
 
 PING = b"\x89\x00"
 

@@ -8,7 +8,7 @@ from unittest.mock import patch
 from aiohttp import ClientSession, ClientWebSocketResponse, WSMsgType, web
 from aiohttp.test_utils import RawTestServer
 
-from orderbook.network.sockets import DialledSocket
+from raftgroup.network.sockets import DialledSocket
 
 
 async def echo_with_three_pongs(request: web.BaseRequest) -> web.WebSocketResponse:
@@ -30,7 +30,7 @@ async def test_messages_at_the_same_time_restart_the_heartbeat_once() -> None:
         http.ws_connect(server.make_url("/"), heartbeat=100) as socket,
     ):
         with (
-            patch("orderbook.network.sockets.monotonic", return_value=1.0),
+            patch("raftgroup.network.sockets.monotonic", return_value=1.0),
             patch.object(ClientWebSocketResponse, "_reset_heartbeat") as restart,
         ):
             for _ in range(5):

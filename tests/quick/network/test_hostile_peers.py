@@ -10,7 +10,7 @@ from aiohttp import ClientConnectionResetError, ClientError, ClientSession
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from orderbook.network.messages import (
+from raftgroup.network.messages import (
     CONTROL,
     MAX_FRAME_BYTES,
     MAX_MESSAGE_BYTES,
@@ -20,7 +20,7 @@ from orderbook.network.messages import (
     pack_control,
     pack_header,
 )
-from orderbook.network.peers import PATH
+from raftgroup.network.peers import PATH
 from support.network.members import GROUP, Members, until
 from support.network.raw_peer import RawPeer
 from support.network.relay import Relay
@@ -223,7 +223,7 @@ def test_no_sequence_of_messages_affects_other_connections(messages, joined):
 async def test_a_disconnection_while_the_websocket_opens_is_counted_and_not_an_error(pair, caplog, monkeypatch):
     one, _ = pair
     leaving = ClientConnectionResetError("Cannot write to closing transport")
-    monkeypatch.setattr("orderbook.network.peers.AcceptedSocket.prepare", AsyncMock(side_effect=leaving))
+    monkeypatch.setattr("raftgroup.network.peers.AcceptedSocket.prepare", AsyncMock(side_effect=leaving))
     before = one.peers.counts.ended[Reason.LOST]
     async with ClientSession() as session:
         with suppress(ClientError):

@@ -12,16 +12,16 @@ import pytest
 from aiohttp import WSMsgType, web
 from cryptography import x509
 
-from orderbook.network import http_server, messages
-from orderbook.network.addresses import AddressBook, Source
-from orderbook.network.admission import NameConflict, NameOwnership, Place
-from orderbook.network.certificates import new_authority
-from orderbook.network.connection import Connection, Connector, DialFailed
-from orderbook.network.listener import Listener
-from orderbook.network.messages import ControlKind, Hello, MalformedMessage, Reason
-from orderbook.network.sockets import write_now
-from orderbook.network.tls import try_handshake
-from orderbook.network.types import NetworkOptions
+from raftgroup.network import http_server, messages
+from raftgroup.network.addresses import AddressBook, Source
+from raftgroup.network.admission import NameConflict, NameOwnership, Place
+from raftgroup.network.certificates import new_authority
+from raftgroup.network.connection import Connection, Connector, DialFailed
+from raftgroup.network.listener import Listener
+from raftgroup.network.messages import ControlKind, Hello, MalformedMessage, Reason
+from raftgroup.network.sockets import write_now
+from raftgroup.network.tls import try_handshake
+from raftgroup.network.types import NetworkOptions
 from support.groups.virtual_runtime import ImmediateRuntime, VirtualRuntime
 
 KIB = 1 << 10
@@ -197,14 +197,14 @@ def test_640_descriptors_are_left_for_peers_and_files(monkeypatch, soft, hard, r
 def loop(monkeypatch):
     """The event loop of a listener. Each host has two addresses."""
     loop = Mock(getaddrinfo=AsyncMock(return_value=[(0, 0, 0, "", (host, 1)) for host in ("0.0.0.0", "::")]))
-    monkeypatch.setattr("orderbook.network.listener.asyncio", Mock(get_running_loop=lambda: loop, gather=AsyncMock()))
+    monkeypatch.setattr("raftgroup.network.listener.asyncio", Mock(get_running_loop=lambda: loop, gather=AsyncMock()))
     return loop
 
 
 async def listen(monkeypatch, listening, host="*", second=errno.EAFNOSUPPORT):
     listening.getsockname.return_value = ("0.0.0.0", 1)
     monkeypatch.setattr(
-        "orderbook.network.listener._listening", Mock(side_effect=[listening, OSError(second, "second")])
+        "raftgroup.network.listener._listening", Mock(side_effect=[listening, OSError(second, "second")])
     )
     listener = Listener(VirtualRuntime(), Mock(), None, Mock(), Mock(admit=lambda *_: None))
     await listener.start(host, 1)

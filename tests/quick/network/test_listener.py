@@ -13,11 +13,11 @@ from typing import Any
 
 import pytest
 
-from orderbook.asyncio_runtime import AsyncioRuntime
-from orderbook.network import listener
-from orderbook.network.connection_slots import ConnectionSlots
-from orderbook.network.listener import ALL_ADDRESSES, Accepted, Listener
-from orderbook.network.tls import PEER_NAME, peer_client_context, peer_server_context
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.network import listener
+from raftgroup.network.connection_slots import ConnectionSlots
+from raftgroup.network.listener import ALL_ADDRESSES, Accepted, Listener
+from raftgroup.network.tls import PEER_NAME, peer_client_context, peer_server_context
 from support.network.certificate_files import Authority
 from support.network.members import until
 

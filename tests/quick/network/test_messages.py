@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orderbook.network import messages
-from orderbook.network.messages import (
+from raftgroup.network import messages
+from raftgroup.network.messages import (
     MAX_CHANNEL,
     MAX_FRAME_BYTES,
     ControlKind,

@@ -5,10 +5,10 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from orderbook.network.admission import NameConflict, NameOwnership, Place
-from orderbook.network.link import Link
-from orderbook.network.messages import ControlKind, MalformedMessage, Opening, Reason, pack_control
-from orderbook.network.peers import Peers
+from raftgroup.network.admission import NameConflict, NameOwnership, Place
+from raftgroup.network.link import Link
+from raftgroup.network.messages import ControlKind, MalformedMessage, Opening, Reason, pack_control
+from raftgroup.network.peers import Peers
 from support.groups.virtual_runtime import VirtualRuntime
 
 

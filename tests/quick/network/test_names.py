@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orderbook.network.link import Link
+from raftgroup.network.link import Link
 from support.network.members import Member, Members, until
 from support.network.relay import Relay
 

@@ -4,8 +4,8 @@ import logging
 
 import pytest
 
-from orderbook.network.messages import CONTROL, ControlKind, Role
 from orderbook.server.metrics.network import peer_metrics
+from raftgroup.network.messages import CONTROL, ControlKind, Role
 from support.network.members import GROUP, until
 from support.network.raw_peer import RawPeer
 
@@ -74,7 +74,7 @@ async def test_metrics_have_no_labels_for_unproven_peers(members):
 
 
 async def test_counts_of_unproven_peers_survive_when_their_names_are_dropped(members, monkeypatch):
-    monkeypatch.setattr("orderbook.network.peers._MAX_REMEMBERED", 2)
+    monkeypatch.setattr("raftgroup.network.peers._MAX_REMEMBERED", 2)
     one = await members.start("one")
     for number in range(4):
         async with RawPeer(one.address, f"mallory-{number}") as stranger:
@@ -166,7 +166,7 @@ async def test_a_proven_peer_replaces_an_unproven_one_with_its_name(members):
 
 
 async def test_a_known_peer_that_connects_again_displaces_no_statistics(members, monkeypatch):
-    monkeypatch.setattr("orderbook.network.peers._MAX_REMEMBERED", 2)
+    monkeypatch.setattr("raftgroup.network.peers._MAX_REMEMBERED", 2)
     one = await members.start("one")
     for name in ("a", "b", "b"):
         async with RawPeer(one.address, name) as peer:

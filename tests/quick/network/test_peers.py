@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from orderbook.network.messages import NONCE_BYTES, ControlKind
-from orderbook.network.peers import Peers
+from raftgroup.network.messages import NONCE_BYTES, ControlKind
+from raftgroup.network.peers import Peers
 from support.network.members import GROUP, KEY, Members, until
 from support.network.raw_peer import RawPeer
 from support.network.relay import Relay

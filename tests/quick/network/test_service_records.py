@@ -4,8 +4,8 @@ import logging
 
 import pytest
 
-from orderbook.asyncio_runtime import AsyncioRuntime
-from orderbook.network.service_records import LookupFailed, ServiceLookup, watch
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.network.service_records import LookupFailed, ServiceLookup, watch
 from support.network.dns_server import SRV, DnsServer
 from support.network.members import until
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from orderbook.network.sockets import websocket_frame
+from raftgroup.network.sockets import websocket_frame
 
 
 def parts(frame: bytes) -> tuple[int, bool, bytes]:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import uvloop
 
-from orderbook.network.tls import PEER_NAME, peer_client_context
+from raftgroup.network.tls import PEER_NAME, peer_client_context
 from support.network.certificate_files import Authority, Contexts
 from support.network.members import Member, Members, until
 

@@ -11,7 +11,6 @@ import pytest
 import pytest_asyncio
 
 from orderbook.client.api import ApiRejected
-from orderbook.sessions.errors import OutcomeUnknown, Unavailable
 from orderbook_operator import actions as a
 from orderbook_operator import names
 from orderbook_operator.act import EXIT_FAILPOINT, FAILPOINTS, Actor, Outcome, failpoint
@@ -19,6 +18,7 @@ from orderbook_operator.cluster import SERVICE, Cluster, Unreachable
 from orderbook_operator.nodes import NodeAccess
 from orderbook_operator.observation import Member, ObjectKey, Observation, ObservedGroup, ObservedPod, PairDefinition
 from orderbook_operator.observe import Snapshot
+from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
 from support.operator import api_server, resources
 from support.operator.api_server import ApiServer, Faults
 

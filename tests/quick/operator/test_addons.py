@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from orderbook import tokens
+from orderbook.protocol import tokens
 from orderbook_operator import addon_status, credentials, manifests, names, status
 from orderbook_operator.actions import ApplyObject, CreateSecret, DeleteObject, GrowClaim, ReplaceSecret
 from orderbook_operator.observation import ObjectKey, Observation, ObservedClaim, ObservedSecret

@@ -9,17 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from orderbook.network.certificates import issue_server, new_authority
-from orderbook.network.tls import (
-    PEER_NAME,
-    client_listener_context,
-    peer_client_context,
-    peer_problem,
-    peer_server_context,
-    try_handshake,
-)
+from orderbook.protocol.tokens import TokenKeys
 from orderbook.server.credentials import CredentialFiles, load
-from orderbook.tokens import TokenKeys
 from orderbook_operator import credentials, names
 from orderbook_operator.actions import CreateSecret
 from orderbook_operator.credentials import UnreadableSecret, read, read_authority
@@ -36,6 +27,15 @@ from orderbook_operator.observation import (
 from orderbook_operator.plan import plan
 from orderbook_operator.policy.decision import Reason
 from orderbook_operator.spec import Spec
+from raftgroup.network.certificates import issue_server, new_authority
+from raftgroup.network.tls import (
+    PEER_NAME,
+    client_listener_context,
+    peer_client_context,
+    peer_problem,
+    peer_server_context,
+    try_handshake,
+)
 from support.operator.resources import group, seeded
 from support.operator.secret_store import AUTHORITY, CREDENTIALS, DAY, SecretStore
 

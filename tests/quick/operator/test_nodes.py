@@ -10,9 +10,7 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.client.api import ApiRejected
-from orderbook.sessions.errors import GroupError, OutcomeUnknown, Unavailable
 from orderbook_operator import names
 from orderbook_operator import nodes as n
 from orderbook_operator.nodes import (
@@ -25,6 +23,8 @@ from orderbook_operator.nodes import (
     open_node_clients,
 )
 from orderbook_operator.observation import LoadedCredentials, Member, ObservedSecret, PairDefinition
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
 from support.operator import node_servers, resources
 from support.operator.node_servers import NodeServer, member, status
 

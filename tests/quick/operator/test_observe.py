@@ -12,13 +12,13 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook_operator import names
 from orderbook_operator.cluster import CLAIM, STATEFUL_SET, Cluster, Kind, Unreachable
 from orderbook_operator.from_manifests import InvalidObject
 from orderbook_operator.nodes import open_node_clients
 from orderbook_operator.observation import Member, ObjectKey, ObservedSecret
 from orderbook_operator.observe import CACHE_SECONDS, ClusterCache, Observer
+from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.operator import api_server, node_servers, resources
 from support.operator.api_server import ApiServer, Faults
 from support.operator.node_servers import NodeServer, member, status

@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 import typer
 
-from orderbook.roles import Role
-from orderbook.tokens import TokenKeys
+from orderbook.protocol.tokens import TokenKeys
 from orderbook_operator import names
 from orderbook_operator.plugin import application
+from raftgroup.roles import Role
 from support.operator.api_server import Faults
 from support.operator.plugin_cluster import PluginCluster, plugin_cluster
 from support.operator.resources import NAMESPACE

@@ -7,7 +7,6 @@ import ssl
 
 import pytest
 
-from orderbook.network import certificates
 from orderbook_operator import credentials, names
 from orderbook_operator.observation import ObservedPod
 from orderbook_operator.plugin.endpoints import (
@@ -22,6 +21,7 @@ from orderbook_operator.plugin.endpoints import (
 from orderbook_operator.plugin.kubernetes import CommandError, Kubernetes
 from orderbook_operator.plugin.options import Login
 from orderbook_operator.resource import OrderBookGroup, Status
+from raftgroup.network import certificates
 from support.operator import api_server
 from support.operator.resources import NAMESPACE, group, seeded
 from support.operator.secret_store import SecretStore

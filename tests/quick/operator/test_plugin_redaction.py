@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from orderbook import tokens
+from orderbook.protocol import tokens
 from orderbook_operator import names
 from orderbook_operator.credentials import token
 from orderbook_operator.plugin.diagnose import Archive

@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 
-from orderbook.groups.identity import group_id
 from orderbook_operator import problems, status
 from orderbook_operator.actions import EvictPod
 from orderbook_operator.from_manifests import parse_identity
@@ -16,6 +15,7 @@ from orderbook_operator.observation import Member, NameConflict, Observation, Ob
 from orderbook_operator.plan import Plan, plan
 from orderbook_operator.policy.decision import Reason, Wait
 from orderbook_operator.resource import Status
+from raftgroup.groups.identity import group_id
 from support.operator.observed_groups import (
     Change,
     changed,

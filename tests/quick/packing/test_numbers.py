@@ -7,13 +7,13 @@ from enum import IntEnum
 import pytest
 
 from orderbook.book import CancelReason, EventKind, OrderType, RejectReason, SelfTrade, Side, TimeInForce
-from orderbook.groups.frames import FrameKind
-from orderbook.roles import Role
-from orderbook.sessions.envelope import EntryType
-from orderbook.sessions.state import Outcome
-from orderbook.streams.feeds.frames import FeedFrameKind
-from orderbook.streams.orders.frames import ReplyKind, RequestKind
-from orderbook.streams.topics.frames import TopicFrameKind
+from orderbook.protocol.feed_frames import FeedFrameKind
+from orderbook.protocol.order_frames import ReplyKind, RequestKind
+from raftgroup.groups.frames import FrameKind
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import EntryType
+from raftgroup.sessions.state import Outcome
+from raftgroup.streams.frames import TopicFrameKind
 
 FROM_ONE: dict[type[IntEnum], str] = {
     EntryType: "COMMANDS PLAIN_COMMANDS KEYED_COMMANDS OPEN_SESSION CLOSE_SESSION KEEP_ALIVE TICK CONSISTENCY_CHECK"

@@ -7,8 +7,8 @@ import sys
 import msgpack
 import pytest
 
-from orderbook import packing
-from orderbook.packing import VECTORS, DecoderDiffers, check_decoder, unpack
+from raftgroup import packing
+from raftgroup.packing import VECTORS, DecoderDiffers, check_decoder, unpack
 
 
 def shown(data: bytes) -> str:
@@ -38,7 +38,7 @@ def test_the_error_for_a_different_decoder_contains_the_bytes(monkeypatch: pytes
 
 
 def test_msgpack_without_its_compiled_extension_is_rejected() -> None:
-    script = "from orderbook.packing import check_decoder; check_decoder()"
+    script = "from raftgroup.packing import check_decoder; check_decoder()"
     environment = {**os.environ, "MSGPACK_PUREPYTHON": "1"}
     ended = subprocess.run([sys.executable, "-c", script], check=False, env=environment, capture_output=True, text=True)
     assert ended.returncode != 0

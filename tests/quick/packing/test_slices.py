@@ -3,7 +3,7 @@
 import msgpack
 import pytest
 
-from orderbook.packing import PackedEvents
+from raftgroup.packing import PackedEvents
 
 
 @pytest.mark.parametrize("part", [slice(None), slice(1, 3), slice(-2, None), slice(3, 1), slice(2, 9), slice(0, 4, 2)])

@@ -7,9 +7,9 @@ from statistics import median
 
 import pytest
 
+from orderbook.addons.population.run import terms_of
+from orderbook.addons.population.traders import Decision, Population, Quote, Terms
 from orderbook.book import DefinePair, EventKind, OrderCount, Pairs, PairSpec, TopOfBook
-from orderbook.population.run import terms_of
-from orderbook.population.traders import Decision, Population, Quote, Terms
 from support.history.logs import Log
 
 PAIR = "ETH/USDC"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from orderbook.raft import (
+from raftgroup.raft import (
     Configuration,
     Entry,
     EntryKind,
@@ -16,8 +16,8 @@ from orderbook.raft import (
     decode_configuration,
     encode_configuration,
 )
-from orderbook.raft.log import Log
-from orderbook.raft.messages import (
+from raftgroup.raft.log import Log
+from raftgroup.raft.messages import (
     Append,
     AppendReply,
     Heartbeat,
@@ -32,7 +32,7 @@ from orderbook.raft.messages import (
     Vote,
     VoteReply,
 )
-from orderbook.raft.progress import ProgressState
+from raftgroup.raft.progress import ProgressState
 from support.raft.alone import THREE, confirm, elect, finish, log, node, sent
 from support.raft.cluster import configuration
 from support.raft.wire import from_wire, to_wire

@@ -6,9 +6,9 @@ from collections import deque
 
 import pytest
 
-from orderbook.raft.errors import MembershipRejected, NotLeader, ProposalsPaused
-from orderbook.raft.membership import encode
-from orderbook.raft.messages import (
+from raftgroup.raft.errors import MembershipRejected, NotLeader, ProposalsPaused
+from raftgroup.raft.membership import encode
+from raftgroup.raft.messages import (
     AppendReply,
     Heartbeat,
     HeartbeatReply,
@@ -20,8 +20,8 @@ from orderbook.raft.messages import (
     Vote,
     VoteReply,
 )
-from orderbook.raft.node import RaftConfig, RawNode
-from orderbook.raft.types import Entry, EntryKind, HardState, RaftRole
+from raftgroup.raft.node import RaftConfig, RawNode
+from raftgroup.raft.types import Entry, EntryKind, HardState, RaftRole
 from support.raft.alone import FIVE, THREE, confirm, elect, finish, log, node, sent
 from support.raft.cluster import Cluster, Packet, configuration, members
 

@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orderbook.raft.durability import Durability
-from orderbook.raft.errors import ConsensusViolated
-from orderbook.raft.log import ENTRY_OVERHEAD, Log
-from orderbook.raft.types import Entry, EntryKind, HardState, SnapshotMeta
+from raftgroup.raft.durability import Durability
+from raftgroup.raft.errors import ConsensusViolated
+from raftgroup.raft.log import ENTRY_OVERHEAD, Log
+from raftgroup.raft.types import Entry, EntryKind, HardState, SnapshotMeta
 from support.raft.cluster import configuration
 
 

@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orderbook.raft.errors import MembershipReason, MembershipRejected
-from orderbook.raft.membership import (
+from raftgroup.raft.errors import MembershipReason, MembershipRejected
+from raftgroup.raft.membership import (
     History,
     active_configuration,
     configuration_from,
@@ -19,7 +19,7 @@ from orderbook.raft.membership import (
     leave_joint,
     plan,
 )
-from orderbook.raft.types import Configuration, Entry, EntryKind, Member
+from raftgroup.raft.types import Configuration, Entry, EntryKind, Member
 from support.raft.cluster import configuration, members
 from support.raft.quorums import quorums
 

@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orderbook.raft.membership import encode
-from orderbook.raft.messages import (
+from raftgroup.raft.membership import encode
+from raftgroup.raft.messages import (
     MAX_INT,
     Append,
     AppendReply,
@@ -27,7 +27,7 @@ from orderbook.raft.messages import (
     Vote,
     VoteReply,
 )
-from orderbook.raft.types import Configuration, Entry, EntryKind, Member, SnapshotMeta
+from raftgroup.raft.types import Configuration, Entry, EntryKind, Member, SnapshotMeta
 from support.raft.wire import from_wire, to_wire
 
 CONFIGURATION = Configuration((Member("a", 1), Member("b", 2)), (), (Member("c", 3),))

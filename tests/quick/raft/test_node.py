@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 from msgspec.structs import astuple
 
-from orderbook.raft.errors import NotLeader, RaftRequestRejected, TooManyUncommitted
-from orderbook.raft.log import ENTRY_OVERHEAD
-from orderbook.raft.membership import encode
-from orderbook.raft.messages import Append, AppendReply, Heartbeat, InstallSnapshot, Removed, Vote
-from orderbook.raft.node import RaftConfig, RawNode
-from orderbook.raft.types import Entry, EntryKind, HardState, RaftRole, SnapshotMeta
+from raftgroup.raft.errors import NotLeader, RaftRequestRejected, TooManyUncommitted
+from raftgroup.raft.log import ENTRY_OVERHEAD
+from raftgroup.raft.membership import encode
+from raftgroup.raft.messages import Append, AppendReply, Heartbeat, InstallSnapshot, Removed, Vote
+from raftgroup.raft.node import RaftConfig, RawNode
+from raftgroup.raft.types import Entry, EntryKind, HardState, RaftRole, SnapshotMeta
 from support.raft.alone import finish, log, sent
 from support.raft.cluster import Cluster, configuration
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from orderbook.raft.errors import ConsensusViolated
-from orderbook.raft.messages import (
+from raftgroup.raft.errors import ConsensusViolated
+from raftgroup.raft.messages import (
     Append,
     AppendReply,
     Heartbeat,
@@ -16,8 +16,8 @@ from orderbook.raft.messages import (
     Vote,
     VoteReply,
 )
-from orderbook.raft.node import RaftConfig, RawNode
-from orderbook.raft.types import HardState, RaftRole
+from raftgroup.raft.node import RaftConfig, RawNode
+from raftgroup.raft.types import HardState, RaftRole
 from support.raft.alone import FIVE, THREE, elect, finish, log, node, sent
 from support.raft.cluster import configuration
 

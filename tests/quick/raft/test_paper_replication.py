@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from orderbook.raft.errors import ConsensusViolated
-from orderbook.raft.messages import (
+from raftgroup.raft.errors import ConsensusViolated
+from raftgroup.raft.messages import (
     Append,
     AppendReply,
     Heartbeat,
@@ -14,7 +14,7 @@ from orderbook.raft.messages import (
     Vote,
     VoteReply,
 )
-from orderbook.raft.types import Entry, EntryKind, HardState, RaftRole
+from raftgroup.raft.types import Entry, EntryKind, HardState, RaftRole
 from support.raft.alone import FIVE, confirm, elect, log, node, sent
 from support.raft.cluster import Cluster
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orderbook.raft.progress import Inflight, Progress, ProgressState
+from raftgroup.raft.progress import Inflight, Progress, ProgressState
 
 
 def replicating(match: int, sent: int) -> Progress:

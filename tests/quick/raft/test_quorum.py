@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orderbook.raft.quorum import JointQuorum, VoteResult
+from raftgroup.raft.quorum import JointQuorum, VoteResult
 from support.raft.quorums import quorums
 
 ids = st.lists(st.integers(1, 9), min_size=1, max_size=7, unique=True).map(tuple)

@@ -9,8 +9,8 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
-from orderbook.raft.errors import RaftRequestRejected
-from orderbook.raft.types import RaftRole
+from raftgroup.raft.errors import RaftRequestRejected
+from raftgroup.raft.types import RaftRole
 from support.raft.cluster import Cluster
 
 nodes = st.integers(1, 4)

@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from orderbook.raft.errors import RaftRequestRejected
-from orderbook.raft.messages import InstallSnapshot, Vote
-from orderbook.raft.types import Member
+from raftgroup.raft.errors import RaftRequestRejected
+from raftgroup.raft.messages import InstallSnapshot, Vote
+from raftgroup.raft.types import Member
 from support.raft.cluster import Cluster, show, show_configuration
 
 TRANSCRIPTS = sorted((Path(__file__).parent / "transcripts").glob("*.txt"))

@@ -7,8 +7,8 @@ from random import Random
 
 import pytest
 
-from orderbook.raft.errors import RaftRequestRejected
-from orderbook.raft.types import RaftRole
+from raftgroup.raft.errors import RaftRequestRejected
+from raftgroup.raft.types import RaftRole
 from support.raft.cluster import Cluster
 
 

@@ -1,7 +1,7 @@
 from itertools import islice
 from random import Random
 
-from orderbook.backoff import Backoff
+from raftgroup.backoff import Backoff
 
 
 def test_pauses_grow_up_to_a_bound_and_are_short_again_after_a_reset():

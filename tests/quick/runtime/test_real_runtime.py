@@ -15,7 +15,7 @@ from contextlib import suppress
 import pytest
 import uvloop
 
-from orderbook.asyncio_runtime import AsyncioRuntime, ForkedJobFailed
+from raftgroup.asyncio_runtime import AsyncioRuntime, ForkedJobFailed
 from support.runtime.driving import LoopDriver
 
 
@@ -213,7 +213,7 @@ def test_a_connection_ends_when_the_parent_closes_it_while_a_child_runs(driver):
 
 CHILD_OF_A_DYING_PARENT = """
 import asyncio, os, signal, sys, time
-from orderbook.asyncio_runtime import AsyncioRuntime
+from raftgroup.asyncio_runtime import AsyncioRuntime
 
 async def main():
     runtime = AsyncioRuntime(print)
@@ -248,7 +248,7 @@ def _state(process):
 
 CHILD_WITH_BUFFERS = """
 import asyncio, atexit, sys
-from orderbook.asyncio_runtime import AsyncioRuntime
+from raftgroup.asyncio_runtime import AsyncioRuntime
 
 async def main():
     runtime = AsyncioRuntime(print)

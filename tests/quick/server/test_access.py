@@ -13,17 +13,17 @@ import pytest_asyncio
 from aiohttp import WSServerHandshakeError, web
 from aiohttp.test_utils import make_mocked_request
 
-from orderbook.roles import Role
-from orderbook.runtime import Runtime
+from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL
+from orderbook.protocol.order_frames import SUBPROTOCOL
+from orderbook.protocol.tokens import Refusal, TokenKeys
 from orderbook.server.api.access import KEY_DROPPED, Grant, HostNames, OpenAccess, TokenAccess
 from orderbook.server.api.application import client_application
 from orderbook.server.api.errors import ApiError
 from orderbook.server.api.websockets import ClientSockets
-from orderbook.streams.feeds.frames import JSON_SUBPROTOCOL
-from orderbook.streams.feeds.publisher import Feeds
-from orderbook.streams.orders.frames import SUBPROTOCOL
-from orderbook.streams.topics.broker import TopicBroker
-from orderbook.tokens import Refusal, TokenKeys
+from orderbook.server.feeds.publisher import Feeds
+from raftgroup.roles import Role
+from raftgroup.runtime import Runtime
+from raftgroup.streams.broker import TopicBroker
 from support.groups.virtual_runtime import VirtualRuntime
 from support.server.http_client import CheckedClient, closed
 from support.server.members import PAIR, LocalChannel, Members, until

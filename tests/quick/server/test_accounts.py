@@ -11,10 +11,10 @@ import pytest
 import pytest_asyncio
 
 from orderbook.book import OrderBook, PlaceOrder, encode_commands, to_json
+from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL, FeedFrameKind, unpack_feed_frame
 from orderbook.server.api.application import client_application
 from orderbook.server.api.orders import NewOrder
-from orderbook.streams.feeds.frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL, FeedFrameKind, unpack_feed_frame
-from orderbook.streams.feeds.publisher import Feeds
+from orderbook.server.feeds.publisher import Feeds
 from support.cli.run import run
 from support.server.http_client import CheckedClient
 from support.server.members import PAIR, SECONDS, Members, until

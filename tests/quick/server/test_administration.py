@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from orderbook.groups.settings import Settings
+from raftgroup.groups.settings import Settings
 from support.server.http_client import CheckedClient
 from support.server.members import PAIR, Members
 
@@ -154,6 +154,6 @@ async def test_a_failed_snapshot_is_500_with_the_reason(http: CheckedClient, mon
     def fail(*_arguments: Any) -> None:
         raise OSError("no such device")
 
-    monkeypatch.setattr("orderbook.storage.store.Store.snapshot_committed", fail)
+    monkeypatch.setattr("raftgroup.storage.store.Store.snapshot_committed", fail)
     refused = await http.call("POST", "/v1/snapshot", expect=500)
     assert (refused.error["code"], "no such device" in refused.error["message"]) == ("snapshot_failed", True)

@@ -14,10 +14,10 @@ from unittest.mock import Mock
 import pytest
 import pytest_asyncio
 
-from orderbook.asyncio_runtime import AsyncioRuntime
-from orderbook.network.certificates import Issued, issue_peer, issue_server, new_authority
 from orderbook.server import credentials
 from orderbook.server.credentials import CredentialError, CredentialFiles, Credentials, CredentialWatcher, load
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.network.certificates import Issued, issue_peer, issue_server, new_authority
 from support.groups.virtual_runtime import ImmediateRuntime
 from support.server.members import until
 from support.server.tokens import Minter

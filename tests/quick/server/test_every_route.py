@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from orderbook.archive.source import ArchiveSource
-from orderbook.archive.writer import ArchiveOptions, Archiver
-from orderbook.groups.administration import promote
-from orderbook.groups.group import Group
 from orderbook.server.api.application import client_application
 from orderbook.server.api.history import HISTORY_ROUTES
 from orderbook.server.api.routes import ROUTES
+from raftgroup.archive.source import ArchiveSource
+from raftgroup.archive.writer import ArchiveOptions, Archiver
+from raftgroup.groups.administration import promote
+from raftgroup.groups.group import Group
 from support.faults.bucket import FaultyBucket
 from support.server.http_client import CheckedClient
 from support.server.members import PAIR, SECONDS, Members, until

@@ -2,11 +2,11 @@
 
 import pytest
 
-from orderbook.groups.snapshots import ContradictoryData
 from orderbook.server.node import CannotListen, exit_code_of
-from orderbook.sessions.envelope import UnknownFormat
-from orderbook.storage import DirectoryLocked, DiskFull, LogCorrupt
-from orderbook.storage import UnknownFormat as UnknownStorageFormat
+from raftgroup.groups.snapshots import ContradictoryData
+from raftgroup.sessions.envelope import UnknownFormat
+from raftgroup.storage import DirectoryLocked, DiskFull, LogCorrupt
+from raftgroup.storage import UnknownFormat as UnknownStorageFormat
 
 
 @pytest.mark.parametrize(

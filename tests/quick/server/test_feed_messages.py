@@ -10,7 +10,7 @@ import aiohttp
 import pytest
 import pytest_asyncio
 
-from orderbook.streams.feeds.frames import JSON_SUBPROTOCOL, FeedFrameKind
+from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, FeedFrameKind
 from support.server.feeding import client_with_feeds
 from support.server.http_client import CheckedClient
 from support.server.json_schema import Schema

@@ -11,9 +11,9 @@ from unittest.mock import Mock
 import pytest
 import pytest_asyncio
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.server import gc_control
 from orderbook.server.gc_control import GcControl
+from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.groups.virtual_runtime import VirtualRuntime
 from support.server.members import until
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orderbook.groups.replica import Phase
+from raftgroup.groups.replica import Phase
 from support.server.http_client import CheckedClient
 from support.server.members import PAIR, SECONDS, Members, until
 from support.server.trio import Trio, identities

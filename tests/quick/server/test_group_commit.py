@@ -3,9 +3,9 @@
 import pytest
 
 from orderbook.book import Order, PlaceOrder, Side, encode_commands
-from orderbook.groups.group_commit import BUSY, MANY
-from orderbook.roles import Role
-from orderbook.sessions.envelope import EntryType, Request
+from raftgroup.groups.group_commit import BUSY, MANY
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import EntryType, Request
 from support.groups.real_members import until
 from support.server.members import PAIR
 

@@ -17,16 +17,16 @@ import pytest_asyncio
 from aiohttp import web
 from aiohttp.test_utils import make_mocked_request
 
-from orderbook.network import http_server
-from orderbook.network.http_server import (
+from orderbook.protocol.order_frames import SUBPROTOCOL, OpenedReply, RequestKind, pack, unpack_replies
+from orderbook.server.api.application import MAX_BODY_BYTES, client_application
+from raftgroup.network import http_server
+from raftgroup.network.http_server import (
     MIN_CONNECTIONS,
     RESERVED_DESCRIPTORS,
     HttpServer,
     JsonResponse,
     room_for_connections,
 )
-from orderbook.server.api.application import MAX_BODY_BYTES, client_application
-from orderbook.streams.orders.frames import SUBPROTOCOL, OpenedReply, RequestKind, pack, unpack_replies
 from support.server.members import SECONDS, Members
 from support.server.tokens import Minter
 

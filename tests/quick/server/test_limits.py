@@ -6,15 +6,15 @@ from unittest.mock import Mock
 import pytest
 from pydantic import TypeAdapter, ValidationError
 
-from orderbook.roles import Role
 from orderbook.server.api.access import Grant
 from orderbook.server.api.calls import TooComplex, check_complexity
 from orderbook.server.api.errors import invalid, invalid_by
 from orderbook.server.api.group import MemberIdentity
 from orderbook.server.api.request_turns import RequestTurns
 from orderbook.server.api.websockets import ClientSockets, WebSocketConnection
-from orderbook.sessions.errors import Unavailable
-from orderbook.streams.feeds.local import LocalConnection
+from orderbook.server.feeds.local import LocalConnection
+from raftgroup.roles import Role
+from raftgroup.sessions.errors import Unavailable
 from support.groups.virtual_runtime import VirtualRuntime
 
 MIB = 1 << 20

@@ -12,15 +12,15 @@ import pytest_asyncio
 from aiohttp.test_utils import TestClient, TestServer
 from prometheus_client.parser import text_string_to_metric_families
 
-from orderbook.groups.statistics import SECONDS_BUCKETS, Histogram
-from orderbook.network.peers import Peers
+from orderbook.protocol.order_frames import SUBPROTOCOL, RequestKind, pack
 from orderbook.server.api.application import HTTP_STATISTICS, client_application
 from orderbook.server.api.order_stream import ORDER_STREAM_STATISTICS
+from orderbook.server.feeds.publisher import Feeds
 from orderbook.server.metrics.exposition import FAMILIES, Metrics, Scraper
 from orderbook.server.probes import NodeHealth, probe_application
-from orderbook.storage import OBSTACLES
-from orderbook.streams.feeds.publisher import Feeds
-from orderbook.streams.orders.frames import SUBPROTOCOL, RequestKind, pack
+from raftgroup.groups.statistics import SECONDS_BUCKETS, Histogram
+from raftgroup.network.peers import Peers
+from raftgroup.storage import OBSTACLES
 from support.server.http_client import CheckedClient
 from support.server.members import PAIR, Members, until
 

@@ -15,20 +15,20 @@ from hypothesis import assume, given
 from hypothesis import strategies as st
 from pydantic import ValidationError
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.book import PairSpec
-from orderbook.groups.options import ReplicaOptions
-from orderbook.raft import RaftConfig
 from orderbook.server.api.access import KEY_DROPPED
 from orderbook.server.configuration import RaftSection, load
 from orderbook.server.credentials import CredentialFiles, CredentialWatcher
 from orderbook.server.credentials import load as load_credentials
 from orderbook.server.endpoints import read_endpoints
+from orderbook.server.feeds.publisher import FeedOptions
 from orderbook.server.memory import memory_limit
 from orderbook.server.node import Node
 from orderbook.server.probes import why_not_ready
-from orderbook.storage import StoreOptions
-from orderbook.streams.feeds.publisher import FeedOptions
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.groups.options import ReplicaOptions
+from raftgroup.raft import RaftConfig
+from raftgroup.storage import StoreOptions
 from support.server.http_client import closed
 from support.server.members import until
 from support.server.tokens import Minter

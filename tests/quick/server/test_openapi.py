@@ -10,14 +10,14 @@ import pytest
 from pydantic import ValidationError
 
 from orderbook.book.events import VIEWS, to_json
+from orderbook.protocol.responses import ERROR_CODES, EVENT_MODELS
 from orderbook.server.api.application import client_application
 from orderbook.server.api.errors import error_of
 from orderbook.server.api.openapi import STREAMS, document
-from orderbook.server.api.responses import ERROR_CODES, EVENT_MODELS
 from orderbook.server.api.routes import ROUTES
-from orderbook.sessions.errors import Unavailable
-from orderbook.streams.feeds.publisher import Feeds
-from orderbook.streams.topics.broker import TopicBroker
+from orderbook.server.feeds.publisher import Feeds
+from raftgroup.sessions.errors import Unavailable
+from raftgroup.streams.broker import TopicBroker
 from support.faults.network import FaultyNetwork
 from support.server.http_client import CheckedClient
 from support.server.json_schema import Schema

@@ -11,9 +11,9 @@ import msgpack
 import pytest
 
 from orderbook.book import Order, PlaceOrder, Side, encode_commands
+from orderbook.protocol.order_frames import MAX_REQUEST_BYTES, SUBPROTOCOL, ReplyKind, RequestKind, pack
 from orderbook.server.api.application import client_application
-from orderbook.sessions.state import Outcome
-from orderbook.streams.orders.frames import MAX_REQUEST_BYTES, SUBPROTOCOL, ReplyKind, RequestKind, pack
+from raftgroup.sessions.state import Outcome
 from support.server.http_client import CheckedClient
 from support.server.members import PAIR, SECONDS, Members
 

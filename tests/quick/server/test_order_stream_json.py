@@ -10,8 +10,8 @@ import pytest
 import pytest_asyncio
 
 from orderbook.book.constants import FIRST_ASSIGNED_ID
-from orderbook.streams.feeds.frames import JSON_SUBPROTOCOL
-from orderbook.streams.orders.frames import SUBPROTOCOL
+from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL
+from orderbook.protocol.order_frames import SUBPROTOCOL
 from support.server.feeding import client_with_feeds
 from support.server.http_client import CheckedClient
 from support.server.json_schema import Schema

@@ -12,8 +12,8 @@ import pytest_asyncio
 from orderbook.book.constants import FIRST_ASSIGNED_ID
 from orderbook.server.api import calls
 from orderbook.server.api.application import client_application
-from orderbook.sessions.errors import OutcomeUnknown
-from orderbook.storage import OBSTACLES
+from raftgroup.sessions.errors import OutcomeUnknown
+from raftgroup.storage import OBSTACLES
 from support.server.http_client import CheckedClient
 from support.server.members import PAIR, SECONDS, Members
 from support.server.tokens import Minter
@@ -257,7 +257,7 @@ async def test_an_unknown_outcome_is_504(http: CheckedClient, alone: Members) ->
 async def test_a_full_disk_is_503_with_the_reason(
     http: CheckedClient, alone: Members, monkeypatch: pytest.MonkeyPatch, obstacle: str
 ) -> None:
-    monkeypatch.setattr("orderbook.storage.store.Store.health", obstacle)
+    monkeypatch.setattr("raftgroup.storage.store.Store.health", obstacle)
     async with asyncio.timeout(SECONDS):
         while (await http.client.post("/v1/orders", json=order())).status != 503:
             pass  # until the member has checked its disk
@@ -270,7 +270,7 @@ async def test_an_internal_error_is_500_and_the_next_request_works(
     http: CheckedClient, alone: Members, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     with monkeypatch.context() as patch:
-        patch.setattr("orderbook.groups.group.Group.query", None)
+        patch.setattr("raftgroup.groups.group.Group.query", None)
         refused = await http.call("GET", "/v1/pairs", expect=500)
     assert refused.error["code"] == "internal"
     assert "TypeError" not in str(refused.document)

@@ -3,14 +3,14 @@
 import pytest
 
 from orderbook.book import Order, OrderBook, OrderCount, PlaceOrder, Side, encode_commands
-from orderbook.groups.group import Consistency
-from orderbook.groups.state import ReplicatedState
-from orderbook.roles import Role
 from orderbook.server.api.application import client_application
-from orderbook.sessions.envelope import EntryType, Request
-from orderbook.sessions.errors import OutcomeUnknown, Unavailable
-from orderbook.sessions.state import Result
-from orderbook.streams.feeds.publisher import Feeds
+from orderbook.server.feeds.publisher import Feeds
+from raftgroup.groups.group import Consistency
+from raftgroup.groups.state import ReplicatedState
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import EntryType, Request
+from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
+from raftgroup.sessions.state import Result
 from support.groups.real_members import until
 from support.server.http_client import CheckedClient
 from support.server.members import PAIR, SECONDS

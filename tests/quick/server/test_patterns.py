@@ -8,10 +8,11 @@ from typing import Any
 
 import pytest
 
-from orderbook.server.api import openapi, patterns
+from orderbook.protocol import patterns
+from orderbook.protocol.patterns import MEANINGS
+from orderbook.server.api import openapi
 from orderbook.server.api.order_stream_json import MalformedText, packed_request
 from orderbook.server.api.orders import NewOrder
-from orderbook.server.api.patterns import MEANINGS
 from orderbook.server.api.routes import ROUTES
 from orderbook.server.configuration import ConfigurationError, NodeConfiguration, load
 from support.server.http_client import CheckedClient

@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 from orderbook.book import PlaceOrder
 from orderbook.book.codec import encode_commands
 from orderbook.book.constants import MAX_CHOSEN_ID, MAX_INTEGER, MAX_TRADER
+from orderbook.protocol.strict import reject_repeated_keys
 from orderbook.server.api.orders import NewOrder, plain_order
-from orderbook.strict import reject_repeated_keys
 
 SHORT = {"pair": "ETH/USDC", "side": "ask", "price": 300, "quantity": 5}
 FULL = SHORT | {"id": 7, "trader": "bob"}

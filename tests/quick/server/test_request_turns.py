@@ -9,9 +9,9 @@ from typing import Any, cast
 
 import pytest
 
-from orderbook.runtime import Runtime
 from orderbook.server.api.request_turns import RequestTurns
-from orderbook.sessions.errors import Unavailable
+from raftgroup.runtime import Runtime
+from raftgroup.sessions.errors import Unavailable
 
 
 class World:

@@ -9,8 +9,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from orderbook.groups.leadership import VersionRaise
 from orderbook.server.state_logger import MemberState, StateLogger, changes, member_state
+from raftgroup.groups.leadership import VersionRaise
 from support.server.members import Members, until
 from support.server.trio import Trio
 

@@ -15,10 +15,10 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orderbook import tokens
 from orderbook.book import FEE_ACCOUNT
-from orderbook.roles import Role
-from orderbook.tokens import Refusal, TokenKeys, TokenRefused, key_id, mint, public_jwks
+from orderbook.protocol import tokens
+from orderbook.protocol.tokens import Refusal, TokenKeys, TokenRefused, key_id, mint, public_jwks
+from raftgroup.roles import Role
 
 NOW = 1_800_000_000.0
 KEY, OTHER = (Ed25519PrivateKey.from_private_bytes(bytes([n]) * 32) for n in (1, 2))

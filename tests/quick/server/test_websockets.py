@@ -11,10 +11,10 @@ import pytest
 import pytest_asyncio
 from aiohttp import web
 
-from orderbook.network.sockets import write_now
-from orderbook.roles import Role
 from orderbook.server.api import websockets
 from orderbook.server.api.websockets import WebSocketConnection
+from raftgroup.network.sockets import write_now
+from raftgroup.roles import Role
 from support.server.members import until
 
 

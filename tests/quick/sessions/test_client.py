@@ -2,9 +2,9 @@
 
 import pytest
 
-from orderbook.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
-from orderbook.sessions.errors import OutcomeUnknown, RequestRejected, Unavailable
-from orderbook.sessions.state import Outcome
+from raftgroup.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
+from raftgroup.sessions.errors import OutcomeUnknown, RequestRejected, Unavailable
+from raftgroup.sessions.state import Outcome
 from support.sessions.scene import Scene, grant
 
 

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from orderbook.sessions.envelope import (
+from raftgroup.sessions.envelope import (
     FORMAT,
     MAX_BODY_BYTES,
     MAX_COMMANDS,

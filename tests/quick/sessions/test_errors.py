@@ -1,7 +1,7 @@
 from __future__ import annotations
 
-from orderbook.sessions.errors import Unavailable
-from orderbook.storage import OBSTACLES
+from raftgroup.sessions.errors import Unavailable
+from raftgroup.storage import OBSTACLES
 
 
 def test_each_disk_problem_has_an_unavailable_reason() -> None:

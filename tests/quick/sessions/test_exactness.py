@@ -7,11 +7,11 @@ import msgpack
 from hypothesis import event, example, given, settings
 from hypothesis import strategies as st
 
-from orderbook.groups.state import ReplicatedState
-from orderbook.sessions.client import Opened, SessionClient
-from orderbook.sessions.envelope import EntryType
-from orderbook.sessions.errors import OutcomeUnknown, RequestRejected, Unavailable
-from orderbook.sessions.state import Outcome
+from raftgroup.groups.state import ReplicatedState
+from raftgroup.sessions.client import Opened, SessionClient
+from raftgroup.sessions.envelope import EntryType
+from raftgroup.sessions.errors import OutcomeUnknown, RequestRejected, Unavailable
+from raftgroup.sessions.state import Outcome
 from support.groups.counter_machine import Counter
 from support.groups.log_writer import LogWriter
 from support.groups.virtual_runtime import VirtualRuntime

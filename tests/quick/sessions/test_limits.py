@@ -2,8 +2,8 @@
 
 import pytest
 
-from orderbook.sessions.idempotency_keys import IdempotencyKeys, is_key
-from orderbook.sessions.state import KeepBounds, KeptResult, Outcome, Result, Session, Sessions
+from raftgroup.sessions.idempotency_keys import IdempotencyKeys, is_key
+from raftgroup.sessions.state import KeepBounds, KeptResult, Outcome, Result, Session, Sessions
 from support.sessions.scene import Scene, grant
 
 MIB = 1 << 20

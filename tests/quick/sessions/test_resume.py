@@ -8,10 +8,10 @@ from typing import Any
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orderbook.client_credentials import NotAuthorized
-from orderbook.sessions.client import SessionClient, SessionLost
-from orderbook.sessions.errors import OutcomeUnknown, RequestRejected, Unavailable
-from orderbook.sessions.state import KeepBounds, KeptResult, Outcome, Result, Session, Sessions
+from orderbook.client.credentials import NotAuthorized
+from raftgroup.sessions.client import SessionClient, SessionLost
+from raftgroup.sessions.errors import OutcomeUnknown, RequestRejected, Unavailable
+from raftgroup.sessions.state import KeepBounds, KeptResult, Outcome, Result, Session, Sessions
 from support.groups.virtual_runtime import VirtualRuntime
 
 BOUNDS = KeepBounds(1000, 1 << 30, 1 << 30)

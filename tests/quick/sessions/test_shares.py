@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from orderbook.groups.state import ReplicatedState
-from orderbook.sessions.envelope import EntryType
-from orderbook.sessions.idempotency_keys import EXPIRED_PER_ENTRY
-from orderbook.sessions.state import Outcome
+from raftgroup.groups.state import ReplicatedState
+from raftgroup.sessions.envelope import EntryType
+from raftgroup.sessions.idempotency_keys import EXPIRED_PER_ENTRY
+from raftgroup.sessions.state import Outcome
 from support.groups.counter_machine import Counter
 from support.groups.log_writer import LogWriter, restored
 
@@ -67,7 +67,7 @@ def test_fewer_keys_with_large_results_are_dropped_at_once(
     for number in range(10):
         log.keyed(f"k{number}", *[1] * 100, digest=b"d")
     two_and_a_half = state.keys.size // 4
-    monkeypatch.setattr("orderbook.sessions.idempotency_keys.EXPIRED_BYTES_PER_ENTRY", two_and_a_half)
+    monkeypatch.setattr("raftgroup.sessions.idempotency_keys.EXPIRED_BYTES_PER_ENTRY", two_and_a_half)
     log.tick(after_ms=2_000)
     left = []
     for number in range(5):

@@ -1,4 +1,4 @@
-"""The simulated runtime meets the contract of ``orderbook.runtime``, and injects its faults."""
+"""The simulated runtime meets the contract of ``raftgroup.runtime``, and injects its faults."""
 
 import asyncio
 from random import Random

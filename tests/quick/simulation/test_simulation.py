@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from orderbook.raft.leader import Leader
+from raftgroup.raft.leader import Leader
 from support.simulation import __main__ as runner
 from support.simulation.minimise import fewest
 from support.simulation.small_worlds import run

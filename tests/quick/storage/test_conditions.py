@@ -6,14 +6,14 @@ from unittest.mock import Mock
 
 import pytest
 
-from orderbook.storage import LogCorrupt, previous_incarnation
-from orderbook.storage.allocation import Ballast
-from orderbook.storage.errors import StoreFailed
-from orderbook.storage.records import Encoder
-from orderbook.storage.recovery import Replay
-from orderbook.storage.segment import Header, segment_name
-from orderbook.storage.snapshots import SnapshotWriter
-from orderbook.storage.types import MIB, SnapshotHeader
+from raftgroup.storage import LogCorrupt, previous_incarnation
+from raftgroup.storage.allocation import Ballast
+from raftgroup.storage.errors import StoreFailed
+from raftgroup.storage.records import Encoder
+from raftgroup.storage.recovery import Replay
+from raftgroup.storage.segment import Header, segment_name
+from raftgroup.storage.snapshots import SnapshotWriter
+from raftgroup.storage.types import MIB, SnapshotHeader
 from support.faults.disk import FaultyDisk
 from support.storage.member import DIRECTORY, IDENTITY, SMALL, Member, entries
 

@@ -14,8 +14,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from orderbook.storage import DirectoryLocked, Disk, add_ancestor, disk, previous_incarnation, set_aside
-from orderbook.storage.segment import segment_name
+from raftgroup.storage import DirectoryLocked, Disk, add_ancestor, disk, previous_incarnation, set_aside
+from raftgroup.storage.segment import segment_name
 from support.storage.member import SMALL, Member, entries
 
 DSYNC = getattr(os, "RWF_DSYNC", None)

@@ -13,7 +13,7 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
-from orderbook.storage import OBSTACLES, DirectoryLocked, Disk, FileSystem, obstacle_of
+from raftgroup.storage import OBSTACLES, DirectoryLocked, Disk, FileSystem, obstacle_of
 from support.faults.disk import FaultyDisk
 from support.faults.mounts import mounted
 

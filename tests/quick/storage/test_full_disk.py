@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from orderbook.storage import OBSTACLES, DiskFull
+from raftgroup.storage import OBSTACLES, DiskFull
 from support.faults.disk import FaultyDisk
 from support.storage.member import DIRECTORY, IDENTITY, SMALL, Member, entries
 

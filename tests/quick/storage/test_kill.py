@@ -11,7 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 from random import Random
 
-from orderbook.storage import Disk
+from raftgroup.storage import Disk
 from support.faults.mounts import cut_power, ext4_image, mounted
 from support.paths import ROOT
 from support.storage.member import Member, payload_of

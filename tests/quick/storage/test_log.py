@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from orderbook.storage import Identity, StorageError, StoreFailed
+from raftgroup.storage import Identity, StorageError, StoreFailed
 from support.faults.disk import FaultyDisk, SimulatedCrash
 from support.storage.member import IDENTITY, SMALL, Member, entries
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orderbook.storage.records import (
+from raftgroup.storage.records import (
     HARD_STATE_SIZE,
     MARK_SIZE,
     Encoder,
@@ -15,7 +15,7 @@ from orderbook.storage.records import (
     last_mark,
     read_records,
 )
-from orderbook.storage.types import EntryTuple
+from raftgroup.storage.types import EntryTuple
 
 NUMBERS = st.integers(0, 2**64 - 1)
 ENTRIES = st.lists(st.tuples(NUMBERS, NUMBERS, st.integers(0, 255), st.binary(max_size=80)), max_size=8)

@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from orderbook.storage import DirectoryLocked, Disk, LogCorrupt, StorageError, UnknownFormat
+from raftgroup.storage import DirectoryLocked, Disk, LogCorrupt, StorageError, UnknownFormat
 from support.faults.disk import FaultyDisk
 from support.storage.member import DIRECTORY, SMALL, Member, entries
 

@@ -6,8 +6,8 @@ from random import Random
 
 import pytest
 
-from orderbook.storage.segment import read_header
-from orderbook.storage.types import HardStateTuple, StoreOptions
+from raftgroup.storage.segment import read_header
+from raftgroup.storage.types import HardStateTuple, StoreOptions
 from support.faults.disk import FaultyDisk
 from support.storage.member import DIRECTORY, SMALL, Member, entries
 

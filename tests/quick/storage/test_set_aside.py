@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from orderbook.storage import DirectoryLocked, Disk, DiskFull, StorageError, previous_incarnation, set_aside
+from raftgroup.storage import DirectoryLocked, Disk, DiskFull, StorageError, previous_incarnation, set_aside
 from support.faults.disk import FaultyDisk, SimulatedCrash
 from support.storage.member import DIRECTORY, Member, entries
 

@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from orderbook.storage import LogCorrupt, SnapshotCorrupt, SnapshotGone, SnapshotInfo, StorageError, snapshots
+from raftgroup.storage import LogCorrupt, SnapshotCorrupt, SnapshotGone, SnapshotInfo, StorageError, snapshots
 from support.faults.disk import FaultyDisk, SimulatedCrash
 from support.storage.member import DIRECTORY, Member, entries
 

@@ -9,15 +9,15 @@ from msgspec import Raw
 
 from orderbook.book import Order, OrderType, PlaceOco, PlaceOrder, Side
 from orderbook.book import constants as c
-from orderbook.roles import Role
-from orderbook.streams.feeds.frames import FeedKind
-from orderbook.streams.feeds.local import LocalConnection
-from orderbook.streams.feeds.packets import PacketCache
-from orderbook.streams.feeds.recent_events import RecentEvents
-from orderbook.streams.orders.client import OrderStream
-from orderbook.streams.orders.drop_copy import DropCopy, order_of
-from orderbook.streams.orders.frames import Batch
-from orderbook.streams.topics.frames import MessageCodec
+from orderbook.client.order_stream import OrderStream
+from orderbook.protocol.feed_frames import FeedKind
+from orderbook.protocol.order_frames import Batch
+from orderbook.server.feeds.local import LocalConnection
+from orderbook.server.feeds.packets import PacketCache
+from orderbook.server.feeds.recent_events import RecentEvents
+from orderbook.server.orders.drop_copy import DropCopy, order_of
+from raftgroup.roles import Role
+from raftgroup.streams.frames import MessageCodec
 from support.groups.virtual_runtime import VirtualRuntime
 from support.streams.log_node import PAIR, LogNode, ask
 

@@ -6,9 +6,9 @@ import socket
 import aiohttp
 import pytest
 
-from orderbook.asyncio_runtime import AsyncioRuntime
-from orderbook.streams.orders.client import OrderStream
-from orderbook.streams.websockets import WebSocketConnector
+from orderbook.client.order_stream import OrderStream
+from orderbook.client.websockets import WebSocketConnector
+from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.streams.scripted_node import Node, answers
 
 

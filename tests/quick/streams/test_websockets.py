@@ -10,18 +10,18 @@ import aiohttp
 import pytest
 from aiohttp import web
 
-from orderbook.asyncio_runtime import AsyncioRuntime
-from orderbook.client_credentials import ClientCredentials
-from orderbook.groups.replica import Phase
-from orderbook.roles import Role
+from orderbook.client.credentials import ClientCredentials
+from orderbook.client.feed import Feed
+from orderbook.client.websockets import WebSocketFeedSource
+from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL, FeedKind, unpack_feed_frame
+from orderbook.protocol.market_data import ResumeToken, SubscriptionRejected
 from orderbook.server.api.access import Grant, OpenAccess
 from orderbook.server.api.feeds import add_stream_routes
 from orderbook.server.api.websockets import ClientSockets
-from orderbook.streams.feeds.client import Feed
-from orderbook.streams.feeds.frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL, FeedKind, unpack_feed_frame
-from orderbook.streams.feeds.market_data import ResumeToken, SubscriptionRejected
-from orderbook.streams.feeds.publisher import FeedOptions
-from orderbook.streams.websockets import WebSocketFeedSource
+from orderbook.server.feeds.publisher import FeedOptions
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.groups.replica import Phase
+from raftgroup.roles import Role
 from support.streams.log_node import INCARNATION, OTHER, PAIR, LogNode, ask, bid
 from support.streams.waiting import take, until
 

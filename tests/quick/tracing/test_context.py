@@ -9,14 +9,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from orderbook.sessions.envelope import (
+from orderbook.protocol.order_frames import RequestKind, pack
+from raftgroup.sessions.envelope import (
     EntryType,
     Proposal,
     Request,
     first_proposal,
 )
-from orderbook.streams.orders.frames import RequestKind, pack
-from orderbook.tracing import MAX_CONTEXT_BYTES, TRACEPARENT, TRACESTATE, MalformedContext, context_of
+from raftgroup.tracing import MAX_CONTEXT_BYTES, TRACEPARENT, TRACESTATE, MalformedContext, context_of
 from support.groups.log_writer import entry_of
 from support.tracing.recorded import SAMPLED, TRACE
 

@@ -7,16 +7,16 @@ from typing import Any
 
 import pytest
 
-from orderbook.groups.entry_spans import MAX_OPEN, EntrySpans
-from orderbook.raft import Entry, EntryKind
-from orderbook.sessions.envelope import (
+from raftgroup.groups.entry_spans import MAX_OPEN, EntrySpans
+from raftgroup.raft import Entry, EntryKind
+from raftgroup.sessions.envelope import (
     EntryType,
     Proposal,
     Request,
 )
-from orderbook.sessions.errors import GroupError, Unavailable
-from orderbook.sessions.state import Result
-from orderbook.tracing import MAX_CONTEXT_BYTES, TRACESTATE, Context
+from raftgroup.sessions.errors import GroupError, Unavailable
+from raftgroup.sessions.state import Result
+from raftgroup.tracing import MAX_CONTEXT_BYTES, TRACESTATE, Context
 from support.groups.log_writer import entry_of
 from support.tracing.recorded import NOT_SAMPLED, SAMPLED, RecordingTracer
 

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from orderbook.book import Command, DefinePair, Order, PairSpec, PlaceOrder, Side, encode_commands
-from orderbook.sessions.envelope import (
+from orderbook.protocol.feed_frames import FeedKind
+from raftgroup.sessions.envelope import (
     EntryType,
     Proposal,
     Request,
 )
-from orderbook.streams.feeds.frames import FeedKind
 from support.streams.log_node import LogNode
 from support.tracing.recorded import SAMPLED, RecordingTracer
 

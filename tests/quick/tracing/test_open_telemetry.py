@@ -22,7 +22,7 @@ from opentelemetry.sdk.trace.sampling import ParentBasedTraceIdRatio
 from opentelemetry.trace import SpanKind, StatusCode
 
 from orderbook.server.open_telemetry import CountingProcessor
-from orderbook.tracing import TRACEPARENT, TRACESTATE, Kind, context_of
+from raftgroup.tracing import TRACEPARENT, TRACESTATE, Kind, context_of
 from support.tracing.recorded import NOT_SAMPLED, SAMPLED, TRACE
 
 SECONDS = 60.0

@@ -16,7 +16,7 @@ from playwright.async_api import Page
 from orderbook.bench.order_flow import OrderFlow
 from orderbook.bench.paced_load import PacedTrader
 from orderbook.cli.increments import Increments
-from orderbook.streams.orders.client import OrderStream
+from orderbook.client.order_stream import OrderStream
 from support.browser.browsing import (
     SHOWN,
     chromium,

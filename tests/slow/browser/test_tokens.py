@@ -7,10 +7,10 @@ from pathlib import Path
 import aiohttp
 from playwright.async_api import Page
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.client.api import ApiClient
-from orderbook.client_credentials import ClientCredentials
+from orderbook.client.credentials import ClientCredentials
 from orderbook.server.local_group import LocalGroup
+from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.browser.browsing import (
     chromium,
     has_text,

@@ -15,10 +15,10 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from orderbook.storage import Disk, StorageError, UnknownFormat
-from orderbook.storage.errors import LogCorrupt, SnapshotCorrupt
-from orderbook.storage.snapshot_file import FrameEncoder, read_frames, read_info
-from orderbook.storage.types import SnapshotHeader
+from raftgroup.storage import Disk, StorageError, UnknownFormat
+from raftgroup.storage.errors import LogCorrupt, SnapshotCorrupt
+from raftgroup.storage.snapshot_file import FrameEncoder, read_frames, read_info
+from raftgroup.storage.types import SnapshotHeader
 from support.mutation import mutated, with_memory_limit
 from support.storage.member import SMALL, Member, entries, payload_of
 

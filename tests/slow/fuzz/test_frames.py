@@ -12,16 +12,19 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from orderbook.book.commands import Order, PlaceOrder, Side
-from orderbook.groups.bootstrap import View, view_from_wire
-from orderbook.groups.frames import Announce, FrameKind, MalformedFrame, pack_frame, unpack_frame
-from orderbook.network import messages
-from orderbook.network.messages import ControlKind, Hello, MalformedMessage
-from orderbook.raft import Configuration, Entry, Member, SnapshotMeta
-from orderbook.raft.membership import decode, encode
-from orderbook.raft.messages import Append, Heartbeat, InstallSnapshot, Vote
+from orderbook.protocol import feed_frames, order_frames
+from orderbook.protocol.feed_frames import FeedFrameKind, MalformedFeedFrame, pack_feed_frame
+from orderbook.protocol.order_frames import MalformedRequest, ReplyKind, RequestKind
 from orderbook.server.api import order_stream_json
 from orderbook.server.api.order_stream_json import MalformedText
-from orderbook.sessions.envelope import (
+from raftgroup.groups.bootstrap import View, view_from_wire
+from raftgroup.groups.frames import Announce, FrameKind, MalformedFrame, pack_frame, unpack_frame
+from raftgroup.network import messages
+from raftgroup.network.messages import ControlKind, Hello, MalformedMessage
+from raftgroup.raft import Configuration, Entry, Member, SnapshotMeta
+from raftgroup.raft.membership import decode, encode
+from raftgroup.raft.messages import Append, Heartbeat, InstallSnapshot, Vote
+from raftgroup.sessions.envelope import (
     EntryType,
     MalformedEnvelope,
     Proposal,
@@ -31,12 +34,8 @@ from orderbook.sessions.envelope import (
     decode_proposal,
     encode_proposal,
 )
-from orderbook.streams.feeds import frames as feed_frames
-from orderbook.streams.feeds.frames import FeedFrameKind, MalformedFeedFrame, pack_feed_frame
-from orderbook.streams.orders import frames as order_frames
-from orderbook.streams.orders.frames import MalformedRequest, ReplyKind, RequestKind
-from orderbook.streams.topics import frames as topic_frames
-from orderbook.streams.topics.frames import (
+from raftgroup.streams import frames as topic_frames
+from raftgroup.streams.frames import (
     MalformedTopicFrame,
     MalformedTopicMessage,
     MessageCodec,

@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 
 from orderbook.book.commands import CancelOrder, DefinePair, Order, PairSpec, PlaceOrder, Side
 from orderbook.book.machine import OrderBook
-from orderbook.groups.settings import Settings, changed
-from orderbook.groups.state import ReplicatedState
-from orderbook.roles import Role
-from orderbook.sessions.envelope import (
+from raftgroup.groups.settings import Settings, changed
+from raftgroup.groups.state import ReplicatedState
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import (
     EntryType,
     MalformedEnvelope,
     Proposal,

@@ -5,7 +5,7 @@ from contextlib import closing
 
 import pytest
 
-from orderbook.history.database import Database
+from orderbook.addons.history.database import Database
 from support.history.database_contract import *  # noqa: F403 - its tests
 from support.process.postgresql import PostgreSql, running_postgresql
 

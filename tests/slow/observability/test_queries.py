@@ -10,8 +10,8 @@ from collections.abc import Iterable
 from pathlib import Path
 from unittest.mock import Mock
 
-from orderbook.history.follower import Follower
-from orderbook.server.history_process import HistoryMetrics
+from orderbook.addons.history.follower import Follower
+from orderbook.addons.history.process import HistoryMetrics
 from orderbook.server.metrics.exposition import FAMILIES
 from orderbook_operator.metrics import Metrics
 from support.observability import queries

@@ -14,15 +14,15 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from orderbook.archive.bucket import ArchiveError, Reason
-from orderbook.archive.catalog import Catalog
-from orderbook.archive.object_store import ObjectStoreBucket
-from orderbook.archive.reader import Replay, read_catalog, verify
-from orderbook.archive.target import Target
 from orderbook.book import OrderBook
 from orderbook.client.api import ApiClient, ApiRejected
 from orderbook.server.local_group import LocalGroup
-from orderbook.sessions.errors import OutcomeUnknown
+from raftgroup.archive.bucket import ArchiveError, Reason
+from raftgroup.archive.catalog import Catalog
+from raftgroup.archive.object_store import ObjectStoreBucket
+from raftgroup.archive.reader import Replay, read_catalog, verify
+from raftgroup.archive.target import Target
+from raftgroup.sessions.errors import OutcomeUnknown
 from support.process import object_stores as stores
 from support.process.object_stores import BUCKET, Proxy, proxy_to, rejects, s3_server, write_credentials
 from support.process.processes import (

@@ -19,18 +19,18 @@ import aiohttp
 import pytest
 import pytest_asyncio
 
-from orderbook.asyncio_runtime import AsyncioRuntime
+from orderbook.addons.binance import service
+from orderbook.addons.binance.endpoints import ENDPOINTS
 from orderbook.client.api import ApiClient
+from orderbook.client.credentials import ClientCredentials, trusting
+from orderbook.client.feed import Feed
 from orderbook.client.history import HistoryClient
-from orderbook.client_credentials import ClientCredentials, trusting
-from orderbook.gateway import service
-from orderbook.gateway.endpoints import ENDPOINTS
+from orderbook.protocol.market_data import Gap
+from orderbook.protocol.tokens import new_private_key, private_pem, read_private_key
 from orderbook.server import local_tls
 from orderbook.server.local_group import LocalGroup
-from orderbook.sessions.errors import OutcomeUnknown
-from orderbook.streams.feeds.client import Feed
-from orderbook.streams.feeds.market_data import Gap
-from orderbook.tokens import new_private_key, private_pem, read_private_key
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.sessions.errors import OutcomeUnknown
 from support.gateway.spot_client import SpotClient, check, key_entry, key_of, signature, stamped
 from support.server.tokens import Minter
 

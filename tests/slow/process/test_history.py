@@ -14,11 +14,11 @@ from typing import Any
 import psycopg
 import pytest
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.client.api import ApiClient
 from orderbook.client.history import HistoryClient
-from orderbook.history.candles import INTERVALS
+from orderbook.protocol.candles import INTERVALS
 from orderbook.server.local_group import LocalGroup
+from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.history.logs import check_candles
 from support.process.postgresql import PostgreSql, running_postgresql
 from support.process.processes import ENVIRONMENT, SECONDS, command, end_group, json_lines, raise_it, until

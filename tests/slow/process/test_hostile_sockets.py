@@ -16,9 +16,9 @@ from random import Random
 
 import pytest
 
-from orderbook.network.messages import CONTROL, ControlKind, Hello, pack_control, pack_header
-from orderbook.streams.orders import frames
-from orderbook.streams.orders.frames import RequestKind
+from orderbook.protocol import order_frames as frames
+from orderbook.protocol.order_frames import RequestKind
+from raftgroup.network.messages import CONTROL, ControlKind, Hello, pack_control, pack_header
 from support.process.processes import SECONDS, Running, running_group, until
 
 ROUNDS = 400

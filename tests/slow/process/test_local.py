@@ -15,11 +15,11 @@ from pathlib import Path
 import aiohttp
 import pytest
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.book._compiled import OPTION
 from orderbook.client.api import ApiClient
 from orderbook.client.history import HistoryClient
 from orderbook.installation import INTERPRETED
+from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.process.processes import SECONDS, command, is_free, local, raise_it, until
 
 

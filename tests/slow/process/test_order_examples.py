@@ -10,9 +10,9 @@ from pathlib import Path
 import pyarrow.parquet
 import pytest
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.client.api import ApiClient
 from orderbook.server.local_group import LocalGroup
+from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.cli.run import json_lines, run
 from support.client.examples import run as run_python
 from support.paths import ROOT

@@ -14,14 +14,14 @@ from typing import Any
 import aiohttp
 import pytest
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.book import Order, Side
 from orderbook.client.api import ApiClient, ApiRejected
-from orderbook.client_credentials import ClientCredentials
+from orderbook.client.credentials import ClientCredentials
 from orderbook.embed.network import Network
-from orderbook.network.certificates import Issued, issue_peer, new_authority
+from orderbook.protocol.tokens import public_jwks
 from orderbook.server.local_group import LocalGroup, last_lines
-from orderbook.tokens import public_jwks
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.network.certificates import Issued, issue_peer, new_authority
 from support.process.processes import SECONDS, STABLE_LEADER, finish, free_ports, start_command
 from support.server.tokens import Minter
 

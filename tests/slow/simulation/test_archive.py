@@ -10,14 +10,14 @@ from typing import Any
 
 import pytest
 
-from orderbook.archive import reader, writer
-from orderbook.archive.bucket import ArchiveError
-from orderbook.archive.catalog import Catalog
-from orderbook.archive.objects import Branch, Log
-from orderbook.groups import bootstrap
-from orderbook.groups.membership import Membership
-from orderbook.groups.snapshots import Snapshots
-from orderbook.groups.state import ReplicatedState
+from raftgroup.archive import reader, writer
+from raftgroup.archive.bucket import ArchiveError
+from raftgroup.archive.catalog import Catalog
+from raftgroup.archive.objects import Branch, Log
+from raftgroup.groups import bootstrap
+from raftgroup.groups.membership import Membership
+from raftgroup.groups.snapshots import Snapshots
+from raftgroup.groups.state import ReplicatedState
 from support.simulation.archive_world import ARCHIVE_SEEDS, ArchiveWorld, world_of
 from support.simulation.small_worlds import run
 from support.simulation.successor import Successor, SuccessorNode

@@ -5,8 +5,8 @@ from random import Random
 
 import pytest
 
-from orderbook.groups.options import ReplicaOptions
-from orderbook.groups.replica import Phase
+from raftgroup.groups.options import ReplicaOptions
+from raftgroup.groups.replica import Phase
 from support.simulation.node import End
 from support.simulation.schedule import COPY_SEEDS
 from support.simulation.small_worlds import a_follower, run, small_world, when

@@ -2,13 +2,13 @@
 
 import pytest
 
-from orderbook.groups.membership import Membership
-from orderbook.groups.options import ReplicaOptions
-from orderbook.groups.replica import Phase
-from orderbook.groups.snapshots import SnapshotSender
-from orderbook.network.messages import Reason
-from orderbook.network.peers import Peers
-from orderbook.storage import Store
+from raftgroup.groups.membership import Membership
+from raftgroup.groups.options import ReplicaOptions
+from raftgroup.groups.replica import Phase
+from raftgroup.groups.snapshots import SnapshotSender
+from raftgroup.network.messages import Reason
+from raftgroup.network.peers import Peers
+from raftgroup.storage import Store
 from support.simulation.node import End
 from support.simulation.schedule import Fault
 from support.simulation.small_worlds import a_follower, small_world, when

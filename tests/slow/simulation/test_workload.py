@@ -7,7 +7,7 @@ import pytest
 
 from orderbook.book import RejectReason
 from orderbook.book import commands as all_commands
-from orderbook.sessions.envelope import EntryType
+from raftgroup.sessions.envelope import EntryType
 from support.book.laws import EVENT_NAMES
 from support.simulation.client import Status, WriteMode
 from support.simulation.machine import ACCOUNTS, BOOK

@@ -10,7 +10,7 @@ from random import Random
 
 import pytest
 
-from orderbook.storage.types import EntryTuple, HardStateTuple
+from raftgroup.storage.types import EntryTuple, HardStateTuple
 from support.faults.disk import FaultyDisk, SimulatedCrash
 from support.storage.member import DIRECTORY, IDENTITY, SMALL, Member, entries, payload_of
 

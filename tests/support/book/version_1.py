@@ -5,7 +5,7 @@ from random import Random
 
 from orderbook.book import OrderBook
 from orderbook.book.codec import pack
-from orderbook.state_machine import ApplyContext
+from raftgroup.state_machine import ApplyContext
 
 PAIRS = ("A/B", "C/D", "E/E")
 

@@ -15,8 +15,8 @@ from typing import Any
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
+from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL
 from orderbook.server.api.web_page import add_page_routes
-from orderbook.streams.feeds.frames import JSON_SUBPROTOCOL
 
 PAIR = "ETH/USDC"
 MIDDLE = 100_000

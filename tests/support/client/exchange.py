@@ -9,8 +9,8 @@ from typing import Any, Self
 
 from orderbook import Group, Network, OrderBook, ReplicaOptions
 from orderbook.client.network import ClientNetwork
-from orderbook.state_machine import StateMachine
-from orderbook.storage import StoreOptions
+from raftgroup.state_machine import StateMachine
+from raftgroup.storage import StoreOptions
 from support.network.members import NETWORK
 
 PAIR = "ETH/USDC"

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 from random import Random
 
-from orderbook.archive.bucket import ArchiveError, Reason
+from raftgroup.archive.bucket import ArchiveError, Reason
 
 
 class FaultyBucket:

@@ -1,4 +1,4 @@
-"""An in-memory file system with the faults of a real one, in place of ``orderbook.storage.Disk``.
+"""An in-memory file system with the faults of a real one, in place of ``raftgroup.storage.Disk``.
 
 Each file has two states: the page cache, which readers see, and the disk. ``crash()`` is a power failure and returns
 the disk that the next process finds. ``kill()`` ends only the process, so the page cache is kept.
@@ -22,7 +22,7 @@ import os
 from collections.abc import Callable
 from random import Random
 
-from orderbook.storage import DirectoryLocked, NoFreeInodes
+from raftgroup.storage import DirectoryLocked, NoFreeInodes
 
 SECTOR = 512
 NEEDS_WRITABLE = ("open", "create", "write", "reserve", "truncate", "rename", "unlink")

@@ -1,4 +1,4 @@
-"""An in-memory network with the faults of a real one, in place of ``orderbook.network.Channel``.
+"""An in-memory network with the faults of a real one, in place of ``raftgroup.network.Channel``.
 
 Each pair of attached names has a connection, which keeps the order of the frames in each direction. As with TCP, frames
 are lost only if the connection breaks. A blocked direction keeps its frames until it is unblocked or the keepalive
@@ -17,9 +17,9 @@ from dataclasses import dataclass
 from random import Random
 from typing import NamedTuple
 
-from orderbook.groups.frames import MAX_FRAME_BYTES
-from orderbook.network.channel import Frame, OnFrame, OnPeer
-from orderbook.runtime import Runtime
+from raftgroup.groups.frames import MAX_FRAME_BYTES
+from raftgroup.network.channel import Frame, OnFrame, OnPeer
+from raftgroup.runtime import Runtime
 
 
 @dataclass

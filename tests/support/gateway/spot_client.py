@@ -12,7 +12,7 @@ import aiohttp
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from yarl import URL
 
-from orderbook.tokens import read_private_key
+from orderbook.protocol.tokens import read_private_key
 
 SECRET = "the secret of the tests"
 

@@ -6,9 +6,9 @@ from collections import deque
 from random import Random
 from typing import Any
 
-from orderbook.groups.bootstrap import BootstrapProtocol, View, pack_announcement, view_from_wire
-from orderbook.groups.frames import Announce, unpack_frame
-from orderbook.raft.types import Member
+from raftgroup.groups.bootstrap import BootstrapProtocol, View, pack_announcement, view_from_wire
+from raftgroup.groups.frames import Announce, unpack_frame
+from raftgroup.raft.types import Member
 from support.groups.virtual_runtime import VirtualRuntime
 
 GROUP = b"g" * 16

@@ -8,7 +8,7 @@ from typing import Any, Self
 
 import msgpack
 
-from orderbook.state_machine import ApplyContext, Event, StateMachine
+from raftgroup.state_machine import ApplyContext, Event, StateMachine
 
 RINGS_PER_ENTRY = 2
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import cast
 
-from orderbook.groups.leadership import Leadership
-from orderbook.groups.options import ReplicaOptions
-from orderbook.groups.state import ReplicatedState
-from orderbook.roles import Role
-from orderbook.runtime import Runtime
-from orderbook.sessions.envelope import (
+from raftgroup.groups.leadership import Leadership
+from raftgroup.groups.options import ReplicaOptions
+from raftgroup.groups.state import ReplicatedState
+from raftgroup.roles import Role
+from raftgroup.runtime import Runtime
+from raftgroup.sessions.envelope import (
     EntryType,
     Proposal,
     Request,
@@ -17,7 +17,7 @@ from orderbook.sessions.envelope import (
     encode_entry,
     encode_proposal,
 )
-from orderbook.storage import Store
+from raftgroup.storage import Store
 from support.groups.counter_machine import Counter
 from support.groups.virtual_runtime import VirtualRuntime
 from support.raft.cluster import Cluster

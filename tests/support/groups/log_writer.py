@@ -6,17 +6,17 @@ from typing import Any, NamedTuple
 
 import msgpack
 
-from orderbook.groups.state import Applied, ReplicatedState
-from orderbook.roles import Role
-from orderbook.sessions.envelope import (
+from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import (
     EntryType,
     Proposal,
     Request,
     encode_entry,
     encode_proposal,
 )
-from orderbook.sessions.state import Outcome, Result
-from orderbook.state_machine import Event
+from raftgroup.sessions.state import Outcome, Result
+from raftgroup.state_machine import Event
 
 
 def entry_of(*proposals: Proposal, stamp_ms: int = 5, elapsed_ms: int = 0) -> bytes:

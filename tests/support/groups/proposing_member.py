@@ -5,15 +5,15 @@ from __future__ import annotations
 from itertools import count
 from typing import Any
 
-from orderbook.groups.frames import FrameKind
-from orderbook.groups.group_commit import GroupCommit
-from orderbook.groups.leadership import Places
-from orderbook.groups.options import ReplicaOptions
-from orderbook.groups.proposals import Proposals
-from orderbook.roles import Role
-from orderbook.sessions.envelope import EntryType, Proposal, Request, decode_proposal
-from orderbook.sessions.errors import GroupError, OutcomeUnknown, Unavailable
-from orderbook.sessions.state import Result
+from raftgroup.groups.frames import FrameKind
+from raftgroup.groups.group_commit import GroupCommit
+from raftgroup.groups.leadership import Places
+from raftgroup.groups.options import ReplicaOptions
+from raftgroup.groups.proposals import Proposals
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import EntryType, Proposal, Request, decode_proposal
+from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
+from raftgroup.sessions.state import Result
 from support.groups.virtual_runtime import VirtualRuntime
 
 ME, TERM, TIMEOUT = 1, 7, 10.0

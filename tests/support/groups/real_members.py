@@ -7,14 +7,14 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.book import OrderBook
-from orderbook.groups.group import Group, GroupSetup
-from orderbook.groups.identity import group_id
-from orderbook.groups.options import ReplicaOptions
-from orderbook.groups.state import ReplicatedState
-from orderbook.network.peers import Peers
-from orderbook.storage import Disk, StoreOptions
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.groups.group import Group, GroupSetup
+from raftgroup.groups.identity import group_id
+from raftgroup.groups.options import ReplicaOptions
+from raftgroup.groups.state import ReplicatedState
+from raftgroup.network.peers import Peers
+from raftgroup.storage import Disk, StoreOptions
 from support.network.members import NETWORK, QUICK
 
 KEY = b"the key of the tests"

@@ -11,12 +11,13 @@ from typing import Any
 import pytest
 from sqlalchemy import Connection
 
+from orderbook.addons.history import reader, writer
+from orderbook.addons.history.database import POSITION, TABLES, Database, DatabaseError
+from orderbook.addons.history.records import Batch
 from orderbook.book import CancelOrder, Side
-from orderbook.history import queries, reader, writer
-from orderbook.history.candles import DAY, INTERVALS
-from orderbook.history.database import POSITION, TABLES, Database, DatabaseError
-from orderbook.history.queries import Aggregates, Candles, Fills, Orders, Page, Statistics
-from orderbook.history.records import Batch
+from orderbook.protocol import history_queries as queries
+from orderbook.protocol.candles import DAY, INTERVALS
+from orderbook.protocol.history_queries import Aggregates, Candles, Fills, Orders, Page, Statistics
 from support.history.logs import PAIRS, START_MS, Log, check_candles, figures, period_start, random_log
 
 PAIR = PAIRS[0]
@@ -179,7 +180,7 @@ async def test_orders_that_were_open_in_a_gap_are_marked(database: Database) -> 
 
 
 async def test_an_endless_read_is_ended(database: Database, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("orderbook.history.database.READ_SECONDS", 0.05)
+    monkeypatch.setattr("orderbook.addons.history.database.READ_SECONDS", 0.05)
     endless = "WITH RECURSIVE ones(one) AS (SELECT 1 UNION ALL SELECT one FROM ones) SELECT count(*) FROM ones"
     with pytest.raises(DatabaseError, match=r"interrupted|statement timeout"):
         await database.read(lambda connection: connection.exec_driver_sql(endless).all())

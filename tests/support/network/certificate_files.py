@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
-from orderbook.network.certificates import Issued, _leaf, issue_peer, issue_server, new_authority
-from orderbook.network.tls import ReplaceableContext, peer_client_context, peer_server_context
+from raftgroup.network.certificates import Issued, _leaf, issue_peer, issue_server, new_authority
+from raftgroup.network.tls import ReplaceableContext, peer_client_context, peer_server_context
 
 HOUR = 3600.0
 HOSTS = ("localhost", "127.0.0.1")

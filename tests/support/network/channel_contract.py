@@ -1,4 +1,4 @@
-"""The behaviour that every ``orderbook.network.channel.Channel`` must have, as functions that take a ``World``.
+"""The behaviour that every ``raftgroup.network.channel.Channel`` must have, as functions that take a ``World``.
 
 ``test_channel_contract.py`` tests the real channel, ``tests/quick/simulation/test_network.py`` that of the simulator.
 """
@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Protocol
 
-from orderbook.network.channel import Channel
+from raftgroup.network.channel import Channel
 
 
 class World(Protocol):

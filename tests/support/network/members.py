@@ -9,10 +9,10 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from orderbook.asyncio_runtime import AsyncioRuntime
-from orderbook.network.messages import NEWEST_VERSION, OLDEST_VERSION
-from orderbook.network.peers import Peers
-from orderbook.network.types import NetworkOptions
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.network.messages import NEWEST_VERSION, OLDEST_VERSION
+from raftgroup.network.peers import Peers
+from raftgroup.network.types import NetworkOptions
 
 QUICK = NetworkOptions(
     ping_every=0.5,

@@ -7,8 +7,8 @@ from typing import Any
 
 from aiohttp import ClientSession, ClientWebSocketResponse, WSMsgType
 
-from orderbook.network import messages
-from orderbook.network.messages import (
+from raftgroup.network import messages
+from raftgroup.network.messages import (
     CONTROL,
     ControlKind,
     Hello,

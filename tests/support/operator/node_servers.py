@@ -14,7 +14,7 @@ from typing import Any
 
 from aiohttp import web
 
-from orderbook import tokens
+from orderbook.protocol import tokens
 from orderbook_operator import credentials, names
 from orderbook_operator.actions import CreateSecret
 from orderbook_operator.observation import ObservedSecret

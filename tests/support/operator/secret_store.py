@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from functools import cache
 from hashlib import sha256
 
-from orderbook.tokens import TokenKeys, TokenRefused
+from orderbook.protocol.tokens import TokenKeys, TokenRefused
 from orderbook_operator import names
 from orderbook_operator.actions import Action, CreateSecret, ReplaceSecret
 from orderbook_operator.certificates import read_bundle, read_certificate

@@ -14,7 +14,7 @@ from random import Random
 from typing import Any
 
 from orderbook.client.api import ApiClient, ApiRejected
-from orderbook.sessions.errors import OutcomeUnknown, Unavailable
+from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
 from support.linearizability.checker import NEVER, UNKNOWN, Operation, linearize
 from support.linearizability.models import BookModel, Observed
 from support.process.processes import SECONDS, Running

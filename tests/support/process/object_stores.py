@@ -19,7 +19,7 @@ from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 from yarl import URL
 
-from orderbook.network.addresses import join_address
+from raftgroup.network.addresses import join_address
 from support.process.processes import SECONDS, free_ports
 
 BUCKET = "backups"

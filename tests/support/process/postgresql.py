@@ -17,7 +17,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from orderbook.network.addresses import join_address
+from raftgroup.network.addresses import join_address
 
 SECONDS = 100.0
 USER = "nobody" if os.geteuid() == 0 else None  # PostgreSQL refuses to run as root

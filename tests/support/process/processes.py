@@ -19,16 +19,16 @@ from typing import Any, NamedTuple
 
 import aiohttp
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.bench.nodes import until_applied, until_online
 from orderbook.bench.order_flow import PAIRS, OrderFlow
 from orderbook.bench.order_ledger import OrderLedger
 from orderbook.bench.paced_load import EventReader, PacedTrader
 from orderbook.client.api import ApiClient, ApiRejected
+from orderbook.client.order_stream import OrderStream
+from orderbook.client.websockets import WebSocketFeedSource
 from orderbook.server.local_group import LocalGroup, NodeProcess, last_lines
-from orderbook.sessions.errors import OutcomeUnknown
-from orderbook.streams.orders.client import OrderStream
-from orderbook.streams.websockets import WebSocketFeedSource
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.sessions.errors import OutcomeUnknown
 
 SECONDS = 200.0  # timeout for steps that are quick on an idle machine
 KEY = f"the key of the tests {os.getpid()}"  # a node of a parallel test can get the peer port of a killed one

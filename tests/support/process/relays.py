@@ -15,10 +15,10 @@ from pathlib import Path
 
 import aiohttp
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.client.api import ApiClient
 from orderbook.server.endpoints import Endpoints
 from orderbook.server.local_group import LocalGroup, NodeProcess, last_lines
+from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.process.processes import ENVIRONMENT, SECONDS, Running, end_group, free_ports, raise_it
 
 Link = tuple[str, str]  # from node, to node

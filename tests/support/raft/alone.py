@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from orderbook.raft.messages import (
+from raftgroup.raft.messages import (
     AppendReply,
     Message,
     PreVoteReply,
     VoteReply,
 )
-from orderbook.raft.node import RaftConfig, RawNode
-from orderbook.raft.types import Configuration, Entry, EntryKind, HardState, RaftRole, Ready
+from raftgroup.raft.node import RaftConfig, RawNode
+from raftgroup.raft.types import Configuration, Entry, EntryKind, HardState, RaftRole, Ready
 from support.raft.cluster import configuration
 
 THREE = configuration([1, 2, 3])

@@ -14,9 +14,9 @@ from typing import Any
 
 from msgspec import structs
 
-from orderbook.raft.messages import Append, AppendReply, InstallSnapshot, Message, Vote, VoteReply
-from orderbook.raft.node import RaftConfig, RawNode
-from orderbook.raft.types import (
+from raftgroup.raft.messages import Append, AppendReply, InstallSnapshot, Message, Vote, VoteReply
+from raftgroup.raft.node import RaftConfig, RawNode
+from raftgroup.raft.types import (
     Configuration,
     Entry,
     HardState,
@@ -437,7 +437,7 @@ def show(entries: Sequence[Entry]) -> str:
 
 
 def _show_entry(entry: Entry) -> str:
-    from orderbook.raft.membership import decode
+    from raftgroup.raft.membership import decode
 
     if entry.kind:
         return f"{entry.index}/{entry.term}({show_configuration(decode(entry.payload))})"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import combinations
 
-from orderbook.raft.quorum import JointQuorum
+from raftgroup.raft.quorum import JointQuorum
 
 
 def quorums(joint: JointQuorum) -> list[set[int]]:

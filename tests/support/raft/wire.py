@@ -7,8 +7,8 @@ from typing import Any
 import msgpack
 import msgspec
 
-from orderbook.groups.frames import FrameKind, RaftFrame, pack_frame, unpack_frame
-from orderbook.raft import Message
+from raftgroup.groups.frames import FrameKind, RaftFrame, pack_frame, unpack_frame
+from raftgroup.raft import Message
 
 
 def to_wire(message: Message) -> tuple[Any, ...]:

@@ -38,18 +38,18 @@ from typing import Any
 import aiohttp
 from msgspec.structs import astuple
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.book import to_json
 from orderbook.book.codec import pack
 from orderbook.client.api import ApiClient, ApiRejected
-from orderbook.client_credentials import ClientCredentials
-from orderbook.sessions.client import SessionClient
-from orderbook.sessions.errors import GroupError, OutcomeUnknown, Unavailable
-from orderbook.streams.feeds.client import Feed
-from orderbook.streams.feeds.frames import FeedKind
-from orderbook.streams.feeds.market_data import Event, FeedBroken
-from orderbook.streams.orders.client import BatchAnswer, OrderStream
-from orderbook.streams.websockets import WebSocketFeedSource
+from orderbook.client.credentials import ClientCredentials
+from orderbook.client.feed import Feed
+from orderbook.client.order_stream import BatchAnswer, OrderStream
+from orderbook.client.websockets import WebSocketFeedSource
+from orderbook.protocol.feed_frames import FeedKind
+from orderbook.protocol.market_data import Event, FeedBroken
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.sessions.client import SessionClient
+from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
 
 CLIENTS = 6
 CONSUMERS = 2

@@ -1,4 +1,4 @@
-"""The behaviour that every ``orderbook.runtime.Runtime`` must have, as functions that take a driver.
+"""The behaviour that every ``raftgroup.runtime.Runtime`` must have, as functions that take a driver.
 
 A driver creates a runtime and runs its loop. The real one waits, a simulated one advances its clock. A test module
 parametrizes its test with ``CONTRACT``; see ``test_contract.py``.
@@ -13,7 +13,7 @@ from typing import Protocol
 
 import pytest
 
-from orderbook.runtime import Runtime
+from raftgroup.runtime import Runtime
 
 
 class Driver(Protocol):

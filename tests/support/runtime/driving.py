@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from orderbook.asyncio_runtime import AsyncioRuntime
+from raftgroup.asyncio_runtime import AsyncioRuntime
 
 
 class LoopDriver:

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 from orderbook.server.api.application import client_application
-from orderbook.streams.feeds.publisher import Feeds
+from orderbook.server.feeds.publisher import Feeds
 from support.server.http_client import CheckedClient
 from support.server.members import Members
 from support.server.tokens import Minter

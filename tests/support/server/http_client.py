@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 from aiohttp import web
 from aiohttp.test_utils import TestClient, TestServer
 
-from orderbook.network.http_server import use_direct_routes
-from orderbook.server.api.responses import ERROR_CODES
+from orderbook.protocol.responses import ERROR_CODES
+from raftgroup.network.http_server import use_direct_routes
 from support.server.json_schema import Schema
 from support.server.members import SECONDS
 

@@ -7,13 +7,13 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.book import OrderBook, TopOfBook
-from orderbook.groups.group import Group, GroupSetup
-from orderbook.groups.identity import group_id
-from orderbook.groups.options import ReplicaOptions
-from orderbook.groups.source import Source
-from orderbook.storage import Disk, StoreOptions
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.groups.group import Group, GroupSetup
+from raftgroup.groups.identity import group_id
+from raftgroup.groups.options import ReplicaOptions
+from raftgroup.groups.source import Source
+from raftgroup.storage import Disk, StoreOptions
 
 PAIR = "ETH/USDC"
 SECONDS = 60.0  # timeout for operations that normally take a moment

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import time
 
+from orderbook.protocol.tokens import TokenKeys, mint, new_private_key, public_jwks, read_private_key
 from orderbook.server.api.access import TokenAccess
-from orderbook.tokens import TokenKeys, mint, new_private_key, public_jwks, read_private_key
 
 AUDIENCE = "the exchange"
 

@@ -2,7 +2,7 @@
 
 from typing import Any, NamedTuple
 
-from orderbook.sessions.client import Opened, SessionClient
+from raftgroup.sessions.client import Opened, SessionClient
 from support.groups.virtual_runtime import VirtualRuntime
 
 

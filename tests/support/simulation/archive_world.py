@@ -14,15 +14,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from random import Random
 
-from orderbook.archive.bucket import ArchiveError, Reason
-from orderbook.archive.catalog import Catalog, Retention
-from orderbook.archive.objects import LogName
-from orderbook.archive.reader import Replay, index_of, read_catalog, verify
-from orderbook.archive.target import Target
-from orderbook.archive.writer import ArchiveOptions, Archiver
-from orderbook.groups.archive_state import Position
-from orderbook.groups.group import Group
-from orderbook.groups.state import ReplicatedState
+from raftgroup.archive.bucket import ArchiveError, Reason
+from raftgroup.archive.catalog import Catalog, Retention
+from raftgroup.archive.objects import LogName
+from raftgroup.archive.reader import Replay, index_of, read_catalog, verify
+from raftgroup.archive.target import Target
+from raftgroup.archive.writer import ArchiveOptions, Archiver
+from raftgroup.groups.archive_state import Position
+from raftgroup.groups.group import Group
+from raftgroup.groups.state import ReplicatedState
 from support.faults.bucket import FaultyBucket
 from support.simulation.laws import LawBroken
 from support.simulation.machine import Observe

@@ -7,23 +7,23 @@ from contextlib import ExitStack, contextmanager
 from random import Random
 from unittest.mock import patch
 
-from orderbook.groups.options import ReplicaOptions
+from raftgroup.groups.options import ReplicaOptions
 
 SMALL = {
-    "orderbook.sessions.idempotency_keys.EXPIRED_PER_ENTRY": 1,
-    "orderbook.groups.log_queue.LEAST_PACE": 1e-6,  # a millisecond for a request
-    "orderbook.groups.log_queue.JOINED_SECONDS": 0.004,
-    "orderbook.groups.proposals.JOINED_BYTES": 5_000,
-    "orderbook.groups.proposals.PROPOSE_BYTES": 300,
-    "orderbook.groups.state._CHUNK_BYTES": 300,
-    "orderbook.sessions.state.CLOSED_BYTES_PER_ENTRY": 500,
-    "orderbook.sessions.state.CLOSED_PER_ENTRY": 1,
-    "orderbook.sessions.state.MOST_CHANGED": 2,
-    "orderbook.streams.feeds.packets.EXCERPT_EVENTS": 5,
-    "orderbook.streams.feeds.packets.MAX_CACHED_BYTES": 15_000,
-    "orderbook.streams.feeds.packets.PART_EVENTS": 3,
-    "orderbook.streams.feeds.view.MAX_ROWS": 2,
-    "orderbook.streams.feeds.recent_events._MIN_FREE_SLOTS": 3,
+    "raftgroup.sessions.idempotency_keys.EXPIRED_PER_ENTRY": 1,
+    "raftgroup.groups.log_queue.LEAST_PACE": 1e-6,  # a millisecond for a request
+    "raftgroup.groups.log_queue.JOINED_SECONDS": 0.004,
+    "raftgroup.groups.proposals.JOINED_BYTES": 5_000,
+    "raftgroup.groups.proposals.PROPOSE_BYTES": 300,
+    "raftgroup.groups.state._CHUNK_BYTES": 300,
+    "raftgroup.sessions.state.CLOSED_BYTES_PER_ENTRY": 500,
+    "raftgroup.sessions.state.CLOSED_PER_ENTRY": 1,
+    "raftgroup.sessions.state.MOST_CHANGED": 2,
+    "orderbook.server.feeds.packets.EXCERPT_EVENTS": 5,
+    "orderbook.server.feeds.packets.MAX_CACHED_BYTES": 15_000,
+    "orderbook.server.feeds.packets.PART_EVENTS": 3,
+    "orderbook.server.feeds.view.MAX_ROWS": 2,
+    "orderbook.server.feeds.recent_events._MIN_FREE_SLOTS": 3,
 }
 
 

@@ -18,30 +18,30 @@ from msgspec import structs
 
 from orderbook.book import FEE_ACCOUNT, OrderBook
 from orderbook.book.accounts import change_balance
-from orderbook.groups import log_verification, state
-from orderbook.groups import membership as group_membership
-from orderbook.groups.leadership import LeaderClocks, MemberReports
-from orderbook.groups.proposals import Proposals
-from orderbook.groups.reads import Reads
-from orderbook.groups.replica import Replica
-from orderbook.groups.state import Applied, ReplicatedState
-from orderbook.network import peers
-from orderbook.network.admission import NameOwnership, why_refused
-from orderbook.raft import Configuration, Entry, membership
-from orderbook.raft.durability import Durability
-from orderbook.raft.election import Election
-from orderbook.raft.leader import Leader
-from orderbook.raft.quorum import JointQuorum
-from orderbook.sessions.envelope import EntryType, decode_entry
-from orderbook.sessions.errors import Unavailable
-from orderbook.sessions.idempotency_keys import IdempotencyKeys
-from orderbook.sessions.state import Sessions
-from orderbook.state_machine import ApplyContext
-from orderbook.storage import Identity, Recovered, Store, errors, records, snapshot_file, wal
-from orderbook.storage.segment import Header
-from orderbook.streams.feeds.client import Feed
-from orderbook.streams.feeds.frames import FeedRequest
-from orderbook.streams.feeds.publisher import Feeds, Subscription
+from orderbook.client.feed import Feed
+from orderbook.protocol.feed_frames import FeedRequest
+from orderbook.server.feeds.publisher import Feeds, Subscription
+from raftgroup.groups import log_verification, state
+from raftgroup.groups import membership as group_membership
+from raftgroup.groups.leadership import LeaderClocks, MemberReports
+from raftgroup.groups.proposals import Proposals
+from raftgroup.groups.reads import Reads
+from raftgroup.groups.replica import Replica
+from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.network import peers
+from raftgroup.network.admission import NameOwnership, why_refused
+from raftgroup.raft import Configuration, Entry, membership
+from raftgroup.raft.durability import Durability
+from raftgroup.raft.election import Election
+from raftgroup.raft.leader import Leader
+from raftgroup.raft.quorum import JointQuorum
+from raftgroup.sessions.envelope import EntryType, decode_entry
+from raftgroup.sessions.errors import Unavailable
+from raftgroup.sessions.idempotency_keys import IdempotencyKeys
+from raftgroup.sessions.state import Sessions
+from raftgroup.state_machine import ApplyContext
+from raftgroup.storage import Identity, Recovered, Store, errors, records, snapshot_file, wal
+from raftgroup.storage.segment import Header
 from support.faults.disk import FaultyFile
 from support.simulation import trading
 from support.simulation.machine import ACCOUNTS, BOOK, REGISTERS, RegisterMachine

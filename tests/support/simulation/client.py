@@ -15,10 +15,10 @@ from typing import Any, NamedTuple
 
 import msgpack
 
-from orderbook.runtime import Runtime, Timer
-from orderbook.sessions.client import Answered, Opened, SessionClient
-from orderbook.sessions.errors import GroupError, OutcomeUnknown, RequestRejected, Unavailable
-from orderbook.sessions.state import Outcome, digest_of
+from raftgroup.runtime import Runtime, Timer
+from raftgroup.sessions.client import Answered, Opened, SessionClient
+from raftgroup.sessions.errors import GroupError, OutcomeUnknown, RequestRejected, Unavailable
+from raftgroup.sessions.state import Outcome, digest_of
 from support.faults.network import FaultyChannel
 from support.simulation.frontend import error_of, role_of
 from support.simulation.machine import Workload

@@ -10,12 +10,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from math import inf
 
-from orderbook.groups.options import ReplicaOptions
-from orderbook.groups.replica import Replica
-from orderbook.groups.state import Applied, ReplicatedState
-from orderbook.raft import Configuration, Entry, EntryKind, Member
-from orderbook.sessions.envelope import EntryType, decode_entry
-from orderbook.sessions.state import Outcome, Result
+from raftgroup.groups.options import ReplicaOptions
+from raftgroup.groups.replica import Replica
+from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.raft import Configuration, Entry, EntryKind, Member
+from raftgroup.sessions.envelope import EntryType, decode_entry
+from raftgroup.sessions.state import Outcome, Result
 from support.simulation.runtime import EPOCH_MS, Clock
 
 LEAD_MS = ReplicaOptions().clock_lead_ms

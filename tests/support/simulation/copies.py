@@ -1,6 +1,6 @@
 """A copy of a member's disk starts on another machine, beside the original.
 
-Both processes have the same name and member id. The real code of ``orderbook.network`` decides between them, on
+Both processes have the same name and member id. The real code of ``raftgroup.network`` decides between them, on
 simulated sockets. All laws of ``laws`` and ``history`` apply: in particular, a member id votes once in a term, and
 acknowledged commands survive. This module adds three laws. The first two don't apply just after a process was paused.
 
@@ -19,9 +19,9 @@ from copy import copy
 from random import Random
 from typing import TYPE_CHECKING
 
-from orderbook.groups.replica import Phase, Replica
-from orderbook.raft import Outgoing
-from orderbook.raft.messages import AppendReply, HeartbeatReply, Vote, VoteReply
+from raftgroup.groups.replica import Phase, Replica
+from raftgroup.raft import Outgoing
+from raftgroup.raft.messages import AppendReply, HeartbeatReply, Vote, VoteReply
 from support.simulation.laws import LawBroken
 from support.simulation.node import End, Node
 from support.simulation.sockets import SimulatedPeers, SocketNetwork

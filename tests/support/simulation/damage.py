@@ -12,8 +12,8 @@ from __future__ import annotations
 
 from random import Random
 
-from orderbook.storage.records import last_mark
-from orderbook.storage.segment import segment_sequence
+from raftgroup.storage.records import last_mark
+from raftgroup.storage.segment import segment_sequence
 from support.faults.disk import FaultyDisk
 
 LOG, SNAPSHOT = "log", "snapshot"

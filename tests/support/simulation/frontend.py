@@ -16,14 +16,14 @@ from typing import Any
 
 import msgpack
 
-from orderbook.groups.group import Consistency, Group
-from orderbook.groups.local import LocalTransport
-from orderbook.groups.replica import Replica
-from orderbook.roles import Role
-from orderbook.runtime import Runtime
-from orderbook.sessions.envelope import EntryType, Request
-from orderbook.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, RequestRejected, Unavailable
-from orderbook.sessions.state import Outcome, Result, digest_of
+from raftgroup.groups.group import Consistency, Group
+from raftgroup.groups.local import LocalTransport
+from raftgroup.groups.replica import Replica
+from raftgroup.roles import Role
+from raftgroup.runtime import Runtime
+from raftgroup.sessions.envelope import EntryType, Request
+from raftgroup.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, RequestRejected, Unavailable
+from raftgroup.sessions.state import Outcome, Result, digest_of
 from support.faults.network import FaultyChannel
 from support.simulation.machine import Observe
 

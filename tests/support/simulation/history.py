@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgpack
 
-from orderbook.sessions.state import Outcome
+from raftgroup.sessions.state import Outcome
 from support.linearizability.real_time import Timed, contradiction
 from support.simulation.client import Client, Read, Status, Write, WriteMode
 from support.simulation.laws import LawBroken, Laws

@@ -26,13 +26,13 @@ from typing import Any, NamedTuple
 import msgspec
 
 from orderbook.book import Assets, OrderBook, Pairs
-from orderbook.groups.replica import Phase, Replica
-from orderbook.groups.state import Applied, ReplicatedState
-from orderbook.raft import Configuration, Entry, EntryKind, Outgoing, RaftRole, RawNode, Ready, decode_configuration
-from orderbook.raft.messages import AppendReply, Vote, VoteReply
-from orderbook.sessions.envelope import COMMAND_TYPES, EntryType, Proposal
-from orderbook.sessions.errors import GroupError, Unavailable
-from orderbook.sessions.state import Result, digest_of
+from raftgroup.groups.replica import Phase, Replica
+from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.raft import Configuration, Entry, EntryKind, Outgoing, RaftRole, RawNode, Ready, decode_configuration
+from raftgroup.raft.messages import AppendReply, Vote, VoteReply
+from raftgroup.sessions.envelope import COMMAND_TYPES, EntryType, Proposal
+from raftgroup.sessions.errors import GroupError, Unavailable
+from raftgroup.sessions.state import Result, digest_of
 from support.book.invariants import Ledger, check_structure
 from support.book.laws import Audit, name_of
 from support.simulation.clock_laws import ClockLaws, LawBroken

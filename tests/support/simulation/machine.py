@@ -14,9 +14,9 @@ from typing import Any, NamedTuple
 import msgpack
 
 from orderbook.book import Balances, Fills, FinishedOrders, Limits, OrderBook, OrderCount, Orders, Pairs, TopOfBook
-from orderbook.roles import Role
-from orderbook.sessions.state import HASH_MASK, digest_of, mix
-from orderbook.state_machine import ApplyContext, Event, StateMachine
+from raftgroup.roles import Role
+from raftgroup.sessions.state import HASH_MASK, digest_of, mix
+from raftgroup.state_machine import ApplyContext, Event, StateMachine
 from support.book.market import short
 from support.linearizability.models import BookModel, RegisterModel
 from support.simulation.trading import PAIR, PAIRS, TRADERS, SteppingBook, Trading

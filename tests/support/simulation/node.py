@@ -8,12 +8,12 @@ from enum import Enum
 from random import Random
 from typing import NamedTuple
 
-from orderbook.groups.group import Group, GroupSetup
-from orderbook.groups.options import ReplicaOptions
-from orderbook.groups.replica import Phase, Replica
-from orderbook.raft import Member
-from orderbook.sessions.envelope import UnknownFormat
-from orderbook.storage import DiskFull, Identity, StorageError, StoreOptions
+from raftgroup.groups.group import Group, GroupSetup
+from raftgroup.groups.options import ReplicaOptions
+from raftgroup.groups.replica import Phase, Replica
+from raftgroup.raft import Member
+from raftgroup.sessions.envelope import UnknownFormat
+from raftgroup.storage import DiskFull, Identity, StorageError, StoreOptions
 from support.faults.disk import FaultyDisk, SimulatedCrash
 from support.faults.network import FaultyNetwork
 from support.simulation.frontend import Frontend

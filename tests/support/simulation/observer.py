@@ -8,14 +8,14 @@ from __future__ import annotations
 from random import Random
 from typing import TYPE_CHECKING, Any
 
-from orderbook.groups.group import Group
-from orderbook.groups.state import Applied
-from orderbook.runtime import Conditions
-from orderbook.streams.feeds.client import Feed
-from orderbook.streams.feeds.frames import FeedKind
-from orderbook.streams.feeds.local import LocalFeedSource
-from orderbook.streams.feeds.market_data import Gap, Reset
-from orderbook.streams.feeds.publisher import FeedOptions, Feeds
+from orderbook.client.feed import Feed
+from orderbook.protocol.feed_frames import FeedKind
+from orderbook.protocol.market_data import Gap, Reset
+from orderbook.server.feeds.local import LocalFeedSource
+from orderbook.server.feeds.publisher import FeedOptions, Feeds
+from raftgroup.groups.group import Group
+from raftgroup.groups.state import Applied
+from raftgroup.runtime import Conditions
 from support.simulation.laws import LawBroken
 from support.simulation.node import Node
 from support.simulation.runtime import SimulatedRuntime

@@ -18,11 +18,14 @@ from coverage import Coverage
 
 import orderbook
 
-PACKAGES = ("raft", "storage", "groups", "streams", "book")
+PACKAGES = (
+    *(f"raftgroup/{name}" for name in ("raft", "storage", "groups", "streams")),
+    *(f"orderbook/{name}" for name in ("book", "server/feeds", "server/orders")),
+)
 NOT_RUN = (  # the real disk, and code that only the server or the command line calls
-    "storage/disk.py",
-    "groups/administration.py",
-    "book/_compiled.py",
+    "raftgroup/storage/disk.py",
+    "raftgroup/groups/administration.py",
+    "orderbook/book/_compiled.py",
 )
 
 
@@ -39,7 +42,7 @@ class Reached(NamedTuple):
 
 def reached(first: int, last: int, processes: int) -> tuple[list[Reached], int]:
     """Return the coverage by file, and the number of failed processes. Failing seeds count for the coverage."""
-    source = Path(orderbook.__file__).parent
+    source = Path(orderbook.__file__).parents[1]
     with tempfile.TemporaryDirectory() as directory:
         running = [
             _start(Path(directory) / f"data.{number}", source, part)

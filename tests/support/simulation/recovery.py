@@ -9,8 +9,8 @@ from __future__ import annotations
 from random import Random
 from typing import TYPE_CHECKING
 
-from orderbook.raft import Member
-from orderbook.sessions.errors import GroupError
+from raftgroup.raft import Member
+from raftgroup.sessions.errors import GroupError
 from support.simulation.node import End, Node
 
 if TYPE_CHECKING:

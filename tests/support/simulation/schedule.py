@@ -10,12 +10,12 @@ from collections.abc import Callable
 from random import Random
 from typing import TYPE_CHECKING, NamedTuple
 
-from orderbook.groups.replica import Replica
-from orderbook.groups.settings import encode_changes
-from orderbook.raft import RaftRequestRejected
-from orderbook.roles import Role as PrincipalRole
-from orderbook.sessions.envelope import EntryType, Request
-from orderbook.storage import OBSTACLES
+from raftgroup.groups.replica import Replica
+from raftgroup.groups.settings import encode_changes
+from raftgroup.raft import RaftRequestRejected
+from raftgroup.roles import Role as PrincipalRole
+from raftgroup.sessions.envelope import EntryType, Request
+from raftgroup.storage import OBSTACLES
 from support.faults.network import Evil
 from support.simulation.damage import LOG, SNAPSHOT
 from support.simulation.node import End, Node

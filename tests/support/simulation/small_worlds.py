@@ -1,6 +1,6 @@
 """Build small worlds with chosen faults."""
 
-from orderbook.groups.options import ReplicaOptions
+from raftgroup.groups.options import ReplicaOptions
 from support.faults.network import Conditions
 from support.simulation import __main__ as runner
 from support.simulation.archive_world import world_of

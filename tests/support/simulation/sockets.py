@@ -12,9 +12,9 @@ from random import Random
 
 from aiohttp import WSMessage, WSMsgType
 
-from orderbook.network.connection import DialFailed
-from orderbook.network.messages import Reason
-from orderbook.network.peers import Peers
+from raftgroup.network.connection import DialFailed
+from raftgroup.network.messages import Reason
+from raftgroup.network.peers import Peers
 from support.simulation.runtime import SimulatedRuntime
 
 PORT = 1

@@ -13,13 +13,13 @@ from __future__ import annotations
 from random import Random
 from typing import TYPE_CHECKING
 
-from orderbook.archive.bucket import Reason
-from orderbook.archive.source import ArchiveSource
-from orderbook.archive.target import END
-from orderbook.archive.writer import Archiver
-from orderbook.groups.archive_state import Promotion
-from orderbook.groups.group import Group, GroupSetup
-from orderbook.groups.state import Applied
+from raftgroup.archive.bucket import Reason
+from raftgroup.archive.source import ArchiveSource
+from raftgroup.archive.target import END
+from raftgroup.archive.writer import Archiver
+from raftgroup.groups.archive_state import Promotion
+from raftgroup.groups.group import Group, GroupSetup
+from raftgroup.groups.state import Applied
 from support.faults.disk import FaultyDisk
 from support.faults.network import FaultyNetwork
 from support.simulation.laws import LawBroken

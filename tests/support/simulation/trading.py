@@ -40,7 +40,7 @@ from orderbook.book import (
     TimeInForce,
     Withdraw,
 )
-from orderbook.roles import Role
+from raftgroup.roles import Role
 from support.simulation.runtime import EPOCH_MS
 
 PAIR = "ETH/USDC"

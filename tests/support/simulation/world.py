@@ -12,13 +12,13 @@ from contextlib import nullcontext
 from random import Random
 from typing import Any, NamedTuple
 
-from orderbook.groups.frames import RaftFrame, SnapshotChunk, unpack_frame
-from orderbook.groups.options import ReplicaOptions
-from orderbook.groups.settings import encode_changes
-from orderbook.raft import RaftRole
-from orderbook.roles import Role
-from orderbook.sessions.envelope import EntryType, Request
-from orderbook.storage import StoreOptions
+from raftgroup.groups.frames import RaftFrame, SnapshotChunk, unpack_frame
+from raftgroup.groups.options import ReplicaOptions
+from raftgroup.groups.settings import encode_changes
+from raftgroup.raft import RaftRole
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import EntryType, Request
+from raftgroup.storage import StoreOptions
 from support.faults.network import Conditions, FaultyNetwork
 from support.simulation.black_box import check_black_box
 from support.simulation.bounds import small_bounds, with_small_bounds

@@ -5,12 +5,12 @@ from __future__ import annotations
 import copy
 from typing import Any
 
-from orderbook.groups.identity import recovered_incarnation
-from orderbook.raft import Member as RaftMember
 from orderbook_operator import actions as a
 from orderbook_operator import names
 from orderbook_operator.from_manifests import is_owned
 from orderbook_operator.observation import ObjectKey
+from raftgroup.groups.identity import recovered_incarnation
+from raftgroup.raft import Member as RaftMember
 from support.simulation_operator.raft_model import Disk, Refused, SimulatedGroup
 from support.simulation_operator.world import BUDGET, NAME, STATEFUL_SET, Claim, Pod, Secret, World
 

@@ -6,8 +6,8 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
-from orderbook.storage import FileSystem, Identity, Store, StoreOptions
-from orderbook.storage.types import EntryTuple, HardStateTuple
+from raftgroup.storage import FileSystem, Identity, Store, StoreOptions
+from raftgroup.storage.types import EntryTuple, HardStateTuple
 
 DIRECTORY = "data"
 IDENTITY = Identity("node-0", 7, bytes(range(16)), b"first configuration")

@@ -14,7 +14,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from orderbook.storage import Disk, Store, StoreOptions
+from raftgroup.storage import Disk, Store, StoreOptions
 from support.storage.member import IDENTITY, entries
 
 OPTIONS = StoreOptions(

@@ -5,8 +5,8 @@ from __future__ import annotations
 from random import Random
 from typing import Any, NamedTuple
 
-from orderbook.streams.topics.broker import TopicBroker
-from orderbook.streams.topics.consumer import Consumer, Disconnected
+from raftgroup.streams.broker import TopicBroker
+from raftgroup.streams.consumer import Consumer, Disconnected
 from support.faults.network import Conditions, FaultyNetwork
 from support.groups.virtual_runtime import VirtualRuntime
 

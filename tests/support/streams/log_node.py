@@ -11,20 +11,20 @@ from typing import Any
 import msgpack
 
 from orderbook.book import Command, DefinePair, Order, OrderBook, PairSpec, PlaceOrder, Side, encode_commands
-from orderbook.groups.replica import Phase
-from orderbook.groups.state import Applied, ReplicatedState
-from orderbook.roles import Role
-from orderbook.sessions.envelope import (
+from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind, FeedRequest, unpack_feed_frame
+from orderbook.server.feeds.packets import Packet
+from orderbook.server.feeds.publisher import FeedOptions, Feeds, Subscription
+from raftgroup.groups.replica import Phase
+from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import (
     EntryType,
     Proposal,
     Request,
 )
-from orderbook.state_machine import Event
-from orderbook.storage import Identity
-from orderbook.streams.feeds.frames import FeedFrameKind, FeedKind, FeedRequest, unpack_feed_frame
-from orderbook.streams.feeds.packets import Packet
-from orderbook.streams.feeds.publisher import FeedOptions, Feeds, Subscription
-from orderbook.tracing import Tracer
+from raftgroup.state_machine import Event
+from raftgroup.storage import Identity
+from raftgroup.tracing import Tracer
 from support.groups.log_writer import apply_entry, entry_of
 from support.groups.virtual_runtime import VirtualRuntime
 

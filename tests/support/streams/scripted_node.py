@@ -3,7 +3,7 @@
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
-from orderbook.streams.orders.frames import SUBPROTOCOL, ReplyKind, pack, unpack_request
+from orderbook.protocol.order_frames import SUBPROTOCOL, ReplyKind, pack, unpack_request
 
 
 class Node:

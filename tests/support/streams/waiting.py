@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Any
 
-from orderbook.streams.feeds.client import Feed
+from orderbook.client.feed import Feed
 
 
 async def take(feed: Feed[Any], count: int) -> list[Any]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from orderbook.tracing import TRACEPARENT, Attributes, Context, Kind
+from raftgroup.tracing import TRACEPARENT, Attributes, Context, Kind
 
 TRACE = "0af7651916cd43dd8448eb211c80319c"
 SAMPLED = {TRACEPARENT: f"00-{TRACE}-b7ad6b7169203331-01"}

@@ -16,13 +16,8 @@ from typing import Annotated, Any, TypeVar
 import typer
 from msgspec.structs import asdict
 
-from orderbook.archive import export as exporting
-from orderbook.archive import reader
-from orderbook.archive.bucket import ArchiveError, Bucket, Reason
-from orderbook.archive.catalog import Catalog
-from orderbook.archive.target import Target, parse_target, time_text
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.book import OrderBook, OrderCount
+from orderbook.cli.archive import export as exporting
 from orderbook.cli.archive import records
 from orderbook.cli.connection import (
     DEFAULT_NODES,
@@ -37,11 +32,16 @@ from orderbook.cli.connection import (
 from orderbook.cli.output import check_files, make_output_optional, open_output, required
 from orderbook.cli.program import Subcommands
 from orderbook.cli.tables import PlainTable, printable, show, show_values
-from orderbook.groups.archive_state import Origin
-from orderbook.groups.source import prepare_directories
-from orderbook.runtime import Runtime
-from orderbook.server.api import patterns
-from orderbook.storage import Disk
+from orderbook.protocol import patterns
+from raftgroup.archive import reader
+from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
+from raftgroup.archive.catalog import Catalog
+from raftgroup.archive.target import Target, parse_target, time_text
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.groups.archive_state import Origin
+from raftgroup.groups.source import prepare_directories
+from raftgroup.runtime import Runtime
+from raftgroup.storage import Disk
 
 T = TypeVar("T")
 Document = dict[str, Any]
@@ -229,7 +229,7 @@ def _read(
     as_json: bool,
 ) -> T:
     """Run ``job`` on an archive. If it fails, print the error and exit."""
-    from orderbook.archive.object_store import ObjectStoreBucket  # the help starts faster without it
+    from raftgroup.archive.object_store import ObjectStoreBucket  # the help starts faster without it
 
     if not re.fullmatch(patterns.ARCHIVE, url):
         raise typer.BadParameter(f"URL: {patterns.MEANINGS[patterns.ARCHIVE]}")

@@ -9,8 +9,8 @@ from typing import IO, Any, get_type_hints
 
 import msgspec
 
-from orderbook.archive.export import Record
 from orderbook.book.events import AMOUNT_FIELDS, VIEWS
+from orderbook.cli.archive.export import Record
 
 ROW_GROUP = 50_000
 # Codes in events, but names in records

@@ -29,7 +29,6 @@ from enum import StrEnum
 from pathlib import Path
 from typing import IO, Any
 
-from orderbook import strict
 from orderbook.book import constants as c
 from orderbook.book import to_json
 from orderbook.book.commands import ChangePair, Order, OrderType, PairSpec, PlaceOco, SelfTrade, Side, TimeInForce
@@ -37,7 +36,8 @@ from orderbook.book.events import AMOUNT_FIELDS, Event
 from orderbook.cli.match.lobster import milliseconds, pair_of, read_lobster
 from orderbook.cli.match.matcher import InvalidLine, Line
 from orderbook.cli.output import STANDARD, open_text_output
-from orderbook.streams.orders.old_rules import VERSION_1_LENGTHS
+from orderbook.protocol import strict
+from orderbook.server.orders.old_rules import VERSION_1_LENGTHS
 
 INVALID = -1
 INTEGER_LIMIT = 1 << 63  # of the log's encoding

@@ -32,7 +32,7 @@ from orderbook.book import EventKind, OrderById, PairSpec
 from orderbook.book import constants as c
 from orderbook.book.events import Event
 from orderbook.cli.match.matcher import InvalidLine, Line, Matcher
-from orderbook.strict import decimal, whole_number
+from orderbook.protocol.strict import decimal, whole_number
 
 NEW, PARTLY_CANCELLED, DELETED, EXECUTED, EXECUTED_HIDDEN, CROSS_TRADE, HALT = range(1, 8)
 

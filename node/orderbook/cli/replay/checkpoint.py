@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Self
 
 from orderbook.cli.output import required
-from orderbook.storage.disk import sync_descriptor
+from raftgroup.storage.disk import sync_descriptor
 
 VERSION = 2
 _CHUNK_BYTES = 1 << 20

@@ -13,7 +13,6 @@ import typer
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn, TimeRemainingColumn
 
-from orderbook.backoff import Backoff
 from orderbook.book import DefinePair
 from orderbook.cli.connection import DEFAULT_NODES, EXIT_USAGE, Connection, connect, exit_code_of, parse_nodes
 from orderbook.cli.match.command import Book, Events, Format, Instruments, SummaryAsJson
@@ -23,15 +22,16 @@ from orderbook.cli.output import EXIT_OUTPUT_FAILED, STANDARD, OutputError, chec
 from orderbook.cli.replay.batches import BatchLimits, divide
 from orderbook.cli.replay.checkpoint import Checkpoint, CheckpointError, digest_source, temporary_of
 from orderbook.cli.replay.run import EventFile, Pace, PairConflict, Replay
-from orderbook.runtime import Runtime
-from orderbook.sessions.client import Opened, SessionClient, SessionLost
-from orderbook.sessions.envelope import MAX_COMMANDS
-from orderbook.sessions.errors import GroupError, RequestRejected, Unavailable
-from orderbook.streams.feeds.client import Feed
-from orderbook.streams.feeds.frames import FeedKind
-from orderbook.streams.feeds.market_data import BookDelta, BookSnapshot
-from orderbook.streams.orders.client import OrderStream
-from orderbook.streams.websockets import WebSocketFeedSource
+from orderbook.client.feed import Feed
+from orderbook.client.order_stream import OrderStream
+from orderbook.client.websockets import WebSocketFeedSource
+from orderbook.protocol.feed_frames import FeedKind
+from orderbook.protocol.market_data import BookDelta, BookSnapshot
+from raftgroup.backoff import Backoff
+from raftgroup.runtime import Runtime
+from raftgroup.sessions.client import Opened, SessionClient, SessionLost
+from raftgroup.sessions.envelope import MAX_COMMANDS
+from raftgroup.sessions.errors import GroupError, RequestRejected, Unavailable
 
 EXIT_INTERRUPTED = 130
 SESSION_TIMEOUT_MS = 3_600_000  # how long an interrupted replay can be resumed

@@ -16,11 +16,11 @@ from orderbook.cli.match.files import event_line
 from orderbook.cli.output import STANDARD, open_output, required
 from orderbook.cli.replay.batches import NO_LINE, Batch
 from orderbook.cli.replay.checkpoint import Checkpoint, CheckpointError
-from orderbook.runtime import Conditions, Runtime
-from orderbook.sessions.client import SessionClient
-from orderbook.sessions.errors import GroupError, Unavailable
-from orderbook.storage.disk import sync_descriptor
-from orderbook.streams.orders.client import BatchAnswer
+from orderbook.client.order_stream import BatchAnswer
+from raftgroup.runtime import Conditions, Runtime
+from raftgroup.sessions.client import SessionClient
+from raftgroup.sessions.errors import GroupError, Unavailable
+from raftgroup.storage.disk import sync_descriptor
 
 WINDOW = 64  # batches that are sent and not recorded yet
 CHECKPOINT_SECONDS = 0.2

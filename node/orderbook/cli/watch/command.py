@@ -20,11 +20,11 @@ from orderbook.cli.watch.group_view import GroupView
 from orderbook.cli.watch.market_view import Item, MarketView, Trade
 from orderbook.cli.watch.screen import MarketScreen, can_draw, keep_drawn
 from orderbook.client.api import ApiClient, Unreachable
-from orderbook.sessions.errors import GroupError
-from orderbook.streams.feeds.client import Feed
-from orderbook.streams.feeds.frames import FeedKind
-from orderbook.streams.feeds.market_data import FeedBroken, SubscriptionRejected
-from orderbook.streams.websockets import WebSocketFeedSource
+from orderbook.client.feed import Feed
+from orderbook.client.websockets import WebSocketFeedSource
+from orderbook.protocol.feed_frames import FeedKind
+from orderbook.protocol.market_data import FeedBroken, SubscriptionRejected
+from raftgroup.sessions.errors import GroupError
 
 EARLIER_TRADES = 100
 POLL_SECONDS = 0.5  # between two requests for a node's status

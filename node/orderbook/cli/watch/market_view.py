@@ -11,7 +11,7 @@ from typing import Any, NamedTuple, Self
 
 from orderbook.book import Fill, Side
 from orderbook.cli.increments import Increments
-from orderbook.streams.feeds.market_data import BookDelta, BookSnapshot, Depth, FeedBroken
+from orderbook.protocol.market_data import BookDelta, BookSnapshot, Depth, FeedBroken
 
 MAX_TRADES = 1000
 CHANGE_SHOWN_MS = 1000

@@ -20,12 +20,12 @@ from urllib.parse import urlsplit
 
 from aiohttp import hdrs, web
 
-from orderbook.network.http_server import mark_authenticated
-from orderbook.roles import Role
+from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL
+from orderbook.protocol.order_frames import SUBPROTOCOL
+from orderbook.protocol.tokens import Refusal, TokenKeys, TokenRefused
 from orderbook.server.api.errors import ApiError
-from orderbook.streams.feeds.frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL
-from orderbook.streams.orders.frames import SUBPROTOCOL
-from orderbook.tokens import Refusal, TokenKeys, TokenRefused
+from raftgroup.network.http_server import mark_authenticated
+from raftgroup.roles import Role
 
 BEARER_SUBPROTOCOL = "bearer."
 LOCAL_NAME = "localhost"

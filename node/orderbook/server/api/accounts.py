@@ -8,12 +8,12 @@ from pydantic import Field
 
 from orderbook.book import Assets, Balances, BrokenLaws, DefineAsset, Deposit, Transfers, Withdraw
 from orderbook.book.constants import DEFAULT_DECIMALS, MAX_INTEGER
-from orderbook.groups.group import QueryResult
-from orderbook.server.api import fields as f
+from orderbook.protocol import fields as f
+from orderbook.protocol.fields import NoParameters, Reading, TraderReading
 from orderbook.server.api.calls import INDEX_HEADER, Call, Response, document_of, read_at
 from orderbook.server.api.errors import ApiError
-from orderbook.server.api.fields import NoParameters, Reading, TraderReading
 from orderbook.server.api.orders import create
+from raftgroup.groups.group import QueryResult
 
 
 class NewAsset(f.Document):

@@ -21,15 +21,15 @@ from orderbook.book import (
     Suspend,
 )
 from orderbook.book.constants import MAX_FILLS_KEPT, MAX_FINISHED_KEPT
-from orderbook.groups.settings import ALLOWED, encode_changes
-from orderbook.server.api import fields as f
+from orderbook.protocol import fields as f
+from orderbook.protocol.fields import NoParameters, PairPath, Reading
 from orderbook.server.api.calls import INDEX_HEADER, Call, Response, read_at
 from orderbook.server.api.errors import ApiError
-from orderbook.server.api.fields import NoParameters, PairPath, Reading
 from orderbook.server.api.orders import create, execute
-from orderbook.sessions.envelope import EntryType
-from orderbook.sessions.errors import RequestRejected
-from orderbook.sessions.state import Outcome
+from raftgroup.groups.settings import ALLOWED, encode_changes
+from raftgroup.sessions.envelope import EntryType
+from raftgroup.sessions.errors import RequestRejected
+from raftgroup.sessions.state import Outcome
 
 
 class _PairSettings(f.Document):

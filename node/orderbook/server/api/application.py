@@ -23,12 +23,8 @@ from aiohttp.typedefs import Handler
 from multidict import MultiMapping
 from pydantic import BaseModel, TypeAdapter, ValidationError
 
-from orderbook.archive.writer import Archiver
-from orderbook.groups.group import Group
-from orderbook.groups.statistics import Histogram
-from orderbook.network.admission import NameOwnership
-from orderbook.network.http_server import DIRECT_ROUTES, JsonResponse
-from orderbook.runtime import Runtime
+from orderbook.protocol.fields import NoParameters, Parameters
+from orderbook.protocol.strict import RepeatedKey
 from orderbook.server.api import openapi
 from orderbook.server.api.access import Access, OpenAccess
 from orderbook.server.api.archive import marked_on_standby
@@ -42,7 +38,6 @@ from orderbook.server.api.calls import (
 )
 from orderbook.server.api.errors import ApiError, error_response, invalid, invalid_by
 from orderbook.server.api.feeds import add_relay_route, add_stream_routes
-from orderbook.server.api.fields import NoParameters, Parameters
 from orderbook.server.api.history_link import HistoryLink
 from orderbook.server.api.order_stream import ORDER_STREAM_STATISTICS, order_stream
 from orderbook.server.api.request_turns import RequestTurns
@@ -50,13 +45,18 @@ from orderbook.server.api.routes import ROUTES
 from orderbook.server.api.web_page import add_page_routes
 from orderbook.server.api.websockets import MAX_QUEUED_BYTES, ClientSockets
 from orderbook.server.credentials import NOTHING_LOADED, CredentialReport
-from orderbook.sessions.idempotency_keys import MAX_KEY_BYTES, is_key
-from orderbook.streams.feeds.publisher import Feeds
-from orderbook.streams.orders.drop_copy import DropCopy
-from orderbook.streams.orders.entry import OrderStreamStatistics
-from orderbook.streams.topics.broker import TopicBroker
-from orderbook.strict import RepeatedKey
-from orderbook.tracing import TRACEPARENT, TRACESTATE, Context
+from orderbook.server.feeds.publisher import Feeds
+from orderbook.server.orders.drop_copy import DropCopy
+from orderbook.server.orders.entry import OrderStreamStatistics
+from raftgroup.archive.writer import Archiver
+from raftgroup.groups.group import Group
+from raftgroup.groups.statistics import Histogram
+from raftgroup.network.admission import NameOwnership
+from raftgroup.network.http_server import DIRECT_ROUTES, JsonResponse
+from raftgroup.runtime import Runtime
+from raftgroup.sessions.idempotency_keys import MAX_KEY_BYTES, is_key
+from raftgroup.streams.broker import TopicBroker
+from raftgroup.tracing import TRACEPARENT, TRACESTATE, Context
 
 MAX_BODY_BYTES = 1 << 20
 BODY_SECONDS = 30.0

@@ -8,16 +8,16 @@ from typing import Annotated, Any
 from msgspec.structs import asdict
 from pydantic import Field
 
-from orderbook.archive.bucket import ArchiveError
-from orderbook.archive.source import ArchiveSource
-from orderbook.archive.writer import Archiver
-from orderbook.groups import administration
-from orderbook.groups.archive_state import Origin
-from orderbook.groups.group import Group
-from orderbook.groups.replica import Replica
-from orderbook.server.api import fields as f
+from orderbook.protocol import fields as f
+from orderbook.protocol.fields import NoParameters
 from orderbook.server.api.calls import Call, Response, Route
-from orderbook.server.api.fields import NoParameters
+from raftgroup.archive.bucket import ArchiveError
+from raftgroup.archive.source import ArchiveSource
+from raftgroup.archive.writer import Archiver
+from raftgroup.groups import administration
+from raftgroup.groups.archive_state import Origin
+from raftgroup.groups.group import Group
+from raftgroup.groups.replica import Replica
 
 STANDBY_HEADER = "Orderbook-Standby"
 

@@ -17,25 +17,25 @@ import msgpack
 from msgspec import Struct
 from pydantic import BaseModel
 
-from orderbook.archive.writer import Archiver
 from orderbook.book import EventKind, RejectReason, TopOfBook, to_json
 from orderbook.book.events import AMOUNT_FIELDS, Rejected
 from orderbook.book.visibility import MOST_NAMED
-from orderbook.groups.group import Consistency, Group, QueryResult
-from orderbook.network.admission import NameOwnership
-from orderbook.roles import Role
+from orderbook.protocol.fields import NoParameters, Parameters, Reading
+from orderbook.protocol.strict import reject_repeated_keys
 from orderbook.server.api.access import Access, Grant
 from orderbook.server.api.errors import ApiError
-from orderbook.server.api.fields import NoParameters, Parameters, Reading
 from orderbook.server.api.history_link import HistoryLink
 from orderbook.server.api.request_turns import RequestTurns
 from orderbook.server.credentials import CredentialReport
-from orderbook.sessions.envelope import EntryType, Request
-from orderbook.sessions.errors import GroupError, OutcomeUnknown, RequestRejected
-from orderbook.sessions.state import Outcome, Result
-from orderbook.state_machine import Event
-from orderbook.streams.orders.old_rules import NOT_ACTIVE, explained
-from orderbook.strict import reject_repeated_keys
+from orderbook.server.orders.old_rules import NOT_ACTIVE, explained
+from raftgroup.archive.writer import Archiver
+from raftgroup.groups.group import Consistency, Group, QueryResult
+from raftgroup.network.admission import NameOwnership
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import EntryType, Request
+from raftgroup.sessions.errors import GroupError, OutcomeUnknown, RequestRejected
+from raftgroup.sessions.state import Outcome, Result
+from raftgroup.state_machine import Event
 
 INDEX_HEADER = "Orderbook-Index"
 REPLAYED_HEADER = "Idempotent-Replayed"

@@ -31,13 +31,13 @@ from typing import Any
 from aiohttp import web
 from pydantic import ValidationError
 
-from orderbook.groups.administration import NotLeading, NotStandby, NotTransferred, SnapshotFailed, UnknownMember
-from orderbook.groups.recovery import RecoveryRefused
-from orderbook.network.http_server import JsonResponse
-from orderbook.raft.errors import MembershipReason, MembershipRejected, TransferRejected
-from orderbook.server.api.patterns import message_of
-from orderbook.sessions.errors import NotBootstrapped, OutcomeUnknown, RequestRejected, Unavailable
-from orderbook.sessions.state import Outcome
+from orderbook.protocol.patterns import message_of
+from raftgroup.groups.administration import NotLeading, NotStandby, NotTransferred, SnapshotFailed, UnknownMember
+from raftgroup.groups.recovery import RecoveryRefused
+from raftgroup.network.http_server import JsonResponse
+from raftgroup.raft.errors import MembershipReason, MembershipRejected, TransferRejected
+from raftgroup.sessions.errors import NotBootstrapped, OutcomeUnknown, RequestRejected, Unavailable
+from raftgroup.sessions.state import Outcome
 
 RETRY_AFTER = {"Retry-After": "1"}
 MAX_PROBLEMS = 10

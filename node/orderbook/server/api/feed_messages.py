@@ -10,8 +10,8 @@ from typing import Annotated, Any, Literal
 from pydantic import Field
 
 from orderbook.book import EventKind
-from orderbook.server.api import fields as f
-from orderbook.server.api.responses import EVENT_MODELS, Event, Level
+from orderbook.protocol import fields as f
+from orderbook.protocol.responses import EVENT_MODELS, Event, Level
 
 _Place = Field(min_length=2, max_length=2)
 Next = Annotated[

@@ -25,18 +25,18 @@ from aiohttp import web
 
 from orderbook.book import Order
 from orderbook.book.constants import MAX_TRADER
-from orderbook.groups.frames import INCARNATION_BYTES
-from orderbook.network.listener import limit_unsent
-from orderbook.roles import Role
-from orderbook.runtime import Runtime
+from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL, OLDEST, FeedKind, FeedRequest
 from orderbook.server.api.access import Grant
 from orderbook.server.api.errors import RETRY_AFTER
 from orderbook.server.api.websockets import ClientSockets, WebSocketConnection
-from orderbook.sessions.errors import Unavailable
-from orderbook.streams.feeds.frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL, OLDEST, FeedKind, FeedRequest
-from orderbook.streams.feeds.publisher import FeedNotFound, Feeds
-from orderbook.streams.topics.broker import TopicBroker
-from orderbook.streams.topics.frames import MAX_NAME_BYTES
+from orderbook.server.feeds.publisher import FeedNotFound, Feeds
+from raftgroup.groups.frames import INCARNATION_BYTES
+from raftgroup.network.listener import limit_unsent
+from raftgroup.roles import Role
+from raftgroup.runtime import Runtime
+from raftgroup.sessions.errors import Unavailable
+from raftgroup.streams.broker import TopicBroker
+from raftgroup.streams.frames import MAX_NAME_BYTES
 
 _SEQUENCE = re.compile(r"([0-9]{1,18}),([0-9]{1,18})")
 _PAIR = re.compile(r"[^/\s]{1,64}/[^/\s]{1,64}")

@@ -12,15 +12,15 @@ from orderbook.book import (
     Filled,
     OrderCount,
 )
-from orderbook.groups import administration
-from orderbook.groups.administration import GroupStatus, MemberStatus
-from orderbook.groups.group import Consistency
-from orderbook.network.admission import NameOwnership
-from orderbook.raft.types import Member
-from orderbook.server.api import fields as f
+from orderbook.protocol import fields as f
+from orderbook.protocol.fields import NoParameters, Reading
 from orderbook.server.api.archive import archive_fields
 from orderbook.server.api.calls import INDEX_HEADER, Call, Response
-from orderbook.server.api.fields import NoParameters, Reading
+from raftgroup.groups import administration
+from raftgroup.groups.administration import GroupStatus, MemberStatus
+from raftgroup.groups.group import Consistency
+from raftgroup.network.admission import NameOwnership
+from raftgroup.raft.types import Member
 
 
 class LeadershipTransfer(f.Document):

@@ -7,15 +7,15 @@ from typing import Annotated, Any, Literal
 from pydantic import BeforeValidator, Field
 
 from orderbook.book import OrderCount
-from orderbook.history import queries
-from orderbook.history.candles import DAY, INTERVALS
-from orderbook.roles import Role
-from orderbook.server.api import fields as f
-from orderbook.server.api import responses
+from orderbook.protocol import fields as f
+from orderbook.protocol import history_queries as queries
+from orderbook.protocol import responses
+from orderbook.protocol.candles import DAY, INTERVALS
+from orderbook.protocol.fields import NoParameters
+from orderbook.protocol.strict import whole_number
 from orderbook.server.api.calls import INDEX_HEADER, Call, Response, Route
 from orderbook.server.api.errors import ApiError, invalid
-from orderbook.server.api.fields import NoParameters
-from orderbook.strict import whole_number
+from raftgroup.roles import Role
 
 Milliseconds = Annotated[int, Field(ge=0, le=f.MAX_MEMBER_ID), BeforeValidator(whole_number)]
 RowLimit = Annotated[int, Field(ge=1, le=1000, description="maximum number of rows"), BeforeValidator(whole_number)]

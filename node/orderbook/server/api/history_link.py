@@ -8,9 +8,9 @@ import ssl
 import aiohttp
 import msgspec
 
-from orderbook.history import queries
-from orderbook.network.tls import PEER_NAME
+from orderbook.protocol import history_queries as queries
 from orderbook.server.api.errors import RETRY_AFTER, ApiError
+from raftgroup.network.tls import PEER_NAME
 
 MAX_CONNECTIONS = 64
 

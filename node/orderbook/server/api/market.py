@@ -15,11 +15,11 @@ from orderbook.book import (
 from orderbook.book.events import public
 from orderbook.book.queries import KeptFills
 from orderbook.book.visibility import private
-from orderbook.roles import Role
-from orderbook.server.api import fields as f
+from orderbook.protocol import fields as f
+from orderbook.protocol.fields import NoParameters, PairPath, Reading
 from orderbook.server.api.access import Grant
 from orderbook.server.api.calls import Call, Response, document_of, read_at, unknown_pair
-from orderbook.server.api.fields import NoParameters, PairPath, Reading
+from raftgroup.roles import Role
 
 
 class BookReading(Reading):

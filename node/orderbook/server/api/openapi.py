@@ -10,11 +10,11 @@ from pydantic import BaseModel, TypeAdapter
 from pydantic.json_schema import models_json_schema
 
 from orderbook.installation import program_version
+from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL
+from orderbook.protocol.fields import Parameters
+from orderbook.protocol.responses import ErrorResponse, StreamErrorResponse
 from orderbook.server.api import feed_messages, order_stream_json
 from orderbook.server.api.calls import INDEX_HEADER, REPLAYED_HEADER, Route
-from orderbook.server.api.fields import Parameters
-from orderbook.server.api.responses import ErrorResponse, StreamErrorResponse
-from orderbook.streams.feeds.frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL
 
 Document = dict[str, Any]
 

@@ -14,17 +14,17 @@ from typing import Any
 
 from aiohttp import WSMsgType, web
 
-from orderbook.groups.group import Group
-from orderbook.network.sockets import CLOSED_TYPES, AcceptedSocket
-from orderbook.runtime import Runtime
+from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL
+from orderbook.protocol.order_frames import JOINING_SUBPROTOCOL, MAX_REQUEST_BYTES, SUBPROTOCOL
 from orderbook.server.api.errors import ApiError
 from orderbook.server.api.order_stream_json import JsonOrders
 from orderbook.server.api.request_turns import RequestTurns
 from orderbook.server.api.websockets import ClientSockets, WebSocketConnection
-from orderbook.streams.feeds.frames import JSON_SUBPROTOCOL
-from orderbook.streams.orders.drop_copy import DropCopy
-from orderbook.streams.orders.entry import OrderEntry, OrderStreamStatistics
-from orderbook.streams.orders.frames import JOINING_SUBPROTOCOL, MAX_REQUEST_BYTES, SUBPROTOCOL
+from orderbook.server.orders.drop_copy import DropCopy
+from orderbook.server.orders.entry import OrderEntry, OrderStreamStatistics
+from raftgroup.groups.group import Group
+from raftgroup.network.sockets import CLOSED_TYPES, AcceptedSocket
+from raftgroup.runtime import Runtime
 
 BYTES_A_TURN = 16_000
 TEXT_MESSAGE_BYTES = 500  # the overhead of a message takes as long as this many bytes

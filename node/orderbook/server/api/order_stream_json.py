@@ -15,16 +15,16 @@ from pydantic import Discriminator, Field, Tag, TypeAdapter, ValidationError
 from orderbook.book import CancelAll, CancelOrder, to_json
 from orderbook.book.codec import encode_commands
 from orderbook.book.commands import AmendOrder
-from orderbook.server.api import fields as f
+from orderbook.protocol import fields as f
+from orderbook.protocol import order_frames as frames
+from orderbook.protocol.order_frames import RequestKind, pack
+from orderbook.protocol.responses import Event
+from orderbook.protocol.strict import RepeatedKey
 from orderbook.server.api.calls import TooComplex, check_complexity, check_keys
 from orderbook.server.api.errors import invalid_by
 from orderbook.server.api.orders import MAX_ORDERS, Amendment, CancelTimer, NewOco, NewOrder
-from orderbook.server.api.responses import Event
-from orderbook.sessions.state import Outcome
-from orderbook.streams.connection import ClientConnection
-from orderbook.streams.orders import frames
-from orderbook.streams.orders.frames import RequestKind, pack
-from orderbook.strict import RepeatedKey
+from orderbook.server.connection import ClientConnection
+from raftgroup.sessions.state import Outcome
 
 Number = Annotated[int, Field(ge=0, le=(1 << 63) - 1)]
 _OrderId = Annotated[

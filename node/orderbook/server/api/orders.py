@@ -28,8 +28,9 @@ from orderbook.book import (
 from orderbook.book.commands import Row, SelfTrade, TimeInForce
 from orderbook.book.constants import BASIS_POINTS, MAX_CHOSEN_ID, MAX_INTEGER, MAX_TIMEOUT_MS, MAX_TRADER, PLACE
 from orderbook.book.queries import OrderView
-from orderbook.roles import Role
-from orderbook.server.api import fields as f
+from orderbook.protocol import fields as f
+from orderbook.protocol.fields import NoParameters, TraderReading
+from orderbook.protocol.patterns import PAIR
 from orderbook.server.api.calls import (
     INDEX_HEADER,
     Call,
@@ -41,8 +42,7 @@ from orderbook.server.api.calls import (
     rejection_of,
 )
 from orderbook.server.api.errors import ApiError
-from orderbook.server.api.fields import NoParameters, TraderReading
-from orderbook.server.api.patterns import PAIR
+from raftgroup.roles import Role
 
 MAX_ORDERS = 4096
 _ORDERS_A_TURN = 1000

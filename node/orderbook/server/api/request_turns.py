@@ -17,9 +17,9 @@ from __future__ import annotations
 import asyncio
 from typing import NamedTuple
 
-from orderbook.groups.fair_queue import Account, Budgets, FairQueue
-from orderbook.runtime import Runtime, Timer
-from orderbook.sessions.errors import Unavailable
+from raftgroup.groups.fair_queue import Account, Budgets, FairQueue
+from raftgroup.runtime import Runtime, Timer
+from raftgroup.sessions.errors import Unavailable
 
 MAX_REQUESTS = 2048
 SLICE_SECONDS = 0.001  # for requests in one turn of the loop

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from orderbook.roles import Role
-from orderbook.server.api import accounts, admin, archive, fields, group, market, orders, responses
+from orderbook.protocol import fields, responses
+from orderbook.server.api import accounts, admin, archive, group, market, orders
 from orderbook.server.api.calls import Route
 from orderbook.server.api.history import HISTORY_ROUTES
+from raftgroup.roles import Role
 
 _NO_ORDER = "The order is neither open nor among the finished orders that are kept."
 _NO_ACCOUNTS = "The group has no accounts."

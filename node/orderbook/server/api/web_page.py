@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from aiohttp import ETag, web
 
-from orderbook.network.http_server import JsonResponse
+from raftgroup.network.http_server import JsonResponse
 
 _TYPES = {
     ".css": "text/css",

@@ -24,12 +24,12 @@ from typing import Any
 
 from aiohttp import WSCloseCode, web
 
-from orderbook.network.sockets import write_now
-from orderbook.roles import Role
-from orderbook.runtime import Runtime, Timer
 from orderbook.server.api.access import Access, Grant
-from orderbook.sessions.errors import Unavailable
-from orderbook.streams.feeds.packets import Packet
+from orderbook.server.feeds.packets import Packet
+from raftgroup.network.sockets import write_now
+from raftgroup.roles import Role
+from raftgroup.runtime import Runtime, Timer
+from raftgroup.sessions.errors import Unavailable
 
 MAX_STREAMS = 1000
 MAX_STREAMS_PER_PRINCIPAL = 250

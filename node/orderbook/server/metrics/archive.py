@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from prometheus_client.core import Metric
 
-from orderbook.archive.bucket import Reason
-from orderbook.archive.source import ArchiveSource
-from orderbook.archive.writer import Archiver
-from orderbook.groups.group import Group
 from orderbook.server.metrics.families import Family
+from raftgroup.archive.bucket import Reason
+from raftgroup.archive.source import ArchiveSource
+from raftgroup.archive.writer import Archiver
+from raftgroup.groups.group import Group
 
 INDEX = Family.gauge("orderbook_archive_index", "Index up to which the archive is complete, except for gaps.")
 LAG_ENTRIES = Family.gauge("orderbook_archive_lag_entries", "Entries up to the last change that are not archived.")

@@ -15,13 +15,13 @@ from prometheus_client.core import Metric
 from prometheus_client.exposition import choose_encoder
 
 from orderbook.book import OrderBook
-from orderbook.runtime import Runtime, Worker, run_on
 from orderbook.server.metrics import archive, book, group, network, process
 from orderbook.server.metrics.archive import archive_metrics
 from orderbook.server.metrics.book import book_metrics
 from orderbook.server.metrics.group import group_metrics, member_metrics
 from orderbook.server.metrics.network import feed_metrics, http_metrics, order_stream_metrics, peer_metrics
 from orderbook.server.metrics.process import process_metrics
+from raftgroup.runtime import Runtime, Worker, run_on
 
 if TYPE_CHECKING:
     from orderbook.server.probes import NodeHealth

@@ -6,13 +6,13 @@ from collections.abc import Iterator
 
 from prometheus_client.core import Metric
 
-from orderbook.groups.administration import UNASSIGNED
-from orderbook.groups.group import Group
-from orderbook.groups.replica import Phase, Replica
-from orderbook.groups.statistics import SECONDS_BUCKETS, Histogram
-from orderbook.raft import RaftRole
 from orderbook.server.metrics.families import Buckets, Family
-from orderbook.storage import OBSTACLES, SYNC_BUCKETS
+from raftgroup.groups.administration import UNASSIGNED
+from raftgroup.groups.group import Group
+from raftgroup.groups.replica import Phase, Replica
+from raftgroup.groups.statistics import SECONDS_BUCKETS, Histogram
+from raftgroup.raft import RaftRole
+from raftgroup.storage import OBSTACLES, SYNC_BUCKETS
 
 PHASE = Family.gauge("orderbook_phase", "Phase of this member: 1 for the current phase, 0 for the others.", "phase")
 READY = Family.gauge("orderbook_ready", "1 while this member knows a leader and has caught up with it.")

@@ -6,13 +6,13 @@ from collections.abc import Iterator
 
 from prometheus_client.core import Metric
 
-from orderbook.groups.statistics import SECONDS_BUCKETS
-from orderbook.network.peers import Peers
+from orderbook.protocol.feed_frames import FeedKind
 from orderbook.server.api.application import HttpStatistics
+from orderbook.server.feeds.publisher import Feeds
 from orderbook.server.metrics.families import Buckets, Family
-from orderbook.streams.feeds.frames import FeedKind
-from orderbook.streams.feeds.publisher import Feeds
-from orderbook.streams.orders.entry import OrderStreamStatistics
+from orderbook.server.orders.entry import OrderStreamStatistics
+from raftgroup.groups.statistics import SECONDS_BUCKETS
+from raftgroup.network.peers import Peers
 
 NOT_PROVEN = "not proven"  # can't be the name of a peer, because it contains a space
 

@@ -7,9 +7,9 @@ import json
 import pytest
 
 from orderbook.book import CancelOrder
-from orderbook.streams.feeds import book_drafts
-from orderbook.streams.feeds.frames import FeedFrameKind, FeedKind
-from orderbook.streams.feeds.publisher import FeedOptions
+from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind
+from orderbook.server.feeds import book_drafts
+from orderbook.server.feeds.publisher import FeedOptions
 from support.streams.log_node import PAIR, LogNode, Reader, ask
 
 ASKS = [[300 + number, 10, 1] for number in range(1, 8)]
@@ -30,7 +30,7 @@ def stepwise(node: LogNode, monkeypatch: pytest.MonkeyPatch) -> None:
     """Let each call of ``listen`` and ``do`` run a single step, which sums a single entry."""
     node.feeds.options = node.feeds.options._replace(slice=-1.0)
     monkeypatch.setattr(node, "_run", node.feeds._serve)
-    monkeypatch.setattr("orderbook.streams.feeds.packets.EXCERPT_EVENTS", 1)
+    monkeypatch.setattr("orderbook.server.feeds.packets.EXCERPT_EVENTS", 1)
 
 
 def finish(node: LogNode) -> None:
@@ -130,7 +130,7 @@ def test_a_large_snapshot_is_shared_until_the_next_mark(node, monkeypatch):
 
 def test_a_large_entry_is_summed_in_several_steps_and_sent_whole(node, monkeypatch):
     reader = node.listen(FeedKind.BOOK)
-    monkeypatch.setattr("orderbook.streams.feeds.packets.PART_EVENTS", 2)
+    monkeypatch.setattr("orderbook.server.feeds.packets.PART_EVENTS", 2)
     monkeypatch.setattr(book_drafts, "STEP_LEVELS", 1)
     step, sizes = book_drafts.ChangesDraft.step, []
 

@@ -8,14 +8,10 @@ from typing import Any
 
 import pytest
 
-from orderbook.asyncio_runtime import AsyncioRuntime
 from orderbook.book import Fill, Side
-from orderbook.roles import Role
-from orderbook.storage import Identity
-from orderbook.streams.feeds.client import Feed
-from orderbook.streams.feeds.frames import FeedKind
-from orderbook.streams.feeds.local import LocalFeedSource
-from orderbook.streams.feeds.market_data import (
+from orderbook.client.feed import Feed
+from orderbook.protocol.feed_frames import FeedKind
+from orderbook.protocol.market_data import (
     BookDelta,
     BookSnapshot,
     Depth,
@@ -25,7 +21,11 @@ from orderbook.streams.feeds.market_data import (
     ResumeToken,
     SubscriptionRejected,
 )
-from orderbook.streams.feeds.publisher import FeedOptions
+from orderbook.server.feeds.local import LocalFeedSource
+from orderbook.server.feeds.publisher import FeedOptions
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.roles import Role
+from raftgroup.storage import Identity
 from support.streams.log_node import INCARNATION, OTHER, PAIR, Log, LogNode, ask, bid
 from support.streams.waiting import take, until
 

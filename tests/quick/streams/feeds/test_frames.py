@@ -3,7 +3,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orderbook.streams.feeds.frames import FIELDS, FeedFrameKind, MalformedFeedFrame, pack_feed_frame, unpack_feed_frame
+from orderbook.protocol.feed_frames import FIELDS, FeedFrameKind, MalformedFeedFrame, pack_feed_frame, unpack_feed_frame
 
 SAMPLES = {
     FeedFrameKind.SUBSCRIBED: [b"i" * 16, 7, 3],

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from orderbook.roles import Role
-from orderbook.streams.feeds.local import LocalConnection
+from orderbook.server.feeds.local import LocalConnection
+from raftgroup.roles import Role
 
 
 async def test_messages_are_received_in_order_until_the_end() -> None:

@@ -4,12 +4,12 @@ import json
 
 import pytest
 
-from orderbook.groups.replica import Phase
-from orderbook.roles import Role
-from orderbook.sessions.errors import Unavailable
-from orderbook.streams.feeds.frames import FeedFrameKind, FeedKind
-from orderbook.streams.feeds.market_data import BookDelta, BookSnapshot, Depth
-from orderbook.streams.feeds.publisher import FeedNotFound, FeedOptions
+from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind
+from orderbook.protocol.market_data import BookDelta, BookSnapshot, Depth
+from orderbook.server.feeds.publisher import FeedNotFound, FeedOptions
+from raftgroup.groups.replica import Phase
+from raftgroup.roles import Role
+from raftgroup.sessions.errors import Unavailable
 from support.groups.counter_machine import Counter
 from support.streams.log_node import INCARNATION, OTHER, PAIR, Log, LogNode, ask, bid
 
@@ -64,7 +64,7 @@ def test_subscribers_that_resume_at_different_sequences_share_packets(node):
 
 
 def test_only_the_newest_packets_are_cached(node, monkeypatch):
-    monkeypatch.setattr("orderbook.streams.feeds.packets.MAX_CACHED_BYTES", 10_000)
+    monkeypatch.setattr("orderbook.server.feeds.packets.MAX_CACHED_BYTES", 10_000)
     live = node.listen()
     for number in range(1, 31):
         node.do(ask(number, 300))
@@ -95,7 +95,7 @@ def test_entries_that_are_applied_during_a_pause_are_sent_in_one_frame(node, mon
 
 
 def test_a_frame_has_the_time_of_each_entry_and_can_end_within_the_last(node, monkeypatch):
-    monkeypatch.setattr("orderbook.streams.feeds.view.MAX_ROWS", 3)
+    monkeypatch.setattr("orderbook.server.feeds.view.MAX_ROWS", 3)
     for number in range(1, 5):
         node.do(ask(number, 300), ask(10 + number, 300))
     frames = [json.loads(data) for data in node.listen(start=(2, 0), text=True).data[1:]]
@@ -373,7 +373,7 @@ def test_subscribers_that_are_behind_are_served_in_turn(node, monkeypatch):
     for number in range(1, 31):
         node.do(ask(number, 300))
     monkeypatch.setattr(node.runtime, "monotonic", slow_clock)
-    monkeypatch.setattr("orderbook.streams.feeds.packets.EXCERPT_EVENTS", 1)
+    monkeypatch.setattr("orderbook.server.feeds.packets.EXCERPT_EVENTS", 1)
     monkeypatch.setattr(node, "_run", lambda: None)
     readers = [node.listen(start=(2, 0)) for _ in range(3)]
     slices = 0

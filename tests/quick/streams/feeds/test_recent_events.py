@@ -3,7 +3,7 @@ from unittest.mock import patch
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orderbook.streams.feeds.recent_events import EVENT_BYTES, RecentEvents
+from orderbook.server.feeds.recent_events import EVENT_BYTES, RecentEvents
 from support.histories import histories
 
 EVENT = (1, 0)
@@ -56,7 +56,7 @@ def test_restart_removes_everything():
 @given(histories(st.integers(0, 5), 300), st.integers(1, 50), st.integers(1, 60))
 def test_all_events_from_first_on_are_stored(sizes, most_indexes, most_events):
     ring = RecentEvents(most_indexes, most_events * EVENT_BYTES)
-    with patch("orderbook.streams.feeds.recent_events._MIN_FREE_SLOTS", 3):
+    with patch("orderbook.server.feeds.recent_events._MIN_FREE_SLOTS", 3):
         for index, size in enumerate(sizes, start=1):
             ring.record(index, 0, [EVENT] * size)
             assert ring.first >= index + 1 - most_indexes

@@ -11,11 +11,11 @@ from orderbook.book import CancelAll, CancelOrder, Configure, HaltPair, ResumePa
 from orderbook.book import constants as c
 from orderbook.book.events import public, traders_of
 from orderbook.book.visibility import MOST_NAMED, private, visible
-from orderbook.packing import PackedEvents
-from orderbook.roles import Role
-from orderbook.streams.feeds.frames import FeedFrameKind, FeedKind
-from orderbook.streams.feeds.market_data import BookDelta, BookSnapshot, Depth
-from orderbook.streams.feeds.publisher import FeedOptions
+from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind
+from orderbook.protocol.market_data import BookDelta, BookSnapshot, Depth
+from orderbook.server.feeds.publisher import FeedOptions
+from raftgroup.packing import PackedEvents
+from raftgroup.roles import Role
 from support.histories import histories
 from support.streams.log_node import OTHER, PAIR, Log, LogNode, Reader, ask, bid, order
 

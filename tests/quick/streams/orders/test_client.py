@@ -5,11 +5,11 @@ import asyncio
 import aiohttp
 import pytest
 
-from orderbook.asyncio_runtime import AsyncioRuntime
-from orderbook.sessions.errors import OutcomeUnknown, Unavailable
-from orderbook.streams.orders import client
-from orderbook.streams.orders.client import OrderStream
-from orderbook.streams.orders.frames import ReplyKind, join_replies, pack
+from orderbook.client import order_stream as client
+from orderbook.client.order_stream import OrderStream
+from orderbook.protocol.order_frames import ReplyKind, join_replies, pack
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
 from support.streams.scripted_node import Node, answers
 
 

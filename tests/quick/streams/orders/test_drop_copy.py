@@ -9,9 +9,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from orderbook.book import CancelOrder, Order, OrderType, PlaceOrder, SelfTrade, Side, TimeInForce, encode_commands
-from orderbook.roles import Role
-from orderbook.streams.orders.drop_copy import DropCopy, order_of
-from orderbook.streams.orders.frames import RequestKind, pack
+from orderbook.protocol.order_frames import RequestKind, pack
+from orderbook.server.orders.drop_copy import DropCopy, order_of
+from raftgroup.roles import Role
 from support.streams.brokers import Members, taken
 from support.streams.log_node import Reader
 

@@ -8,16 +8,16 @@ from typing import Any, cast
 import msgpack
 import pytest
 
-from orderbook.groups.group import Group
-from orderbook.roles import Role
-from orderbook.sessions.envelope import (
+from orderbook.protocol.order_frames import ReplyKind, RequestKind, pack
+from orderbook.server.orders.entry import JOINED_REPLY_BYTES, OrderEntry
+from raftgroup.groups.group import Group
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import (
     EntryType,
     Request,
 )
-from orderbook.sessions.errors import GroupError, OutcomeUnknown, Unavailable
-from orderbook.sessions.state import Outcome, Result
-from orderbook.streams.orders.entry import JOINED_REPLY_BYTES, OrderEntry
-from orderbook.streams.orders.frames import ReplyKind, RequestKind, pack
+from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
+from raftgroup.sessions.state import Outcome, Result
 from support.groups.virtual_runtime import VirtualRuntime
 
 Done = Any

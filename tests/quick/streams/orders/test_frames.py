@@ -6,8 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import astuple
 
-from orderbook.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
-from orderbook.streams.orders.frames import (
+from orderbook.protocol.order_frames import (
     AnswerReply,
     DoneReply,
     MalformedRequest,
@@ -19,6 +18,7 @@ from orderbook.streams.orders.frames import (
     unpack_replies,
     unpack_request,
 )
+from raftgroup.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
 from support.too_deep import frames_with_one_too_deep
 
 REQUESTS = [

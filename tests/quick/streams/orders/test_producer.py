@@ -9,10 +9,10 @@ import msgpack
 import pytest
 
 from orderbook.book import CancelOrder, Order, PlaceOrder, RejectReason, Side, encode_commands
-from orderbook.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
-from orderbook.sessions.errors import OutcomeUnknown
-from orderbook.streams.orders.client import BatchAnswer
-from orderbook.streams.orders.producer import BATCH_COMMANDS, OrderProducer
+from orderbook.client.order_stream import BatchAnswer
+from orderbook.client.producer import BATCH_COMMANDS, OrderProducer
+from raftgroup.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
+from raftgroup.sessions.errors import OutcomeUnknown
 from support.book.market import Market
 from support.groups.virtual_runtime import VirtualRuntime
 

@@ -11,8 +11,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orderbook.streams.topics.broker import MAX_PENDING
-from orderbook.streams.topics.frames import TopicFrameKind, pack_topic_frame
+from raftgroup.streams.broker import MAX_PENDING
+from raftgroup.streams.frames import TopicFrameKind, pack_topic_frame
 from support.faults.network import Conditions, Evil
 from support.histories import histories
 from support.streams.brokers import Members, Ping, taken
@@ -136,7 +136,7 @@ async def test_messages_before_the_subscription_are_not_lost():
 
 
 async def test_sequences_of_former_producers_are_forgotten_first(monkeypatch):
-    monkeypatch.setattr("orderbook.streams.topics.consumer.MAX_SEQUENCES", 2)
+    monkeypatch.setattr("raftgroup.streams.consumer.MAX_SEQUENCES", 2)
     members = Members("a", "b")
     kept, consumer = members["a"].produce(Ping), members["b"].consume(Ping)
     members.run()
@@ -218,7 +218,7 @@ async def test_a_connection_that_takes_no_control_frames_is_replaced():
 
 
 async def test_many_subscriptions_at_once_do_not_replace_the_connection(monkeypatch):
-    monkeypatch.setattr("orderbook.streams.topics.broker.MAX_PENDING", 50)
+    monkeypatch.setattr("raftgroup.streams.broker.MAX_PENDING", 50)
     members = Members("a", "b", conditions=Conditions(queue_bytes=500))
     producers = [members["a"].produce(Ping) for _ in range(40)]
     members.run()

@@ -7,8 +7,8 @@ from typing import Any
 import msgpack
 import pytest
 
-from orderbook.roles import Role
-from orderbook.streams.topics.frames import TopicFrameKind, unpack_topic_frame
+from raftgroup.roles import Role
+from raftgroup.streams.frames import TopicFrameKind, unpack_topic_frame
 from support.streams.brokers import Members, Ping
 from support.streams.log_node import Reader
 

@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from orderbook.book import Order, OrderType, SelfTrade, Side, TimeInForce
-from orderbook.streams.topics.frames import MalformedTopicMessage, MessageCodec
+from raftgroup.streams.frames import MalformedTopicMessage, MessageCodec
 
 
 class Socket:

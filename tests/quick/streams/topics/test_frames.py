@@ -3,7 +3,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orderbook.streams.topics.frames import (
+from raftgroup.streams.frames import (
     FIELDS,
     MalformedTopicFrame,
     TopicFrameKind,

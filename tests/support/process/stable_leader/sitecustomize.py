@@ -2,8 +2,8 @@
 
 from functools import partial
 
-from orderbook.raft import RawNode
 from orderbook.server import node
+from raftgroup.raft import RawNode
 
 _tick = RawNode.tick
 _had_a_leader: set[int] = set()  # member ids; a recovery gives the process a new one

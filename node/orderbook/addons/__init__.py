@@ -1,0 +1,1 @@
+"""Processes beside a group. They reach it through ``orderbook.client``."""

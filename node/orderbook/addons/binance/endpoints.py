@@ -1,0 +1,173 @@
+"""The endpoints, and the checks of each request. The REST API and the WebSocket API share both."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Any, Literal, NamedTuple
+
+from aiohttp import web
+from prometheus_client import CollectorRegistry, Counter, Histogram
+
+from orderbook.addons.binance import account, market_data, trading
+from orderbook.addons.binance.calls import Call
+from orderbook.addons.binance.errors import Code, SpotError, translate
+from orderbook.addons.binance.keys import ApiKey, Keys, check_timestamp
+from orderbook.addons.binance.market import Market
+from orderbook.addons.binance.parameters import Parameters
+from orderbook.addons.binance.rate_limits import RateLimit
+from orderbook.addons.binance.venue import Venue
+from raftgroup.network.connection_slots import network_of
+from raftgroup.network.http_server import mark_authenticated
+from raftgroup.sessions.errors import GroupError
+
+logger = logging.getLogger("orderbook.gateway")
+
+
+class Endpoint(NamedTuple):
+    """``route`` is its name in the REST API, and ``method`` in the WebSocket API. Either can be empty.
+
+    ``access`` is the right that the signing key needs. With "key", a key with the right to read needs no signature.
+    ``weight`` and ``orders`` count towards the rate limits.
+    """
+
+    route: str
+    method: str
+    handler: Callable[[Call], Awaitable[Any]]
+    weight: int
+    access: Literal["public", "key", "read", "trade"] = "public"
+    orders: int = 0
+
+
+ENDPOINTS = (
+    Endpoint("GET /api/v3/ping", "ping", market_data.ping, 1),
+    Endpoint("GET /api/v3/time", "time", market_data.time, 1),
+    Endpoint("GET /api/v3/exchangeInfo", "exchangeInfo", market_data.exchange_info, 20),
+    Endpoint("GET /api/v3/depth", "depth", market_data.depth, 5),
+    Endpoint("GET /api/v3/trades", "trades.recent", market_data.trades, 10),
+    Endpoint("GET /api/v3/historicalTrades", "trades.historical", market_data.trades, 10),
+    Endpoint("GET /api/v3/aggTrades", "trades.aggregate", market_data.aggregate_trades, 2),
+    Endpoint("GET /api/v3/klines", "klines", market_data.klines, 2),
+    Endpoint("GET /api/v3/uiKlines", "uiKlines", market_data.klines, 2),
+    Endpoint("GET /api/v3/avgPrice", "avgPrice", market_data.average_price, 2),
+    Endpoint("GET /api/v3/ticker", "ticker", market_data.ticker, 4),
+    Endpoint("GET /api/v3/ticker/24hr", "ticker.24hr", market_data.ticker, 2),
+    Endpoint("GET /api/v3/ticker/tradingDay", "ticker.tradingDay", market_data.trading_day_ticker, 4),
+    Endpoint("GET /api/v3/ticker/price", "ticker.price", market_data.price_ticker, 2),
+    Endpoint("GET /api/v3/ticker/bookTicker", "ticker.book", market_data.book_ticker, 2),
+    Endpoint("GET /sapi/v1/system/status", "", market_data.system_status, 1),
+    Endpoint("POST /api/v3/order", "order.place", trading.place, 1, "trade", 1),
+    Endpoint("POST /api/v3/order/test", "order.test", trading.check, 1, "trade"),
+    Endpoint("POST /api/v3/order/cancelReplace", "order.cancelReplace", trading.cancel_replace, 1, "trade", 1),
+    Endpoint("POST /api/v3/orderList/oco", "orderList.place.oco", trading.place_list, 1, "trade", 2),
+    Endpoint("DELETE /api/v3/order", "order.cancel", trading.cancel, 1, "trade"),
+    Endpoint("DELETE /api/v3/orderList", "orderList.cancel", trading.cancel_list, 1, "trade"),
+    Endpoint("DELETE /api/v3/openOrders", "openOrders.cancelAll", trading.cancel_all, 1, "trade"),
+    Endpoint("GET /api/v3/order", "order.status", account.order, 4, "read"),
+    Endpoint("GET /api/v3/orderList", "orderList.status", account.order_list, 4, "read"),
+    Endpoint("GET /api/v3/openOrders", "openOrders.status", account.open_orders, 6, "read"),
+    Endpoint("GET /api/v3/openOrderList", "openOrderLists.status", account.open_order_lists, 6, "read"),
+    Endpoint("GET /api/v3/allOrders", "allOrders", account.all_orders, 20, "read"),
+    Endpoint("GET /api/v3/myTrades", "myTrades", account.trades, 5, "read"),
+    Endpoint("GET /api/v3/account", "account.status", account.status, 20, "read"),
+    Endpoint("GET /api/v3/account/commission", "account.commission", account.commission, 20, "read"),
+    Endpoint("GET /sapi/v1/asset/tradeFee", "", account.trade_fees, 1, "read"),
+    Endpoint("POST /api/v3/userDataStream", "userDataStream.start", account.listen_key, 2, "key"),
+    Endpoint("PUT /api/v3/userDataStream", "userDataStream.ping", account.check_listen_key, 2, "key"),
+    Endpoint("DELETE /api/v3/userDataStream", "userDataStream.stop", account.check_listen_key, 2, "key"),
+)
+
+
+class Request(NamedTuple):
+    """A request of either API. The signature must match one of ``payloads``, unless ``session`` has logged on."""
+
+    http: web.Request
+    parameters: Parameters
+    key_name: str | None
+    payloads: Sequence[bytes]
+    session: ApiKey | None = None
+
+
+class Answer(NamedTuple):
+    """``result`` is a JSON value or a SpotError. ``usage`` has the client's count for each limit that applies."""
+
+    result: Any
+    usage: dict[RateLimit, int]
+
+
+class Dispatcher:
+    """Authenticates requests, limits their rate, and calls their handlers. ``keys`` can be replaced at any time."""
+
+    def __init__(
+        self, venue: Venue, market: Market, request_weight: int, orders: int, registry: CollectorRegistry
+    ) -> None:
+        self.keys = Keys()
+        self._venue = venue
+        self._market = market
+        self._weight = RateLimit("REQUEST_WEIGHT", request_weight, 1, "MINUTE")
+        self._orders = RateLimit("ORDERS", orders, 10, "SECOND")
+        self._requests = Counter(
+            "orderbook_gateway_requests", "Answered requests.", ("endpoint", "status"), registry=registry
+        )
+        self._seconds = Histogram("orderbook_gateway_request_seconds", "Time to answer a request.", registry=registry)
+
+    async def answer(self, endpoint: Endpoint, request: Request) -> Answer:
+        now, began = self._venue.runtime.wall_ms(), self._venue.runtime.monotonic()
+        client = _anonymous(request.http)
+        try:
+            try:
+                key = self._authenticate(endpoint, request, now)
+                if key is not None and endpoint.access != "key":
+                    client = f"trader {key.trader}"
+            finally:  # a failed attempt counts for the address, so that it cannot use up a trader's limit
+                self._weight.charge(client, endpoint.weight, now)
+            self._orders.charge(client, endpoint.orders, now)
+            result = await self._handle(endpoint, request.parameters, key)
+        except SpotError as error:
+            result = error
+        status = result.status if isinstance(result, SpotError) else 200
+        self._requests.labels(endpoint.method or endpoint.route, status).inc()
+        self._seconds.observe(self._venue.runtime.monotonic() - began)
+        limits = (self._weight, self._orders) if endpoint.orders else (self._weight,)
+        return Answer(result, {limit: limit.used(client, self._venue.runtime.wall_ms()) for limit in limits})
+
+    def charge(self, request: web.Request) -> None:
+        """Count a connection, or a message without an endpoint, for the client's address. Raises SpotError."""
+        self._weight.charge(_anonymous(request), 1, self._venue.runtime.wall_ms())
+
+    def reject(self, request: web.Request, error: SpotError) -> SpotError:
+        """Count an invalid message. Return its error, or that of the rate limit if it is used up."""
+        try:
+            self.charge(request)
+        except SpotError as limited:
+            return limited
+        return error
+
+    async def _handle(self, endpoint: Endpoint, parameters: Parameters, key: ApiKey | None) -> Any:
+        limits = [self._weight.document, self._orders.document]
+        try:
+            return await endpoint.handler(Call(parameters, key, self._venue, self._market, limits))
+        except GroupError as error:
+            translated = translate(error)
+            if translated.status >= 500:
+                logger.warning("%s failed: %s", endpoint.method or endpoint.route, error)
+            raise translated from error
+
+    def _authenticate(self, endpoint: Endpoint, request: Request, now_ms: int) -> ApiKey | None:
+        if endpoint.access == "public":
+            return None
+        session = request.session if request.key_name is None else None
+        key = session or self.keys.named(request.key_name)
+        if endpoint.access != "key":
+            if session is None:
+                signature = request.parameters.text("signature")
+                if not any(key.has_signed(payload, signature) for payload in request.payloads):
+                    raise SpotError(Code.INVALID_SIGNATURE, "the signature does not match the request and the API key")
+            check_timestamp(request.parameters, now_ms)
+        key.require("trade" if endpoint.access == "trade" else "read")
+        mark_authenticated(request.http, key.trader)
+        return key
+
+
+def _anonymous(request: web.Request) -> str:
+    return f"address {network_of(request.remote or '')}"

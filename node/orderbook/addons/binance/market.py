@@ -1,0 +1,242 @@
+"""The books of all pairs, computed from public events, and the streams of trades and of the book.
+
+An update id is a log index. A snapshot from any node therefore continues with the updates of any gateway. An update
+lists every level that an event has touched, even if it has its old quantity again, because a client's snapshot can be
+from the time in between. That is why this module follows events: the feed of the book leaves such levels out.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from itertools import groupby
+from typing import Any
+
+from orderbook.addons.binance.streams import Streams
+from orderbook.addons.binance.symbols import Symbol, Symbols
+from orderbook.addons.binance.venue import UnsuitableGroup, Venue
+from orderbook.book import EventKind, Fill, Side
+from orderbook.book.events import fill_of
+from orderbook.book.levels import level_changes
+from orderbook.client.api import ApiRejected, Document
+from orderbook.client.feed import Feed
+from orderbook.protocol.market_data import BookDelta, Depth, Event, FeedBroken, ResumeToken, SubscriptionRejected
+from raftgroup.sessions.errors import GroupError, Unavailable
+
+SPEEDS = {"@100ms": 100, "@1000ms": 1000, "": 1000}  # the end of a stream's name: milliseconds between updates
+PARTIAL_DEPTHS = (5, 10, 20)
+STREAMS = {"trade", "aggTrade", "bookTicker"} | {f"depth{n}{speed}" for n in ("", *PARTIAL_DEPTHS) for speed in SPEEDS}
+_IDLE_SECONDS = 0.05
+_RETRY_SECONDS = 1.0
+_SYMBOL_EVENTS = {
+    EventKind.PAIR_DEFINED,
+    EventKind.PAIR_CHANGED,
+    EventKind.ASSET_DEFINED,
+    EventKind.HALTED,
+    EventKind.RESUMED,
+    EventKind.KILLED,
+}
+logger = logging.getLogger("orderbook.gateway")
+
+
+class _Updates:
+    """The state of the depth streams of one speed."""
+
+    def __init__(self, index: int) -> None:
+        self.period = 0
+        self.touched: defaultdict[str, set[tuple[int, int]]] = defaultdict(set)  # pair: (side, price)
+        self.last_ids: defaultdict[str, int] = defaultdict(lambda: index)
+
+
+class Books:
+    """The levels after the entry ``index``. This class has no I/O and no clock."""
+
+    def __init__(self, streams: Streams, depth: Depth, index: int) -> None:
+        self.index = index
+        self._streams = streams
+        self._depth = depth
+        self._updates = {speed: _Updates(index) for speed in SPEEDS}
+
+    def best(self, symbol: Symbol) -> tuple[str, str, str, str]:
+        """Return price and quantity of the best bid, and of the best ask. An empty side has zeros."""
+        bid, ask = symbol.levels((self._depth.side(symbol.pair, side, 1) or [(0, 0, 0)])[0] for side in Side)
+        return (*bid, *ask)
+
+    def apply(self, entry: list[Event], symbols: Symbols) -> None:
+        """Apply all events of an entry, and publish its trades and the new best prices."""
+        changes = [change for event in entry for change in level_changes(event.fields)]
+        changed = [symbols.by_pair[pair] for pair in {change.pair for change in changes} if pair in symbols.by_pair]
+        before = {symbol: self.best(symbol) for symbol in changed if symbol.stream("bookTicker") in self._streams}
+        self.index = entry[0].sequence[0]
+        self._depth.apply(BookDelta((self.index, 0), 0, changes))
+        for updates in self._updates.values():
+            for change in changes:
+                updates.touched[change.pair].add((change.side, change.price))
+        fills = [fill_of(event.fields) for event in entry if event.fields[0] == EventKind.FILL]
+        for symbol in changed:
+            self._publish_trades(symbol, [fill for fill in fills if fill.pair == symbol.pair])
+            if symbol in before and (best := self.best(symbol)) != before[symbol]:
+                ticker = {"u": self.index, "s": symbol.name, **dict(zip("bBaA", best, strict=True))}
+                self._streams.publish(symbol.stream("bookTicker"), ticker)
+
+    def publish_depth(self, symbols: Symbols, now_ms: int) -> None:
+        """Publish the depth streams that are due."""
+        for speed, updates in self._updates.items():
+            if updates.period == now_ms // SPEEDS[speed]:
+                continue
+            updates.period = now_ms // SPEEDS[speed]
+            for pair, symbol in symbols.by_pair.items():
+                if pair in updates.touched:
+                    self._publish_update(symbol, speed, now_ms)
+                for count in PARTIAL_DEPTHS:
+                    if (name := symbol.stream(f"depth{count}{speed}")) in self._streams:
+                        bids, asks = (symbol.levels(self._depth.side(pair, side, count)) for side in Side)
+                        self._streams.publish(name, {"lastUpdateId": self.index, "bids": bids, "asks": asks})
+            updates.touched.clear()
+
+    def _publish_update(self, symbol: Symbol, speed: str, now_ms: int) -> None:
+        updates, pair = self._updates[speed], symbol.pair
+        first, updates.last_ids[pair] = updates.last_ids[pair] + 1, self.index
+        if (name := symbol.stream(f"depth{speed}")) in self._streams:
+            update: Document = {"e": "depthUpdate", "E": now_ms, "s": symbol.name, "U": first, "u": self.index}
+            for field, side in (("b", Side.BID), ("a", Side.ASK)):
+                prices = sorted((price for at, price in updates.touched[pair] if at == side), reverse=side is Side.BID)
+                update[field] = symbol.levels((price, self._depth.quantity(pair, side, price)) for price in prices)
+            self._streams.publish(name, update)
+
+    def _publish_trades(self, symbol: Symbol, fills: list[Fill]) -> None:
+        if (name := symbol.stream("trade")) in self._streams:
+            for fill in fills:
+                self._streams.publish(name, {"e": "trade", "t": fill.trade_id, **_trade(symbol, fill, fill.quantity)})
+        if (name := symbol.stream("aggTrade")) in self._streams:
+            for run in _aggregates(fills):
+                ids = {"a": run[0].trade_id, "f": run[0].trade_id, "l": run[-1].trade_id}
+                quantity = sum(fill.quantity for fill in run)
+                self._streams.publish(name, {"e": "aggTrade", **ids, **_trade(symbol, run[0], quantity)})
+
+
+def _aggregates(fills: Iterable[Fill]) -> Iterator[list[Fill]]:
+    """Group consecutive fills of one taker at one price, as the history does."""
+
+    def taker_and_price(fill: Fill) -> tuple[int, int]:
+        return (fill.bid_order_id if fill.taker_side is Side.BID else fill.ask_order_id), fill.price
+
+    return (list(run) for _, run in groupby(fills, taker_and_price))
+
+
+def _trade(symbol: Symbol, fill: Fill, quantity: int) -> Document:
+    return {
+        "E": fill.time_ms,
+        "s": symbol.name,
+        "p": symbol.tick.text(fill.price),
+        "q": symbol.lot.text(quantity),
+        "T": fill.time_ms,
+        "m": fill.taker_side is Side.ASK,
+        "M": True,
+    }
+
+
+class Market:
+    """Keeps the books and the venue's symbols up to date. ``is_loaded`` is set when both are there."""
+
+    def __init__(self, venue: Venue) -> None:
+        self.streams = Streams()
+        self._books = Books(self.streams, Depth(), 0)
+        self.is_loaded = asyncio.Event()
+        self._venue = venue
+        self._events: Feed[Event] | None = None
+        self._has_leader = True
+
+    @property
+    def is_live(self) -> bool:
+        return self._has_leader and self._events is not None and self._events.live
+
+    async def live_books(self) -> Books:
+        """Return the books as soon as they follow the group. Raises Unavailable after the venue's patience."""
+        deadline = self._venue.runtime.monotonic() + self._venue.patience
+        while not self.is_live:
+            if self._venue.runtime.monotonic() >= deadline:
+                raise Unavailable("not_online")
+            await asyncio.sleep(_IDLE_SECONDS)
+        return self._books
+
+    async def close_stale_streams(self) -> None:
+        """Close the streams during each outage, because a client can't tell it from a quiet market."""
+        while True:
+            try:
+                await self._confirm_leader()
+                await self.live_books()
+            except GroupError as error:
+                if self.streams.names():
+                    logger.warning("closing the streams of market data: %s", error)
+                self._close_streams()
+            await asyncio.sleep(_RETRY_SECONDS)
+
+    async def _confirm_leader(self) -> None:
+        """Make a strong read, because a node that is cut off from its group still lets a feed resume."""
+        try:
+            await self._venue.api().group(consistency="strong")
+        except GroupError:
+            self._has_leader = False
+            raise
+        self._has_leader = True
+
+    async def run(self) -> None:
+        """Follow the group. Raises UnsuitableGroup."""
+        while True:
+            try:
+                await self._venue.load_symbols()  # fails early, while a feed would only keep trying
+                await self._follow(await self._load_books())
+            except (GroupError, FeedBroken, SubscriptionRejected) as error:
+                if isinstance(error, ApiRejected | SubscriptionRejected) and not self.is_loaded.is_set():
+                    raise UnsuitableGroup(f"the group rejects the gateway: {error}") from error
+                logger.warning("no market data; retrying: %s", error)
+                await asyncio.sleep(_RETRY_SECONDS)
+
+    async def _load_books(self) -> ResumeToken:
+        depth = Depth()
+        async with self._venue.feed(BookDelta) as feed:
+            while (token := feed.token) is None:
+                if (item := await _next_or_none(feed)) is not None:
+                    depth.apply(item)
+        await self._venue.load_symbols()  # a pair may have been defined before the snapshots
+        self._books = Books(self.streams, depth, token.next[0] - 1)
+        self._close_streams()
+        self.is_loaded.set()
+        return token
+
+    def _close_streams(self) -> None:
+        for name in self.streams.names():
+            self.streams.disconnect(name, "market data was interrupted")
+
+    async def _follow(self, start: ResumeToken) -> None:
+        entry: list[Event] = []
+        async with self._venue.feed(Event, start=start) as feed:
+            self._events = feed
+            while True:
+                if (event := await _next_or_none(feed)) is not None:
+                    if entry and event.sequence[0] > entry[0].sequence[0]:
+                        await self._apply(entry)
+                    entry.append(event)
+                if entry and (feed.token or start).next[0] > entry[0].sequence[0]:
+                    await self._apply(entry)
+                if self.is_live:
+                    self._books.publish_depth(self._venue.symbols, self._venue.runtime.wall_ms())
+
+    async def _apply(self, entry: list[Event]) -> None:
+        """Apply a complete entry, and empty the list."""
+        if any(event.fields[0] in _SYMBOL_EVENTS for event in entry):
+            await self._venue.load_symbols()
+        self._books.apply(entry, self._venue.symbols)
+        entry.clear()
+
+
+async def _next_or_none(feed: Feed[Any]) -> Any:
+    """Return the next item, or None after a short time, because a feed's position also advances without items."""
+    with suppress(TimeoutError):
+        async with asyncio.timeout(_IDLE_SECONDS):
+            return await anext(feed)
+    return None

@@ -1,0 +1,198 @@
+"""Describe the group's orders in the terms of the spot API. This module has no I/O.
+
+An *order* here is a document of the group's API or of the history. ``order_of`` makes one from an execution report.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from fractions import Fraction
+
+from orderbook.addons.binance.symbols import SELF_TRADE_MODES, Symbol
+from orderbook.client.api import Document
+
+NO_LIST = -1
+DERIVED_ID = "_id:"  # followed by the order id, for an order that was placed without a client order id
+_MODES = {mode: name for name, mode in SELF_TRADE_MODES.items()}
+_STATUS_BY_REASON = {
+    "ioc_remainder": "EXPIRED",
+    "market_remainder": "EXPIRED",
+    "price_limit": "EXPIRED",
+    "linked_order": "EXPIRED",
+    "self_trade": "EXPIRED_IN_MATCH",
+    "self_trade_taker": "EXPIRED_IN_MATCH",
+}
+_EXECUTIONS = {"new": "NEW", "triggered": "NEW", "trade": "TRADE", "amended": "REPLACED"}
+_SHORT_NAMES = {
+    "s": "symbol",
+    "c": "clientOrderId",
+    "S": "side",
+    "o": "type",
+    "f": "timeInForce",
+    "q": "origQty",
+    "p": "price",
+    "P": "stopPrice",
+    "F": "icebergQty",
+    "g": "orderListId",
+    "X": "status",
+    "i": "orderId",
+    "z": "executedQty",
+    "Z": "cummulativeQuoteQty",
+    "Q": "origQuoteOrderQty",
+    "O": "time",
+    "T": "updateTime",
+    "V": "selfTradePreventionMode",
+    "d": "trailingDelta",
+}
+
+
+def order_of(report: Document) -> Document:
+    return report | {"id": report["order_id"], "updated_ms": report["time_ms"]}
+
+
+def reports_in(events: Iterable[Document]) -> list[Document]:
+    return [order_of(event) for event in events if event["event"] == "report"]
+
+
+def is_open(order: Document) -> bool:
+    return order["status"] in ("open", "waiting")
+
+
+def status_of(order: Document) -> str:
+    if is_open(order):
+        return "PARTIALLY_FILLED" if order["filled"] else "NEW"
+    if order["status"] == "cancelled":
+        return _STATUS_BY_REASON.get(order["reason"], "CANCELED")
+    return str(order["status"]).upper()
+
+
+def client_id_of(order: Document) -> str:
+    return order["client_order_id"] or f"{DERIVED_ID}{order['id']}"
+
+
+def list_id_of(order: Document) -> int:
+    """Return the id of the order's list, which is the id of its limit order."""
+    if not order["linked_order_id"]:
+        return NO_LIST
+    return int(order["linked_order_id" if order["trigger_price"] else "id"])
+
+
+def _type_of(order: Document) -> str:
+    if order["trigger_price"] or order["trailing_ticks"] or order["trailing_bps"]:
+        return ("TAKE_PROFIT" if order["take_profit"] else "STOP_LOSS") + ("_LIMIT" if order["price"] else "")
+    return "LIMIT_MAKER" if order["post_only"] else str(order["type"]).upper()
+
+
+def order_document(symbol: Symbol, order: Document) -> Document:
+    is_immediate = order["type"] == "limit" and order["time_in_force"] in ("ioc", "fok")
+    document = {
+        "symbol": symbol.name,
+        "orderId": order["id"],
+        "orderListId": list_id_of(order),
+        "clientOrderId": client_id_of(order),
+        "price": symbol.tick.text(order["price"] or 0),
+        "origQty": symbol.lot.text(order["quantity"] or order["filled"]),  # a bid by amount has no quantity
+        "executedQty": symbol.lot.text(order["filled"]),
+        "origQuoteOrderQty": symbol.quote_unit.text(int(order["funds"] or 0)),
+        "cummulativeQuoteQty": symbol.quote_unit.text(int(order["value"])),
+        "status": status_of(order),
+        "timeInForce": order["time_in_force"].upper() if is_immediate else "GTC",
+        "type": _type_of(order),
+        "side": "BUY" if order["side"] == "bid" else "SELL",
+        "stopPrice": symbol.tick.text(order["trigger_price"] or 0),
+        "icebergQty": symbol.lot.text(order["display"] or 0),
+        "time": order["created_ms"],
+        "updateTime": order["updated_ms"],
+        "isWorking": order["status"] != "waiting",
+        "workingTime": -1 if order["status"] == "waiting" else order["created_ms"],
+        "selfTradePreventionMode": _MODES[order["self_trade"]],
+    }
+    if order["filled"]:  # not a field of the spot API, but NautilusTrader needs it for a fill that it has missed
+        document["avgPrice"] = symbol.average_price(Fraction(int(order["value"]), order["filled"] * symbol.quote_units))
+    return document | ({"trailingDelta": order["trailing_bps"]} if order["trailing_bps"] else {})
+
+
+def changed_document(symbol: Symbol, order: Document) -> Document:
+    """Return the answer to a request that has placed or cancelled the order."""
+    return order_document(symbol, order) | {"transactTime": order["updated_ms"]}
+
+
+def cancelled_document(symbol: Symbol, order: Document) -> Document:
+    return changed_document(symbol, order) | {"origClientOrderId": client_id_of(order)}
+
+
+def placed_document(symbol: Symbol, reports: Sequence[Document]) -> Document:
+    """Return the answer to a new order, from all its reports."""
+    fills = []
+    for report in reports:
+        if report["execution"] == "trade":
+            fee, asset = symbol.fee(report["side"], int(report["last_fee"]))
+            price, quantity = symbol.tick.text(report["last_price"]), symbol.lot.text(report["last_quantity"])
+            trade = {"tradeId": report["trade_id"], "price": price, "qty": quantity}
+            fills.append(trade | {"commission": fee, "commissionAsset": asset})
+    return changed_document(symbol, reports[-1]) | {"fills": fills}
+
+
+def list_document(symbol: Symbol, orders: Iterable[Document]) -> Document:
+    """Return the state of two linked orders."""
+    stop, limit = sorted(orders, key=lambda order: not order["trigger_price"])
+    is_done = not is_open(stop) and not is_open(limit)
+    documents = [changed_document(symbol, order) for order in (stop, limit)]
+    return {
+        "symbol": symbol.name,
+        "orderListId": limit["id"],
+        "listClientOrderId": client_id_of(limit),
+        "contingencyType": "OCO",
+        "listStatusType": "ALL_DONE" if is_done else "EXEC_STARTED",
+        "listOrderStatus": "ALL_DONE" if is_done else "EXECUTING",
+        "transactionTime": max(stop["updated_ms"], limit["updated_ms"]),
+        "orders": [{name: order[name] for name in ("symbol", "orderId", "clientOrderId")} for order in documents],
+        "orderReports": documents,
+    }
+
+
+def execution_report(symbol: Symbol, report: Document) -> Document:
+    """Return the event of the user data stream."""
+    order = order_document(symbol, order_of(report))
+    end = "TRADE_PREVENTION" if order["status"] == "EXPIRED_IN_MATCH" else order["status"]
+    # A bid by amount can end as filled without a further fill. Then its unspent rest expires.
+    execution = _EXECUTIONS.get(report["execution"], "EXPIRED" if end == "FILLED" else end)
+    fee, asset = symbol.fee(report["side"], int(report["last_fee"]))
+    return {
+        "e": "executionReport",
+        "E": report["time_ms"],
+        **{short: order[name] for short, name in _SHORT_NAMES.items() if name in order},
+        "C": order["clientOrderId"] if execution == "CANCELED" else "",
+        "x": execution,
+        "r": "NONE",
+        "l": symbol.lot.text(report["last_quantity"]),
+        "L": symbol.tick.text(report["last_price"]),
+        "Y": symbol.value(report["last_price"] * report["last_quantity"]),
+        "n": fee,
+        "N": asset if execution == "TRADE" else None,
+        "t": report["trade_id"] or -1,
+        "I": report["sequence"][0],
+        "w": report["status"] == "open",
+        "m": report["is_maker"],
+        "M": execution == "TRADE",
+    }
+
+
+def own_trade(symbol: Symbol, fill: Document, side: str) -> Document:
+    """Return one side of a fill from the history."""
+    fee, asset = symbol.fee(side, int(fill[f"{side}_fee"]))
+    return {
+        "symbol": symbol.name,
+        "id": fill["trade_id"],
+        "orderId": fill[f"{side}_order_id"],
+        "orderListId": NO_LIST,
+        "price": symbol.tick.text(fill["price"]),
+        "qty": symbol.lot.text(fill["quantity"]),
+        "quoteQty": symbol.value(fill["price"] * fill["quantity"]),
+        "commission": fee,
+        "commissionAsset": asset,
+        "time": fill["time_ms"],
+        "isBuyer": side == "bid",
+        "isMaker": side != fill["taker_side"],
+        "isBestMatch": True,
+    }

@@ -1,0 +1,98 @@
+"""The WebSocket of a client, with a bounded queue, so that a slow reader delays no other client.
+
+The sum of all queues is bounded too: above ``MAX_TOTAL_BYTES``, a client without a key gets only a short queue.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from dataclasses import dataclass
+
+from aiohttp import WSCloseCode, WSMsgType, web
+
+from orderbook.addons.binance.errors import Code, SpotError
+from orderbook.addons.binance.keys import ApiKey
+from raftgroup.network.http_server import mark_authenticated
+
+MAX_MESSAGE_BYTES = 32 << 10
+MAX_QUEUED_BYTES = 4 << 20
+MAX_TOTAL_BYTES = 16 << 20
+SHORT_QUEUE_BYTES = 16 << 10
+MAX_SUBSCRIPTIONS = 1024
+PING_SECONDS = 60.0  # the pong is due after half of it, which is longer than a request can take
+
+
+@dataclass
+class QueueTotal:
+    """The bytes in the queues of all sockets of a gateway."""
+
+    size: int = 0
+
+
+class ClientSocket:
+    """Messages can be queued before ``serve`` accepts the connection. ``keys`` are those that it has used."""
+
+    def __init__(self, request: web.Request, total: QueueTotal) -> None:
+        self.request = request
+        self.keys: dict[str, ApiKey] = {}
+        self.response = web.WebSocketResponse(max_msg_size=MAX_MESSAGE_BYTES, heartbeat=PING_SECONDS, compress=False)
+        if not self.response.can_prepare(request):
+            raise SpotError(Code.UNSUPPORTED, "this path requires a WebSocket", 426)
+        self._queue: asyncio.Queue[bytes | None] = asyncio.Queue()
+        self._queued_bytes = 0
+        self._total = total
+        self._close_reason = ""
+
+    def authenticate(self, key: ApiKey) -> None:
+        """Record that the connection depends on a key, and protect it from eviction."""
+        self.keys[key.key] = key
+        mark_authenticated(self.request, key.trader)
+
+    def send(self, message: bytes) -> None:
+        is_short = not self.keys and self._total.size > MAX_TOTAL_BYTES
+        if self._queued_bytes > (SHORT_QUEUE_BYTES if is_short else MAX_QUEUED_BYTES):
+            self.close("the client reads too slowly")
+        if not self._close_reason:
+            self._count(len(message))
+            self._queue.put_nowait(message)
+
+    def close(self, reason: str) -> None:
+        """End the connection after the queued messages. Clients then reconnect and query the present state."""
+        if not self._close_reason:
+            self._close_reason = reason
+            self._queue.put_nowait(None)
+
+    def release(self) -> None:
+        """Remove the unsent messages from the total. Call it after the connection has ended."""
+        self._count(-self._queued_bytes)
+
+    def _count(self, size: int) -> None:
+        self._queued_bytes += size
+        self._total.size += size
+
+    async def serve(self, answer: Callable[[str], Awaitable[bytes]]) -> None:
+        """Accept the connection, and answer its messages one after the other until it ends."""
+        with suppress(ConnectionError):  # the client has left during the handshake, or directly after a ping
+            await self.response.prepare(self.request)
+            await self._read(answer)
+
+    async def _read(self, answer: Callable[[str], Awaitable[bytes]]) -> None:
+        writing = asyncio.create_task(self._write())
+        try:
+            async for message in self.response:
+                if message.type is not WSMsgType.TEXT:
+                    self.close("messages must be text")
+                elif not self._close_reason:
+                    self.send(await answer(message.data))
+        finally:
+            self.close("closed")
+            await writing
+
+    async def _write(self) -> None:
+        with suppress(ConnectionError):  # the reading side ends too
+            while (message := await self._queue.get()) is not None:
+                self._count(-len(message))
+                await self.response.send_frame(message, WSMsgType.TEXT)
+            await self.response.close(code=WSCloseCode.GOING_AWAY, message=self._close_reason.encode())

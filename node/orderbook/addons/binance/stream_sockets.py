@@ -1,0 +1,112 @@
+"""The WebSockets of streams: ``/ws/NAME/NAME`` sends plain events, and ``/stream?streams=NAME/NAME`` adds their name.
+
+A name is that of a market data stream, or a listen key. Messages of the client change its subscriptions.
+
+ccxt needs ``/stream`` in the URL, appends the number of its connection, and expects plain events. So ``/stream/0`` is
+the same as ``/ws``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from functools import partial
+
+import msgspec
+
+from orderbook.addons.binance import market, summaries
+from orderbook.addons.binance.endpoints import Dispatcher
+from orderbook.addons.binance.errors import Code, SpotError
+from orderbook.addons.binance.keys import ApiKey
+from orderbook.addons.binance.sockets import MAX_SUBSCRIPTIONS, ClientSocket
+from orderbook.addons.binance.streams import Streams, Subscriber
+from orderbook.addons.binance.user_data import UserData
+from orderbook.addons.binance.venue import Venue
+
+_KINDS = market.STREAMS | summaries.STREAMS
+
+
+class _Message(msgspec.Struct):
+    method: str
+    id: int | str | None = None
+    params: tuple[str, ...] = ()
+
+
+class StreamConnection:
+    """One client of streams."""
+
+    def __init__(
+        self, socket: ClientSocket, venue: Venue, dispatcher: Dispatcher, streams: Streams, user_data: UserData
+    ) -> None:
+        self._socket = socket
+        self._venue = venue
+        self._dispatcher = dispatcher
+        self._streams = streams
+        self._user_data = user_data
+        self._is_combined = socket.request.path.rstrip("/") == "/stream"
+        self._subscriptions: dict[str, Callable[[], None]] = {}  # name: the function that ends it
+
+    async def serve(self) -> None:
+        request = self._socket.request
+        names = (request.query.get("streams") or request.match_info.get("names", "")).split("/")
+        try:
+            await self._subscribe([name for name in names if name and not name.isdecimal()])
+            await self._socket.serve(self._answer)
+        finally:
+            self._unsubscribe(list(self._subscriptions))
+
+    async def _answer(self, text: str) -> bytes:
+        try:
+            message = msgspec.json.decode(text, type=_Message)
+        except (ValueError, RecursionError) as error:
+            invalid = SpotError(Code.INVALID_JSON, f"invalid request: {error}")
+            rejection = self._dispatcher.reject(self._socket.request, invalid)
+            return msgspec.json.encode({"error": rejection.document(), "id": None})
+        try:
+            return msgspec.json.encode({"result": await self._execute(message), "id": message.id})
+        except SpotError as error:
+            return msgspec.json.encode({"error": error.document(), "id": message.id})
+
+    async def _execute(self, message: _Message) -> list[str] | None:
+        self._dispatcher.charge(self._socket.request)
+        match message.method:
+            case "SUBSCRIBE":
+                await self._subscribe(message.params)
+            case "UNSUBSCRIBE":
+                self._unsubscribe(message.params)
+            case "LIST_SUBSCRIPTIONS":
+                return list(self._subscriptions)
+            case _:
+                raise SpotError(Code.UNSUPPORTED, "method must be SUBSCRIBE, UNSUBSCRIBE or LIST_SUBSCRIPTIONS")
+        return None
+
+    async def _subscribe(self, names: Iterable[str]) -> None:
+        new = {name: self._check(name) for name in names if name not in self._subscriptions}
+        if len(self._subscriptions) + len(new) > MAX_SUBSCRIPTIONS:
+            raise SpotError(Code.TOO_MANY_SUBSCRIPTIONS, f"a connection has at most {MAX_SUBSCRIPTIONS} streams")
+        for name, key in new.items():
+            around = (f'{{"stream":"{name}","data":'.encode(), b"}") if self._is_combined else ()
+            subscriber = Subscriber(self._socket, *around)
+            if key is None:
+                self._streams.subscribe(name, subscriber)
+                self._subscriptions[name] = partial(self._streams.unsubscribe, name, subscriber)
+            else:
+                current = self._dispatcher.keys.with_listen_key(name)  # keys can change while this loop waits
+                await self._user_data.subscribe(current, subscriber)
+                self._subscriptions[name] = partial(self._user_data.unsubscribe, current.trader, subscriber)
+
+    def _check(self, name: str) -> ApiKey | None:
+        """Return the key of a user data stream, or None for market data. Raises SpotError for an unknown name."""
+        if "@" not in name:
+            return self._dispatcher.keys.with_listen_key(name)
+        if name not in summaries.ALL_SYMBOL_STREAMS:
+            prefix, _, kind = name.partition("@")
+            symbol = self._venue.symbols.named(prefix.upper())
+            if kind not in _KINDS or name != symbol.stream(kind):
+                example = symbol.stream("trade")
+                raise SpotError(Code.INVALID_PARAMETER, f"unknown stream {name!a:.100}; a valid one is {example}")
+        return None
+
+    def _unsubscribe(self, names: Iterable[str]) -> None:
+        for name in names:
+            if name in self._subscriptions:
+                self._subscriptions.pop(name)()

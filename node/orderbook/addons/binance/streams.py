@@ -1,0 +1,51 @@
+"""The subscribers of named streams. An event is encoded once, however many clients receive it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+
+from msgspec.json import encode
+
+from orderbook.addons.binance.sockets import ClientSocket
+
+
+@dataclass(frozen=True, eq=False)
+class Subscriber:
+    """A connection, and the JSON text that encloses each event for it."""
+
+    socket: ClientSocket
+    prefix: bytes = b""
+    suffix: bytes = b""
+
+
+class Streams:
+    """``name in streams`` tells whether a stream has a subscriber."""
+
+    def __init__(self) -> None:
+        self._subscribers: dict[str, set[Subscriber]] = {}
+
+    def __contains__(self, name: str) -> bool:
+        return name in self._subscribers
+
+    def names(self) -> list[str]:
+        return list(self._subscribers)
+
+    def subscribe(self, name: str, subscriber: Subscriber) -> None:
+        self._subscribers.setdefault(name, set()).add(subscriber)
+
+    def unsubscribe(self, name: str, subscriber: Subscriber) -> None:
+        self._subscribers[name].remove(subscriber)
+        if not self._subscribers[name]:
+            del self._subscribers[name]
+
+    def publish(self, name: str, event: Any) -> None:
+        if name in self._subscribers:
+            data = encode(event)
+            for subscriber in self._subscribers[name]:
+                subscriber.socket.send(subscriber.prefix + data + subscriber.suffix)
+
+    def disconnect(self, name: str, reason: str) -> None:
+        """Close the connections of a stream. The protocol has no other way to report missing events."""
+        for subscriber in self._subscribers.get(name, ()):
+            subscriber.socket.close(reason)

@@ -1,0 +1,212 @@
+"""The handlers that place and cancel orders.
+
+Two kinds of retries are safe. If a node fails, ``ApiClient`` repeats the request under its idempotency key, and the
+client notices nothing. If the gateway fails, the client repeats the order under its client order id, at any gateway;
+the group rejects a second one, and the error contains the first.
+
+Handlers read from the group before their change, because a failed read is reported as "not executed".
+"""
+
+from __future__ import annotations
+
+import logging
+import secrets
+from collections.abc import Awaitable
+from typing import Any
+
+from orderbook.addons.binance import account, new_orders, reports
+from orderbook.addons.binance.calls import Call
+from orderbook.addons.binance.errors import DUPLICATE_ORDER, UNKNOWN_ORDER, Code, SpotError, translate
+from orderbook.addons.binance.symbols import Symbol
+from orderbook.client.api import ApiRejected, Document
+from raftgroup.sessions.errors import GroupError, OutcomeUnknown
+
+SWEPT_LEVELS = 1000
+logger = logging.getLogger("orderbook.gateway")
+
+
+async def place(call: Call) -> Document:
+    symbol = call.symbol()
+    return await _place(call, symbol, _new_order(call, symbol))
+
+
+async def check(call: Call) -> Document:
+    """Check the parameters and the fixed filters of an order, without sending it to the group."""
+    with_rates = call.parameters.flag("computeCommissionRates")
+    _new_order(call, call.symbol())
+    if not with_rates:
+        return {}
+    rates = await account.commission(call)
+    names = ("standardCommission", "specialCommission", "taxCommission")
+    return {f"{name}ForOrder": rates[name] for name in names} | {"discount": rates["discount"]}
+
+
+async def place_list(call: Call) -> Document:
+    symbol = call.symbol()
+    linked = new_orders.new_order_list(call.parameters, symbol, (_new_id(), _new_id()))
+    _end_of_parameters(call)
+    linked["order"]["trader"] = call.key.trader
+    answer = await _answer_to(call, linked["order"], call.api.place_oco(linked))
+    orders = {report["id"]: report for report in reports.reports_in(answer["events"])}
+    return reports.list_document(symbol, [orders[answer["order_id"]], orders[answer["stop_order_id"]]])
+
+
+async def cancel(call: Call) -> Document:
+    symbol, id = call.symbol(), account.order_id(call.parameters, "orderId", "origClientOrderId")
+    call.parameters.client_id("newClientOrderId")  # the group stores no id for a cancel
+    call.parameters.reject_unread()
+    return await _cancel(call, symbol, id)
+
+
+async def cancel_list(call: Call) -> Document:
+    symbol = call.symbol()
+    named = await account.read_order(call, account.order_id(call.parameters, "orderListId", "listClientOrderId"))
+    other = await account.read_order(call, named["linked_order_id"]) if named and named["linked_order_id"] else None
+    if named is None or other is None or named["pair"] != symbol.pair:
+        raise SpotError(Code.CANCEL_REJECTED, UNKNOWN_ORDER)
+    answer = await call.api.cancel((named if reports.is_open(named) else other)["id"], trader=call.key.trader)
+    cancelled = _cancelled_orders(call, answer, {})
+    return reports.list_document(symbol, [cancelled.get(order["id"], order) for order in (named, other)])
+
+
+async def cancel_all(call: Call) -> list[Document]:
+    symbol = call.symbol()
+    before = await account.read_open_orders(call, symbol.pair)
+    if not before:
+        raise SpotError(Code.CANCEL_REJECTED, UNKNOWN_ORDER)
+    answer = await call.api.cancel_all(call.key.trader, symbol.pair)
+    return [reports.cancelled_document(symbol, order) for order in _cancelled_orders(call, answer, before).values()]
+
+
+async def cancel_replace(call: Call) -> Document:
+    """Cancel an order, and then place another one. The two steps are not atomic.
+
+    A used client order id is rejected first. Otherwise a repeat would fail at the cancel, and not report its order.
+    """
+    symbol, id = call.symbol(), account.order_id(call.parameters, "cancelOrderId", "cancelOrigClientOrderId")
+    mode = call.parameters.choice("cancelReplaceMode", ("STOP_ON_FAILURE", "ALLOW_FAILURE"))
+    call.parameters.client_id("cancelNewClientOrderId")
+    order = _new_order(call, symbol)
+    if "newClientOrderId" in call.parameters and (first := await account.read_order(call, order["client_order_id"])):
+        raise _duplicate(call, first)
+    cancel_result, cancelled = await _step(_cancel(call, symbol, id), is_first=True)
+    place_result, placed = "NOT_ATTEMPTED", None
+    if cancel_result == "SUCCESS" or mode == "ALLOW_FAILURE":
+        place_result, placed = await _step(_place(call, symbol, order), is_first=False)
+    results = {
+        "cancelResult": cancel_result,
+        "cancelResponse": cancelled,
+        "newOrderResult": place_result,
+        "newOrderResponse": placed,
+    }
+    if "SUCCESS" not in (cancel_result, place_result):
+        raise SpotError(Code.REPLACE_FAILED, "no order was cancelled or placed", data=results)
+    if cancel_result != place_result:
+        raise SpotError(Code.REPLACE_PARTLY_FAILED, "only one of the two steps was executed", 409, data=results)
+    return results
+
+
+async def _step(step: Awaitable[Document], *, is_first: bool) -> tuple[str, Any]:
+    """Return the result and the response of one half of a cancel-replace."""
+    try:
+        return "SUCCESS", await step
+    except SpotError as error:
+        if error.code is Code.OUTCOME_UNKNOWN:
+            raise
+        return "FAILURE", error.document()
+    except GroupError as error:
+        if isinstance(error, OutcomeUnknown) or (is_first and translate(error).status != 400):
+            raise
+        return "FAILURE", translate(error).document()
+
+
+def _new_order(call: Call, symbol: Symbol) -> Document:
+    order = new_orders.new_order(call.parameters, symbol, _new_id())
+    _end_of_parameters(call)
+    return order | {"trader": call.key.trader}
+
+
+def _end_of_parameters(call: Call) -> None:
+    call.parameters.choice("newOrderRespType", ("ACK", "RESULT", "FULL"), "FULL")  # FULL contains the other two
+    call.parameters.reject_unread()
+
+
+def _new_id() -> str:
+    """Return a client order id. Only an order that has one gets execution reports from its start."""
+    return secrets.token_hex(11)
+
+
+async def _place(call: Call, symbol: Symbol, order: Document) -> Document:
+    if new_orders.needs_worst_price(order):
+        order["worst_price"] = await _worst_price(call, symbol, order)
+    elif order["side"] == "ask" and "funds" in order:  # the group only buys by amount
+        book = await call.api.book(symbol.pair, SWEPT_LEVELS, consistency="strong")
+        order["quantity"] = new_orders.quantity_to_sell(symbol, book["bids"], int(order.pop("funds")))
+        if not order["quantity"]:
+            order |= _terms_of_expiring_ask(symbol)
+    answer = await _answer_to(call, order, call.api.place(order))
+    own = [report for report in reports.reports_in(answer["events"]) if report["id"] == answer["order_id"]]
+    return reports.placed_document(symbol, own)
+
+
+def _terms_of_expiring_ask(symbol: Symbol) -> Document:
+    """Return the terms for a sale by amount that finds no bids, or whose amount is below the value of one lot.
+
+    The gateway can't answer "expired" itself: the request may repeat an order that has traded, and only the group
+    knows that. The group accepts no quantity of 0, so the nearest order is one lot at the highest price of the pair.
+    """
+    return {"quantity": 1, "worst_price": symbol.settings["max_price"]}
+
+
+async def _worst_price(call: Call, symbol: Symbol, order: Document) -> int:
+    """Return the worst price of a market bid, from the price that it can expect and from the balance."""
+    if "trigger_price" in order:
+        expected = order["trigger_price"]
+    elif "trailing_bps" in order:
+        expected = (await call.venue.last_prices())[symbol.pair]
+        if not expected:
+            raise SpotError(Code.ORDER_REJECTED, "before the first trade, a trailing stop to buy needs a limit price")
+        expected = new_orders.raised(symbol, expected, order["trailing_bps"])
+    else:
+        book = await call.api.book(symbol.pair, SWEPT_LEVELS, consistency="strong")
+        expected = new_orders.sweep_price(symbol, book["asks"], order["quantity"])
+    balances = (await call.api.balances(call.key.trader, consistency="strong"))["balances"]
+    free = sum(int(balance["free"]) for balance in balances if balance["asset"] == symbol.quote)
+    return new_orders.worst_price(symbol, expected, order["quantity"], free)
+
+
+async def _answer_to(call: Call, order: Document, placing: Awaitable[Document]) -> Document:
+    """Return the group's answer to a new order. Errors contain what a client needs to avoid a second order."""
+    try:
+        return await placing
+    except OutcomeUnknown as error:
+        logger.warning("the outcome of the order %s is unknown: %s", order["client_order_id"], error)
+        unknown = translate(error)
+        unknown.data = {"clientOrderId": order["client_order_id"]}  # the gateway may have chosen it
+        raise unknown from error
+    except ApiRejected as error:
+        if error.reason != "duplicate_client_order_id":
+            raise
+        raise _duplicate(call, reports.reports_in(error.document["events"])[-1]) from error
+
+
+def _duplicate(call: Call, first: Document) -> SpotError:
+    symbol = call.venue.symbols.by_pair.get(first["pair"])
+    document = reports.order_document(symbol, first) if symbol else None
+    return SpotError(Code.ORDER_REJECTED, DUPLICATE_ORDER, data=document)
+
+
+async def _cancel(call: Call, symbol: Symbol, id: int | str) -> Document:
+    order = await account.read_order(call, id)
+    if order is None or order["pair"] != symbol.pair:
+        raise SpotError(Code.CANCEL_REJECTED, UNKNOWN_ORDER)
+    answer = await call.api.cancel(order["id"], trader=call.key.trader)
+    return reports.cancelled_document(symbol, _cancelled_orders(call, answer, {order["id"]: order})[order["id"]])
+
+
+def _cancelled_orders(call: Call, answer: Document, before: dict[int, Document]) -> dict[int, Document]:
+    """Return the orders that a request has cancelled. One without a report has no fills, and is taken from before."""
+    end = {"status": "cancelled", "reason": "requested", "updated_ms": call.venue.runtime.wall_ms()}
+    ids = [event["order_id"] for event in answer["events"] if event["event"] == "cancelled"]
+    unreported = {id: before[id] | end for id in ids if id in before}
+    return unreported | {report["id"]: report for report in reports.reports_in(answer["events"])}

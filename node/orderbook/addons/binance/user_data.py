@@ -1,0 +1,125 @@
+"""User data streams: execution reports and balances. All subscribers of a trader share one feed of its events."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+
+from orderbook.addons.binance.account import balances_of
+from orderbook.addons.binance.errors import unavailable
+from orderbook.addons.binance.keys import ApiKey
+from orderbook.addons.binance.reports import execution_report
+from orderbook.addons.binance.streams import Streams, Subscriber
+from orderbook.addons.binance.venue import Venue
+from orderbook.book.events import traders_of
+from orderbook.client.api import Document
+from orderbook.protocol.market_data import Event, FeedBroken, SubscriptionRejected
+from raftgroup.sessions.errors import GroupError, Unavailable
+
+BALANCE_SECONDS = 0.05  # between two reads of a trader's balances
+_RETRY_SECONDS = 1.0
+logger = logging.getLogger("orderbook.gateway")
+
+
+class UserData:
+    def __init__(self, venue: Venue) -> None:
+        self._venue = venue
+        self._streams = Streams()  # named after their traders
+        self._followers: dict[str, _Follower] = {}
+
+    async def subscribe(self, key: ApiKey, subscriber: Subscriber) -> None:
+        """Return when the subscriber is certain to receive the events of all later requests. Raises SpotError."""
+        key.require("read")
+        subscriber.socket.authenticate(key)
+        if key.trader not in self._followers:
+            self._followers[key.trader] = _Follower(self._venue, self._streams, key.trader)
+        follower = self._followers[key.trader]
+        follower.users += 1
+        try:
+            async with asyncio.timeout(self._venue.patience):
+                await follower.is_subscribed.wait()
+        except TimeoutError as error:
+            self._release(key.trader)
+            raise unavailable("no node serves the trader's events") from error
+        self._streams.subscribe(key.trader, subscriber)
+
+    def unsubscribe(self, trader: str, subscriber: Subscriber) -> None:
+        self._streams.unsubscribe(trader, subscriber)
+        self._release(trader)
+
+    def _release(self, trader: str) -> None:
+        self._followers[trader].users -= 1
+        if not self._followers[trader].users:
+            self._followers.pop(trader).task.cancel()
+
+
+class _Follower:
+    """Publishes the events of a trader. The group has no events for balances, so they are read after each change."""
+
+    def __init__(self, venue: Venue, streams: Streams, trader: str) -> None:
+        self.users = 0
+        self.is_subscribed = asyncio.Event()
+        self._venue = venue
+        self._streams = streams
+        self._trader = trader
+        self._changed_assets: set[str] = set()
+        self._has_changes = asyncio.Event()
+        self.task = venue.runtime.spawn(self._run(), "user data")
+
+    async def _run(self) -> None:
+        while True:
+            try:
+                async with asyncio.TaskGroup() as tasks:
+                    tasks.create_task(self._follow_events())
+                    tasks.create_task(self._follow_balances())
+            except* (GroupError, FeedBroken, SubscriptionRejected) as errors:
+                logger.warning("user data of %s was interrupted: %s", self._trader, errors.exceptions[0])
+            self.is_subscribed.clear()
+            self._streams.disconnect(self._trader, "user data was interrupted")
+            await asyncio.sleep(_RETRY_SECONDS)
+
+    async def _follow_events(self) -> None:
+        async with self._venue.feed(Event, self._trader) as feed:
+            await feed.when().subscribed()
+            self.is_subscribed.set()
+            async for event in feed:
+                if self._trader in traders_of(event.fields):  # without authentication, the feed has those of all
+                    await self._publish(event.document())
+
+    async def _publish(self, event: Document) -> None:
+        if event["event"] == "rejected" or event.get("execution") == "duplicate" or event.get("is_new") is False:
+            return
+        if not self._venue.symbols.includes(event.get("pair"), event.get("asset")):
+            await self._venue.load_symbols()  # this feed is ahead of the market's
+        symbols = self._venue.symbols
+        if event["event"] == "transferred":
+            change = symbols.units[event["asset"]].text(int(event["amount"]) * (1 if event["is_deposit"] else -1))
+            times = {"E": event["time_ms"], "T": event["time_ms"]}
+            self._streams.publish(self._trader, {"e": "balanceUpdate", "a": event["asset"], "d": change, **times})
+            self._changed(event["asset"])
+        elif event.get("pair"):
+            if event["event"] == "report" and event["pair"] in symbols.by_pair:
+                self._streams.publish(self._trader, execution_report(symbols.by_pair[event["pair"]], event))
+            self._changed(*event["pair"].split("/"))
+
+    def _changed(self, *assets: str) -> None:
+        self._changed_assets.update(assets)
+        self._has_changes.set()
+
+    async def _follow_balances(self) -> None:
+        while await self._has_changes.wait():
+            self._has_changes.clear()
+            assets, self._changed_assets = self._changed_assets, set()
+            try:
+                account = await self._venue.api(self._trader).balances(self._trader, consistency="strong")
+            except Unavailable as error:
+                logger.warning("no balances of %s; retrying: %s", self._trader, error)
+                self._changed(*assets)
+            else:
+                balances = balances_of(account, self._venue.symbols.units)
+                rows = [
+                    {"a": asset, "f": free, "l": held} for asset, (free, held) in balances.items() if asset in assets
+                ]
+                now = self._venue.runtime.wall_ms()
+                self._streams.publish(self._trader, {"e": "outboundAccountPosition", "E": now, "u": now, "B": rows})
+            await asyncio.sleep(BALANCE_SECONDS)

@@ -1,0 +1,196 @@
+"""The tables of the history, and its transactions. All that differs between SQLite and PostgreSQL is in this module."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from functools import cache
+from typing import Any, TypeVar, TypeVarTuple, get_args, get_type_hints
+
+import sqlalchemy as sql
+from sqlalchemy import Column, Connection, Dialect, Engine, Index, Table, exc
+from sqlalchemy.dialects import postgresql, sqlite
+
+from orderbook.addons.history.records import Order, Position, Trade
+from orderbook.protocol.candles import Candle
+
+SCHEMA_VERSION = 1
+READERS = 4  # threads, each with a connection
+READ_SECONDS = 10.0  # ends a query that no index serves
+LOCK_SECONDS = 30  # SQLite waits this long for another writer; PostgreSQL ends a transaction that is idle this long
+_SQLITE_SETTINGS = ("journal_mode = WAL", "fullfsync = ON", "temp_store = MEMORY", "cache_size = -16384")
+# A server without power doesn't close its connections. A URL can override these options of libpq.
+_POSTGRESQL_OPTIONS = {
+    "connect_timeout": "10",
+    "keepalives_idle": "10",
+    "keepalives_interval": "5",
+    "tcp_user_timeout": "30000",
+    "client_encoding": "utf8",
+    "options": f"-c idle_in_transaction_session_timeout={LOCK_SECONDS}s",
+}
+
+T = TypeVar("T")
+Arguments = TypeVarTuple("Arguments")
+
+
+class DatabaseError(Exception):
+    """The database is unavailable, or its content doesn't allow the change. A write may have been committed."""
+
+
+class _Sum(sql.TypeDecorator[int]):
+    """An integer of any size. SQLite stores its digits as text, since it would round a number above 2^63."""
+
+    impl = sql.Text
+    cache_ok = True
+
+    def load_dialect_impl(self, dialect: Dialect) -> sql.types.TypeEngine[Any]:
+        return dialect.type_descriptor(sql.Text() if dialect.name == "sqlite" else sql.Numeric())
+
+    def process_bind_param(self, value: int | None, dialect: Dialect) -> str | None:
+        return None if value is None else str(value)
+
+    def process_result_value(self, value: Any, dialect: Dialect) -> int | None:
+        return None if value is None else int(value)
+
+
+class _TraderName(sql.TypeDecorator[str]):
+    """Any text. PostgreSQL rejects the character NUL, so it is escaped as in a URL."""
+
+    impl = sql.Text
+    cache_ok = True
+
+    def process_bind_param(self, value: str | None, dialect: Dialect) -> str | None:
+        return value and value.replace("%", "%25").replace("\0", "%00")
+
+    def process_result_value(self, value: str | None, dialect: Dialect) -> str | None:
+        return value and value.replace("%00", "\0").replace("%25", "%")
+
+
+TABLES = sql.MetaData()
+_TYPES: dict[type, Any] = {int: sql.BigInteger, str: sql.Text, bool: sql.Boolean, bytes: sql.LargeBinary}
+
+
+def _table(name: str, fields: dict[str, Any], key: int, sums: Sequence[str] = ()) -> Table:
+    """Define a table with a column for each field. The first ``key`` ones are its primary key."""
+    columns: list[Column[Any]] = []
+    for place, (field, hint) in enumerate(fields.items()):
+        kind, *optional = get_args(hint) or (hint,)
+        stored = _Sum if field in sums else _TraderName if field.endswith("trader") else _TYPES[kind]
+        columns.append(Column(field, stored, primary_key=place < key, nullable=bool(optional), autoincrement=False))
+    return Table(name, TABLES, *columns)
+
+
+POSITION = _table("history_position", {"schema_version": int, **get_type_hints(Position)}, key=1)
+GAPS = _table("gaps", {"first": int, "last": int, "reason": str}, key=1)
+ENTRIES = _table("entries", {"log_index": int, "time_ms": int, "events": bytes}, key=1)
+TRADES = _table("trades", get_type_hints(Trade), key=2, sums=["aggregate_quantity"])
+LOST_TRADES = _table("lost_trades", {"incarnation": str, **get_type_hints(Trade)}, key=0, sums=["aggregate_quantity"])
+ORDERS = _table("orders", get_type_hints(Order), key=2, sums=["value", "fee", "ticks"])
+CANDLES = _table(
+    "candles",
+    {"pair": str, "length_ms": int, "start_ms": int, **get_type_hints(Candle)},
+    key=3,
+    sums=["quantity", "value", "taker_bid_quantity", "taker_bid_value"],
+)
+
+for _rows, *_names in (
+    (TRADES, "pair"),
+    (TRADES, "pair", "id"),
+    (TRADES, "pair", "time_ms"),
+    (TRADES, "bid_trader"),
+    (TRADES, "ask_trader"),
+    (ORDERS, "trader"),
+    (ORDERS, "trader", "id"),
+    (ORDERS, "trader", "client_order_id"),
+):
+    Index("_".join([_rows.name, "by", *_names]), *_rows.c[(*_names, "log_index", "ordinal")])
+Index("unfinished_orders", ORDERS.c.id, sqlite_where=~ORDERS.c.finished, postgresql_where=~ORDERS.c.finished)
+
+
+def store(connection: Connection, table: Table, rows: Iterable[Sequence[Any]], *, replace: bool = False) -> None:
+    """Insert rows. Without ``replace``, an existing key is an error."""
+    names = table.c.keys()
+    if values := [dict(zip(names, row, strict=True)) for row in rows]:
+        connection.execute(_upsert(connection.dialect.name, table) if replace else table.insert(), values)
+
+
+@cache
+def _upsert(dialect: str, table: Table) -> sql.Insert:
+    insert = sqlite.insert(table) if dialect == "sqlite" else postgresql.insert(table)
+    changes = {column.name: insert.excluded[column.name] for column in table.c if not column.primary_key}
+    return insert.on_conflict_do_update(index_elements=list(table.primary_key), set_=changes)
+
+
+class Database:
+    """Runs functions as transactions, in threads. Everything raises DatabaseError.
+
+    ``name`` is the path of a SQLite file or the URL of a PostgreSQL database. The first transaction connects.
+    """
+
+    def __init__(self, name: str) -> None:
+        self._engine = _postgresql(name) if "://" in name else _sqlite(name)
+        self._writer = ThreadPoolExecutor(1, "history writer")
+        self._readers = ThreadPoolExecutor(READERS, "history reader")
+
+    async def write(self, job: Callable[[Connection, *Arguments], T], *arguments: *Arguments) -> T:
+        return await asyncio.wrap_future(self._writer.submit(self._transaction, False, job, arguments))
+
+    async def read(self, job: Callable[[Connection, *Arguments], T], *arguments: *Arguments) -> T:
+        """Run ``job`` on a snapshot of the database."""
+        return await asyncio.wrap_future(self._readers.submit(self._transaction, True, job, arguments))
+
+    def close(self) -> None:
+        """Wait for the running transactions, and disconnect."""
+        for threads in (self._writer, self._readers):
+            threads.shutdown(cancel_futures=True)
+        self._engine.dispose()
+
+    def _transaction(self, only_reads: bool, job: Callable[..., T], arguments: tuple[Any, ...]) -> T:
+        begin = _begin_sqlite if self._engine.name == "sqlite" else _begin_postgresql
+        try:
+            with self._engine.begin() as connection:
+                begin(connection, only_reads)
+                return job(connection, *arguments)
+        except exc.DBAPIError as error:
+            raise DatabaseError(" ".join(str(error.orig).split())) from error
+
+
+def _sqlite(path: str) -> Engine:
+    engine = sql.create_engine(sql.URL.create("sqlite", database=path), connect_args={"timeout": LOCK_SECONDS})
+
+    @sql.event.listens_for(engine, "connect")
+    def configure(connection: Any, _record: Any) -> None:
+        connection.isolation_level = None  # sqlite3 would begin a transaction only at its first write
+        for setting in _SQLITE_SETTINGS:
+            connection.execute(f"PRAGMA {setting}")
+
+    return engine
+
+
+def _begin_sqlite(connection: Connection, only_reads: bool) -> None:
+    deadline = time.monotonic() + READ_SECONDS
+    connection.connection.set_progress_handler((lambda: time.monotonic() > deadline) if only_reads else None, 100_000)
+    connection.exec_driver_sql("BEGIN" if only_reads else "BEGIN IMMEDIATE")
+
+
+def _postgresql(text: str) -> Engine:
+    invalid = DatabaseError("the database must be a file or postgresql://USER:PASSWORD@HOST:PORT/NAME")
+    try:
+        url = sql.make_url(text)
+    except (exc.ArgumentError, ValueError):
+        raise invalid from None  # the cause may contain the password
+    if url.drivername not in ("postgresql", "postgres"):
+        raise invalid
+    url = url.set(drivername="postgresql+psycopg", query={**_POSTGRESQL_OPTIONS, **url.query})
+    try:
+        return sql.create_engine(url, isolation_level="READ COMMITTED")
+    except ImportError as error:
+        raise DatabaseError(f"PostgreSQL requires an extra: install orderbook-group[postgresql] ({error})") from error
+
+
+def _begin_postgresql(connection: Connection, only_reads: bool) -> None:
+    if only_reads:
+        connection.exec_driver_sql("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
+        connection.exec_driver_sql(f"SET LOCAL statement_timeout = '{READ_SECONDS}s'")

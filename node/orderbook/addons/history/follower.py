@@ -1,0 +1,131 @@
+"""Keeps the database up to date with the group. After any failure, it starts again from the stored position.
+
+A recovery or a restore gives the group a new incarnation, which may lack the end of the old log. The history then goes
+back to the last entry that both logs provably share. Each of these proves that all entries up to an index are shared:
+
+- the origin of a restored group,
+- the branches of the archive,
+- a fill in the state of the group that is also in the history,
+- an entry of the new log with the same index, time and events as in the history.
+
+Without any proof, the database may belong to another group. If it has orders, it stays unchanged.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from contextlib import aclosing
+
+from orderbook.addons.history import writer
+from orderbook.addons.history.database import Database, DatabaseError
+from orderbook.addons.history.records import Batch, Position
+from orderbook.addons.history.source import Source
+from orderbook.client.api import ApiRejected, Document
+from orderbook.protocol.market_data import Reset, SubscriptionRejected
+from raftgroup.archive.bucket import ArchiveError
+from raftgroup.archive.catalog import lineage
+from raftgroup.archive.reader import read_branches
+from raftgroup.backoff import Backoff
+from raftgroup.runtime import Conditions, Runtime
+from raftgroup.sessions.errors import GroupError, Unavailable
+
+logger = logging.getLogger("orderbook.history")
+
+
+class Follower:
+    """``problem`` is the last failure, or empty after a success. ``progress`` is checked after each transaction."""
+
+    def __init__(self, runtime: Runtime, source: Source, database: Database) -> None:
+        self.position = Position("", 0)
+        self.events = 0
+        self.failures = {"database": 0, "group": 0, "archive": 0}
+        self.followed_at = runtime.monotonic()
+        self.problem = ""
+        self.progress = Conditions()
+        self._runtime = runtime
+        self._source = source
+        self._database = database
+        self._backoff = Backoff(runtime.random, first=0.1, longest=5.0)
+
+    async def run(self) -> None:
+        while True:
+            try:
+                await self._follow()
+            except DatabaseError as error:
+                self._failed("database", error)
+            except (GroupError, Reset, SubscriptionRejected) as error:
+                self._failed("group", error)
+            except ArchiveError as error:
+                self._failed("archive", error)
+            await asyncio.sleep(self._backoff.next())
+
+    def _failed(self, source: str, error: Exception) -> None:
+        self.failures[source] += 1
+        before, self.problem = self.problem, f"{source}: {error}"
+        if self.problem != before:
+            logger.error("can't follow the group; retrying", extra={"fields": {"problem": self.problem}})
+
+    async def _follow(self) -> None:
+        self.position = await self._database.write(writer.prepare)
+        status = await self._status()
+        incarnation = status["incarnation"]
+        if self.position.incarnation != incarnation:
+            await self._change_incarnation(status)
+        if status["origin"] is not None and status["origin"]["index"] == self.position.log_index:
+            unused = self.position.log_index + 1  # the first snapshot of a restored group has this index, and no entry
+            self.position = await self._database.write(writer.append, incarnation, Batch(unused, unused, []))
+        async with aclosing(self._source.batches(incarnation, self.position.log_index)) as batches:
+            async for batch in batches:
+                self.position = await self._database.write(writer.append, incarnation, batch)
+                if batch.missing:
+                    fields = {"first": batch.first, "last": batch.last, "reason": batch.missing}
+                    logger.error("entries are missing in the history", extra={"fields": fields})
+                if self.problem:
+                    logger.info("following the group again")
+                self.events += sum(len(entry.events) for entry in batch.entries)
+                self.problem, self.followed_at = "", self._runtime.monotonic()
+                self._backoff.reset()
+                self.progress.check()
+
+    async def _status(self) -> Document:
+        """Return the status of the group. Raises GroupError, also for a token whose feed would lack events."""
+        status = await self._source.api.group(consistency="strong")
+        if not status["incarnation"]:
+            raise Unavailable("standby")
+        await self._require_admin()
+        return status
+
+    async def _require_admin(self) -> None:
+        """Try a read that only admins may make. The feed accepts other roles too, but leaves out private events."""
+        try:
+            await self._source.api.assets()
+        except ApiRejected as error:
+            if error.code != "no_accounts":  # the role is checked first
+                raise GroupError(f"the history needs a token with the role admin: {error}") from error
+
+    async def _change_incarnation(self, status: Document) -> None:
+        old = self.position
+        shared = await self._last_shared_index(status) if old.log_index else 0
+        self.position = await self._database.write(writer.rewind, old.incarnation, status["incarnation"], shared)
+        if old.incarnation:
+            fields = {"new": status["incarnation"], "shared_index": shared, "undone_entries": old.log_index - shared}
+            logger.warning("continuing with a new incarnation of the group", extra={"fields": fields})
+
+    async def _last_shared_index(self, status: Document) -> int:
+        old, new, origin = self.position.incarnation, status["incarnation"], status["origin"]
+        end: int = min(self.position.log_index, status["index"])
+        if origin is not None and origin["incarnation"] == old:
+            return min(end, int(origin["index"]))
+        fills = (await self._source.api.fills(limit=10_000))["fills"]
+        shared = await self._database.write(writer.last_shared_fill, fills)
+        if self._source.archive is not None:
+            shared = max(shared, lineage(await read_branches(self._source.archive), new).get(old, 0))
+        async with aclosing(self._source.batches(new, min(shared, end))) as batches:
+            async for batch in batches:
+                equal = await self._database.write(writer.count_shared_entries, batch.entries)
+                if equal:
+                    shared = batch.entries[equal - 1].log_index
+                if equal < len(batch.entries) or batch.last >= end:
+                    break
+        return min(shared, end)

@@ -1,0 +1,160 @@
+"""The history process: it follows the group, and answers the queries of its nodes.
+
+It keeps running while the group, the database or the archive is unavailable. It is ready while the database answers.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hmac
+import logging
+import signal
+from collections.abc import Iterator
+from contextlib import AsyncExitStack, suppress
+from typing import NamedTuple
+
+import aiohttp
+import msgspec
+from aiohttp import hdrs, web
+from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, Metric, ProcessCollector, generate_latest
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
+
+from orderbook.addons.history import reader
+from orderbook.addons.history.database import Database, DatabaseError
+from orderbook.addons.history.follower import Follower
+from orderbook.addons.history.source import Source
+from orderbook.client.api import ApiClient
+from orderbook.client.credentials import ClientCredentials
+from orderbook.client.websockets import WebSocketFeedSource
+from orderbook.protocol import history_queries as queries
+from orderbook.server import logs
+from orderbook.server.credentials import CredentialFiles, CredentialWatcher, load
+from raftgroup.archive.bucket import Bucket
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.network.http_server import HttpServer, JsonResponse, mark_authenticated
+from raftgroup.network.sockets import DialledSocket
+from raftgroup.runtime import Runtime
+
+logger = logging.getLogger("orderbook.history")
+
+
+class HistorySetup(NamedTuple):
+    nodes: list[str]
+    credentials: ClientCredentials
+    database: Database
+    archive: Bucket | None
+    group_key: str
+    tls: CredentialFiles
+    host: str
+    port: int
+    probe_port: int
+
+
+def query_application(follower: Follower, database: Database, group_key: str) -> web.Application:
+    """Return the application for nodes. Its errors are plain text."""
+    expected = queries.authorization(group_key).encode()
+
+    async def answer(request: queries.Request) -> reader.Document:
+        def is_reached() -> bool:
+            at = follower.position
+            return at.incarnation == request.incarnation and at.log_index >= request.min_index
+
+        with suppress(TimeoutError):  # the reader checks the position, which another writer may have advanced
+            await follower.progress.until(is_reached, queries.WAIT_SECONDS, "the requested index")
+        async with asyncio.timeout(queries.ANSWER_SECONDS):  # removes a query from the queue after its node gave up
+            return await database.read(reader.answer, request)
+
+    async def serve(request: web.Request) -> web.StreamResponse:
+        if not hmac.compare_digest(request.headers.get(hdrs.AUTHORIZATION, "").encode(errors="replace"), expected):
+            return web.Response(status=403, text="it answers only nodes that have the same group key")
+        mark_authenticated(request)
+        try:
+            document = await answer(msgspec.json.decode(await request.read(), type=queries.Request))
+        except msgspec.DecodeError as error:
+            return web.Response(status=400, text=f"it can't decode the query: {error}")
+        except reader.Behind as error:
+            return web.Response(status=503, text=str(error))
+        except TimeoutError:
+            return web.Response(status=503, text="its database is overloaded")
+        except DatabaseError as error:
+            if not follower.problem:  # an outage is logged once, by the follower
+                logger.error("a query failed", extra={"fields": {"problem": str(error)}})
+            return web.Response(status=503, text="its database failed")  # the details are not for clients
+        return JsonResponse(msgspec.json.encode(document))
+
+    application = web.Application()
+    application.router.add_post(queries.PATH, serve)
+    return application
+
+
+class HistoryMetrics(NamedTuple):
+    runtime: Runtime
+    follower: Follower
+
+    def collect(self) -> Iterator[Metric]:
+        follower, stale = self.follower, self.runtime.monotonic() - self.follower.followed_at
+        yield GaugeMetricFamily("orderbook_history_index", "Last written log index.", follower.position.log_index)
+        yield GaugeMetricFamily("orderbook_history_gaps", "Ranges of missing entries.", follower.position.gaps)
+        yield GaugeMetricFamily("orderbook_history_stale_seconds", "Time since it last followed the group.", stale)
+        yield CounterMetricFamily("orderbook_history_events", "Events that were processed.", follower.events)
+        failures = CounterMetricFamily("orderbook_history_failures", "Failed attempts to follow.", labels=["source"])
+        for source, count in follower.failures.items():
+            failures.add_metric([source], count)
+        yield failures
+
+
+def probe_application(runtime: Runtime, follower: Follower, database: Database) -> web.Application:
+    registry = CollectorRegistry()
+    registry.register(HistoryMetrics(runtime, follower))
+    ProcessCollector(registry=registry)
+
+    async def live(_request: web.Request) -> web.Response:
+        return web.Response(text="ok\n")
+
+    async def ready(_request: web.Request) -> web.Response:
+        try:
+            await database.read(reader.position)
+        except DatabaseError:
+            return web.Response(status=503, text="the database is unavailable; see the log\n")
+        return web.Response(text="ok\n")
+
+    async def metrics(_request: web.Request) -> web.Response:
+        return web.Response(body=generate_latest(registry), headers={hdrs.CONTENT_TYPE: CONTENT_TYPE_LATEST})
+
+    application = web.Application()
+    application.add_routes([web.get("/livez", live), web.get("/readyz", ready), web.get("/metrics", metrics)])
+    return application
+
+
+async def run(setup: HistorySetup) -> bool:
+    """Run until a signal, or return False after an unexpected error. Raises CredentialError, and OSError for a port."""
+    ending = asyncio.Event()
+    failures: list[BaseException] = []
+
+    def fail(error: BaseException) -> None:
+        logger.critical("fatal error: %s", error, exc_info=error)
+        failures.append(error)
+        ending.set()
+
+    for number in (signal.SIGTERM, signal.SIGINT):
+        asyncio.get_running_loop().add_signal_handler(number, ending.set)
+    runtime, database = AsyncioRuntime(fail), setup.database
+    async with AsyncExitStack() as stack:
+        stack.callback(database.close)
+        certificates = CredentialWatcher(runtime, setup.tls, load(setup.tls))
+        stack.callback(certificates.close)
+        certificates.start()
+        http = await stack.enter_async_context(aiohttp.ClientSession(ws_response_class=DialledSocket))
+        api = ApiClient(runtime, http, setup.nodes, setup.credentials)
+        feeds = WebSocketFeedSource(http, setup.nodes, setup.credentials)
+        follower = Follower(runtime, Source(runtime, api, feeds, setup.archive), database)
+        logs.set_up("auto", "history", lambda: {"index": follower.position.log_index})
+        nodes = HttpServer(runtime, query_application(follower, database, setup.group_key), certificates.peer_server)
+        probes = HttpServer(runtime, probe_application(runtime, follower, database))
+        for server, port in ((nodes, setup.port), (probes, setup.probe_port)):
+            stack.push_async_callback(server.close)
+            await server.start(setup.host, port)
+        logger.info("listening", extra={"fields": {"queries": nodes.url, "probes": probes.url}})
+        stack.callback(runtime.spawn(follower.run(), "follow the group").cancel)
+        await ending.wait()
+    return not failures

@@ -1,0 +1,319 @@
+"""How events become trades, orders and candles. No I/O. The fields of the records are the columns of their tables.
+
+An order changes with its events until it has a ``report``. From then on only reports change it, because the other
+events lack its hidden quantity.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from itertools import groupby
+from typing import Any, NamedTuple
+
+from msgspec import Struct
+from msgspec.structs import asdict, replace
+
+from orderbook.book import constants as c
+from orderbook.book.commands import OrderType, SelfTrade, Side, TimeInForce
+from orderbook.book.events import Accepted, Amended, Cancelled, CancelReason, Expired, Filled, OrderStatus, Report, view
+from orderbook.protocol.candles import NO_TRADES, SECOND, STORED, Candle
+from raftgroup.state_machine import Event
+
+_SIDES, _TYPES, _TIMES_IN_FORCE, _SELF_TRADES, _STATUSES, _REASONS = (
+    {code.value: code.name.lower() for code in codes}
+    for codes in (Side, OrderType, TimeInForce, SelfTrade, OrderStatus, CancelReason)
+)
+_OF_ONE_ORDER = {c.ACCEPTED, c.CANCELLED, c.AMENDED, c.EXPIRED, c.REPORT}  # the id follows kind and offset
+_REPORTED = ("quantity", "open", "filled", "value", "fee", "client_order_id", "post_only", "take_profit")
+_REPORTED_UNLESS_ZERO = (
+    "price", "expires", "display", "funds", "worst_price", "trigger_price", "trailing_ticks", "trailing_bps",
+    "linked_order_id",
+)  # fmt: skip
+
+
+class Position(NamedTuple):
+    """The history has the entries of ``incarnation`` through ``log_index``, except for ``gaps`` ranges."""
+
+    incarnation: str
+    log_index: int
+    gaps: int = 0
+
+
+class Entry(NamedTuple):
+    log_index: int
+    time_ms: int
+    events: list[Event]
+
+
+class Batch(NamedTuple):
+    """The entries with events from index ``first`` to ``last``, or the reason why they are ``missing``."""
+
+    first: int
+    last: int
+    entries: list[Entry]
+    missing: str = ""
+
+
+class Trade(NamedTuple):
+    """An *aggregate* is a run of fills of one taker at one price in one entry. Its first fill has its figures."""
+
+    log_index: int
+    ordinal: int
+    id: int
+    pair: str
+    time_ms: int
+    price: int
+    quantity: int
+    taker_side: str
+    bid_order_id: int
+    ask_order_id: int
+    bid_trader: str
+    ask_trader: str
+    bid_fee: int = 0
+    ask_fee: int = 0
+    aggregate_quantity: int | None = None
+    aggregate_last_id: int | None = None
+
+    def document(self, viewer: str | None) -> dict[str, Any]:
+        """Return the fill with the name and the fee of ``viewer`` only. None shows those of both traders."""
+        has_bid, has_ask = viewer in (None, self.bid_trader), viewer in (None, self.ask_trader)
+        return {
+            **self._public(),
+            "trade_id": self.id,
+            "pair": self.pair,
+            "quantity": self.quantity,
+            "bid_order_id": self.bid_order_id,
+            "ask_order_id": self.ask_order_id,
+            "bid_trader": self.bid_trader if has_bid else "",
+            "ask_trader": self.ask_trader if has_ask else "",
+            "bid_fee": str(self.bid_fee) if has_bid else None,
+            "ask_fee": str(self.ask_fee) if has_ask else None,
+        }
+
+    def aggregate_document(self) -> dict[str, Any]:
+        ids = {"first_id": self.id, "last_id": self.aggregate_last_id}
+        return {**self._public(), **ids, "quantity": self.aggregate_quantity}
+
+    def _public(self) -> dict[str, Any]:
+        sequence = [self.log_index, self.ordinal]
+        return {"sequence": sequence, "time_ms": self.time_ms, "price": self.price, "taker_side": self.taker_side}
+
+
+class Order(Struct):
+    """An order is identified by the sequence of its first event, because clients may use an id again.
+
+    ``complete`` is False if it may have changed in entries that are missing. ``ticks`` is the sum of price times
+    quantity over the ``lots`` of the fills that the history has.
+    """
+
+    log_index: int
+    ordinal: int
+    time_ms: int
+    id: int
+    pair: str
+    trader: str
+    side: str
+    type: str
+    time_in_force: str
+    self_trade: str
+    price: int | None
+    quantity: int
+    open: int
+    expires: int | None
+    post_only: bool
+    status: str = "open"
+    reason: str | None = None
+    filled: int = 0
+    value: int = 0
+    fee: int = 0
+    client_order_id: str = ""
+    display: int | None = None
+    funds: int | None = None
+    worst_price: int | None = None
+    trigger_price: int | None = None
+    take_profit: bool = False
+    trailing_ticks: int | None = None
+    trailing_bps: int | None = None
+    linked_order_id: int | None = None
+    updated_ms: int = 0
+    complete: bool = True
+    updated_index: int = 0
+    finished: bool = False
+    has_reports: bool = False
+    ticks: int = 0
+    lots: int = 0
+
+    @property
+    def sequence(self) -> tuple[int, int]:
+        return self.log_index, self.ordinal
+
+    def document(self) -> dict[str, Any]:
+        document = asdict(self)
+        for internal in "log_index", "ordinal", "time_ms", "updated_index", "finished", "has_reports", "ticks", "lots":
+            del document[internal]
+        return document | {
+            "sequence": list(self.sequence),
+            "created_ms": self.time_ms,
+            "average_price": self.ticks / self.lots if self.lots else None,
+            "value": str(self.value),
+            "fee": str(self.fee),
+            "funds": None if self.funds is None else str(self.funds),
+        }
+
+
+# --- trades and candles -----------------------------------------------------------------------------------------------
+
+
+def trades_of(entry: Entry) -> Iterator[Trade]:
+    trades: list[Trade] = []
+    for ordinal, event in enumerate(entry.events):
+        if event[0] == c.FILL:
+            fill = Filled(*event)
+            terms = fill.pair, fill.time_ms, fill.price, fill.quantity, _SIDES[fill.taker_side]
+            parties = fill.bid_order_id, fill.ask_order_id, fill.bid_trader, fill.ask_trader
+            trades.append(Trade(entry.log_index, ordinal, fill.trade_id, *terms, *parties))
+        elif event[0] == c.REPORT and (report := Report(*event)).last_fee:  # it follows its fill
+            last, fee = trades[-1], report.last_fee
+            trades[-1] = last._replace(bid_fee=fee) if report.side == c.BID else last._replace(ask_fee=fee)
+    for _, group in groupby(trades, _aggregate_key):
+        run = list(group)
+        yield run[0]._replace(aggregate_quantity=sum(trade.quantity for trade in run), aggregate_last_id=run[-1].id)
+        yield from run[1:]
+
+
+def _aggregate_key(trade: Trade) -> tuple[str, int, str, int]:
+    taker = trade.bid_order_id if trade.taker_side == "bid" else trade.ask_order_id
+    return trade.pair, trade.price, trade.taker_side, taker
+
+
+def candles_of(trades: Iterable[Trade]) -> dict[str, dict[tuple[int, int], Candle]]:
+    """Return the stored candles of these trades alone, by pair and then by (length, start)."""
+    by_pair: defaultdict[str, list[Trade]] = defaultdict(list)
+    for trade in trades:
+        by_pair[trade.pair].append(trade)
+    found: dict[str, dict[tuple[int, int], Candle]] = {pair: {} for pair in by_pair}
+    for pair, candles in found.items():
+        for time_ms, run in groupby(by_pair[pair], lambda trade: trade.time_ms - trade.time_ms % SECOND):
+            second = NO_TRADES
+            for each in run:
+                second = second.followed_by(
+                    Candle.of_trade(each.id, each.price, each.quantity, each.taker_side == "bid")
+                )
+            for length in STORED:
+                key = length, time_ms - time_ms % length
+                candles[key] = candles.get(key, NO_TRADES).followed_by(second)
+    return found
+
+
+# --- orders -----------------------------------------------------------------------------------------------------------
+
+
+def earlier_order_ids(entries: Iterable[Entry]) -> set[int]:
+    """Return the ids of the orders that were accepted before these entries, and change in them."""
+    is_earlier: dict[int, bool] = {}
+    for entry in entries:
+        for event in entry.events:
+            for id in _order_ids(event):
+                is_earlier.setdefault(id, event[0] != c.ACCEPTED)
+    return {id for id, earlier in is_earlier.items() if earlier}
+
+
+def apply(orders: dict[int, Order], entries: Iterable[Entry], only: set[int] | None = None) -> list[Order]:
+    """Apply entries to the orders by id, or ``only`` to some ids. Return the orders that are new or have changed."""
+    changed: dict[tuple[int, int], Order] = {}
+    for entry in entries:
+        for ordinal, event in enumerate(entry.events):
+            for id in _order_ids(event):
+                if (only is None or id in only) and (order := _after(orders.get(id), entry, ordinal)) is not None:
+                    order.updated_index, order.updated_ms = entry.log_index, entry.time_ms
+                    order.finished = order.status not in ("open", "waiting")
+                    orders[id] = changed[order.sequence] = order
+    return list(changed.values())
+
+
+def recomputed(orders: list[Order], entries: Iterable[Entry]) -> list[Order]:
+    """Return the state of orders after ``entries``, which include their first events."""
+    complete = {order.sequence: order.complete for order in orders}
+    found = apply({}, entries, {order.id for order in orders})
+    return [replace(order, complete=complete[order.sequence]) for order in found if order.sequence in complete]
+
+
+def _order_ids(event: Event) -> tuple[int, ...]:
+    return event[2:4] if event[0] == c.FILL else event[2:3] if event[0] in _OF_ONE_ORDER else ()
+
+
+def _after(order: Order | None, entry: Entry, ordinal: int) -> Order | None:
+    """Return the order after an event with its id, or None if nothing changes.
+
+    After a gap, the order can be unknown, and its id can belong to another order.
+    """
+    event = view(entry.events[ordinal])
+    if isinstance(event, Accepted):
+        return _new_order(entry.log_index, ordinal, entry.time_ms, event)
+    if isinstance(event, Report):
+        if event.execution == c.EXECUTION_DUPLICATE:
+            return None
+        if order is None or (order.trader, order.time_ms) != (event.trader, event.created_ms):
+            order = _new_order(entry.log_index, ordinal, event.created_ms, event)
+            order.ticks, order.lots = event.last_price * event.last_quantity, event.last_quantity
+        return _reported(order, event)
+    if order is None:
+        return None
+    if isinstance(event, Filled):
+        return _filled(order, event)
+    assert isinstance(event, Cancelled | Amended | Expired)
+    if order.has_reports or order.trader != event.trader:
+        return None
+    if isinstance(event, Amended):
+        order.price, order.quantity, order.open = event.price, event.quantity, event.open
+    elif isinstance(event, Expired):
+        order.open, order.status = 0, "expired"
+    elif event.open:
+        order.open, order.quantity = event.open, order.quantity - event.quantity
+    else:
+        order.open, order.status, order.reason = 0, "cancelled", _REASONS[event.reason]
+    return order
+
+
+def _new_order(index: int, ordinal: int, time_ms: int, event: Accepted | Report) -> Order:
+    return Order(
+        log_index=index,
+        ordinal=ordinal,
+        time_ms=time_ms,
+        id=event.order_id,
+        pair=event.pair,
+        trader=event.trader,
+        side=_SIDES[event.side],
+        type=_TYPES[event.type],
+        time_in_force=_TIMES_IN_FORCE[event.time_in_force],
+        self_trade=_SELF_TRADES[event.self_trade],
+        price=event.price or None,
+        quantity=event.quantity,
+        open=event.quantity,
+        expires=event.expires or None,
+        post_only=event.post_only,
+    )
+
+
+def _filled(order: Order, fill: Filled) -> Order | None:
+    is_bid = order.id == fill.bid_order_id
+    if order.trader != (fill.bid_trader if is_bid else fill.ask_trader):
+        return None
+    order.ticks += fill.price * fill.quantity
+    order.lots += fill.quantity
+    if not order.has_reports:
+        order.filled, order.value = order.lots, order.ticks
+        order.open = fill.bid_open if is_bid else fill.ask_open
+        order.status = "open" if order.open else "filled"
+    return order
+
+
+def _reported(order: Order, report: Report) -> Order:
+    for name in _REPORTED:
+        setattr(order, name, getattr(report, name))
+    for name in _REPORTED_UNLESS_ZERO:
+        setattr(order, name, getattr(report, name) or None)
+    order.status, order.reason = _STATUSES[report.status], _REASONS.get(report.reason)
+    order.has_reports, order.complete = True, order.lots == report.filled
+    return order

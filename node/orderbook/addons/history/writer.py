@@ -1,0 +1,180 @@
+"""The transactions that change the history. Each function runs as one, through ``Database``.
+
+A transaction first locks the position, and skips the entries up to it. It computes its rows from the batch and from
+rows that it reads under this lock, and stores the new position with them. So each entry is written exactly once, with
+any number of writers, and also if a writer never learns whether its commit succeeded.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, TypeVar
+
+import msgspec
+from msgspec.structs import astuple
+from sqlalchemy import Connection, func, literal, select
+
+from orderbook.addons.history import records
+from orderbook.addons.history.database import (
+    CANDLES,
+    ENTRIES,
+    GAPS,
+    LOST_TRADES,
+    ORDERS,
+    POSITION,
+    SCHEMA_VERSION,
+    TABLES,
+    TRADES,
+    DatabaseError,
+    store,
+)
+from orderbook.addons.history.records import Batch, Entry, Order, Position, Trade
+from orderbook.protocol.candles import DAY, STORED, Candle
+from raftgroup.state_machine import Event
+
+CHUNK = 1000  # rows in memory, or parameters of a statement
+
+T = TypeVar("T")
+
+
+def prepare(connection: Connection) -> Position:
+    """Create the tables of a new database, and return the position."""
+    TABLES.create_all(connection)
+    if connection.scalar(select(POSITION.c.schema_version)) is None:
+        connection.execute(POSITION.insert().values(schema_version=SCHEMA_VERSION, **Position("", 0)._asdict()))
+    return _lock(connection)
+
+
+def append(connection: Connection, incarnation: str, batch: Batch) -> Position:
+    """Write the part of a batch that is after the position. Raises DatabaseError if it doesn't connect to it."""
+    position = _lock(connection)
+    if position.incarnation != incarnation or position.log_index < batch.first - 1:
+        raise _moved(position)
+    if position.log_index >= batch.last:
+        return position
+    if batch.missing:
+        store(connection, GAPS, [(position.log_index + 1, batch.last, batch.missing)])
+        connection.execute(ORDERS.update().where(~ORDERS.c.finished).values(complete=False))
+    entries = [entry for entry in batch.entries if entry.log_index > position.log_index]
+    store(connection, ENTRIES, [(index, time_ms, msgspec.msgpack.encode(events)) for index, time_ms, events in entries])
+    trades = [trade for entry in entries for trade in records.trades_of(entry)]
+    store(connection, TRADES, trades)
+    _add_to_candles(connection, trades)
+    orders = _open_orders(connection, records.earlier_order_ids(entries))
+    store(connection, ORDERS, map(astuple, records.apply(orders, entries)), replace=True)
+    return _move(connection, Position(incarnation, batch.last, position.gaps + bool(batch.missing)))
+
+
+def _lock(connection: Connection) -> Position:
+    row = connection.execute(POSITION.select().with_for_update()).one()  # SQLite is locked from the start
+    if row.schema_version != SCHEMA_VERSION:
+        raise DatabaseError(f"the tables have version {row.schema_version}, but this program needs {SCHEMA_VERSION}")
+    return Position(row.incarnation, row.log_index, row.gaps)
+
+
+def _move(connection: Connection, position: Position) -> Position:
+    connection.execute(POSITION.update(), position._asdict())
+    return position
+
+
+def _moved(position: Position) -> DatabaseError:
+    return DatabaseError(f"the position has changed to {position.log_index} of incarnation {position.incarnation}")
+
+
+def _open_orders(connection: Connection, ids: set[int]) -> dict[int, Order]:
+    """Return the newest order of each id. Clients may use the id of a finished order again."""
+    found = {}
+    for some in _chunks(list(ids)):
+        unfinished = ORDERS.select().where(ORDERS.c.id.in_(some), ~ORDERS.c.finished)
+        for row in sorted(connection.execute(unfinished), key=lambda row: (row.log_index, row.ordinal)):
+            found[row.id] = Order(*row)
+    return found
+
+
+def _add_to_candles(connection: Connection, trades: Iterable[Trade]) -> None:
+    changed: list[tuple[Any, ...]] = []
+    for pair, candles in records.candles_of(trades).items():
+        for starts in _chunks(list({start_ms for _, start_ms in candles})):
+            where = CANDLES.c.pair == pair, CANDLES.c.length_ms.in_(STORED), CANDLES.c.start_ms.in_(starts)
+            for _, length_ms, start_ms, *stored in connection.execute(CANDLES.select().where(*where)):
+                if added := candles.get((length_ms, start_ms)):
+                    candles[length_ms, start_ms] = Candle(*stored).followed_by(added)
+        changed += [(pair, *key, *candle) for key, candle in candles.items()]
+    store(connection, CANDLES, changed, replace=True)
+
+
+def _chunks(items: Sequence[T]) -> Iterator[Sequence[T]]:
+    return (items[start : start + CHUNK] for start in range(0, len(items), CHUNK))
+
+
+# --- a new incarnation ------------------------------------------------------------------------------------------------
+
+
+def last_shared_fill(connection: Connection, fills: list[dict[str, Any]]) -> int:
+    """Return the index of the last of these fills of /v1/fills that the history has too, or 0."""
+    compared = ("time_ms", "pair", "price", "quantity", "bid_order_id", "ask_order_id")
+    for fill in reversed(fills):
+        index, ordinal = fill["sequence"]
+        same = TRADES.select().filter_by(log_index=index, ordinal=ordinal, **{name: fill[name] for name in compared})
+        if connection.execute(same).first() is not None:
+            return int(index)
+    return 0
+
+
+def count_shared_entries(connection: Connection, entries: list[Entry]) -> int:
+    """Count these entries through the last one that the history has too."""
+    if not entries:
+        return 0
+    stored = {entry.log_index: entry for entry in _entries(connection, entries[0].log_index, entries[-1].log_index)}
+    return max((count for count, entry in enumerate(entries, 1) if stored.get(entry.log_index) == entry), default=0)
+
+
+def rewind(connection: Connection, old: str, new: str, shared: int) -> Position:
+    """Undo the entries after the index ``shared``, and continue with the incarnation ``new``. Raises DatabaseError."""
+    position = _lock(connection)
+    if position.incarnation == new:
+        return position
+    if position.incarnation != old or position.log_index < shared:
+        raise _moved(position)
+    if not shared and connection.scalar(select(ORDERS.c.id).limit(1)) is not None:
+        raise DatabaseError(
+            f"it has the history of incarnation {old}, and nothing shows that the group's incarnation {new} "
+            "continues it; check the addresses of the nodes, or use an empty database"
+        )
+    _rewind_trades(connection, old, shared)
+    _rewind_orders(connection, shared)
+    connection.execute(ENTRIES.delete().where(ENTRIES.c.log_index > shared))
+    connection.execute(GAPS.delete().where(GAPS.c.first > shared))
+    connection.execute(GAPS.update().where(GAPS.c.last > shared).values(last=shared))
+    gaps = connection.execute(select(func.count()).select_from(GAPS)).scalar_one()
+    return _move(connection, Position(new, shared, gaps))
+
+
+def _rewind_trades(connection: Connection, incarnation: str, shared: int) -> None:
+    """Move the later trades aside, and compute the candles of their days again."""
+    is_lost = TRADES.c.log_index > shared
+    lost = select(literal(incarnation), TRADES).where(is_lost)
+    connection.execute(LOST_TRADES.insert().from_select(LOST_TRADES.c.keys(), lost))
+    first_times = select(TRADES.c.pair, func.min(TRADES.c.time_ms)).where(is_lost).group_by(TRADES.c.pair)
+    days = {pair: time_ms - time_ms % DAY for pair, time_ms in connection.execute(first_times)}
+    connection.execute(TRADES.delete().where(is_lost))
+    for pair, day_ms in days.items():
+        connection.execute(CANDLES.delete().where(CANDLES.c.pair == pair, CANDLES.c.start_ms >= day_ms))
+        kept = TRADES.select().where(TRADES.c.pair == pair, TRADES.c.time_ms >= day_ms).order_by(*TRADES.primary_key)
+        for rows in connection.execute(kept.execution_options(yield_per=CHUNK)).partitions():
+            _add_to_candles(connection, map(Trade._make, rows))
+
+
+def _rewind_orders(connection: Connection, shared: int) -> None:
+    """Delete the later orders. Compute the earlier orders that changed later again, from the stored events."""
+    connection.execute(ORDERS.delete().where(ORDERS.c.log_index > shared))
+    changed = [Order(*row) for row in connection.execute(ORDERS.select().where(ORDERS.c.updated_index > shared))]
+    if changed:
+        entries = _entries(connection, min(order.log_index for order in changed), shared)
+        store(connection, ORDERS, map(astuple, records.recomputed(changed, entries)), replace=True)
+
+
+def _entries(connection: Connection, first: int, last: int) -> Iterator[Entry]:
+    stored = ENTRIES.select().where(ENTRIES.c.log_index.between(first, last)).order_by(ENTRIES.c.log_index)
+    for index, time_ms, events in connection.execute(stored.execution_options(yield_per=CHUNK // 10)):
+        yield Entry(index, time_ms, msgspec.msgpack.decode(events, type=list[Event]))

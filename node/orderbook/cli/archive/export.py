@@ -1,0 +1,127 @@
+"""The history in an archive as flat records: the events of the book, or the audit trail.
+
+Every record has ``index``, ``time`` (log time), ``principal`` (the name in the token; empty for the group itself) and
+``event``. Events of the book also have their ``ordinal`` and the fields that the API shows.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from orderbook.book import EventKind, OrderBook, to_json
+from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
+from raftgroup.archive.catalog import Catalog, gap_error
+from raftgroup.archive.reader import Replay
+from raftgroup.archive.target import time_text
+from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.packing import unpack
+from raftgroup.raft import Entry, EntryKind, decode_configuration
+from raftgroup.roles import Role
+from raftgroup.runtime import Runtime
+from raftgroup.sessions.envelope import EntryType, Proposal
+from raftgroup.sessions.state import Outcome, Result
+from raftgroup.state_machine import Event
+
+Record = dict[str, Any]
+
+INTERRUPTION_MS = 10_000  # log time has advanced this much more than elapsed time
+_AUDITED = {
+    EventKind.PAIR_CHANGED,
+    EventKind.HALTED,
+    EventKind.RESUMED,
+    EventKind.KILLED,
+    EventKind.CONFIGURED,
+    EventKind.SUSPENDED,
+    EventKind.REINSTATED,
+}
+# Each new leader repeats the definitions, and clients may repeat transfers.
+_AUDITED_IF_NEW = {EventKind.PAIR_DEFINED, EventKind.ASSET_DEFINED, EventKind.ACCOUNTS_ENABLED, EventKind.TRANSFERRED}
+
+
+async def export(
+    runtime: Runtime, bucket: Bucket, catalog: Catalog, indexes: range, write: Callable[[Record], None], audit: bool
+) -> None:
+    """Call ``write`` with the records of the entries at ``indexes``. Raises ArchiveError, possibly after some calls."""
+    for gap in catalog.gaps:
+        if gap.first < indexes.stop and gap.last >= indexes.start:
+            raise gap_error(gap)
+    chain = catalog.chain_of(indexes.stop - 1)
+    if not chain.first < indexes.start <= indexes.stop:
+        message = f"the export can start at an index from {chain.first + 1} to {indexes.stop}, not {indexes.start}"
+        raise ArchiveError(Reason.OUT_OF_RANGE, message)
+    replay = Replay(runtime, bucket, OrderBook())
+    await replay.load(chain.snapshot_for(indexes.start - 1))
+    state = replay.state
+    before = state.now_ms, state.elapsed_ms, state.recovery_number
+
+    def observe(entry: Entry, applied: Applied | None, results: list[Result]) -> None:
+        nonlocal before
+        if entry.index in indexes:
+            front = {"index": entry.index, "time": time_text(state.now_ms) if state.now_ms else None}
+            if audit:
+                for principal, event, detail in (*_incidents(entry, state, *before), *_changes(applied, results)):
+                    write({**front, "principal": principal, "event": event, "detail": detail})
+            for ordinal, event_of_book, sender in _events(applied, results):
+                if not audit or _is_audited(event_of_book, sender):
+                    name = sender.principal if sender is not None else ""
+                    write({**front, "ordinal": ordinal, "principal": name, **to_json(event_of_book)})
+        before = state.now_ms, state.elapsed_ms, state.recovery_number
+
+    replay.observer = observe
+    await replay.follow(chain.logs_for(state.index, indexes.stop - 1))
+
+
+def _events(applied: Applied | None, results: list[Result]) -> Iterator[tuple[int, Event, Proposal | None]]:
+    """Yield the events of an entry, each with its ordinal and the proposal that requested it."""
+    if applied is None:
+        return
+    proposals = (proposal for proposal in applied.proposals for _ in proposal.requests)
+    starts = {
+        result.ordinal: proposal
+        for proposal, result in zip(proposals, results, strict=True)
+        if len(result.events) and not result.replayed
+    }
+    sender = None
+    for ordinal, event in enumerate(applied.events):
+        sender = starts.get(ordinal, sender)
+        yield ordinal, event, sender if event[1] >= 0 else None
+
+
+def _is_audited(event: Event, sender: Proposal | None) -> bool:
+    if event[0] in _AUDITED_IF_NEW:
+        return bool(to_json(event)["is_new"])
+    if event[0] in (EventKind.CANCELLED_ALL, EventKind.TIMER_SET):
+        return sender is not None and sender.role == Role.ADMIN
+    return event[0] in _AUDITED
+
+
+def _changes(applied: Applied | None, results: list[Result]) -> Iterator[tuple[str, str, Record]]:
+    """Yield principal, name and details of a request that changed the group."""
+    if applied is None or results[0].outcome is not Outcome.OK:
+        return
+    principal, body = applied.proposals[0].principal, applied.proposals[0].requests[0].body
+    if applied.type == EntryType.CONFIGURE:
+        yield principal, "settings_changed", unpack(body)
+    elif applied.type == EntryType.SET_MACHINE_VERSION:
+        yield principal, "version_raised", {"version": unpack(body)}
+    elif applied.type == EntryType.SET_LOG_TIME_BACK:
+        yield principal, "log_time_set_back", {"by_ms": results[0].detail}
+    elif applied.type == EntryType.RECOVERY:
+        yield principal, "recovered", {}
+    elif applied.type == EntryType.TICK and principal:
+        yield principal, "members_change_requested", {}
+
+
+def _incidents(
+    entry: Entry, state: ReplicatedState, now_ms: int, elapsed_ms: int, recovery_number: int
+) -> Iterator[tuple[str, str, Record]]:
+    """Yield the same for what happened without a request. The numbers are those of the state before the entry."""
+    if entry.kind == EntryKind.CONFIGURATION and not (members := decode_configuration(entry.payload)).outgoing:
+        voters, learners = ([f"{name}/{id}" for name, id in part] for part in (members.voters, members.learners))
+        yield "", "members_changed", {"voters": voters, "learners": learners}
+    if now_ms and state.now_ms - now_ms - (state.elapsed_ms - elapsed_ms) >= INTERRUPTION_MS:
+        yield "", "interrupted", {"last_entry": time_text(now_ms)}
+    if (origin := state.archive.origin) is not None and state.recovery_number and not recovery_number:
+        detail = {"incarnation": origin.incarnation.hex(), "index": origin.index, "time": time_text(origin.time_ms)}
+        yield (origin.promotion.principal, "promoted", detail) if origin.promotion else ("", "restored", detail)

@@ -1,0 +1,1 @@
+"""What clients, nodes and the operator share: frames, the models of the HTTP API, and tokens."""

@@ -1,0 +1,237 @@
+"""The protocol of the feeds: what a client requests, and the frames that a node sends.
+
+A frame is a msgpack array ``[kind, ...]``:
+
+==========  ======================================================================================================
+kind        fields
+==========  ======================================================================================================
+SUBSCRIBED  incarnation, index, ordinal: the feed starts at this sequence
+EVENTS      [[log index, log time in ms, [[ordinal, event], ...]], ...]: the events of one or more entries;
+            whether more events of the last entry may follow
+BOOK        pair, bids, asks: all price levels at the start, as [[price, quantity, orders], ...], best first
+LEVELS      log index, log time in ms, [[pair, side, price, quantity, orders], ...]: the sum of the changes to
+            each price level, from the end of the previous frame through this index
+MARK        index: everything before (index, 0) was sent. Sent at least once a second, also as a heartbeat
+GAP         index: the requested events are gone; this node has those from (index, 0) on. The last frame
+RESET       incarnation, index: the group was recovered, and has another incarnation than requested. The last frame
+==========  ======================================================================================================
+
+A *sequence* is (log index, ordinal of the event in its entry). It is the same on every node. To resume a feed, a client
+sends the incarnation and the first sequence that it has not received.
+
+Compatibility: a later version may append fields and add kinds. Receivers ignore both.
+
+Browsers receive the same frames as JSON objects, see ``encode_feed_frame``.
+"""
+
+from __future__ import annotations
+
+import json
+from enum import IntEnum, StrEnum
+from typing import Any, NamedTuple
+
+import msgpack
+import msgspec
+
+from orderbook.book.commands import Side
+from orderbook.book.events import to_json
+from orderbook.protocol.order_frames import SUBPROTOCOL
+from raftgroup.packing import shown
+
+MSGPACK_SUBPROTOCOL = SUBPROTOCOL
+JSON_SUBPROTOCOL = "orderbook.v1.json"
+OLDEST = "oldest"  # requests all events that the node has, instead of a sequence
+_JSON = json.JSONEncoder(separators=(",", ":"), default=str)
+_PACKER = msgpack.Packer()
+_SIDE_NAMES = {side.value: side.name.lower() for side in Side}
+_MAX_NUMBER = (1 << 63) - 1
+
+
+class FeedKind(StrEnum):
+    FILLS = "fills"
+    EVENTS = "events"
+    BOOK = "book"
+
+
+class FeedRequest(NamedTuple):
+    """The parameters of a subscription.
+
+    start: the first sequence to send; None for the next event, or for a snapshot of the book.
+    incarnation: the incarnation that ``start`` belongs to.
+    text: send JSON instead of msgpack.
+    oldest: start with the oldest event that the node has, and ignore ``start``. Not for books.
+    trader: send an admin what this trader would get.
+    """
+
+    kind: FeedKind
+    pair: str | None = None
+    start: tuple[int, int] | None = None
+    incarnation: bytes | None = None
+    text: bool = False
+    oldest: bool = False
+    trader: str | None = None
+
+    @property
+    def needs_current_state(self) -> bool:
+        """Whether the feed starts with the next event or with a snapshot, and not with an event of the past."""
+        return self.start is None and (self.kind is FeedKind.BOOK or not self.oldest)
+
+
+class FeedFrameKind(IntEnum):
+    """The kinds of frames. A number is never reused."""
+
+    SUBSCRIBED = 1
+    EVENTS = 2
+    BOOK = 3
+    LEVELS = 4
+    MARK = 5
+    GAP = 6
+    RESET = 7
+
+
+FIELDS: dict[int, tuple[type, ...]] = {
+    FeedFrameKind.SUBSCRIBED: (bytes, int, int),
+    FeedFrameKind.EVENTS: (list, bool),
+    FeedFrameKind.BOOK: (str, list, list),
+    FeedFrameKind.LEVELS: (int, int, list),
+    FeedFrameKind.MARK: (int,),
+    FeedFrameKind.GAP: (int,),
+    FeedFrameKind.RESET: (bytes, int),
+}
+_ENTRY_ROW = (int, int, list)
+_BOOK_ROW = (int, int, int)
+_LEVEL_ROW = (str, int, int, int, int)
+
+
+class MalformedFeedFrame(ValueError):
+    """A frame is invalid. The message names the field and the allowed values."""
+
+
+def pack_feed_frame(kind: FeedFrameKind, *fields: Any) -> bytes:
+    return msgspec.msgpack.encode((int(kind), *fields))
+
+
+def unpack_feed_frame(data: bytes) -> list[Any] | None:
+    """Decode and check a frame. Return ``[kind, ...]``, or None for a kind of a later version.
+
+    The fields of an event after its kind are not checked, since they depend on the state machine. Raises
+    MalformedFeedFrame.
+    """
+    try:
+        values = msgpack.unpackb(data)
+    except Exception as error:
+        raise MalformedFeedFrame(f"not msgpack: {error}") from error
+    if type(values) is not list or not values or type(values[0]) is not int:
+        raise MalformedFeedFrame("a frame must be an array [kind, ...]")
+    kind, fields = values[0], values[1:]
+    if kind not in FIELDS:
+        return None
+    name = FeedFrameKind(kind).name
+    types = FIELDS[kind]
+    if len(fields) < len(types):
+        raise MalformedFeedFrame(f"{name} must have {len(types)} fields, not {len(fields)}")
+    for position, allowed in enumerate(types):
+        if not _is_valid(fields[position], allowed):
+            expected = "an integer from 0 to 2^63-1" if allowed is int else f"of type {allowed.__name__}"
+            raise MalformedFeedFrame(f"field {position} of {name} must be {expected}, not {shown(fields[position])}")
+    if kind == FeedFrameKind.EVENTS:
+        _check_entries(fields[0])
+    elif kind == FeedFrameKind.LEVELS:
+        _check_rows(name, fields[2], _LEVEL_ROW)
+    elif kind == FeedFrameKind.BOOK:
+        _check_rows(name, fields[1], _BOOK_ROW)
+        _check_rows(name, fields[2], _BOOK_ROW)
+    return values
+
+
+def _is_valid(value: Any, allowed: type) -> bool:
+    if allowed is int:
+        return type(value) is int and 0 <= value <= _MAX_NUMBER
+    return type(value) is allowed
+
+
+def _check_entries(entries: list[Any]) -> None:
+    if not entries:
+        raise MalformedFeedFrame("EVENTS must have at least one row")
+    _check_rows("EVENTS", entries, _ENTRY_ROW)
+    before = -1
+    for index, time_ms, rows in entries:
+        if not (before < index <= _MAX_NUMBER and _is_valid(time_ms, int)):
+            raise MalformedFeedFrame(
+                f"a row of EVENTS must have a higher index than the last, and a time, both from 0 to 2^63-1: "
+                f"{index}, {time_ms}"
+            )
+        _check_events(rows)
+        before = index
+
+
+def _check_events(rows: list[Any]) -> None:
+    if not rows:
+        raise MalformedFeedFrame("an entry of EVENTS must have at least one row")
+    before = -1
+    for row in rows:
+        if type(row) is not list or len(row) != 2 or type(row[0]) is not int or type(row[1]) is not list:
+            raise MalformedFeedFrame(f"a row of EVENTS must be [ordinal, event], not {shown(row)}")
+        if row[0] <= before or not row[1]:
+            raise MalformedFeedFrame(
+                f"a row of EVENTS must have a higher ordinal than the last, and an event: {shown(row)}"
+            )
+        before = row[0]
+
+
+def _check_rows(name: str, rows: list[Any], types: tuple[type, ...]) -> None:
+    for row in rows:
+        if type(row) is not list or tuple(map(type, row)) != types:
+            expected = ", ".join(each.__name__ for each in types)
+            raise MalformedFeedFrame(f"a row of {name} must be [{expected}], not {shown(row)}")
+
+
+def encode_event(sequence: tuple[int, int], event: tuple[Any, ...], text: bool, is_book: bool) -> msgspec.Raw:
+    """Encode an event for ``encode_events_frame``. In JSON, the events of an order book get field names."""
+    if not text:
+        return msgspec.Raw(_PACKER.pack((sequence[1], event)))
+    if is_book:
+        return msgspec.Raw(msgspec.json.encode(to_json(event, sequence=sequence)))
+    return msgspec.Raw(_JSON.encode({"sequence": sequence, "fields": event}))
+
+
+def encode_events_frame(entries: list[tuple[int, int, list[msgspec.Raw]]], next: tuple[int, int], text: bool) -> bytes:
+    """Encode EVENTS from (log index, log time, encoded events). ``next`` is the sequence to resume from."""
+    if not text:
+        return pack_feed_frame(FeedFrameKind.EVENTS, entries, next[1] > 0)
+    index, time_ms, _ = entries[0]
+    times = [entry[:2] for entry in entries]
+    events = [event for entry in entries for event in entry[2]]
+    return msgspec.json.encode(
+        {"type": "events", "index": index, "time_ms": time_ms, "next": next, "times": times, "events": events}
+    )
+
+
+def encode_feed_frame(kind: FeedFrameKind, *fields: Any, text: bool) -> bytes:
+    """Encode a frame other than EVENTS as msgpack, or with ``text`` as a JSON object.
+
+    In JSON, ``type`` is the kind, and ``next`` the sequence to resume from.
+    """
+    return msgspec.json.encode(_document(kind, fields)) if text else pack_feed_frame(kind, *fields)
+
+
+def _document(kind: FeedFrameKind, fields: tuple[Any, ...]) -> dict[str, Any]:
+    document: dict[str, Any] = {"type": kind.name.lower()}
+    if kind is FeedFrameKind.SUBSCRIBED:
+        document |= {"incarnation": fields[0].hex(), "next": fields[1:3]}
+    elif kind is FeedFrameKind.BOOK:
+        document |= {"pair": fields[0], "bids": fields[1], "asks": fields[2]}
+    elif kind is FeedFrameKind.LEVELS:
+        index, time_ms, rows = fields[:3]
+        document |= {"index": index, "time_ms": time_ms, "next": [index + 1, 0]}
+        document["changes"] = [
+            {"pair": pair, "side": _SIDE_NAMES[side], "price": price, "quantity": quantity, "orders": orders}
+            for pair, side, price, quantity, orders in rows
+        ]
+    elif kind is FeedFrameKind.MARK:
+        document["next"] = [fields[0], 0]
+    elif kind is FeedFrameKind.GAP:
+        document["first"] = [fields[0], 0]
+    else:
+        document |= {"incarnation": fields[0].hex(), "first": [fields[1], 0]}
+    return document

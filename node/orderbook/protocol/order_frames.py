@@ -1,0 +1,216 @@
+"""The protocol of the order stream between a client and a node.
+
+A frame is a msgpack array ``[kind, request, ...]``. ``request`` is a number that the client chooses. The node sends
+exactly one reply with this number to each request.
+
+Requests:
+
+==========  =====================================================
+kind        fields
+==========  =====================================================
+OPEN        timeout_ms, cancel_on_close
+BATCH       session, first, commands, acked, body, metadata or nil
+KEEP_ALIVE  session, acked
+CLOSE       session
+==========  =====================================================
+
+Replies:
+
+===============  ===================================================================================================
+kind             fields
+===============  ===================================================================================================
+OPENED           session, timeout_ms: the timeout that the group has granted
+ANSWER           log index, ordinal of the first event, [event, ...]; nil for an event that the client may not see
+DONE             none
+REJECTED         outcome, detail: see ``sessions.state.Outcome``
+UNAVAILABLE      reason: the request was not executed
+OUTCOME_UNKNOWN  message: the request may have been executed
+SEVERAL          [reply, ...]: replies that were ready at the same time; its own request number is 0
+===============  ===================================================================================================
+
+Only a client that connects with ``JOINING_SUBPROTOCOL`` receives SEVERAL.
+
+Compatibility: a later version may append fields, which receivers ignore. A request of an unknown kind closes the
+connection.
+"""
+
+from __future__ import annotations
+
+import re
+import struct
+from collections.abc import Sequence
+from contextlib import suppress
+from enum import IntEnum
+from typing import Annotated, Any
+
+import msgpack
+import msgspec
+from msgspec import Meta, Raw, Struct
+
+from raftgroup.packing import Number, PackedEvents
+from raftgroup.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
+
+SUBPROTOCOL = "orderbook.v1.msgpack"
+JOINING_SUBPROTOCOL = "orderbook.v2.msgpack"  # the same, and the client accepts SEVERAL
+MAX_REQUEST_BYTES = MAX_BODY_BYTES + 8192
+_MAX_METADATA_BYTES = 8192
+
+
+class RequestKind(IntEnum):
+    OPEN = 1
+    BATCH = 2
+    KEEP_ALIVE = 3
+    CLOSE = 4
+
+
+class ReplyKind(IntEnum):
+    OPENED = 1
+    ANSWER = 2
+    DONE = 3
+    REJECTED = 4
+    UNAVAILABLE = 5
+    OUTCOME_UNKNOWN = 6
+    SEVERAL = 7
+
+
+class MalformedRequest(ValueError):
+    """A request is invalid. The message names the field and the allowed values."""
+
+
+class _Frame(Struct, array_like=True, gc=False):
+    request: Number
+
+
+class Open(_Frame, tag=RequestKind.OPEN.value):
+    timeout_ms: Number
+    cancel_on_close: bool
+
+
+class Batch(_Frame, tag=RequestKind.BATCH.value):
+    session: Number
+    first: Number
+    commands: Annotated[int, Meta(ge=1, le=MAX_COMMANDS)]
+    acked: Number
+    body: Annotated[bytes, Meta(max_length=MAX_BODY_BYTES)]
+    metadata: Raw = Raw(b"\xc0")  # decoded only by a node that traces
+
+    def trace_context(self) -> Any:
+        """Return the decoded metadata. If it is large or malformed, return its bytes, which are no valid context."""
+        if len(self.metadata) <= _MAX_METADATA_BYTES:
+            with suppress(ValueError, TypeError):
+                return msgpack.unpackb(self.metadata)
+        return bytes(self.metadata)
+
+
+class KeepAlive(_Frame, tag=RequestKind.KEEP_ALIVE.value):
+    session: Number
+    acked: Number
+
+
+class Close(_Frame, tag=RequestKind.CLOSE.value):
+    session: Number
+
+
+class OpenedReply(_Frame, tag=ReplyKind.OPENED.value):
+    session: int
+    timeout_ms: int
+
+
+class AnswerReply(_Frame, tag=ReplyKind.ANSWER.value):
+    log_index: int
+    first_ordinal: int
+    events: list[Any]
+
+
+class DoneReply(_Frame, tag=ReplyKind.DONE.value):
+    pass
+
+
+class RejectedReply(_Frame, tag=ReplyKind.REJECTED.value):
+    outcome: int
+    detail: int
+
+
+class UnavailableReply(_Frame, tag=ReplyKind.UNAVAILABLE.value):
+    reason: str
+
+
+class OutcomeUnknownReply(_Frame, tag=ReplyKind.OUTCOME_UNKNOWN.value):
+    message: str
+
+
+RequestFrame = Open | Batch | KeepAlive | Close
+Reply = OpenedReply | AnswerReply | DoneReply | RejectedReply | UnavailableReply | OutcomeUnknownReply
+
+
+class _Several(_Frame, tag=ReplyKind.SEVERAL.value):
+    replies: list[Reply]
+
+
+class _Kind(Struct, array_like=True):
+    kind: RequestKind
+
+
+_REQUESTS: dict[RequestKind, type[Struct]] = dict(zip(RequestKind, (Open, Batch, KeepAlive, Close), strict=True))
+_ALLOWED = {
+    "cancel_on_close": "true or false",
+    "commands": f"an integer from 1 to {MAX_COMMANDS}",
+    "body": f"at most {MAX_BODY_BYTES} bytes",
+}
+_ANSWER = ReplyKind.ANSWER.value
+_PACKED_ANSWER = struct.Struct(">BB BQ BQ BI BI")  # an ANSWER up to its events, with numbers of fixed width
+_encode = msgspec.msgpack.Encoder().encode
+_REQUEST: msgspec.msgpack.Decoder[RequestFrame] = msgspec.msgpack.Decoder(RequestFrame)
+_REPLY: msgspec.msgpack.Decoder[Reply | _Several] = msgspec.msgpack.Decoder(Reply | _Several)
+
+
+def pack(*fields: Any) -> bytes:
+    """Encode a frame from its kind, its request number and its further fields."""
+    return _encode(fields)
+
+
+def pack_answer(request: int, log_index: int, first_ordinal: int, events: Sequence[Any]) -> bytes:
+    """Encode an ANSWER. The bytes of PackedEvents are copied."""
+    if type(events) is not PackedEvents:
+        return pack(_ANSWER, request, log_index, first_ordinal, events)
+    head = _PACKED_ANSWER.pack(0x95, _ANSWER, 0xCF, request, 0xCF, log_index, 0xCE, first_ordinal, 0xDD, events.length)
+    return head + events.data
+
+
+def join_replies(replies: list[bytes]) -> bytes:
+    """Return one frame with all these replies."""
+    return replies[0] if len(replies) == 1 else pack(ReplyKind.SEVERAL, 0, [*map(Raw, replies)])
+
+
+def unpack_request(data: bytes) -> RequestFrame:
+    """Decode a request and check all fields. Raises MalformedRequest."""
+    try:
+        return _REQUEST.decode(data)
+    except msgspec.ValidationError as error:
+        raise MalformedRequest(_explain(data, str(error))) from error
+    except (ValueError, RecursionError) as error:
+        raise MalformedRequest(f"not msgpack: {error}") from error
+
+
+def _explain(data: bytes, problem: str) -> str:
+    """Name the field that msgspec's message ``problem`` gives as a position, and its allowed values."""
+    try:
+        kind = msgspec.msgpack.decode(data, type=_Kind).kind
+    except (ValueError, RecursionError):
+        allowed = ", ".join(f"{kind.value} ({kind.name})" for kind in RequestKind)
+        return f"a request must be an array [kind, request, ...]; kind must be one of {allowed}"
+    names = _REQUESTS[kind].__struct_fields__
+    position = re.search(r"`\$\[(\d+)\]`$", problem)
+    if position is None:
+        return f"{kind.name} must have the fields {', '.join(names)}"
+    name = names[int(position[1]) - 1]
+    return f"{name} must be {_ALLOWED.get(name, 'an integer from 0 to 2^63-1')}"
+
+
+def unpack_replies(data: bytes) -> list[Reply]:
+    """Decode the replies of a frame and check all fields. Raises ValueError."""
+    try:
+        frame = _REPLY.decode(data)
+    except (ValueError, TypeError, RecursionError) as error:
+        raise ValueError(f"malformed reply: {error}") from error
+    return frame.replies if isinstance(frame, _Several) else [frame]

@@ -1,0 +1,580 @@
+"""Models of the responses of /v1 for /openapi.json. Handlers return plain dictionaries; the tests check them.
+
+The models of events are generated from ``book.events``, with names in place of numeric codes, like ``to_json``.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated, Any, Literal, Union, get_type_hints
+
+from pydantic import Field, create_model
+
+from orderbook.book import (
+    CancelReason,
+    EventKind,
+    Execution,
+    OrderStatus,
+    OrderType,
+    RejectReason,
+    SelfTrade,
+    Side,
+    TimeInForce,
+    to_json,
+)
+from orderbook.book.events import AMOUNT_FIELDS, VIEWS
+from orderbook.protocol import fields as f
+from orderbook.server.api.calls import VERSION_NOT_ACTIVE
+from raftgroup.storage import Health
+
+ERROR_CODES = (
+    "invalid_request", "unauthorized", "forbidden", "not_found", "method_not_allowed", "request_timeout",
+    "body_too_large", "unsupported_media_type", "unknown_pair", "unknown_order", "unknown_member", "rejected",
+    "key_reused", "not_leader", "membership_rejected", "transfer_rejected", "not_transferred",
+    "recovery_refused", "snapshot_failed", "unavailable", "outcome_unknown", "upgrade_required", "internal",
+    "too_many_requests", "not_standby", "no_accounts", "no_history",
+)  # fmt: skip
+
+
+class Problem(f.Document):
+    """An invalid field of a request."""
+
+    field: Annotated[str, Field(description="for example `body.price` or `query.limit`")]
+    message: Annotated[str, Field(description="what is allowed")]
+
+
+class Error(f.Document):
+    """An error. Programs should use `code` and `reason`; the wording of `message` may change."""
+
+    code: Literal[ERROR_CODES]  # type: ignore[valid-type]  # mypy doesn't accept a constant here
+    message: str
+    reason: Annotated[str, Field(description="details of `code`, from a fixed set of words")] = ""
+    leader: Annotated[str | None, Field(description="name of the leader, if it is another node")] = None
+    problems: tuple[Problem, ...] = ()
+    index: f.Index = 0
+    events: tuple[dict[str, Any], ...] = ()
+
+
+class ErrorResponse(f.Document):
+    error: Error
+
+
+class StreamError(f.Document):
+    """An error. With status 503, either `code` or `reason` says why this node can't serve the stream."""
+
+    code: str
+    message: str
+    reason: str = ""
+
+
+class StreamErrorResponse(f.Document):
+    """The error of a WebSocket that was not opened."""
+
+    error: StreamError
+
+
+def _names(codes: Any, *more: str) -> Any:
+    return Literal[tuple(code.name.lower() for code in codes) + more]
+
+
+def _event_model(code: int) -> Any:
+    """Create the model of an event with this code, as written by ``book.events.to_json``."""
+    labels: dict[str, Any] = {
+        "side": _names(Side),
+        "taker_side": _names(Side),
+        "type": _names(OrderType),
+        "time_in_force": _names(TimeInForce),
+        "self_trade": _names(SelfTrade),
+        "status": _names(OrderStatus),
+        "execution": _names(Execution),
+        "reason": _names(RejectReason if code == EventKind.REJECTED else CancelReason),
+        **dict.fromkeys(AMOUNT_FIELDS, f.Amount),
+    }
+    view, name = VIEWS[code], EventKind(code).name.lower()
+    fields: dict[str, Any] = {"event": (Literal[name], ...), "sequence": (f.Sequence, ...)}
+    defaults = to_json(view(code, *[0] * (len(view._fields) - len(view._field_defaults) - 1)))
+    for place, annotation in list(get_type_hints(view).items())[2:]:
+        fields[place] = (labels.get(place, annotation), defaults[place] if place in view._field_defaults else ...)
+    if code == EventKind.REPORT:
+        fields["reason"] = (labels["reason"] | None, ...)
+    if code in (EventKind.ACCEPTED, EventKind.CANCELLED, EventKind.CONTINUED, EventKind.REPORT):
+        fields["price"] = (Annotated[int | None, Field(description="null for a market order")], ...)
+    return create_model(f"{view.__name__}Event", __base__=f.Document, **fields)
+
+
+EVENT_MODELS = {code: _event_model(code) for code in VIEWS}
+Event: Any = Annotated[Union[tuple(EVENT_MODELS.values())], Field(discriminator="event")]  # noqa: UP007 - it needs a tuple
+Events: Any = Annotated[list[Event], Field(description="in order of sequence, up to 10,000")]
+Omitted = Annotated[int, Field(ge=0, description="number of further events; the event stream contains all of them")]
+
+
+class Executed(f.Document):
+    """The command was executed."""
+
+    index: f.Index
+    events: Events
+    events_omitted: Omitted
+
+
+class OrderExecuted(Executed):
+    """The command was executed."""
+
+    order_id: int
+
+
+class OcoExecuted(OrderExecuted):
+    """Both orders were accepted. `order_id` is the limit order."""
+
+    stop_order_id: int
+
+
+class AllCancelled(Executed):
+    """All orders are cancelled and can't trade any more."""
+
+    orders: Annotated[int, Field(ge=0, description="number of orders that have been removed from the book")]
+    more: Annotated[bool, Field(description="true if later log entries remove further orders")]
+
+
+class OrderResult(f.Document):
+    """The result of one order of a list."""
+
+    outcome: Literal["accepted", "rejected"]
+    order_id: Annotated[int, Field(ge=0, description="0 for a rejected order without an id")]
+    reason: _names(RejectReason, VERSION_NOT_ACTIVE) | None  # type: ignore[valid-type]
+    events: Events
+
+
+class OrderResults(f.Document):
+    """The results, in the order of the request."""
+
+    index: f.Index
+    results: list[OrderResult]
+    events_omitted: Omitted
+
+
+class OrderFields(f.Document):
+    id: int
+    client_order_id: Annotated[str, Field(description="empty if it has none")]
+    pair: f.PairName
+    side: f.SideName
+    type: f.TypeName
+    price: f.Price | None
+    quantity: Annotated[int, Field(ge=0, description="lots; 0 for a market bid with `funds`")]
+    open: Annotated[int, Field(ge=0, description="lots that can still be filled")]
+    filled: Annotated[int, Field(ge=0, description="lots")]
+    value: Annotated[f.Amount, Field(description="of its fills, in units of the quote asset")]
+    average_price: Annotated[float | None, Field(description="ticks")]
+    fee: Annotated[f.Amount, Field(description="in units of the asset that it receives")]
+    status: _names(OrderStatus)  # type: ignore[valid-type]
+    reason: _names(CancelReason) | None  # type: ignore[valid-type]
+    created_ms: int | None
+    updated_ms: int | None
+    trader: f.Name
+    time_in_force: f.TimeInForceName
+    expires: f.Time | None
+    post_only: bool
+    self_trade: f.SelfTradeName
+    display: f.Quantity | None
+    funds: f.Amount | None
+    worst_price: f.Price | None
+    trigger_price: Annotated[int | None, Field(description="ticks; that of a trailing stop moves")]
+    take_profit: bool
+    trailing_ticks: int | None
+    trailing_bps: int | None
+    linked_order_id: Annotated[int | None, Field(description="the other order, if one cancels the other")]
+
+
+class OrderState(OrderFields):
+    """An order with the terms of `NewOrder`. A larger `arrival` means a later arrival."""
+
+    arrival: Annotated[int, Field(ge=0)]
+
+
+class OrderResponse(f.Document):
+    """The order."""
+
+    index: f.Index
+    order: OrderState
+
+
+class OrdersResponse(f.Document):
+    """The open orders and waiting stops, in order of arrival."""
+
+    index: f.Index
+    orders: list[OrderState]
+    more: Annotated[bool, Field(description="true if there are more; request them with `after` the last one")]
+
+
+class FinishedOrdersResponse(f.Document):
+    """The finished orders that the group keeps, the last one first."""
+
+    index: f.Index
+    orders: list[OrderState]
+    more: Annotated[bool, Field(description="true if `limit` excluded some")]
+
+
+class Balance(f.Document):
+    """`held` is reserved for open orders."""
+
+    asset: f.Asset
+    decimals: f.Decimals
+    free: f.Amount
+    held: f.Amount
+
+
+class BalancesResponse(f.Document):
+    """The balances that are not 0, sorted by asset."""
+
+    index: f.Index
+    trader: f.Name
+    balances: list[Balance]
+    next_transfer: Annotated[int, Field(ge=1, description="the `number` for the next deposit or withdrawal")]
+
+
+class Transfer(f.Document):
+    """A deposit or withdrawal, and the balance after it."""
+
+    number: int
+    asset: f.Asset
+    amount: f.Amount
+    is_deposit: bool
+    free: f.Amount
+    held: f.Amount
+    time_ms: int
+
+
+class TransfersResponse(f.Document):
+    """The last 1,000 transfers, oldest first."""
+
+    index: f.Index
+    transfers: list[Transfer]
+
+
+class Asset(f.Document):
+    """`supply` is deposits minus withdrawals."""
+
+    asset: f.Asset
+    decimals: f.Decimals
+    supply: f.Amount
+
+
+class AssetsResponse(f.Document):
+    """All assets."""
+
+    index: f.Index
+    assets: list[Asset]
+
+
+class LawsResponse(f.Document):
+    """Without violations, the balances add up to the supply, none is negative, and holds match the open orders."""
+
+    index: f.Index
+    violations: list[str]
+
+
+Level = Annotated[list[int], Field(min_length=3, max_length=3, description="[price, quantity, orders]")]
+
+
+class BookResponse(f.Document):
+    """The price levels of both sides, best first."""
+
+    index: f.Index
+    pair: f.PairName
+    bids: list[Level]
+    asks: list[Level]
+
+
+_Owner = Annotated[str, Field(description="visible to this trader and to admins; empty for others")]
+
+
+class Fill(f.Document):
+    """A trade at the price of the resting order. `bid_open` and `ask_open` are the unfilled quantities after it."""
+
+    sequence: f.Sequence
+    bid_order_id: int
+    ask_order_id: int
+    pair: f.PairName
+    price: f.Price
+    quantity: f.Quantity
+    taker_side: f.SideName
+    bid_open: int
+    ask_open: int
+    time_ms: int
+    bid_trader: _Owner
+    ask_trader: _Owner
+    trade_id: Annotated[int, Field(description="counts the fills of the pair; absent in version 1 of the rules")] = 0
+
+
+class FillsResponse(f.Document):
+    """Fills, oldest first. With `since`, these are the first ones after it, otherwise the latest ones."""
+
+    index: f.Index
+    fills: list[Fill]
+    more: Annotated[bool, Field(description="true if `limit` excluded some")]
+    gap: Annotated[
+        bool,
+        Field(
+            description="true if fills between `since` and the first one here may be missing, because the group keeps "
+            "only the latest `fills_kept` of a pair. /v1/streams/fills may have older ones"
+        ),
+    ]
+
+
+class Pair(f.Document):
+    pair: f.PairName
+    tick: f.Decimal
+    lot: f.Decimal
+    fills_kept: int
+    max_quantity: int
+    min_price: int
+    max_price: int
+    max_value: f.Amount
+    collar_bps: f.Collar
+    reference_price: f.PriceOrZero
+    maker_fee: f.Fee
+    taker_fee: f.Fee
+    last_price: f.PriceOrZero
+    base_units: Annotated[f.Amount, Field(description="units of the base asset in a lot")]
+    quote_units: Annotated[f.Amount, Field(description="units of the quote asset in a tick times a lot")]
+    halted: bool
+
+
+class PairsResponse(f.Document):
+    """All pairs, in order of definition."""
+
+    index: f.Index
+    halted: Annotated[bool, Field(description="whether the kill switch has halted all pairs")]
+    accounts: f.AccountsName
+    decimals: Annotated[dict[str, int], Field(description="of each asset; empty without accounts")]
+    pairs: list[Pair]
+
+
+class Limits(f.Document):
+    max_open_orders: f.Limit
+    rate_commands: f.Limit
+    rate_window_ms: f.Window
+    max_stops: f.Limit
+    finished_kept: int
+
+
+class ConfigurationResponse(f.Document):
+    """The settings of the group, and the limits of `trader` or the default limits."""
+
+    index: f.Index
+    settings: dict[str, int]
+    trader: str | None
+    limits: Limits
+    suspended: bool
+    has_timer: Annotated[bool, Field(description="whether the timer of /v1/cancel_all_after is running")]
+
+
+class Identity(f.Document):
+    name: str
+    id: f.MemberId
+
+
+class GroupMember(f.Document):
+    """A member of the group. Only the leader knows `match` and the fields after it; on other nodes they are null."""
+
+    name: str
+    id: f.MemberId
+    role: Literal["voter", "outgoing", "learner"]
+    leader: bool
+    connected: Annotated[bool, Field(description="this node has a connection to the member, or is the member")]
+    match: Annotated[f.Index | None, Field(description="last log index on the member's disk")]
+    lag: Annotated[int | None, Field(ge=0, description="entries that are not on the member's disk yet")]
+    active: Annotated[bool | None, Field(description="has answered within an election timeout")]
+    caught_up: Annotated[bool | None, Field(description="can become a voter")]
+    progress: Literal["probe", "replicate", "snapshot"] | None
+
+
+class GroupConfiguration(f.Document):
+    """The members. During a change, `committed` is false, and `joint` is true in the joint configuration."""
+
+    index: f.Index
+    committed: bool
+    joint: bool
+    members: list[GroupMember]
+
+
+Digest = Annotated[str | None, Field(description="SHA-256 of the file in hexadecimal", pattern="^[0-9a-f]{64}$")]
+Expiry = Annotated[int | None, Field(description="seconds since the epoch")]
+
+
+class GroupCredentials(f.Document):
+    """The credentials that this node has loaded, or null. `client_certificate` is a separate one for clients."""
+
+    certificate: Digest
+    certificate_expires: Expiry
+    client_certificate: Digest
+    client_certificate_expires: Expiry
+    trust: Digest
+    token_keys: Digest
+
+
+class ProcessPlace(f.Document):
+    """A process. `machine` is empty if the process didn't send it."""
+
+    address: str
+    machine: str
+
+
+class NameConflict(f.Document):
+    """Two processes use the name of one member. The node is connected to `kept` and rejects `refused`."""
+
+    name: str
+    kept: ProcessPlace
+    refused: ProcessPlace
+
+
+class LogTimeResponse(f.Document):
+    """The new log time, and the resting orders with an expiry. They expire when log time reaches it."""
+
+    index: f.Index
+    log_time_ms: int
+    set_back_ms: Annotated[int, Field(description="0 if log time was not ahead of the voters' clocks")]
+    orders_with_expiry: int
+    first_expiry_ms: int | None
+
+
+class ArchiveProblem(f.Document):
+    """The last failure of this node with an archive."""
+
+    reason: Literal["unavailable", "denied", "foreign", "empty", "gap", "damaged", "unknown_version", "out_of_range"]
+    message: str
+
+
+class ArchiveGap(f.Document):
+    """Entries that the archive lacks, and the log time at which it continues."""
+
+    first: f.Index
+    last: f.Index
+    time_ms: int
+
+
+class GroupArchive(f.Document):
+    """The archive of this group. It is complete up to `index` and `time_ms`, except for its gaps."""
+
+    url: str
+    interval: float
+    index: f.Index
+    time_ms: int
+    snapshot_index: f.Index
+    lag_entries: int
+    lag_seconds: Annotated[float, Field(description="age of the oldest change that is not archived")]
+    writer: str | None
+    overflowed: Annotated[bool, Field(description="this member lacks entries that are not archived")]
+    gaps: int
+    last_gap: ArchiveGap | None
+    problem: ArchiveProblem | None
+
+
+class GroupBootstrap(f.Document):
+    """This node replays the archive of another group, which ends at `archive_index`. It has applied `index`."""
+
+    mode: Literal["restore", "standby"]
+    url: str
+    index: f.Index
+    time_ms: int
+    archive_index: f.Index
+    promoting: bool
+    problem: ArchiveProblem | None
+
+
+class GroupOrigin(f.Document):
+    """The state of another group from which this one started. It has none of that group's later entries."""
+
+    mode: Literal["restore", "standby"]
+    incarnation: str
+    index: f.Index
+    time_ms: int
+    state_hash: str
+    promoted_by: str | None
+    promoted_ms: int | None
+    lost_entries: Annotated[int | None, Field(description="a lower bound, or null if none is known")]
+
+
+class PromotionResponse(f.Document):
+    """The standby has become a group with this incarnation."""
+
+    incarnation: str
+    origin: GroupOrigin
+
+
+class VersionRaise(f.Document):
+    """The leader will activate this version of the matching rules. Then older programs can't run the group."""
+
+    version: int
+    in_ms: Annotated[int, Field(ge=0, description="remaining time; it starts again when the leader changes")]
+
+
+class GroupResponse(f.Document):
+    """The status of this member. `state_hash` is the hash of the state at `index`, in hexadecimal."""
+
+    index: f.Index
+    name: str
+    id: f.MemberId
+    phase: Literal[
+        "unassigned", "standby", "member", "verifying", "outdated", "restoring", "quarantined", "halted", "stopped"
+    ]
+    waits_for: Annotated[str, Field(description="why this node doesn't participate in a group yet")]
+    online: bool
+    incarnation: Annotated[str, Field(description="in hexadecimal; empty without a group")]
+    group_id: Annotated[str, Field(description="in hexadecimal; equal on all nodes with the same group key")]
+    role: Literal["follower", "pre_candidate", "candidate", "leader", "learner"]
+    term: int
+    leader: str | None
+    transferring_to: str | None
+    first_index: int
+    last_index: f.Index
+    last_term: int
+    commit: f.Index
+    applied: f.Index
+    state_hash: str
+    log_time_ms: int
+    log_time_ahead_ms: Annotated[
+        int | None, Field(description="compared with the voters' clocks; null except on the leader")
+    ]
+    snapshot_index: f.Index
+    disk: Annotated[Health, Field(description="`ok`, `stalled`, or why the file system can't grow")]
+    configuration: GroupConfiguration
+    unassigned_nodes: Annotated[list[Identity], Field(description="connected nodes that can be added to the group")]
+    machine: str
+    version: Annotated[int, Field(description="version of the matching rules in force")]
+    version_supported: int
+    version_raise: Annotated[VersionRaise | None, Field(description="null except on the leader")]
+    accounts: f.AccountsName
+    engine: Annotated[Literal["compiled", "interpreted"], Field(description="form of this node's matching engine")]
+    book_filled: Annotated[
+        float, Field(description="used share of the memory for open orders; new orders are rejected from 1 on")
+    ]
+    auth: Annotated[Literal["none", "tokens"], Field(description="with `none`, every client is an admin")]
+    credentials: GroupCredentials
+    name_refused: Annotated[str, Field(description="why peers reject this node: another process uses its name")]
+    name_conflicts: Annotated[list[NameConflict], Field(description="detected by this node in the last minute")]
+    archive: GroupArchive | None
+    bootstrap: GroupBootstrap | None
+    origin: GroupOrigin | None
+
+
+class MembershipResponse(f.Document):
+    """The new configuration is committed."""
+
+    configuration_index: f.Index
+
+
+class LeadershipResponse(f.Document):
+    """The new leader."""
+
+    leader: str
+
+
+class RecoveryResponse(f.Document):
+    """This node continues as the only member, with a new incarnation."""
+
+    incarnation: Annotated[str, Field(description="the new incarnation, in hexadecimal")]
+
+
+class SnapshotResponse(f.Document):
+    """The snapshot contains the state at `index`."""
+
+    index: f.Index

@@ -1,0 +1,282 @@
+"""Client tokens and their public keys.
+
+Tokens are JWTs signed with Ed25519 (``alg`` EdDSA). The public keys are a JWKS (RFC 7517).
+
+    claim      meaning
+    sub        the trader's name, 1 to 256 bytes of UTF-8
+    role       trader, observer or admin
+    aud        the name of the group
+    exp        expiry in seconds since the epoch; required
+    iat, nbf   optional; a token is rejected if they are more than ``LEEWAY_SECONDS`` in the future
+
+``kid`` in the header is the thumbprint of the key (RFC 7638), so a key has the same id everywhere. No other algorithm
+is accepted, whatever the header contains. A key with a list ``roles`` in the JWKS may sign only for these roles.
+
+This module has no I/O and no clock. The nodes, the command line and other issuers of tokens use it.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+from collections.abc import Collection, Iterable, Mapping
+from enum import StrEnum
+from hashlib import sha256
+from typing import Any, NamedTuple
+
+import jwt
+from cryptography.exceptions import UnsupportedAlgorithm
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
+
+from orderbook.protocol import strict
+from raftgroup.roles import Role
+
+ALGORITHM = "EdDSA"
+LEEWAY_SECONDS = 10
+MAX_SUBJECT_BYTES = 256
+MAX_TOKEN_BYTES = 4096
+MAX_KEYS = 16
+MAX_LIFETIME_SECONDS = 10 * 366 * 86400
+ROLES: Mapping[str, Role] = {"trader": Role.TRADER, "observer": Role.OBSERVER, "admin": Role.ADMIN}
+
+
+class Refusal(StrEnum):
+    """Reasons for rejecting a token. The set is closed, so callers can match on it."""
+
+    MISSING = "token_missing"
+    MALFORMED = "token_malformed"  # not a JWT, or another algorithm
+    UNKNOWN_KEY = "token_key_unknown"  # unknown or removed key
+    BAD_SIGNATURE = "token_signature"
+    EXPIRED = "token_expired"
+    NOT_YET_VALID = "token_not_yet_valid"
+    WRONG_AUDIENCE = "token_audience"
+    WRONG_CLAIMS = "token_claims"  # a claim is missing or invalid
+
+
+class TokenRefused(Exception):
+    """The token was rejected. The message contains no part of the token except its claims."""
+
+    def __init__(self, reason: Refusal, message: str) -> None:
+        super().__init__(message)
+        self.reason = reason
+
+
+class Claims(NamedTuple):
+    """The claims of a verified token. ``expires`` is in seconds since the epoch, ``key`` the id of the signing key."""
+
+    subject: str
+    role: Role
+    expires: float
+    key: str
+
+
+class TrustedKey(NamedTuple):
+    public: Ed25519PublicKey
+    roles: Collection[str]
+
+
+class TokenKeys:
+    """The trusted public keys. There are several during a key rotation."""
+
+    def __init__(self, keys: Mapping[str, TrustedKey]) -> None:
+        self._keys = dict(keys)
+
+    @classmethod
+    def parse(cls, text: str) -> TokenKeys:
+        """Parse a JWKS with 1 to ``MAX_KEYS`` Ed25519 keys. Raises ValueError, which names the invalid key."""
+        try:
+            document = strict.json_value(text)
+        except strict.RepeatedKey:
+            raise
+        except ValueError as error:
+            raise ValueError(f"not JSON: {error}") from error
+        rows = document.get("keys") if isinstance(document, dict) else None
+        if not isinstance(rows, list) or not 1 <= len(rows) <= MAX_KEYS:
+            raise ValueError(f'a JWKS is {{"keys": [...]}} with 1 to {MAX_KEYS} keys')
+        keys: dict[str, TrustedKey] = {}
+        for position, row in enumerate(rows):
+            id, key = _key_from(row, f"keys[{position}]")
+            if id in keys:
+                raise ValueError(f"keys[{position}]: the kid {id!r} is repeated")
+            keys[id] = key
+        return cls(keys)
+
+    def __contains__(self, key: str) -> bool:
+        return key in self._keys
+
+    @property
+    def ids(self) -> tuple[str, ...]:
+        return tuple(sorted(self._keys))
+
+    def verify(self, token: str, audience: str, now: float) -> Claims:
+        """Verify a token and return its claims. Raises TokenRefused."""
+        if len(token) > MAX_TOKEN_BYTES:
+            raise TokenRefused(Refusal.MALFORMED, f"the token has more than {MAX_TOKEN_BYTES} bytes")
+        try:
+            header = jwt.get_unverified_header(token)
+        except jwt.InvalidTokenError as error:
+            raise TokenRefused(Refusal.MALFORMED, "the token isn't a JWT") from error
+        if header.get("alg") != ALGORITHM:
+            raise TokenRefused(Refusal.MALFORMED, f"the token isn't signed with {ALGORITHM}")
+        id = header.get("kid")
+        key = self._keys.get(id) if isinstance(id, str) else None
+        if key is None:
+            raise TokenRefused(Refusal.UNKNOWN_KEY, "the token's kid isn't the id of a key that this node trusts")
+        checks: Any = {"verify_exp": False, "verify_nbf": False, "verify_iat": False, "verify_aud": False}
+        try:
+            claims = jwt.decode(token, key.public, algorithms=[ALGORITHM], options=checks)
+        except jwt.InvalidSignatureError as error:
+            raise TokenRefused(Refusal.BAD_SIGNATURE, "the signature doesn't match the key in kid") from error
+        except jwt.InvalidTokenError as error:
+            raise TokenRefused(Refusal.MALFORMED, "the token isn't a JWT") from error
+        checked = _checked(claims, str(id), audience, now)
+        if claims["role"] not in key.roles:
+            raise TokenRefused(Refusal.WRONG_CLAIMS, f"the token's key may sign only for {', '.join(key.roles)}")
+        return checked
+
+
+def _checked(claims: Mapping[str, Any], key: str, audience: str, now: float) -> Claims:
+    times = {name: claims.get(name) for name in ("exp", "iat", "nbf")}
+    for name, value in times.items():
+        if (value is None and name == "exp") or (value is not None and not _is_time(value)):
+            raise TokenRefused(Refusal.WRONG_CLAIMS, f"{name} must be a number of seconds since the epoch")
+    if times["exp"] <= now:  # type: ignore[operator]  # checked above to be a number
+        raise TokenRefused(Refusal.EXPIRED, "the token has expired")
+    for name in ("iat", "nbf"):
+        if times[name] is not None and times[name] > now + LEEWAY_SECONDS:  # type: ignore[operator]
+            raise TokenRefused(Refusal.NOT_YET_VALID, f"the token's {name} is in the future")
+    audiences = claims.get("aud")
+    if audience not in (audiences if isinstance(audiences, list) else [audiences]):
+        raise TokenRefused(Refusal.WRONG_AUDIENCE, f"the token's aud isn't {audience!r}")
+    problem = subject_problem(claims.get("sub"))
+    if problem:
+        raise TokenRefused(Refusal.WRONG_CLAIMS, problem)
+    role = claims.get("role")
+    if not isinstance(role, str) or role not in ROLES:
+        raise TokenRefused(Refusal.WRONG_CLAIMS, f"role must be one of {', '.join(ROLES)}")
+    return Claims(claims["sub"], ROLES[role], float(claims["exp"]), key)
+
+
+def _is_time(value: Any) -> bool:
+    return isinstance(value, int | float) and not isinstance(value, bool) and 0 <= value < 1 << 53
+
+
+def subject_problem(subject: Any) -> str:
+    """Return why ``subject`` isn't a valid trader name, or "" if it is."""
+    if not isinstance(subject, str) or not subject:
+        return "sub must be the trader's name"
+    if subject == "@fees":
+        return "sub must not be @fees, which is the account for the fees of the venue"
+    try:
+        size = len(subject.encode())
+    except UnicodeEncodeError:
+        return "sub must be valid UTF-8"
+    if size > MAX_SUBJECT_BYTES:
+        return f"sub must have at most {MAX_SUBJECT_BYTES} bytes, not {size}"
+    return "" if subject.isprintable() else "sub must have only printable characters"
+
+
+def mint(private_key: Ed25519PrivateKey, subject: str, role: str, audience: str, lifetime: float, now: float) -> str:
+    """Create a token that is valid for ``lifetime`` seconds from ``now`` (seconds since the epoch).
+
+    ``role`` is trader, observer or admin. ``audience`` is the group's name, which is the network's name by default.
+    Raises ValueError.
+    """
+    problem = subject_problem(subject)
+    if problem:
+        raise ValueError(problem)
+    if role not in ROLES:
+        raise ValueError(f"role must be one of {', '.join(ROLES)}, not {role!r}")
+    if not audience:
+        raise ValueError("aud must be the name of the group")
+    if not 1 <= lifetime <= MAX_LIFETIME_SECONDS:
+        raise ValueError(f"the lifetime must be between 1 second and ten years, not {lifetime:g} s")
+    claims = {
+        "sub": subject,
+        "role": role,
+        "aud": audience,
+        "iat": int(now),
+        "exp": int(now + lifetime),
+    }
+    return jwt.encode(claims, private_key, algorithm=ALGORITHM, headers={"kid": key_id(private_key.public_key())})
+
+
+def public_jwks(
+    keys: Iterable[Ed25519PublicKey | Ed25519PrivateKey],
+    limited: Iterable[tuple[Ed25519PrivateKey, Collection[str]]] = (),
+) -> str:
+    """Return the JWKS of these keys, sorted by id, so that equal sets give equal text.
+
+    ``limited`` are more keys, each with the roles for which it may sign.
+    """
+    rows = {}
+    for key, roles in (*((key, None) for key in keys), *limited):
+        public = key.public_key() if isinstance(key, Ed25519PrivateKey) else key
+        rows[key_id(public)] = {
+            "kty": "OKP",
+            "crv": "Ed25519",
+            "use": "sig",
+            "alg": ALGORITHM,
+            "kid": key_id(public),
+            "x": _base64url(public.public_bytes_raw()),
+            **({"roles": sorted(roles)} if roles is not None else {}),
+        }
+    return json.dumps({"keys": [rows[id] for id in sorted(rows)]}, indent=1) + "\n"
+
+
+def key_id(key: Ed25519PublicKey) -> str:
+    """Return the JWK thumbprint (RFC 7638) of a key in base64url."""
+    members = {"crv": "Ed25519", "kty": "OKP", "x": _base64url(key.public_bytes_raw())}
+    return _base64url(sha256(json.dumps(members, separators=(",", ":"), sort_keys=True).encode()).digest())
+
+
+def new_private_key() -> str:
+    """Create a signing key and return it as PEM (PKCS 8)."""
+    return private_pem(Ed25519PrivateKey.generate())
+
+
+def private_pem(key: Ed25519PrivateKey) -> str:
+    encryption = serialization.NoEncryption()
+    form = serialization.PrivateFormat.PKCS8
+    return key.private_bytes(serialization.Encoding.PEM, form, encryption).decode()
+
+
+def read_private_key(pem: str) -> Ed25519PrivateKey:
+    """Parse an unencrypted Ed25519 private key in PEM. Raises ValueError."""
+    try:
+        key = serialization.load_pem_private_key(pem.encode(), password=None)
+    except (ValueError, TypeError, UnsupportedAlgorithm) as error:
+        raise ValueError("not an unencrypted private key in PEM") from error
+    if not isinstance(key, Ed25519PrivateKey):
+        raise ValueError("not an Ed25519 key")
+    return key
+
+
+def _key_from(row: Any, where: str) -> tuple[str, TrustedKey]:
+    if not isinstance(row, dict) or row.get("kty") != "OKP" or row.get("crv") != "Ed25519":
+        raise ValueError(f'{where}: expected an Ed25519 key with "kty": "OKP" and "crv": "Ed25519"')
+    if "d" in row:
+        raise ValueError(f"{where}: this is a private key; nodes need only the public key")
+    if row.get("alg", ALGORITHM) != ALGORITHM or row.get("use", "sig") != "sig":
+        raise ValueError(f'{where}: "alg" must be {ALGORITHM} and "use" must be sig, if present')
+    x = row.get("x")
+    try:
+        key = Ed25519PublicKey.from_public_bytes(_from_base64url(x if isinstance(x, str) else ""))
+    except ValueError as error:
+        raise ValueError(f'{where}: "x" must be an Ed25519 public key in base64url') from error
+    id = row.get("kid", key_id(key))
+    if not isinstance(id, str) or not 1 <= len(id) <= 256:
+        raise ValueError(f'{where}: "kid" must have 1 to 256 characters')
+    roles = row.get("roles", list(ROLES))
+    if not isinstance(roles, list) or not roles or not all(isinstance(one, str) and one in ROLES for one in roles):
+        raise ValueError(f'{where}: "roles" must be a list of one or more of {", ".join(ROLES)}')
+    return id, TrustedKey(key, roles)
+
+
+def _base64url(data: bytes) -> str:
+    return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
+
+
+def _from_base64url(text: str) -> bytes:
+    return base64.b64decode(text + "=" * (-len(text) % 4), altchars=b"-_", validate=True)

@@ -1,0 +1,153 @@
+"""The node's side of the order stream: pass a client's requests to the group, and send exactly one reply to each.
+
+A client may send many requests without waiting for replies. Requests beyond the budget of its principal get the reply
+Unavailable (``over_budget``), and don't enter the log. A malformed message closes the connection.
+
+Replies that are ready in the same iteration of the event loop are sent in one frame, if the client accepts that.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+
+import msgpack
+from msgspec import Struct
+
+from orderbook.book import OrderBook
+from orderbook.protocol.order_frames import (
+    Batch,
+    Close,
+    KeepAlive,
+    MalformedRequest,
+    Open,
+    ReplyKind,
+    join_replies,
+    pack,
+    pack_answer,
+    unpack_request,
+)
+from orderbook.server.connection import ClientConnection
+from orderbook.server.orders.old_rules import explained
+from raftgroup.groups.group import Group
+from raftgroup.groups.state import ReplicatedState
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import EntryType, Request
+from raftgroup.sessions.errors import GroupError, Unavailable
+from raftgroup.sessions.state import Outcome, Result
+
+JOINED_REPLY_BYTES = 32 << 10  # replies of this size are sent without waiting for more
+
+# These run for each batch. A lookup in an enum takes longer than one in the module.
+_COMMANDS, _OK, _OBSERVER = EntryType.COMMANDS, Outcome.OK, Role.OBSERVER
+
+
+class OrderStreamStatistics:
+    """Counters for all order streams of a node."""
+
+    def __init__(self) -> None:
+        self.open = 0
+        self.requests = 0
+
+
+class OrderEntry:
+    """The order stream of one client."""
+
+    def __init__(
+        self,
+        group: Group,
+        connection: ClientConnection,
+        statistics: OrderStreamStatistics | None = None,
+        *,
+        joins_replies: bool = True,
+    ) -> None:
+        self._joins_replies = joins_replies
+        self._statistics = statistics if statistics is not None else OrderStreamStatistics()
+        self._group = group
+        self.connection = connection
+        self.is_disconnected = False
+        self._unanswered = 0
+        self._replies: list[bytes] = []  # not sent yet
+        self._reply_bytes = 0
+
+    def on_message(self, data: bytes) -> None:
+        connection, replica = self.connection, self._group.replica
+        try:
+            frame = unpack_request(data)
+        except MalformedRequest as error:
+            self._flush()
+            connection.close(f"malformed request: {error}")
+            return
+        self._statistics.requests += 1
+        self._unanswered += 1
+        if connection.role is _OBSERVER:
+            self.reply(pack(ReplyKind.REJECTED, frame.request, Outcome.NOT_PERMITTED, 0))
+        elif replica is None:
+            self.reply(pack(ReplyKind.UNAVAILABLE, frame.request, "not_online"))
+        elif not isinstance(frame, Batch):
+            replica.submit(
+                connection.principal,
+                connection.role,
+                _request_of(frame),
+                partial(self.reply_without_events, frame.request),
+            )
+        elif replica.state.machine.holds(frame.body, frame.commands):
+            request = Request(_COMMANDS, frame.body, frame.commands, frame.session, frame.first, frame.acked)
+            done = _SubmittedBatch(self, replica.state, frame.request, frame.body).ended
+            context = None if replica.spans is None else frame.trace_context()
+            replica.submit(connection.principal, connection.role, request, done, context)
+        else:
+            self.reply(pack(ReplyKind.REJECTED, frame.request, Outcome.MALFORMED, 0))
+
+    def reply_without_events(self, number: int, result: Result | None, error: GroupError | None) -> None:
+        if isinstance(error, Unavailable):
+            self.reply(pack(ReplyKind.UNAVAILABLE, number, error.reason))
+        elif result is None:
+            self.reply(pack(ReplyKind.OUTCOME_UNKNOWN, number, str(error)))
+        elif result.outcome is not _OK:
+            self.reply(pack(ReplyKind.REJECTED, number, result.outcome, result.detail))
+        elif result.opened:
+            self.reply(pack(ReplyKind.OPENED, number, result.opened, result.detail))
+        else:
+            self.reply(pack(ReplyKind.DONE, number))
+
+    def reply(self, reply: bytes) -> None:
+        self._unanswered -= 1
+        self._replies.append(reply)
+        self._reply_bytes += len(reply)
+        if not (self._unanswered and self._joins_replies) or self._reply_bytes >= JOINED_REPLY_BYTES:
+            self._flush()
+        elif len(self._replies) == 1:
+            self._group.setup.runtime.call_soon(self._flush)
+
+    def _flush(self) -> None:
+        replies, self._replies, self._reply_bytes = self._replies, [], 0
+        if replies and not self.is_disconnected:
+            self.is_disconnected = not self.connection.send(join_replies(replies))
+
+
+class _SubmittedBatch(Struct, gc=False):
+    """A batch that waits for its result. Its method is a cheaper callback than a closure or a ``partial``."""
+
+    entry: OrderEntry
+    state: ReplicatedState
+    number: int  # of the request
+    body: bytes
+
+    def ended(self, result: Result | None, error: GroupError | None) -> None:
+        entry = self.entry
+        if result is None or result.outcome is not _OK:
+            entry.reply_without_events(self.number, result, error)
+        elif not entry.is_disconnected:
+            machine, client = self.state.machine, entry.connection
+            events = machine.visible(result.events, result.start, client.principal, client.role)
+            if self.state.machine_version == 1 and isinstance(machine, OrderBook):
+                events = explained(events, self.body)
+            entry.reply(pack_answer(self.number, result.log_index, result.ordinal + result.start, events))
+
+
+def _request_of(frame: Open | KeepAlive | Close) -> Request:
+    if isinstance(frame, Open):
+        return Request(EntryType.OPEN_SESSION, msgpack.packb([frame.timeout_ms, frame.cancel_on_close]))
+    if isinstance(frame, KeepAlive):
+        return Request(EntryType.KEEP_ALIVE, session=frame.session, acked=frame.acked)
+    return Request(EntryType.CLOSE_SESSION, session=frame.session)

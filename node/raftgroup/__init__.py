@@ -1,0 +1,1 @@
+"""Replicated state machines and typed streams for asyncio."""

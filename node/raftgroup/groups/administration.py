@@ -1,0 +1,342 @@
+"""Administration of a group through one of its members: status, membership, leader transfer and snapshots.
+
+Only the leader changes the membership and transfers the leadership. Other members raise ``NotLeading``, which names the
+leader. Each call returns when its change is complete on this member. If that takes too long, it raises OutcomeUnknown,
+and the change may still complete. Repeating a call is safe, because a membership change names the configuration that it
+is based on.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from raftgroup.groups.archive_state import Origin, Promotion
+from raftgroup.groups.group import Group
+from raftgroup.groups.leadership import VersionRaise
+from raftgroup.groups.replica import Phase, Replica
+from raftgroup.raft import Configuration, Member, NotLeader, RaftRole, RawNode
+from raftgroup.raft.progress import ProgressState, ProgressStatus
+from raftgroup.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, Unavailable
+from raftgroup.storage import Health
+
+UNASSIGNED = "unassigned"  # the phase of a node without a group
+STANDBY = "standby"  # the phase of a node that follows the archive of another group
+
+
+class NotLeading(GroupError):
+    """Only the leader can do this. ``leader`` is its name, or None if this member knows no leader."""
+
+    def __init__(self, leader: str | None) -> None:
+        super().__init__(f"only the leader can do this; the leader is {leader or 'unknown'}")
+        self.leader = leader
+
+
+class UnknownMember(GroupError):
+    """No member and no unassigned node has this name (and id)."""
+
+
+class NotTransferred(GroupError):
+    """The leader transfer failed. ``leader`` is the name of the present leader, or None if it isn't known."""
+
+    def __init__(self, to: str, leader: str | None) -> None:
+        super().__init__(f"{to} did not become the leader; the leader is {leader or 'unknown'}")
+        self.leader = leader
+
+
+class SnapshotFailed(GroupError):
+    """The snapshot could not be written. The log was not changed."""
+
+
+class NotStandby(GroupError):
+    """The group can't be promoted, because it didn't start as a standby."""
+
+
+class MemberStatus(NamedTuple):
+    """``role`` is "voter", "learner", or "outgoing", which is a voter that is being removed.
+
+    Only the leader knows the fields after ``connected``. They are None on other members.
+    """
+
+    name: str
+    id: int
+    role: str
+    leads: bool
+    connected: bool  # to this member, or it is this member
+    match: int | None = None  # last index that it has on disk
+    lag: int | None = None  # entries that it doesn't have on disk yet
+    active: bool | None = None  # it answered within an election timeout
+    caught_up: bool | None = None  # a learner can become a voter
+    progress: str | None = None  # how the leader sends entries: probe, replicate or snapshot
+
+
+class GroupStatus(NamedTuple):
+    """The present state of one member. A node without a group (phase "unassigned") has only the first fields.
+
+    During a membership change, ``configuration_committed`` is False or ``joint`` is True.
+    """
+
+    name: str
+    id: int
+    phase: str
+    waits_for: str
+    online: bool
+    incarnation: bytes
+    group_id: bytes
+    unassigned_nodes: tuple[Member, ...]
+    signature: str
+    version: int  # version of the state machine that the group uses
+    version_supported: int  # highest version that this member supports
+    disk: Health
+    role: str = RaftRole.FOLLOWER.name.lower()
+    term: int = 0
+    leader: str | None = None
+    transferee: str | None = None  # target of a leader transfer in progress
+    first_index: int = 0
+    last_index: int = 0
+    last_term: int = 0
+    commit: int = 0
+    applied: int = 0
+    state_hash: int = 0  # 0 while an entry is partly applied
+    log_time_ms: int = 0
+    log_time_ahead_ms: int | None = None  # ahead of the voters' clocks; only the leader knows it
+    version_raise: VersionRaise | None = None  # only the leader knows it
+    snapshot_index: int = 0
+    configuration_index: int = 0
+    configuration_committed: bool = False
+    joint: bool = False
+    members: tuple[MemberStatus, ...] = ()
+
+
+def status(group: Group) -> GroupStatus:
+    """Return the status of this member. Works in every phase, also without a leader."""
+    replica, identity = group.replica, group.identity
+    unassigned_nodes = tuple(sorted(group.unassigned_nodes.values()))
+    machine = group.machine
+    if replica is None:
+        return _status_without_group(group, unassigned_nodes)
+    node, state = replica.node, replica.state
+    return GroupStatus(
+        name=identity.name,
+        id=identity.member_id,
+        phase=replica.phase.value,
+        waits_for=group.waits_for or _waits_for(group, replica),
+        online=group.is_online,
+        incarnation=identity.incarnation,
+        group_id=group.setup.group_id,
+        unassigned_nodes=unassigned_nodes,
+        signature=machine.signature,
+        version=state.machine_version,
+        version_supported=machine.version,
+        disk=group.disk,
+        role=node.role.name.lower(),
+        term=node.term,
+        leader=_name_of(replica, node.leader),
+        transferee=_name_of(replica, node.transferee),
+        first_index=node.first_index,
+        last_index=node.last_index,
+        last_term=node.last_term,
+        commit=node.commit,
+        applied=state.index,
+        state_hash=0 if state.is_within_entry else state.state_hash,
+        log_time_ms=state.now_ms,
+        log_time_ahead_ms=replica.leadership.log_time_ahead_ms(),
+        version_raise=replica.leadership.version_raise(),
+        snapshot_index=group.storage.snapshot_index,
+        configuration_index=node.configuration_index,
+        configuration_committed=node.commit >= node.configuration_index,
+        joint=bool(node.configuration.outgoing),
+        members=_members(node, {identity.name, *group.setup.channel.peers()}),
+    )
+
+
+def _status_without_group(group: Group, unassigned_nodes: tuple[Member, ...]) -> GroupStatus:
+    identity, machine, state = group.identity, group.machine, group.standby_state
+    found = GroupStatus(
+        name=identity.name,
+        id=identity.member_id,
+        phase=UNASSIGNED,
+        waits_for=group.waits_for,
+        online=False,
+        incarnation=identity.incarnation,
+        group_id=group.setup.group_id,
+        unassigned_nodes=unassigned_nodes,
+        signature=machine.signature,
+        version=machine.version,
+        version_supported=machine.version,
+        disk=group.disk,
+    )
+    if state is None:
+        return found
+    return found._replace(phase=STANDBY, applied=state.index, state_hash=state.state_hash, log_time_ms=state.now_ms)
+
+
+async def promote(group: Group, principal: str, source_index: int = 0, timeout: float = 10.0) -> Origin:
+    """Promote a standby, and return its origin when this node is a member of the new group.
+
+    Works on any node. ``source_index`` is the last known index of the followed group. Raises NotStandby,
+    NotBootstrapped and OutcomeUnknown.
+    """
+    source = group.setup.source
+    if source is not None and group.standby_state is not None:
+        source.promote(Promotion(principal, group.setup.runtime.wall_ms(), source_index))
+    elif group.replica is None:
+        raise NotBootstrapped(group.waits_for)
+
+    def has_state() -> bool:
+        return group.replica is not None and group.replica.state.index > 0
+
+    await _until(group, has_state, timeout, "all nodes of the standby to start the group")
+    origin = _serving(group).state.archive.origin
+    if origin is None or origin.promotion is None:
+        raise NotStandby("this group did not start as a standby")
+    return origin
+
+
+async def change_members(
+    group: Group,
+    voters: Sequence[Member],
+    learners: Sequence[Member],
+    expected_index: int,
+    timeout: float = 10.0,
+    *,
+    principal: str = "",
+) -> int:
+    """Change the members of the group, and return the index of the new configuration when it is committed.
+
+    ``expected_index`` is the ``configuration_index`` on which the caller based the change. New members must be
+    unassigned nodes that are connected to the leader. A wrong id would otherwise block the group if its vote is needed.
+    ``principal`` is the caller's name for the audit trail.
+
+    Raises NotLeading, UnknownMember, Unavailable, OutcomeUnknown and MembershipRejected.
+    """
+    replica = _serving(group)
+    node = replica.node
+    if replica.leads:
+        _check_known(group, node.configuration, [*voters, *learners])
+    context = replica.leadership.audit_entry(principal) if principal else b""
+    try:
+        index = node.propose_membership(voters, learners, expected_index, context)
+    except NotLeader as error:
+        raise NotLeading(_name_of(replica, error.leader)) from error
+    term = node.term
+    replica.wake()
+
+    def overwritten() -> bool:
+        return node.commit >= index and node.term_at(index) not in (term, None)
+
+    def complete() -> bool:
+        done = node.configuration_index >= index and not node.configuration.outgoing
+        return overwritten() or (done and node.commit >= node.configuration_index)
+
+    await _until(group, complete, timeout, "the membership change to be committed")
+    if overwritten():
+        raise Unavailable("superseded")
+    return node.configuration_index
+
+
+def _check_known(group: Group, configuration: Configuration, wanted: Sequence[Member]) -> None:
+    known = {*configuration.voters, *configuration.outgoing, *configuration.learners, *group.unassigned_nodes.values()}
+    for member in wanted:
+        if member not in known:
+            raise UnknownMember(f"no unassigned node {member.name} with id {member.id} is connected")
+
+
+async def transfer_leadership(group: Group, to: str, timeout: float = 10.0) -> str:
+    """Transfer the leadership to the voter ``to``, and return its name when it leads.
+
+    Raises NotLeading, UnknownMember, NotTransferred, Unavailable, OutcomeUnknown and TransferRejected.
+    """
+    replica = _serving(group)
+    node = replica.node
+    if not replica.leads:
+        raise NotLeading(_name_of(replica, node.leader))
+    target = next((voter.id for voter in node.configuration.voters if voter.name == to), None)
+    if target is None:
+        known = ", ".join(voter.name for voter in node.configuration.voters)
+        raise UnknownMember(f"{to!r} is not a voter; the voters are {known}")
+    node.transfer_leadership(target)
+    replica.wake()
+    await _until(group, lambda: _transfer_ended(replica), timeout, f"{to} to lead")
+    if node.leader != target:
+        raise NotTransferred(to, _name_of(replica, node.leader))
+    return to
+
+
+async def snapshot(group: Group, timeout: float = 60.0) -> int:
+    """Write a snapshot of this member's state, and return the index of the newest one when it is durable.
+
+    Works on any member. Raises SnapshotFailed, Unavailable and OutcomeUnknown.
+    """
+    taking = _serving(group).snapshots.take()
+    await _until(group, taking.done, timeout, "the snapshot to be durable")
+    if (error := taking.result()) is not None:
+        raise SnapshotFailed(str(error)) from error
+    return group.storage.snapshot_index
+
+
+def _serving(group: Group) -> Replica:
+    replica = group.replica
+    if replica is None:
+        raise NotBootstrapped(group.waits_for)
+    if replica.phase is not Phase.MEMBER:
+        raise Unavailable(replica.phase.value)
+    return replica
+
+
+async def _until(group: Group, complete: Callable[[], bool], timeout: float, what: str) -> None:
+    try:
+        await group.until(complete, timeout, what)
+    except TimeoutError as error:
+        raise OutcomeUnknown(str(error)) from error
+
+
+def _transfer_ended(replica: Replica) -> bool:
+    """Return whether there is another leader, or the transfer was cancelled."""
+    node = replica.node
+    return not node.transferee if replica.leads else node.leader != 0
+
+
+def _waits_for(group: Group, replica: Replica) -> str:
+    """Name the voters that a member without a leader can't reach."""
+    reached = group.setup.channel.peers()
+    voters = {member.name for member in (*replica.node.configuration.voters, *replica.node.configuration.outgoing)}
+    missing = sorted(voters.difference(reached, {group.identity.name}))
+    return f"waiting for a leader; not reachable: {', '.join(missing)}" if missing and not replica.leader else ""
+
+
+def _name_of(replica: Replica, member: int) -> str | None:
+    return replica.transport.name_of(member) if member else None
+
+
+def _members(node: RawNode, connected: set[str]) -> tuple[MemberStatus, ...]:
+    """Return the members of the present configuration, sorted by name."""
+    progress = {known.id: known for known in node.progress()}
+    found = [
+        _with_progress(node, MemberStatus(*member, role, member.id == node.leader, member.name in connected), progress)
+        for member, role in _roles(node.configuration)
+    ]
+    return tuple(sorted(found))
+
+
+def _roles(configuration: Configuration) -> list[tuple[Member, str]]:
+    voters = configuration.voters
+    outgoing = [member for member in configuration.outgoing if member not in voters]
+    return [
+        *((member, "voter") for member in voters),
+        *((member, "outgoing") for member in outgoing),
+        *((member, "learner") for member in configuration.learners),
+    ]
+
+
+def _with_progress(node: RawNode, member: MemberStatus, progress: dict[int, ProgressStatus]) -> MemberStatus:
+    known = progress.get(member.id)
+    if known is not None:
+        lag, state = node.last_index - known.match, ProgressState(known.state).name.lower()
+        return member._replace(
+            match=known.match, lag=lag, active=known.recent_active, caught_up=known.caught_up, progress=state
+        )
+    if node.role is RaftRole.LEADER and member.id == node.id:
+        match = node.stable_index
+        return member._replace(match=match, lag=node.last_index - match, active=True, caught_up=True)
+    return member

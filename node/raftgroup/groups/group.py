@@ -1,0 +1,497 @@
+"""The API of a group, from the view of one member.
+
+``Group.open`` starts a member. Then ``execute`` runs commands on the replicated state machine, and ``query`` reads it.
+The order book is one such machine; any ``StateMachine`` can be replicated.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from enum import Enum
+from typing import Any, NamedTuple
+
+from raftgroup.groups.frames import FrameKind
+from raftgroup.groups.identity import MAX_MEMBER_ID
+from raftgroup.groups.local import LocalTransport
+from raftgroup.groups.membership import GroupSetup, Membership
+from raftgroup.groups.recovery import (
+    ASK_SECONDS,
+    RecoveryRefused,
+    check_request,
+    is_repeated,
+    longer_logs,
+    recovered_identity,
+)
+from raftgroup.groups.replica import Phase, Replica
+from raftgroup.groups.source import Source
+from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.raft import Configuration, HardState, Member, encode_configuration
+from raftgroup.runtime import Conditions, run_on
+from raftgroup.sessions.client import SessionClient
+from raftgroup.sessions.envelope import MAX_BODY_BYTES
+from raftgroup.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, Unavailable
+from raftgroup.sessions.state import Result
+from raftgroup.state_machine import Event, StateMachine
+from raftgroup.storage import Health, Identity, StorageStatistics, Store, add_ancestor, ancestors, set_aside
+from raftgroup.tracing import Tracer
+
+__all__ = ["Committed", "Consistency", "Group", "GroupSetup", "QueryResult", "When", "by_command"]
+
+BATCH_COMMANDS = 1000
+
+
+class Consistency(Enum):
+    STRONG = "strong"  # linearizable: sees everything that was answered before the query, on any member
+    WEAK = "weak"  # the present state of this member, which may be outdated
+
+
+class QueryResult(NamedTuple):
+    """``at`` is the log index of the state that was read."""
+
+    value: Any
+    at: int
+
+
+class Group:
+    """One member of a group. Create it with ``open``, and call all methods on its event loop."""
+
+    def __init__(self, setup: GroupSetup) -> None:
+        self.setup = setup
+        self.on_applied: list[Callable[[Applied], None]] = []
+        self.on_change: list[Callable[[], None]] = []
+        self._runtime = setup.runtime
+        self._conditions = Conditions()
+        self._session: SessionClient | None = None
+        self._membership: Membership | None = None
+        self._reentering = asyncio.Lock()  # held while the old membership ends, and the next one isn't there yet
+        self._recovering: tuple[Member, int, int] | None = None  # the request in progress
+        self._recovery_lock = asyncio.Lock()
+        self._closed = False
+
+    # --- opening and closing ------------------------------------------------------------------------------------------
+
+    @classmethod
+    async def open(cls, setup: GroupSetup) -> Group:
+        """Start a member with the data in ``setup.directory``. It isn't online yet; see ``when``.
+
+        Raises what ``Store.open`` raises if the directory is in use or damaged.
+        """
+        group = cls(setup)
+        group._membership = await Membership.enter(setup, group._entered, group._leave)
+        return group
+
+    async def close(self) -> None:
+        """Stop sending and answering. Requests in progress raise an error. The directory can be opened again."""
+        if self._closed:
+            return
+        self._closed = True
+        if self._session is not None:
+            self._session.close()
+        self._conditions.fail(Unavailable("stopped"))
+        async with self._reentering:
+            if self._membership is not None:
+                await self._membership.close()
+
+    async def resign(self, timeout: float) -> None:
+        """If this member is the leader, transfer the leadership, and wait for at most ``timeout`` seconds."""
+        replica = self.replica
+        if replica is None or not replica.leads or not replica.transfer_leadership():
+            return
+        with suppress(TimeoutError, Unavailable):  # Unavailable: the group was closed meanwhile
+            await self._conditions.until(lambda: not replica.leads, timeout, "another leader")
+
+    # --- recovery from a lost majority --------------------------------------------------------------------------------
+
+    async def recover(self, survivor: Member, last_term: int, last_index: int, principal: str = "") -> bytes:
+        """Recover from a lost majority, with this member as the only voter. Return the new incarnation.
+
+        The module ``recovery`` describes the procedure. A request can be repeated, during the recovery or later, and
+        returns the same incarnation. Raises RecoveryRefused and NotBootstrapped. If the member is stopped meanwhile,
+        raises Unavailable if nothing has changed yet, and OutcomeUnknown otherwise. ``principal`` is the caller's name
+        for the audit trail.
+        """
+        request = (survivor, last_term, last_index)
+        if self._recovering not in (None, request):
+            raise RecoveryRefused("another recovery is in progress")
+        self._recovering = request
+        async with self._recovery_lock:  # a repeated request finds the recovery completed
+            self._recovering = request
+            try:
+                return await self._recover(*request, principal)
+            finally:
+                self._recovering = None
+
+    async def _recover(self, survivor: Member, last_term: int, last_index: int, principal: str) -> bytes:
+        membership, replica = self._membership, self._member()
+        if membership is None or self._reentering.locked():
+            raise NotBootstrapped("the group is being opened")
+        node, identity = replica.node, membership.identity
+        if is_repeated(identity, await self.ancestors(), survivor, last_term, last_index):
+            return identity.incarnation
+        own, end = Member(identity.name, identity.member_id), (node.last_term, node.last_index)
+        check_request(own, survivor, end, (last_term, last_index), bool(node.leader))
+        await self._ask_for_log_ends(membership, replica)
+        check_request(own, survivor, (node.last_term, node.last_index), end, bool(node.leader))  # again, after the wait
+        longer = longer_logs(membership.log_ends, end)
+        if longer:
+            raise RecoveryRefused(f"the log of {', '.join(longer)} is longer than this one")
+        new_id = self._runtime.random.randrange(1, MAX_MEMBER_ID)
+        configuration = encode_configuration(Configuration((Member(identity.name, new_id),)))
+        recovered = recovered_identity(identity, end, new_id, configuration)
+        replica.stop()
+        await self._remember_ancestor(identity.incarnation, recovered.incarnation)
+        if self._closed:
+            raise Unavailable("stopped")
+        await self._write_identity(membership, recovered, HardState(node.term + 1, 0, node.commit))
+        await self._reenter(move_directory_aside=False, recovered_by=principal)
+        return recovered.incarnation
+
+    async def _write_identity(self, membership: Membership, identity: Identity, hard_state: HardState) -> None:
+        durable = asyncio.Event()
+
+        def on_durable() -> None:
+            durable.set()
+            self._conditions.check()
+
+        membership.store.change_identity(identity, hard_state, on_durable)
+        try:
+            await self._conditions.until(durable.is_set, None, "the new identity")
+        except Unavailable as error:  # the group was closed meanwhile
+            raise OutcomeUnknown("the member stopped while it wrote its new identity") from error
+
+    async def ancestors(self) -> tuple[bytes, ...]:
+        """Return the earlier incarnations of the data directory."""
+        worker = self._runtime.worker("ancestors")
+        try:
+            return await run_on(worker, lambda: ancestors(self.setup.filesystem, self.setup.directory))
+        finally:
+            worker.close()
+
+    async def _remember_ancestor(self, old: bytes, new: bytes) -> None:
+        """Allow this directory to be opened with the old incarnation, until the new one is configured."""
+        setup = self.setup
+        worker = self._runtime.worker("ancestors")
+        await run_on(worker, lambda: add_ancestor(setup.filesystem, setup.directory, old))
+        worker.close()
+        if setup.options.incarnation:
+            self.setup = setup._replace(options=setup.options._replace(incarnation=new))
+
+    async def _ask_for_log_ends(self, membership: Membership, replica: Replica) -> None:
+        membership.log_ends.clear()
+        connected = self.setup.channel.peers()
+        asked = []
+        configuration = replica.node.configuration
+        for member in (*configuration.voters, *configuration.outgoing, *configuration.learners):
+            if member.name in connected and member.id != replica.node.id:
+                asked.append(member.name)
+                replica.transport.send(member.id, FrameKind.LOG_END_WANTED)
+        with suppress(TimeoutError):
+            await self._conditions.until(
+                lambda: all(name in membership.log_ends for name in asked), ASK_SECONDS, "the ends of logs"
+            )
+
+    # --- changing from one membership to the next ---------------------------------------------------------------------
+
+    async def _reenter(self, move_directory_aside: bool, recovered_by: str = "") -> None:
+        """End this membership and start the next one, with the same channel.
+
+        A removed member waits until it is added to the same group again. It never starts another group.
+        """
+        if self._closed or self._reentering.locked() or self._membership is None:
+            return
+        async with self._reentering:
+            if self._session is not None:
+                self._session.close()
+                self._session = None
+            left = self._membership
+            incarnation = left.superseded_by or left.identity.incarnation
+            await left.close()
+            if left.replica is not None:
+                await left.replica.snapshots.wait_idle()
+            setup = self.setup
+            if move_directory_aside:
+                setup = setup._replace(options=setup.options._replace(incarnation=incarnation))
+                worker = self._runtime.worker("set aside")
+                await run_on(worker, lambda: set_aside(setup.filesystem, setup.directory, incarnation))
+                worker.close()
+            if not self._closed:
+                self._membership = await Membership.enter(setup, self._entered, self._leave, recovered_by)
+        self._changed()
+
+    def _entered(self, replica: Replica) -> None:
+        replica.on_applied.append(self._applied)
+        replica.on_change.append(self._changed)
+        replica.on_turn = self._turned
+        self._changed()
+
+    def _turned(self, replica: Replica) -> None:
+        self._conditions.check()
+        if replica.node.removed() and not self._reentering.locked():
+            self._leave()
+
+    def _leave(self) -> None:
+        """Move the data directory aside, because the group continues without it, and return as a new member."""
+        if not self._reentering.locked():
+            self._runtime.spawn(self._reenter(move_directory_aside=True), "return as a new member")
+
+    # --- state of this member -----------------------------------------------------------------------------------------
+
+    @property
+    def replica(self) -> Replica | None:
+        """None while this node has no group."""
+        return self._membership.replica if self._membership is not None else None
+
+    @property
+    def identity(self) -> Identity:
+        return self._present_membership().identity
+
+    @property
+    def unassigned_nodes(self) -> dict[str, Member]:
+        """Connected nodes without a group, by name. They can be added."""
+        return self._present_membership().unassigned_nodes
+
+    @property
+    def frames_refused(self) -> int:
+        """Frames that were malformed, of another incarnation, or for another member."""
+        return self._present_membership().frames_refused
+
+    @property
+    def waits_for(self) -> str:
+        """What prevents this node from taking part, as a sentence for users. Empty while it takes part."""
+        return self._present_membership().waits_for
+
+    @property
+    def disk(self) -> Health:
+        return self._present_membership().store.health
+
+    @property
+    def storage(self) -> StorageStatistics:
+        return self._present_membership().store.statistics
+
+    @property
+    def store(self) -> Store:
+        return self._present_membership().store
+
+    @property
+    def source(self) -> Source | None:
+        """The source of the first state, while this node restores an archive or is a standby."""
+        return self._membership.source if self._membership is not None else None
+
+    @property
+    def standby_state(self) -> ReplicatedState | None:
+        """The state of the followed group, while this node is a standby that answers queries."""
+        source = self.source
+        return source.state if source is not None and source.is_standby else None
+
+    @property
+    def state(self) -> ReplicatedState | None:
+        """The state that queries read: that of the member or of the standby."""
+        replica = self.replica
+        return replica.state if replica is not None else self.standby_state
+
+    @property
+    def machine(self) -> StateMachine:
+        """The present state machine. It is another object after a snapshot was installed."""
+        state = self.state
+        return state.machine if state is not None else self.setup.machine
+
+    @property
+    def tracer(self) -> Tracer | None:
+        return self.setup.tracer
+
+    @property
+    def is_online(self) -> bool:
+        """Whether this member follows a leader and has caught up with the log."""
+        return self.replica is not None and self.replica.is_online
+
+    def _present_membership(self) -> Membership:
+        if self._membership is None:
+            raise NotBootstrapped("the group is being opened")
+        return self._membership
+
+    def why_no_member(self) -> GroupError:
+        """Return the error for a request that needs a member, while ``replica`` is None."""
+        return NotBootstrapped(self.waits_for) if self.standby_state is None else Unavailable("standby")
+
+    def _member(self) -> Replica:
+        if self.replica is None:
+            raise self.why_no_member()
+        return self.replica
+
+    # --- commands and queries -----------------------------------------------------------------------------------------
+
+    async def execute(self, command: Any, *, timeout: float = 30.0) -> list[Event]:
+        """Execute one command and return its events. Raises the same errors as ``execute_many``."""
+        return (await self.execute_many([command], timeout=timeout))[0]
+
+    async def execute_many(self, commands: Sequence[Any], *, timeout: float = 30.0) -> list[list[Event]]:
+        """Execute commands in order, each exactly once. Return the events of each command.
+
+        The commands are sent in batches. If several batches fail, the first error is raised when all have ended. Raises
+        RequestRejected, Unavailable, and OutcomeUnknown after ``timeout`` seconds without an answer. If a command is
+        too large for a log entry, it raises ValueError and executes nothing.
+        """
+        machine = self._member().state.machine
+        if self._session is None:
+            self._session = SessionClient(self._runtime, LocalTransport(self._member()))
+        batches = list(_batches(machine, commands, BATCH_COMMANDS))
+        futures = [self._submit(self._session, count, body) for count, body in batches]
+        try:
+            async with asyncio.timeout(timeout):
+                answers = await asyncio.gather(*futures, return_exceptions=True)
+        except TimeoutError as error:
+            raise OutcomeUnknown(f"no answer within {timeout} s") from error
+        results: list[list[Event]] = []
+        for answer in answers:
+            if isinstance(answer, BaseException):
+                raise answer
+            results += answer
+        return results
+
+    def _submit(self, session: SessionClient, count: int, body: bytes) -> asyncio.Future[list[list[Event]]]:
+        future: asyncio.Future[list[list[Event]]] = asyncio.get_running_loop().create_future()
+
+        def done(answer: Result | None, error: GroupError | None) -> None:
+            if future.done():
+                return
+            if error is not None:
+                future.set_exception(error)
+            elif answer is not None:
+                future.set_result(by_command(answer, count))
+
+        session.submit(count, body, done)
+        return future
+
+    async def query(
+        self, query: Any, consistency: Consistency = Consistency.STRONG, *, min_index: int = 0, timeout: float = 10.0
+    ) -> QueryResult:
+        """Query the state machine.
+
+        A strong query asks the leader for its commit index first. A weak query returns at once, or when this member has
+        applied ``min_index``. Pass the index of your own write to read it. Raises Unavailable after ``timeout``
+        seconds, and ValueError if the state machine doesn't know the query.
+
+        A standby answers every query like a weak one, but doesn't wait for ``min_index``.
+        """
+        if self.setup.source is not None and (state := self.standby_state) is not None and state.index >= min_index:
+            return QueryResult(state.machine.query(query), state.index)
+        replica = self._member()
+        if consistency is Consistency.STRONG:
+            await self._strong_read(replica, timeout)
+        elif replica.state.index < min_index:
+            try:
+                await self._conditions.until(
+                    lambda: replica.state.index >= min_index, timeout, f"index {min_index} to be applied"
+                )
+            except TimeoutError as error:
+                raise Unavailable("deadline") from error
+        await replica.between_entries()
+        if replica.phase is Phase.RESTORING or replica.state.is_within_entry:
+            raise Unavailable(replica.phase.value)
+        return QueryResult(replica.state.machine.query(query), replica.state.index)
+
+    async def between_entries(self) -> None:
+        """Wait until no entry is partly applied. ``machine`` can then be read until the caller's next ``await``."""
+        if self.replica is not None:
+            await self.replica.between_entries()
+
+    async def _strong_read(self, replica: Replica, timeout: float) -> None:
+        future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+
+        def done(error: GroupError | None) -> None:
+            if future.done():
+                return
+            if error is not None:
+                future.set_exception(error)
+            else:
+                future.set_result(None)
+
+        replica.read(done, timeout)
+        await future
+
+    # --- waiting ------------------------------------------------------------------------------------------------------
+
+    async def until(self, predicate: Callable[[], bool], timeout: float | None, what: str) -> None:
+        """Wait until ``predicate`` is true. Raises TimeoutError, which names ``what``."""
+        await self._conditions.until(predicate, timeout, what)
+
+    def when(self, timeout: float | None = None) -> When:
+        """Wait for a condition, for example ``await group.when(10).online()``. Raises TimeoutError."""
+        return When(self, self._conditions, timeout)
+
+    def _applied(self, applied: Applied) -> None:
+        for listener in self.on_applied:
+            listener(applied)
+
+    def _changed(self) -> None:
+        for listener in self.on_change:
+            listener()
+        self._conditions.check()
+
+
+class When:
+    """Conditions of a group to wait for."""
+
+    def __init__(self, group: Group, conditions: Conditions, timeout: float | None) -> None:
+        self._group = group
+        self._conditions = conditions
+        self._timeout = timeout
+
+    async def online(self) -> None:
+        """Wait until this member follows a leader and has caught up with the log."""
+        group = self._group
+        await self._conditions.until(lambda: group.is_online, self._timeout, "the group to be online")
+
+    async def leader(self) -> str:
+        """Wait until there is a leader, and return its name."""
+        group = self._group
+        await self._conditions.until(lambda: _leader_name(group) is not None, self._timeout, "a leader")
+        return _leader_name(group) or ""
+
+    def committed(self) -> Committed:
+        return Committed(self._group, self._conditions, self._timeout)
+
+
+class Committed:
+    def __init__(self, group: Group, conditions: Conditions, timeout: float | None) -> None:
+        self._group = group
+        self._conditions = conditions
+        self._timeout = timeout
+
+    async def reaches(self, index: int) -> None:
+        """Wait until this member has applied the entry at ``index``."""
+        group = self._group
+        await self._conditions.until(
+            lambda: group.replica is not None and group.replica.state.index >= index,
+            self._timeout,
+            f"index {index} to be applied",
+        )
+
+
+def _batches(machine: StateMachine, commands: Sequence[Any], most: int) -> Iterator[tuple[int, bytes]]:
+    """Yield the count and the body of batches that have up to ``most`` commands and fit into a log entry."""
+    for start in range(0, len(commands), most):
+        batch = commands[start : start + most]
+        body = machine.encode(batch)
+        if len(body) <= MAX_BODY_BYTES:
+            yield len(batch), body
+        elif len(batch) > 1:
+            yield from _batches(machine, batch, len(batch) // 2)
+        else:
+            raise ValueError(f"a command can have at most {MAX_BODY_BYTES} bytes, not {len(body)}")
+
+
+def by_command(result: Result, count: int) -> list[list[Event]]:
+    """Return the events of each command of a batch."""
+    results: list[list[Event]] = [[] for _ in range(count)]
+    for event in result.events[result.start :]:
+        if event[1] >= 0:
+            results[event[1]].append(event)
+    return results
+
+
+def _leader_name(group: Group) -> str | None:
+    replica = group.replica
+    return replica.transport.name_of(replica.leader) if replica is not None and replica.leader else None

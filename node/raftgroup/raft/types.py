@@ -1,0 +1,132 @@
+"""Data types of the Raft node.
+
+All except ``Ready`` are tuples of integers, strings, bytes and tuples, so that any codec can pack them.
+"""
+
+from __future__ import annotations
+
+from enum import IntEnum
+from typing import TYPE_CHECKING, NamedTuple, Protocol
+
+from msgspec import Struct
+
+if TYPE_CHECKING:
+    from raftgroup.raft.messages import Message
+
+
+class Member(NamedTuple):
+    """A voter or learner.
+
+    ``name`` is stable, for example the pod's name. ``id`` (1 .. 2^63-1) is drawn with the directory. A node that lost
+    its disk returns under the same name with a new id, as a new member.
+    """
+
+    name: str
+    id: int
+
+
+class Configuration(NamedTuple):
+    """The voters and learners of a group. Each tuple is sorted by (name, id).
+
+    ``outgoing`` is empty except in the joint state. It then holds the previous voters, and every decision needs a
+    majority of ``voters`` and one of ``outgoing``. ``learners_next`` are previous voters that become learners when the
+    joint state ends.
+    """
+
+    voters: tuple[Member, ...]
+    outgoing: tuple[Member, ...] = ()
+    learners: tuple[Member, ...] = ()
+    learners_next: tuple[Member, ...] = ()
+
+
+class EntryKind(IntEnum):
+    NORMAL = 0  # the caller's payload, or the empty no-op of an election
+    CONFIGURATION = 1  # an encoded Configuration
+
+
+class Entry(NamedTuple):
+    """A log entry. ``index`` starts at 1."""
+
+    index: int
+    term: int
+    kind: int
+    payload: bytes
+
+
+class HardState(NamedTuple):
+    """The state that must be durable before a vote or append response that depends on it is sent.
+
+    ``vote`` is 0 if there is none. ``commit`` only saves work after a restart; it doesn't have to be synced when it
+    changes.
+    """
+
+    term: int = 0
+    vote: int = 0
+    commit: int = 0
+
+
+class SnapshotMeta(NamedTuple):
+    """The last entry in a snapshot, and the configuration that was active there with its index."""
+
+    index: int
+    term: int
+    configuration: Configuration
+    configuration_index: int
+
+
+class ReadState(NamedTuple):
+    """A linearizable read. The read registered as ``context`` can be answered when ``index`` is applied."""
+
+    context: int
+    index: int
+
+
+class Outgoing(NamedTuple):
+    """A message to send now and in order. It may be lost."""
+
+    to: int
+    message: Message
+
+
+class SnapshotSend(NamedTuple):
+    """Request to send the newest snapshot to ``to``, because it needs compacted entries.
+
+    The snapshot must be at ``min_index`` or later. The caller then calls ``report_snapshot``.
+    """
+
+    to: int
+    min_index: int
+
+
+class SoftState(Protocol):
+    """Volatile state of a node, in a form that is cheap to read for each entry."""
+
+    @property
+    def term(self) -> int: ...
+
+    @property
+    def leader(self) -> int:
+        """The id of the leader of this term, or 0. It is the node's own id while the node leads."""
+        ...
+
+
+class RaftRole(IntEnum):
+    FOLLOWER = 0
+    PRE_CANDIDATE = 1
+    CANDIDATE = 2
+    LEADER = 3
+    LEARNER = 4  # a follower without a vote in the active configuration
+
+
+class Ready(Struct):
+    """The work that ``ready()`` returns once. See the duties in ``raftgroup.raft.node``."""
+
+    hard_state: HardState | None
+    entries: tuple[Entry, ...]
+    messages: tuple[Outgoing, ...]
+    committed: tuple[Entry, ...]
+    snapshot: SnapshotMeta | None
+    snapshots_to_send: tuple[SnapshotSend, ...]
+    read_states: tuple[ReadState, ...]
+    reads_failed: tuple[int, ...]
+    more: bool  # further committed entries are left for the next Ready

@@ -1,0 +1,72 @@
+"""Errors of a group. Every request ends with an answer or with one of these errors.
+
+GroupError
+ ├── RequestRejected    not executed; repeating it has the same result
+ ├── Unavailable        not executed; safe to repeat
+ ├── OutcomeUnknown     may have been executed; repeat it only in the same session or with the same idempotency key
+ ├── NotBootstrapped    this node has no group yet
+ └── MalformedPeer      a member sent a malformed message
+"""
+
+from __future__ import annotations
+
+from raftgroup.sessions.state import Outcome
+
+
+class GroupError(Exception):
+    """Base class of the errors of a group."""
+
+
+class RequestRejected(GroupError):
+    """The group rejected the request with ``outcome``, and didn't execute it."""
+
+    def __init__(self, outcome: Outcome, detail: int = 0) -> None:
+        super().__init__(f"{outcome.name.lower()}({detail})" if detail else outcome.name.lower())
+        self.outcome = outcome
+        self.detail = detail
+
+
+class Unavailable(GroupError):
+    """The request was not executed, and will not be. ``reason`` is one of REASONS."""
+
+    REASONS = (
+        "no_leader",
+        "not_online",
+        "overloaded",
+        "over_budget",  # of the principal; the requests of others are accepted
+        "disk_full",  # this and the next four: the leader's file system can't grow, see storage.OBSTACLES
+        "disk_no_inodes",
+        "disk_over_quota",
+        "disk_size_limit",
+        "disk_read_only",
+        "transferring",
+        "superseded",
+        "deadline",
+        "verifying",
+        "outdated",
+        "restoring",
+        "standby",
+        "quarantined",
+        "halted",
+        "stopped",
+        "too_many_streams",
+        "too_many_streams_per_principal",
+    )
+
+    def __init__(self, reason: str) -> None:
+        if reason not in self.REASONS:
+            raise ValueError(f"unknown reason {reason!r}; the reasons are {', '.join(self.REASONS)}")
+        super().__init__(reason)
+        self.reason = reason
+
+
+class OutcomeUnknown(GroupError):
+    """No answer arrived. The request may have been executed, or may be executed later."""
+
+
+class NotBootstrapped(GroupError):
+    """This node has no group yet. The message says what it waits for."""
+
+
+class MalformedPeer(GroupError):
+    """An authenticated member sent a malformed message. The error names frame, member and field."""

@@ -1,0 +1,1 @@
+"""Streams: messages of any type between the members of a network."""

@@ -1,0 +1,121 @@
+"""The producer of a topic."""
+
+from __future__ import annotations
+
+from typing import Generic, NamedTuple, Protocol, TypeVar
+
+from raftgroup.runtime import Conditions
+from raftgroup.streams.frames import MessageCodec
+from raftgroup.streams.when import StreamWhen
+
+T = TypeVar("T")
+
+
+class ConsumerId(NamedTuple):
+    member: str
+    number: int
+
+
+class ProducerStatistics:
+    """Counters for the consumers of one member."""
+
+    def __init__(self) -> None:
+        self.sent = 0
+        self.bytes = 0
+        self.slow_consumers = 0  # disconnections because a consumer or its connection was too slow
+
+
+class ProducerOwner(Protocol):
+    """What a producer needs of the ``TopicBroker``."""
+
+    def deliver(self, consumer: ConsumerId, producer: int, sequence: int, data: bytes) -> bool: ...
+
+    def end(self, consumer: ConsumerId, producer: int, reason: str) -> None: ...
+
+    def withdraw(self, producer: Producer[T]) -> None: ...
+
+
+class Producer(Generic[T]):
+    """Sends messages to all consumers of a topic. ``produce`` creates it:
+
+        quotes = network.streams.produce(Quote)
+        await quotes.send(Quote("ETH", 3000))
+
+    ``sequence`` is the number of messages so far.
+    """
+
+    def __init__(self, owner: ProducerOwner, number: int, name: str, codec: MessageCodec[T]) -> None:
+        self.number = number
+        self.name = name  # of the topic
+        self.sequence = 0
+        self.statistics: dict[str, ProducerStatistics] = {}  # by member
+        self._owner = owner
+        self._codec = codec
+        self._consumers: dict[ConsumerId, None] = {}
+        self._conditions = Conditions()
+        self._closed = False
+
+    async def send(self, message: T) -> int:
+        """Send a message to all subscribed consumers, and return their number.
+
+        This method never waits: a consumer that is too slow is disconnected. Raises TypeError or ValueError for a
+        message that can't be encoded, and ConnectionError after ``close``.
+        """
+        return self.send_now(message)
+
+    def send_now(self, message: T) -> int:
+        """Do the same as ``send`` in code that is not a coroutine."""
+        if self._closed:
+            raise ConnectionError("this producer is closed")
+        data = self._codec.encode(message)
+        self.sequence += 1
+        sent = 0
+        for consumer in list(self._consumers):
+            statistics = self._statistics_of(consumer.member)
+            if self._owner.deliver(consumer, self.number, self.sequence, data):
+                statistics.sent += 1
+                statistics.bytes += len(data)
+                sent += 1
+            elif consumer in self._consumers:
+                del self._consumers[consumer]
+                statistics.slow_consumers += 1
+                self._owner.end(consumer, self.number, "slow_consumer")
+        return sent
+
+    def skip(self, messages: int) -> None:
+        """Count messages that are not sent. Consumers see them as lost."""
+        self.sequence += messages
+
+    @property
+    def consumers(self) -> int:
+        """The number of subscribed consumers."""
+        return len(self._consumers)
+
+    def when(self, timeout: float | None = None) -> StreamWhen:
+        """Wait for consumers: ``await producer.when().subscribed().minimum_of(2)``."""
+        return StreamWhen(self._conditions, lambda: len(self._consumers), timeout, f"consumers of {self.name}")
+
+    def close(self) -> None:
+        if not self._closed:
+            self._closed = True
+            self._owner.withdraw(self)
+            self._consumers.clear()
+
+    # --- for the owner ------------------------------------------------------------------------------------------------
+
+    def add_consumer(self, consumer: ConsumerId) -> None:
+        self._consumers[consumer] = None
+        self._conditions.check()
+
+    def remove_consumer(self, consumer: ConsumerId, reason: str) -> None:
+        if consumer in self._consumers:
+            del self._consumers[consumer]
+            self._statistics_of(consumer.member).slow_consumers += reason == "slow_consumer"
+
+    def remove_member(self, member: str) -> None:
+        """Remove all consumers of a member that was disconnected."""
+        for consumer in [consumer for consumer in self._consumers if consumer.member == member]:
+            del self._consumers[consumer]
+
+    def _statistics_of(self, member: str) -> ProducerStatistics:
+        return self.statistics.setdefault(member, ProducerStatistics())
