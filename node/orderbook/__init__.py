@@ -15,6 +15,7 @@ if TYPE_CHECKING:
         CancelAll,
         CancelAllAfter,
         CancelOrder,
+        CommandResult,
         DefinePair,
         Deposit,
         Fill,
@@ -40,14 +41,13 @@ if TYPE_CHECKING:
         Withdraw,
     )
     from orderbook.client.network import ClientNetwork
-    from orderbook.client.producer import OrderOutcome
     from orderbook.embed.network import Network
     from orderbook.protocol.market_data import (
         BookDelta,
         BookSnapshot,
         Depth,
-        Event,
         Gap,
+        LoggedEvent,
         Reset,
         ResumeToken,
         SubscriptionRejected,
@@ -60,33 +60,33 @@ if TYPE_CHECKING:
 
 _MODULES = {
     "orderbook.book": (
-        "AmendOrder", "Balances", "CancelAll", "CancelAllAfter", "CancelOrder", "DefinePair", "Deposit", "Fill",
+        "AmendOrder", "Balances", "CancelAll", "CancelAllAfter", "CancelOrder", "CommandResult", "DefinePair",
+        "Deposit", "Fill",
         "Fills", "FindOrder", "FinishedOrders", "Order", "OrderBook", "OrderById", "OrderCount", "OrderStatus",
         "OrderType", "Orders", "PairSpec", "PlaceOco", "PlaceOrder", "RejectReason", "Report", "SelfTrade", "Side",
         "TimeInForce", "TopOfBook", "Withdraw",
     ),
     "orderbook.client.network": ("ClientNetwork",),
     "orderbook.embed.network": ("Network",),
-    "orderbook.client.producer": ("OrderOutcome",),
     "raftgroup.sessions.errors": ("GroupError", "NotBootstrapped", "OutcomeUnknown", "RequestRejected", "Unavailable"),
     "raftgroup.groups.group": ("Consistency", "Group", "QueryResult"),
     "raftgroup.groups.options": ("ReplicaOptions",),
     "raftgroup.state_machine": ("ApplyContext", "StateMachine"),
     "raftgroup.streams.consumer": ("Disconnected",),
     "orderbook.protocol.market_data": (
-        "BookDelta", "BookSnapshot", "Depth", "Event", "Gap", "Reset", "ResumeToken", "SubscriptionRejected",
+        "BookDelta", "BookSnapshot", "Depth", "LoggedEvent", "Gap", "Reset", "ResumeToken", "SubscriptionRejected",
     ),
 }  # fmt: skip
 _HOME = {name: module for module, names in _MODULES.items() for name in names}
 
 __all__ = [
     "AmendOrder", "ApplyContext", "Balances", "BookDelta", "BookSnapshot", "CancelAll", "CancelAllAfter", "CancelOrder",
-    "ClientNetwork", "Consistency", "DefinePair", "Deposit", "Depth", "Disconnected", "Event", "Fill", "Fills",
+    "ClientNetwork", "Consistency", "DefinePair", "Deposit", "Depth", "Disconnected", "Fill", "Fills",
     "FindOrder", "FinishedOrders", "Gap", "Group", "GroupError", "Network", "NotBootstrapped", "Order", "OrderBook",
-    "OrderById", "OrderCount", "OrderOutcome", "OrderStatus", "OrderType", "Orders", "OutcomeUnknown", "PairSpec",
+    "OrderById", "OrderCount", "OrderStatus", "OrderType", "Orders", "OutcomeUnknown", "PairSpec",
     "PlaceOco", "PlaceOrder", "QueryResult", "RejectReason", "ReplicaOptions", "Report", "RequestRejected", "Reset",
     "ResumeToken", "SelfTrade", "Side", "StateMachine", "SubscriptionRejected", "TimeInForce", "TopOfBook",
-    "Unavailable", "Withdraw",
+    "Unavailable", "Withdraw", "CommandResult", "LoggedEvent",
 ]  # fmt: skip
 
 

@@ -18,7 +18,7 @@ from typing import Any, Protocol, Self
 
 import msgpack
 
-Event = tuple[Any, ...]
+RawEvent = tuple[Any, ...]
 
 
 class ApplyContext:
@@ -79,11 +79,11 @@ class StateMachine(Protocol):
         """Return commands, one per body, that each new leader proposes. Applying them again must change nothing."""
         return ()
 
-    def apply(self, context: ApplyContext, body: bytes, count: int) -> Sequence[Event]:
+    def apply(self, context: ApplyContext, body: bytes, count: int) -> Sequence[RawEvent]:
         """Apply a batch of ``count`` commands. Return at least one event for each of them."""
         ...
 
-    def tick(self, context: ApplyContext) -> Sequence[Event]:
+    def tick(self, context: ApplyContext) -> Sequence[RawEvent]:
         """Do a bounded amount of due work, such as expiring orders. The leader proposes further ticks for the rest."""
         return []
 
@@ -95,14 +95,14 @@ class StateMachine(Protocol):
         """Return the elapsed time in ms at which ``tick`` has something to do, or None."""
         return None
 
-    def session_closed(self, context: ApplyContext, cancel: bool) -> Sequence[Event]:
+    def session_closed(self, context: ApplyContext, cancel: bool) -> Sequence[RawEvent]:
         """Handle the end of the session ``context.session``.
 
         ``cancel`` is the option with which the session was opened.
         """
         return []
 
-    def visible(self, events: Sequence[Event], start: int, principal: str, role: int) -> Sequence[Event | None]:
+    def visible(self, events: Sequence[RawEvent], start: int, principal: str, role: int) -> Sequence[RawEvent | None]:
         """Return ``events[start:]`` as the requesting principal may see them, with None for hidden ones."""
         return [event if event[1] >= 0 else None for event in events[start:]]
 

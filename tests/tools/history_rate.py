@@ -9,6 +9,7 @@ import asyncio
 import tempfile
 import time
 from contextlib import closing
+from dataclasses import astuple
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -42,7 +43,7 @@ async def trade(running: Running) -> int:
     orders = network.streams.produce(Order)
     for _ in range(COMMANDS // BATCH):
         outcomes = await asyncio.gather(*(orders.execute(Encoded(row)) for row in flow.batch(BATCH)))
-        flow.follow(event.fields for outcome in outcomes for event in outcome.events)
+        flow.follow((fill.kind, 0, *astuple(fill)[1:]) for outcome in outcomes for fill in outcome.fills)
     await network.close()
     return outcomes[-1].sequence[0]
 

@@ -12,7 +12,7 @@ from typing import Any
 
 from orderbook.book import constants as c
 from orderbook.book.commands import PairSpec
-from orderbook.book.events import Event
+from raftgroup.state_machine import RawEvent
 
 MIX = "55 % new, 35 % cancel, 10 % crossing; 10 pairs, 200 traders"
 PAIRS = tuple(PairSpec(f"{base}/USD", tick="0.01", lot="0.001") for base in (
@@ -44,7 +44,7 @@ class OrderFlow:
     def batch(self, size: int) -> list[Row]:
         return [self._command() for _ in range(size)]
 
-    def follow(self, events: Iterable[Event]) -> None:
+    def follow(self, events: Iterable[RawEvent]) -> None:
         """Remove filled orders."""
         for event in events:
             if event[0] == c.FILL:

@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from orderbook.book import EventKind
-from orderbook.book.events import Event
 from orderbook.book.levels import LevelBook
+from raftgroup.state_machine import RawEvent
 
 MAX_ORDERS = 1 << 30  # of one run; ids beyond belong to other clients
 
@@ -26,8 +26,10 @@ class OrderLedger:
         self.acknowledged = 0  # commands
         self.index = 0  # of the last log entry that was read completely
         self._answers: dict[int, list[tuple[int, int, Sequence[Any]]]] = {}  # by index: commands, first ordinal, events
-        self._entries: dict[int, list[Event | None]] = {}  # by index, until all is answered; None is an answered event
-        self._reading: tuple[int, list[Event]] | None = None
+        self._entries: dict[
+            int, list[RawEvent | None]
+        ] = {}  # by index, until all is answered; None is an answered event
+        self._reading: tuple[int, list[RawEvent]] | None = None
         self._first_id = first_id
         self._accepted = bytearray(1 << 16)  # by order id minus first_id: times accepted, capped at 2
         self._differing = 0
@@ -41,7 +43,7 @@ class OrderLedger:
         else:
             self._answers.setdefault(log_index, []).append((commands, first_ordinal, events))
 
-    def add_event(self, log_index: int, event: Event) -> None:
+    def add_event(self, log_index: int, event: RawEvent) -> None:
         """Record the next event of the log."""
         if self._reading is None or self._reading[0] != log_index:
             self.read_up_to(log_index - 1)
@@ -66,7 +68,7 @@ class OrderLedger:
         """The number of orders that were accepted more than once."""
         return self._duplicated
 
-    def _take(self, index: int, entry: list[Event]) -> None:
+    def _take(self, index: int, entry: list[RawEvent]) -> None:
         for event in entry:
             if event[0] == EventKind.ACCEPTED:
                 self._count(event[2])
@@ -97,5 +99,5 @@ class OrderLedger:
         self._accepted[place] = min(self._accepted[place] + 1, 2)
 
 
-def _continues_a_batch(event: Event) -> bool:
+def _continues_a_batch(event: RawEvent) -> bool:
     return bool(event[1] > 0 or (event[1] == 0 and event[0] == EventKind.FILL))

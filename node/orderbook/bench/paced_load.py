@@ -13,7 +13,7 @@ from orderbook.client.feed import Feed
 from orderbook.client.order_stream import BatchAnswer, OrderStream
 from orderbook.client.websockets import WebSocketFeedSource
 from orderbook.protocol.feed_frames import FeedKind
-from orderbook.protocol.market_data import Event
+from orderbook.protocol.market_data import LoggedEvent
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.client import SessionClient
 from raftgroup.sessions.errors import GroupError
@@ -76,7 +76,7 @@ class EventReader:
 
     def __init__(self, runtime: Runtime, source: WebSocketFeedSource, ledger: OrderLedger) -> None:
         self._ledger = ledger
-        self._feed: Feed[Event] = Feed(runtime, source, FeedKind.EVENTS, patience=PATIENCE_SECONDS)
+        self._feed: Feed[LoggedEvent] = Feed(runtime, source, FeedKind.EVENTS, patience=PATIENCE_SECONDS)
         self._task = asyncio.create_task(self._read())
 
     async def ready(self) -> None:

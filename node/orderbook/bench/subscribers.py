@@ -22,7 +22,7 @@ from orderbook.bench.nodes import define_pairs, leader_first, percentiles, until
 from orderbook.client.feed import Feed, FeedConnection
 from orderbook.client.websockets import WebSocketFeedSource
 from orderbook.protocol.feed_frames import MSGPACK_SUBPROTOCOL, FeedKind, FeedRequest
-from orderbook.protocol.market_data import Event
+from orderbook.protocol.market_data import LoggedEvent
 from orderbook.server.local_group import LocalGroup
 from raftgroup.network.http_server import room_for_connections
 from raftgroup.runtime import Runtime
@@ -107,7 +107,7 @@ class Probe:
         """Return the delay of each event in seconds. Waits for ``last_index``, unless the connection ends before."""
         self._last_index = last_index
         # With ahead=1 the feed requests a frame only after it has returned all events of the previous one.
-        self._feed: Feed[Event] = Feed(runtime, self, FeedKind.EVENTS, ahead=1)
+        self._feed: Feed[LoggedEvent] = Feed(runtime, self, FeedKind.EVENTS, ahead=1)
         return [self._arrived_at - event.time_ms / 1000 async for event in self._feed if event.time_ms is not None]
 
     async def open(self, address: str, request: FeedRequest) -> FeedConnection:

@@ -5,7 +5,9 @@ A batch enters at ``machine``, and passes through the modules of the second grou
 ============================  =================================================================
 commands, codec               orders and commands as users write them, and their encoding
 machine                       ``OrderBook``: apply, tick, query, snapshot, restore, state hash
-events, levels, visibility    the results of commands, their sum by price, and their filters
+events, results, enums        the events of commands, ``CommandResult``, and the enums of their fields
+raw_events                    events as tuples and as JSON, and their public part
+levels, visibility            the sum of events by price, and the events that a trader may see
 queries                       queries and their results
 
 command_reader                reads the bytes of a batch into integers
@@ -48,7 +50,6 @@ from orderbook.book.commands import (
     Halt,
     HaltPair,
     Order,
-    OrderType,
     PairSpec,
     PlaceOco,
     PlaceOrder,
@@ -56,25 +57,45 @@ from orderbook.book.commands import (
     Resume,
     ResumePair,
     Role,
-    SelfTrade,
-    Side,
     Suspend,
-    TimeInForce,
     Withdraw,
 )
 from orderbook.book.constants import FEE_ACCOUNT
-from orderbook.book.events import (
+from orderbook.book.enums import (
     CancelReason,
-    Event,
     EventKind,
     Execution,
-    Fill,
     OrderStatus,
+    OrderType,
     RejectReason,
+    SelfTrade,
+    Side,
+    TimeInForce,
+)
+from orderbook.book.events import (
+    Accepted,
+    AccountsEnabled,
+    Amended,
+    AssetDefined,
+    Cancelled,
+    CancelledAll,
+    Configured,
+    Continued,
+    Event,
+    Expired,
+    Fill,
+    Halted,
+    Killed,
+    Number,
+    PairChanged,
+    PairDefined,
+    Reinstated,
+    Rejected,
     Report,
-    fill_of,
-    to_json,
-    view,
+    Resumed,
+    Suspended,
+    TimerSet,
+    Transferred,
 )
 from orderbook.book.machine import OrderBook
 from orderbook.book.queries import (
@@ -90,10 +111,13 @@ from orderbook.book.queries import (
     OrderById,
     OrderCount,
     Orders,
+    OrderState,
     Pairs,
     TopOfBook,
     Transfers,
 )
+from orderbook.book.raw_events import from_json, to_json, typed
+from orderbook.book.results import CommandResult
 
 __all__ = [
     "OrderBook",
@@ -130,16 +154,37 @@ __all__ = [
     "TimeInForce",
     "SelfTrade",
     # events
+    "CommandResult",
     "Event",
+    "Number",
+    "Accepted",
+    "Rejected",
+    "Fill",
+    "Cancelled",
+    "Amended",
+    "Expired",
+    "PairDefined",
+    "PairChanged",
+    "Halted",
+    "Resumed",
+    "Killed",
+    "Configured",
+    "CancelledAll",
+    "Continued",
+    "Report",
+    "TimerSet",
+    "Suspended",
+    "Reinstated",
+    "AccountsEnabled",
+    "AssetDefined",
+    "Transferred",
     "EventKind",
     "RejectReason",
     "CancelReason",
     "OrderStatus",
     "Execution",
-    "Report",
-    "Fill",
-    "fill_of",
-    "view",
+    "typed",
+    "from_json",
     "to_json",
     # queries
     "TopOfBook",
@@ -152,6 +197,7 @@ __all__ = [
     "Expiries",
     "Filled",
     "FindOrder",
+    "OrderState",
     "FinishedOrders",
     "Assets",
     "Balances",

@@ -1,7 +1,7 @@
-"""Orders, commands, and the enums of their fields.
+"""Orders and commands.
 
-``encoded`` returns the positional form of a command, and ``codec`` encodes a batch of them. These classes validate
-nothing. ``OrderBook.apply`` validates each command on every node, and rejects it with a ``RejectReason``.
+``encoded`` returns the positional form of a command, and ``codec`` encodes a batch of them. These classes check
+only their enums. ``OrderBook.apply`` validates each command on every node, and rejects it with a ``RejectReason``.
 """
 
 from __future__ import annotations
@@ -11,11 +11,15 @@ from enum import IntEnum
 from typing import Any, Protocol
 
 from orderbook.book import constants as c
+from orderbook.book.enums import CodedEnum, OrderType, SelfTrade, Side, TimeInForce
 
 Row = tuple[Any, ...]
 
 _PLACE_FIELDS = 20
 _NO_DETAILS = (None,) * 8
+_ENUM_FIELDS: tuple[tuple[str, type[CodedEnum]], ...] = (
+    ("side", Side), ("type", OrderType), ("time_in_force", TimeInForce), ("self_trade", SelfTrade),
+)  # fmt: skip
 
 
 class Role(IntEnum):
@@ -24,35 +28,6 @@ class Role(IntEnum):
     OBSERVER = c.OBSERVER
     TRADER = c.TRADER
     ADMIN = c.ADMIN
-
-
-class Side(IntEnum):
-    BID = c.BID
-    ASK = c.ASK
-
-
-class OrderType(IntEnum):
-    LIMIT = c.LIMIT
-    MARKET = c.MARKET
-
-
-class TimeInForce(IntEnum):
-    """Good till cancelled, immediate or cancel, fill or kill, or good till a date in log time."""
-
-    GTC = c.GTC
-    IOC = c.IOC
-    FOK = c.FOK
-    GTD = c.GTD
-
-
-class SelfTrade(IntEnum):
-    """The action when two orders of one trader would match. The mode of the incoming order applies."""
-
-    ALLOW = c.ALLOW
-    CANCEL_NEWEST = c.CANCEL_NEWEST
-    CANCEL_OLDEST = c.CANCEL_OLDEST
-    CANCEL_BOTH = c.CANCEL_BOTH
-    DECREMENT = c.DECREMENT
 
 
 class Command(Protocol):
@@ -74,6 +49,8 @@ class Order:
     ``funds``, in units of the quote asset, with a quantity of 0. One of ``trigger_price``, ``trailing_ticks`` and
     ``trailing_bps`` makes an order a stop, and ``take_profit`` reverses the direction of ``trigger_price``.
     docs/orders.md has the rules.
+
+    An enum may be given as its string, such as ``"bid"``. An unknown string raises ValueError.
     """
 
     id: int | None
@@ -96,10 +73,15 @@ class Order:
     trailing_ticks: int | None = None
     trailing_bps: int | None = None
 
+    def __post_init__(self) -> None:
+        for field, enum in _ENUM_FIELDS:
+            if type(value := getattr(self, field)) is not enum:
+                object.__setattr__(self, field, enum.parse(value, field))
+
     def __str__(self) -> str:
         who = f"{self.trader} " if self.trader else ""
         price = "market" if self.price is None else self.price
-        return f"{who}{Side(self.side).name} {self.pair}@{price} qty={self.quantity}"
+        return f"{who}{self.side.name} {self.pair}@{price} qty={self.quantity}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,14 +90,14 @@ class PlaceOrder:
 
     def encoded(self) -> Row:
         order = self.order
-        row = (c.PLACE, order.id, order.pair, int(order.side), order.price, order.quantity)
+        row = (c.PLACE, order.id, order.pair, order.side.code, order.price, order.quantity)
         terms = (
             order.trader or None,
-            _unless(order.type, c.LIMIT),
-            _unless(order.time_in_force, c.GTC),
+            _unless(order.type.code, c.LIMIT),
+            _unless(order.time_in_force.code, c.GTC),
             order.expires,
             order.post_only or None,
-            _unless(order.self_trade, c.ALLOW),
+            _unless(order.self_trade.code, c.ALLOW),
         )
         details = (
             order.client_order_id or None,
@@ -395,7 +377,7 @@ def _amount(units: int | None) -> int | str | None:
 
 
 def _unless(value: int, default: int) -> int | None:
-    return None if value == default else int(value)
+    return None if value == default else value
 
 
 def _trimmed(places: tuple[Any, ...]) -> tuple[Any, ...]:

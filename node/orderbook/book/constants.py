@@ -1,7 +1,7 @@
 """The limits and codes of the book.
 
 Codes are stored in the log, in events and in snapshots, so they are never reused or renumbered. They are plain
-constants because mypyc inlines those. ``commands`` and ``events`` define enums for them.
+constants because mypyc inlines those. ``enums`` gives them names.
 """
 
 from __future__ import annotations

@@ -20,15 +20,17 @@ from typing import Any, Protocol
 from orderbook.book.codec import encode_commands, holds_commands
 from orderbook.book.commands import Command, DefineAsset, DefinePair, EnableAccounts, PairSpec
 from orderbook.book.constants import NEVER, VERSION
-from orderbook.book.events import Event
 from orderbook.book.finished import kept_objects
 from orderbook.book.mass_cancel import clear_session
 from orderbook.book.orders import LiveOrder, release
 from orderbook.book.queries import Statistics, answer, statistics
+from orderbook.book.raw_events import typed
+from orderbook.book.results import CommandResult
 from orderbook.book.snapshots import dump, load
 from orderbook.book.state import Book
 from orderbook.book.trading import run_batch, run_tick
 from orderbook.book.visibility import visible
+from raftgroup.state_machine import RawEvent
 
 _RELEASED_PER_SLICE = 2_000
 
@@ -76,9 +78,13 @@ class OrderBook:
         """Return an empty book with the same configuration."""
         return OrderBook(self.pairs, self.accounts, self.assets)
 
-    def visible(self, events: Sequence[Event], start: int, principal: str, role: int) -> Sequence[Event | None]:
+    def visible(self, events: Sequence[RawEvent], start: int, principal: str, role: int) -> Sequence[RawEvent | None]:
         """Return ``events[start:]`` as ``principal`` may see them; see ``visibility``."""
         return visible(events, start, principal, role)
+
+    def result(self, events: Sequence[tuple[tuple[int, int], RawEvent]]) -> CommandResult[int]:
+        """Return the result of one command from its (sequence, raw event) pairs."""
+        return CommandResult([typed(raw, sequence) for sequence, raw in events])
 
     def encode(self, commands: Sequence[Command]) -> bytes:
         return encode_commands(commands)
@@ -93,7 +99,7 @@ class OrderBook:
         commands += [DefinePair(pair) for pair in self.pairs]
         return [encode_commands([command]) for command in commands]
 
-    def apply(self, context: ApplyContext, body: bytes, count: int) -> Sequence[Event]:
+    def apply(self, context: ApplyContext, body: bytes, count: int) -> Sequence[RawEvent]:
         """Execute a batch. Any bytes are allowed; an exception is a bug, and the node must stop."""
         return run_batch(
             self._book, body, count,
@@ -101,7 +107,7 @@ class OrderBook:
             context.principal, context.role, context.session, context.machine_bytes, context.machine_version,
         )  # fmt: skip
 
-    def tick(self, context: ApplyContext) -> Sequence[Event]:
+    def tick(self, context: ApplyContext) -> Sequence[RawEvent]:
         """Expire due orders, run timers, and continue mass cancels and busy pairs."""
         book = self._begin(context)
         run_tick(book)
@@ -116,7 +122,7 @@ class OrderBook:
         earliest = self._book.timers.earliest
         return None if earliest == NEVER else earliest
 
-    def session_closed(self, context: ApplyContext, cancel: bool) -> Sequence[Event]:
+    def session_closed(self, context: ApplyContext, cancel: bool) -> Sequence[RawEvent]:
         """Handle the end of the context's session. With ``cancel``, cancel its orders."""
         book = self._begin(context)
         if cancel:

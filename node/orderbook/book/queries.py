@@ -1,19 +1,23 @@
-"""Queries of the book and their results. All results except bytes can be serialized as JSON."""
+"""Queries of the book and their results."""
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+from decimal import Decimal
 from operator import itemgetter
 from struct import Struct
-from typing import Any, NamedTuple
+from typing import Any, Generic, NamedTuple
 
 from orderbook.book import constants as c
 from orderbook.book.accounts import broken_laws
-from orderbook.book.commands import OrderType, SelfTrade, Side, TimeInForce
-from orderbook.book.events import CancelReason, Event, OrderStatus, fill_of
+from orderbook.book.enums import CancelReason, OrderStatus, OrderType, SelfTrade, Side, TimeInForce
+from orderbook.book.events import Number
 from orderbook.book.finished import find_kept, kept_orders
 from orderbook.book.orders import NO_TIME, Details, LiveOrder, Trigger
 from orderbook.book.pairs import BookSide, FillRing, Pair
+from orderbook.book.raw_events import typed
 from orderbook.book.state import Book
+from raftgroup.state_machine import RawEvent
 
 PACKED_LEVEL = Struct(">qqq")  # price, quantity, orders
 
@@ -56,7 +60,7 @@ class OrderCount(NamedTuple):
 
 
 class Orders(NamedTuple):
-    """Get a trader's open orders and waiting stops in one or all pairs, as a list of OrderView sorted by arrival.
+    """Get a trader's open orders and waiting stops in one or all pairs, as a list of OrderState sorted by arrival.
 
     ``limit`` is the maximum number, from 1. ``after`` is (id, arrival) of the last order of the previous page. It stays
     valid if that order is moved or removed.
@@ -69,13 +73,13 @@ class Orders(NamedTuple):
 
 
 class OrderById(NamedTuple):
-    """Get an open order or a waiting stop as an OrderView, or None."""
+    """Get an open order or a waiting stop as an OrderState, or None."""
 
     id: int
 
 
 class FindOrder(NamedTuple):
-    """Get an open or finished order of a trader as an OrderView, or None. A string is a client order id.
+    """Get an open or finished order of a trader as an OrderState, or None. A string is a client order id.
 
     Without ``trader``, a number is searched among the finished orders of all traders, which takes milliseconds.
     """
@@ -85,7 +89,7 @@ class FindOrder(NamedTuple):
 
 
 class FinishedOrders(NamedTuple):
-    """Get the kept finished orders of a trader in one or all pairs, as a list of OrderView, the last one first."""
+    """Get the kept finished orders of a trader in one or all pairs, as a list of OrderState, the last one first."""
 
     trader: str
     pair: str | None = None
@@ -151,47 +155,48 @@ class FillsView(NamedTuple):
     are newer than ``since``, because the sequence of the last dropped fill is unknown.
     """
 
-    fills: list[tuple[int, int, Event]]
+    fills: list[tuple[int, int, RawEvent]]
     gap: bool
 
 
-class OrderView(NamedTuple):
-    """``arrival`` numbers the orders as they enter the book. An order that loses its priority gets a new number.
+@dataclass(slots=True)
+class OrderState(Generic[Number]):
+    """An order with its terms, as in ``Order``, and with the sums of its fills, as in ``Report``.
 
-    The other fields are those of ``Order`` and ``events.Report``. An order from version 1 of the rules has no
-    ``created_ms``, and its ``value`` lacks the fills of that time.
+    ``average_price`` is None before the first fill. It is a float in ticks if ``Number`` is int. ``arrival`` numbers
+    the orders as they enter the book; an order that loses its priority gets a new number. It is 0 in the history.
     """
 
     id: int
+    client_order_id: str
     pair: str
     side: Side
-    price: int
-    quantity: int
-    open: int
+    type: OrderType
+    price: Number | None
+    quantity: Number
+    open: Number
+    filled: Number
+    value: Number
+    average_price: float | Decimal | None
+    fee: Number
+    status: OrderStatus
+    reason: CancelReason | None
+    created_ms: int | None
+    updated_ms: int | None
     trader: str
     time_in_force: TimeInForce
     expires: int | None
     post_only: bool
-    arrival: int
-    type: OrderType = OrderType.LIMIT
-    self_trade: SelfTrade = SelfTrade.ALLOW
-    status: OrderStatus = OrderStatus.OPEN
-    reason: CancelReason | None = None
-    filled: int = 0
-    value: int = 0
-    average_price: float | None = None  # in ticks
-    fee: int = 0
-    created_ms: int | None = None
-    updated_ms: int | None = None
-    client_order_id: str = ""
-    display: int | None = None
-    funds: int | None = None
-    worst_price: int | None = None
-    trigger_price: int | None = None
-    take_profit: bool = False
-    trailing_ticks: int | None = None
-    trailing_bps: int | None = None
-    linked_order_id: int | None = None
+    self_trade: SelfTrade
+    display: Number | None
+    funds: Number | None
+    worst_price: Number | None
+    trigger_price: Number | None
+    take_profit: bool
+    trailing_ticks: int | None
+    trailing_bps: int | None
+    linked_order_id: int | None
+    arrival: int = 0
 
 
 class PairView(NamedTuple):
@@ -285,7 +290,7 @@ class PairStatistics(NamedTuple):
 
 
 class Statistics(NamedTuple):
-    """Counters for metrics. ``rejected`` is indexed by RejectReason, and includes commands without a known pair.
+    """Counters for metrics. ``rejected`` is indexed by code, and includes commands without a known pair.
 
     ``size`` is the approximate memory of the book in bytes, and ``room`` is its limit.
     """
@@ -308,16 +313,16 @@ def answer(book: Book, query: Any) -> Any:
         pairs = [pair for pair in book.pairs.values() if query.pair in (None, pair.name)]
         return [(pair.name, pair.bids.levels.packed(), pair.asks.levels.packed()) for pair in pairs]
     if isinstance(query, Fills):
-        return [fill_of(event, (index, ordinal)) for index, ordinal, event in _fills(book, query).fills]
+        return [typed(event, (index, ordinal)) for index, ordinal, event in _fills(book, query).fills]
     if isinstance(query, KeptFills):
         return _fills(book, query)
     if isinstance(query, OrderCount):
         return _count_orders(book)
     if isinstance(query, Orders | FinishedOrders):
-        return [_order_view(order) for order in _orders(book, query)]
+        return [_order_state(order) for order in _orders(book, query)]
     if isinstance(query, OrderById | FindOrder):
         order = _find_order(book, query)
-        return None if order is None else _order_view(order)
+        return None if order is None else _order_state(order)
     if isinstance(query, Assets | Balances | Transfers | BrokenLaws):
         return _about_accounts(book, query)
     if isinstance(query, Pairs):
@@ -444,28 +449,28 @@ def _is_positive(value: object) -> bool:
     return type(value) is int and 1 <= value <= c.MAX_INTEGER
 
 
-def _order_view(order: LiveOrder) -> OrderView:
+def _order_state(order: LiveOrder) -> OrderState[int]:
     details = order.details or Details()
     trigger = details.trigger or Trigger(order.side.is_bid, 0, 0, 0)
     quantity, open = order.reported()
     filled = order.filled()
     has_average = filled > 0 and order.created != NO_TIME
-    return OrderView(
+    return OrderState(
         id=order.number,
         pair=order.side.pair.name,
-        side=Side(order.side.code),
-        price=order.limit_price(),
+        side=Side.of(order.side.code),
+        price=order.limit_price() or None,
         quantity=quantity,
         open=open,
         trader=order.trader.name,
-        time_in_force=TimeInForce(order.time_in_force),
+        time_in_force=TimeInForce.of(order.time_in_force),
         expires=None if order.expiry == c.NEVER else order.expiry,
         post_only=order.post_only,
         arrival=order.arrival,
-        type=OrderType(order.kind),
-        self_trade=SelfTrade(order.self_trade),
-        status=OrderStatus(order.status),
-        reason=CancelReason(order.reason) if order.reason else None,
+        type=OrderType.of(order.kind),
+        self_trade=SelfTrade.of(order.self_trade),
+        status=OrderStatus.of(order.status),
+        reason=CancelReason.of(order.reason) if order.reason else None,
         filled=filled,
         value=order.value,
         average_price=int(order.value) / (int(filled) * int(order.side.pair.quote_units)) if has_average else None,

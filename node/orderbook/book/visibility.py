@@ -1,6 +1,6 @@
 """Filter the events of a command for its sender. An admin sees all events, and a trader only its own.
 
-A trader does not see the name of its counterparty. ``events.public`` filters events for observers.
+A trader does not see the name of its counterparty. ``raw_events.public`` filters events for observers.
 
 Packed events are filtered without decoding them. They come from ``event_writer``, so only its formats occur.
 """
@@ -15,20 +15,20 @@ from librt.strings import BytesWriter, read_i32_be
 from mypy_extensions import i64
 
 from orderbook.book import constants as c
-from orderbook.book.events import VIEWS, Event, Filled, traders_of
+from orderbook.book.raw_events import ASK_TRADER, BID_TRADER, KIND, LAYOUTS, OFFSET, traders_of
 from raftgroup.packing import PackedEvents
+from raftgroup.state_machine import RawEvent
 
 MOST_NAMED: Final = 65_536
 _MANY: Final = (c.FILL, c.CANCELLED, c.EXPIRED, c.REPORT)
-_BID_TRADER_AT: Final = Filled._fields.index("bid_trader")
 # By kind of event, a bit for each field that names a trader
 _TRADER_BITS: Final[dict[int, int]] = {
-    kind: sum(1 << position for position, name in enumerate(view._fields) if name.endswith("trader"))
-    for kind, view in VIEWS.items()
+    kind: sum(1 << position for name, position in layout.positions.items() if name.endswith("trader"))
+    for kind, layout in LAYOUTS.items()
 }
 
 
-def visible(events: Sequence[Event], start: int, principal: str, role: int) -> Sequence[Event | None]:
+def visible(events: Sequence[RawEvent], start: int, principal: str, role: int) -> Sequence[RawEvent | None]:
     """Return ``events[start:]`` as ``principal`` may see them. Hidden events become None, which keeps the ordinals.
 
     To limit the size of an answer, fills, cancels, expiries and reports after the first ``MOST_NAMED`` events become
@@ -44,25 +44,24 @@ def visible(events: Sequence[Event], start: int, principal: str, role: int) -> S
         return PackedEvents(data, events.length - start, max(events.unrequested - start, 0))
     events = list(events)
     named = events[start : start + MOST_NAMED]
-    seen: list[Event | None] = list(named) if role == c.ADMIN else [private(event, principal) for event in named]
+    seen: list[RawEvent | None] = list(named) if role == c.ADMIN else [private(event, principal) for event in named]
     others = events[start + MOST_NAMED :]
     for event, after in zip_longest(others, others[1:]):
-        is_one_of_many = event[0] in _MANY and after is not None and after[1] == event[1]
+        is_one_of_many = event[KIND] in _MANY and after is not None and after[OFFSET] == event[OFFSET]
         seen.append(None if is_one_of_many else event if role == c.ADMIN else private(event, principal))
     return seen
 
 
-def private(event: Event, principal: str) -> Event | None:
+def private(event: RawEvent, principal: str) -> RawEvent | None:
     """Return the event without the counterparty's name, or None if it belongs to other traders."""
     owners = traders_of(event)
     if not owners:
         return event
     if principal not in owners:
         return None
-    if event[0] == c.FILL:
-        end = _BID_TRADER_AT + 2
-        names = [name if name == principal else "" for name in event[_BID_TRADER_AT:end]]
-        return (*event[:_BID_TRADER_AT], *names, *event[end:])
+    if event[KIND] == c.FILL:
+        names = [name if name == principal else "" for name in (event[BID_TRADER], event[ASK_TRADER])]
+        return (*event[:BID_TRADER], *names, *event[ASK_TRADER + 1 :])
     return event
 
 

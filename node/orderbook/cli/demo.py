@@ -23,14 +23,15 @@ from orderbook.book.events import Accepted
 from orderbook.cli.connection import DEFAULT_NODES, EXIT_REJECTED
 from orderbook.client.api import ApiClient
 from orderbook.client.feed import Feed
-from orderbook.protocol.market_data import Event
+from orderbook.protocol.market_data import LoggedEvent
 from orderbook.server.local_group import LocalGroup, NodeDied, NodeProcess
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import GroupError
 
 if TYPE_CHECKING:  # importing them takes long
+    from orderbook.book import CommandResult
     from orderbook.client.network import ClientNetwork
-    from orderbook.client.producer import OrderOutcome, OrderProducer
+    from orderbook.client.producer import OrderProducer
 
 PAIR = "ETH/USDC"
 NODES = 3
@@ -91,8 +92,8 @@ class Demo:
         self._api = api
         self._stack = stack
         self._traders: dict[str, OrderProducer] = {}
-        self._events: Feed[Event]
-        self._fills: Feed[Fill]
+        self._events: Feed[LoggedEvent]
+        self._fills: Feed[Fill[int]]
 
     async def trade(self) -> None:
         """Run the tutorial."""
@@ -153,7 +154,7 @@ class Demo:
             network = await self._client(addresses[number:] + addresses[:number])
             self._traders[name] = network.streams.produce(Order)
         observer = await self._client(addresses[2:] + addresses[:2])
-        self._events = observer.streams.consume(Event, pair=PAIR)
+        self._events = observer.streams.consume(LoggedEvent, pair=PAIR)
         self._fills = observer.streams.consume(Fill, pair=PAIR)
         for trader in self._traders.values():
             await trader.when(WAIT_SECONDS).subscribed()
@@ -167,18 +168,18 @@ class Demo:
         self._stack.push_async_callback(network.close)
         return network
 
-    async def _send(self, order: Order) -> OrderOutcome:
+    async def _send(self, order: Order) -> CommandResult[int]:
         """Send an order, print it when the observer has received it, and return its outcome."""
         sent = self._traders[order.trader].send(order)
         while True:
-            event = (await _within(anext(self._events), f"{order} at the observer")).view
+            event = (await _within(anext(self._events), f"{order} at the observer")).typed
             if isinstance(event, Accepted):
-                seen = Order(event.order_id, event.pair, Side(event.side), event.price, event.quantity, event.trader)
+                seen = Order(event.order_id, event.pair, event.side, event.price, event.quantity, event.trader)
                 typer.echo(f"received order: {seen}")
                 break
         outcome = await _within(sent, f"the outcome of {order}")
         if outcome.rejected is not None:
-            raise DemoFailed(f"{order} was rejected: {outcome.rejected.name.lower()}")
+            raise DemoFailed(f"{order} was rejected: {outcome.rejected}")
         if seen != order:
             raise DemoFailed(f"the observer received {seen}, not {order}")
         return outcome

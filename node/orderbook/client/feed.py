@@ -23,16 +23,16 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Any, Generic, Protocol, Self, TypeVar
 
-from orderbook.book import Fill
-from orderbook.book.events import fill_of
+from orderbook.book import Fill, Side
 from orderbook.book.levels import LevelChange
+from orderbook.book.raw_events import typed
 from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind, FeedRequest, MalformedFeedFrame, unpack_feed_frame
 from orderbook.protocol.market_data import (
     BookDelta,
     BookSnapshot,
-    Event,
     EventSequence,
     Gap,
+    LoggedEvent,
     Reset,
     ResumeToken,
     SubscriptionRejected,
@@ -269,7 +269,9 @@ class Feed(Generic[T]):
             sequence = (index, ordinal)
             if self._is_new(sequence):
                 fields = tuple(event)
-                item = fill_of(fields, sequence) if self._kind is FeedKind.FILLS else Event(sequence, fields, time_ms)
+                item = (
+                    typed(fields, sequence) if self._kind is FeedKind.FILLS else LoggedEvent(sequence, fields, time_ms)
+                )
                 self._put(item, (index, ordinal + 1))
         self._advance((index, rows[-1][0] + 1) if more else (index + 1, 0))
 
@@ -278,7 +280,9 @@ class Feed(Generic[T]):
 
     def _on_levels(self, _address: str, index: int, time_ms: int, rows: list[Any], *_later: Any) -> None:
         if self._is_new((index, 0)):
-            delta = BookDelta((index, 0), time_ms, [LevelChange(*row) for row in rows])
+            delta = BookDelta(
+                (index, 0), time_ms, [LevelChange(pair, Side.of(side), *rest) for pair, side, *rest in rows]
+            )
             self._put(delta, (index + 1, 0))
             self._advance((index + 1, 0))
 
@@ -358,7 +362,7 @@ _ON_FRAME: dict[int, Callable[..., None]] = {
 }
 
 
-FEEDS: dict[type, FeedKind] = {Fill: FeedKind.FILLS, Event: FeedKind.EVENTS, BookDelta: FeedKind.BOOK}
+FEEDS: dict[type, FeedKind] = {Fill: FeedKind.FILLS, LoggedEvent: FeedKind.EVENTS, BookDelta: FeedKind.BOOK}
 """The feed that contains each type."""
 
 
@@ -371,5 +375,5 @@ def open_feed(
     start: ResumeToken | EventSequence | None = None,
     patience: float = 10.0,
 ) -> Feed[Any]:
-    """Open the feed of ``Fill``, ``Event`` or ``BookDelta``."""
+    """Open the feed of ``Fill``, ``LoggedEvent`` or ``BookDelta``."""
     return Feed(runtime, source, FEEDS[item_type], pair=pair, start=start, patience=patience)

@@ -32,7 +32,7 @@ from orderbook.client.order_stream import OrderStream
 from orderbook.client.producer import SESSION_TIMEOUT_MS, OrderProducer
 from orderbook.client.topics import RemoteConsumer
 from orderbook.client.websockets import WebSocketConnector, WebSocketFeedSource
-from orderbook.protocol.market_data import BookDelta, BookSnapshot, Event, EventSequence, ResumeToken
+from orderbook.protocol.market_data import BookDelta, BookSnapshot, EventSequence, LoggedEvent, ResumeToken
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.network.sockets import DialledSocket
 from raftgroup.runtime import Runtime
@@ -126,22 +126,22 @@ class ClientStreams:
     @overload
     def consume(  # type: ignore[overload-overlap]
         self,
-        item_type: type[Fill],
+        item_type: type[Fill[int]],
         *,
         pair: str | None = None,
         start: ResumeToken | EventSequence | None = None,
         patience: float = 10.0,
-    ) -> Feed[Fill]: ...
+    ) -> Feed[Fill[int]]: ...
 
     @overload
     def consume(  # type: ignore[overload-overlap]
         self,
-        item_type: type[Event],
+        item_type: type[LoggedEvent],
         *,
         pair: str | None = None,
         start: ResumeToken | EventSequence | None = None,
         patience: float = 10.0,
-    ) -> Feed[Event]: ...
+    ) -> Feed[LoggedEvent]: ...
 
     @overload
     def consume(  # type: ignore[overload-overlap]
@@ -159,7 +159,7 @@ class ClientStreams:
     def consume(self, item_type: type[Any], name: str | None = None, **options: Any) -> Feed[Any] | RemoteConsumer[Any]:
         """Open a stream from the group.
 
-        ``consume(Fill)``, ``consume(Event)`` and ``consume(BookDelta)`` return a ``Feed``:
+        ``consume(Fill)``, ``consume(LoggedEvent)`` and ``consume(BookDelta)`` return a ``Feed``:
 
         pair: only this pair, instead of all.
         start: the ``ResumeToken`` or the sequence to start from, by default the next event. ``(0, 0)`` requests all

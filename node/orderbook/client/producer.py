@@ -13,11 +13,9 @@ from typing import Any, NamedTuple
 
 import msgpack
 
-from orderbook.book import Command, Fill, Order, PlaceOco, PlaceOrder, RejectReason, Report, fill_of
-from orderbook.book import constants as c
+from orderbook.book import Command, CommandResult, Event, Order, PlaceOrder, typed
 from orderbook.book.codec import pack_command
 from orderbook.client.order_stream import BatchAnswer
-from orderbook.protocol.market_data import Event, EventSequence
 from raftgroup.runtime import Conditions, Runtime
 from raftgroup.sessions.client import SessionClient
 from raftgroup.sessions.errors import GroupError
@@ -31,58 +29,6 @@ CLOSE_SECONDS = 2.0  # how long ``close`` waits for the group
 _PACKER = msgpack.Packer()
 
 
-class OrderOutcome(NamedTuple):
-    """The result of a command: its events, in the order of the log.
-
-    An order that is rejected by the book has an outcome, too:
-
-        outcome = await orders.send(order)
-        if outcome.rejected:
-            print("rejected:", outcome.rejected.name)
-        for fill in outcome.fills:
-            print(fill.quantity, "at", fill.price)
-    """
-
-    command: Command
-    events: list[Event]
-
-    @property
-    def sequence(self) -> EventSequence:
-        """The sequence of the first event."""
-        return self.events[0].sequence
-
-    @property
-    def rejected(self) -> RejectReason | None:
-        """The reason if the command was rejected, otherwise None."""
-        first = self.events[0].fields
-        return RejectReason(first[3]) if first[0] == c.REJECTED else None
-
-    @property
-    def order_id(self) -> int | None:
-        """The id of the order, even if the book assigned it. None if the command has no single order.
-
-        For ``PlaceOco`` it is the id of the limit order.
-        """
-        first = self.events[0].fields
-        if first[0] == c.ACCEPTED and isinstance(self.command, PlaceOco):
-            first = [event.fields for event in self.events if event.fields[0] == c.ACCEPTED][-1]
-        return first[2] if first[0] in (c.ACCEPTED, c.REJECTED, c.CANCELLED, c.AMENDED) else None
-
-    @property
-    def fills(self) -> list[Fill]:
-        """The immediate trades of the order. Later ones are in the feed of fills."""
-        id = self.order_id
-        fills = (fill_of(event.fields, event.sequence) for event in self.events if event.fields[0] == c.FILL)
-        return [fill for fill in fills if id in (fill.bid_order_id, fill.ask_order_id)]
-
-    @property
-    def reports(self) -> list[Report]:
-        """The execution reports of the order. If its client order id was used before, the report of the first order."""
-        id, is_rejected = self.order_id, self.rejected is not None
-        reports = (Report(*event.fields) for event in self.events if event.fields[0] == c.REPORT)
-        return [report for report in reports if is_rejected or report.order_id == id]
-
-
 class OrderStatistics:
     """Counters of one producer."""
 
@@ -94,9 +40,8 @@ class OrderStatistics:
 
 
 class _Pending(NamedTuple):
-    command: Command
     row: bytes
-    future: asyncio.Future[OrderOutcome]
+    future: asyncio.Future[CommandResult[int]]
 
 
 class OrderProducer:
@@ -145,7 +90,7 @@ class OrderProducer:
         self._is_scheduled = False
         self._closed = False
 
-    def send(self, order: Order) -> asyncio.Future[OrderOutcome]:
+    def send(self, order: Order) -> asyncio.Future[CommandResult[int]]:
         """Place an order, and return a future with its outcome.
 
         The order is sent even if you don't await the future. If no node is available, it waits until one is; set
@@ -162,17 +107,17 @@ class OrderProducer:
         self._announce(order)
         return future
 
-    def execute(self, command: Command) -> asyncio.Future[OrderOutcome]:
+    def execute(self, command: Command) -> asyncio.Future[CommandResult[int]]:
         """Send any command, for example ``CancelOrder(1)``. Orders and commands are executed in the order of the calls.
 
         Returns and raises the same as ``send``.
         """
         row = pack_command(command.encoded())
-        future: asyncio.Future[OrderOutcome] = asyncio.get_running_loop().create_future()
+        future: asyncio.Future[CommandResult[int]] = asyncio.get_running_loop().create_future()
         self.statistics.sent += 1
         if self._tracer is not None and not self._pending:
             self._span = self._tracer.begin("orderbook.execute", None, self._runtime.monotonic(), Kind.CLIENT)
-        self._pending.append(_Pending(command, row, future))
+        self._pending.append(_Pending(row, future))
         self._bytes += len(row)
         if len(self._pending) >= BATCH_COMMANDS or self._bytes >= BATCH_BYTES:
             self._submit()
@@ -239,14 +184,14 @@ class OrderProducer:
         self._session.submit(len(batch), body, done, span.context if span is not None else None)
 
     def _on_answer(self, batch: list[_Pending], answer: BatchAnswer) -> None:
-        events: list[list[Event]] = [[] for _ in batch]
+        events: list[list[Event[int]]] = [[] for _ in batch]
         for ordinal, fields in enumerate(answer.events, answer.first_ordinal):
             if fields is not None and fields[1] >= 0:
-                events[fields[1]].append(Event((answer.log_index, ordinal), tuple(fields)))
+                events[fields[1]].append(typed(tuple(fields), (answer.log_index, ordinal)))
         self.statistics.answered += len(batch)
         for pending, own in zip(batch, events, strict=True):
             if not pending.future.done():
-                pending.future.set_result(OrderOutcome(pending.command, own))
+                pending.future.set_result(CommandResult(own))
 
     def _on_error(self, batch: list[_Pending], error: GroupError) -> None:
         self.statistics.failed += len(batch)

@@ -4,7 +4,7 @@
 type            ``produce``                                ``consume``
 ==============  =========================================  ========================================================
 Order           executed once; ``send`` gives the outcome  the orders that any member sends, before their execution
-Fill, Event     not possible                               from the group's log; can be resumed
+Fill, LoggedEvent     not possible                               from the group's log; can be resumed
 BookDelta       not possible                               snapshots and changes of the book; can be resumed
 any other type  sent to the other members                  from the other members, in order, at most once
 ==============  =========================================  ========================================================
@@ -20,7 +20,7 @@ from orderbook.book import Fill, Order
 from orderbook.client.feed import FEEDS, Feed, open_feed
 from orderbook.client.order_stream import BatchAnswer
 from orderbook.client.producer import SESSION_TIMEOUT_MS, OrderProducer
-from orderbook.protocol.market_data import BookDelta, BookSnapshot, Event
+from orderbook.protocol.market_data import BookDelta, BookSnapshot, LoggedEvent
 from orderbook.server.feeds.local import LocalFeedSource
 from orderbook.server.feeds.publisher import Feeds
 from raftgroup.groups.group import Group
@@ -81,10 +81,10 @@ class NetworkStreams:
         return producer
 
     @overload
-    def consume(self, datum: type[Fill], **options: Any) -> Feed[Fill]: ...  # type: ignore[overload-overlap]
+    def consume(self, datum: type[Fill[int]], **options: Any) -> Feed[Fill[int]]: ...  # type: ignore[overload-overlap]
 
     @overload
-    def consume(self, datum: type[Event], **options: Any) -> Feed[Event]: ...  # type: ignore[overload-overlap]
+    def consume(self, datum: type[LoggedEvent], **options: Any) -> Feed[LoggedEvent]: ...  # type: ignore[overload-overlap]
 
     @overload
     def consume(  # type: ignore[overload-overlap]
@@ -97,7 +97,7 @@ class NetworkStreams:
     def consume(self, datum: type[Any], name: str | None = None, **options: Any) -> Feed[Any] | Consumer[Any]:
         """Return a consumer of ``datum``.
 
-        ``Fill``, ``Event`` and ``BookDelta`` have these options; see also ``Feed``:
+        ``Fill``, ``LoggedEvent`` and ``BookDelta`` have these options; see also ``Feed``:
 
         group: needed only if this member is in several groups.
         start: a ResumeToken or a sequence to resume from.

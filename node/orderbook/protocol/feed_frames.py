@@ -33,8 +33,8 @@ from typing import Any, NamedTuple
 import msgpack
 import msgspec
 
-from orderbook.book.commands import Side
-from orderbook.book.events import to_json
+from orderbook.book.enums import Side
+from orderbook.book.raw_events import to_json
 from orderbook.protocol.order_frames import SUBPROTOCOL
 from raftgroup.packing import shown
 
@@ -43,7 +43,7 @@ JSON_SUBPROTOCOL = "orderbook.v1.json"
 OLDEST = "oldest"  # requests all events that the node has, instead of a sequence
 _JSON = json.JSONEncoder(separators=(",", ":"), default=str)
 _PACKER = msgpack.Packer()
-_SIDE_NAMES = {side.value: side.name.lower() for side in Side}
+_SIDE_NAMES = {side.code: side.value for side in Side}
 _MAX_NUMBER = (1 << 63) - 1
 
 

@@ -9,9 +9,11 @@ from typing import Any, NamedTuple
 
 from sortedcontainers import SortedDict
 
-from orderbook.book import constants as c
-from orderbook.book.events import View, to_json, view
+from orderbook.book.enums import Side
+from orderbook.book.events import Event
 from orderbook.book.levels import LevelChange
+from orderbook.book.raw_events import to_json, typed
+from raftgroup.state_machine import RawEvent
 
 EventSequence = tuple[int, int]  # log index, ordinal of the event in its entry
 
@@ -23,22 +25,22 @@ class ResumeToken(NamedTuple):
     next: EventSequence
 
 
-class Event(NamedTuple):
+class LoggedEvent(NamedTuple):
     """An event of the group's log.
 
     sequence: the position in the log, equal on all nodes.
-    fields: the event as a tuple; ``view`` returns it with named fields.
-    time_ms: log time in milliseconds since 1970; None in the outcome of a command.
+    fields: the event as a tuple; ``typed`` returns it with named fields.
+    time_ms: log time in milliseconds since 1970.
     """
 
     sequence: EventSequence
-    fields: tuple[Any, ...]
+    fields: RawEvent
     time_ms: int | None = None
 
     @property
-    def view(self) -> View:
-        """The event with named fields, for example ``event.view.order_id``. Only for events of an order book."""
-        return view(self.fields)
+    def typed(self) -> Event[int]:
+        """The event with named fields, for example ``event.typed.order_id``. Only for events of an order book."""
+        return typed(self.fields, self.sequence)
 
     def document(self) -> dict[str, Any]:
         """Return the event as a JSON object. Only for events of an order book."""
@@ -77,12 +79,12 @@ class Depth:
     """
 
     def __init__(self) -> None:
-        self._levels: defaultdict[tuple[str, int], SortedDict] = defaultdict(SortedDict)  # price: (quantity, orders)
+        self._levels: defaultdict[tuple[str, Side], SortedDict] = defaultdict(SortedDict)  # price: (quantity, orders)
 
     def apply(self, item: BookSnapshot | BookDelta) -> None:
         """Replace the levels of a pair by a snapshot, or apply changes to them."""
         if isinstance(item, BookSnapshot):
-            for side, rows in ((c.BID, item.bids), (c.ASK, item.asks)):
+            for side, rows in ((Side.BID, item.bids), (Side.ASK, item.asks)):
                 self._levels[item.pair, side] = SortedDict(
                     {price: (quantity, orders) for price, quantity, orders in rows}
                 )
@@ -95,13 +97,13 @@ class Depth:
             else:
                 levels.pop(price, None)
 
-    def side(self, pair: str, side: int, limit: int | None = None) -> list[tuple[int, int, int]]:
+    def side(self, pair: str, side: Side, limit: int | None = None) -> list[tuple[int, int, int]]:
         """Return up to ``limit`` levels of one side as (price, quantity, orders), best first."""
         levels = self._levels[pair, side]
-        prices = reversed(levels) if side == c.BID else levels
+        prices = reversed(levels) if side == Side.BID else levels
         return [(price, *levels[price]) for price in islice(prices, limit)]
 
-    def quantity(self, pair: str, side: int, price: int) -> int:
+    def quantity(self, pair: str, side: Side, price: int) -> int:
         """Return the quantity of a level, or 0 if there is none at this price."""
         return int(self._levels[pair, side].get(price, (0, 0))[0])
 

@@ -1,29 +1,21 @@
 """Models of the responses of /v1 for /openapi.json. Handlers return plain dictionaries; the tests check them.
 
-The models of events are generated from ``book.events``, with names in place of numeric codes, like ``to_json``.
+The models of events and orders are generated from the dataclasses of ``book``.
 """
 
 from __future__ import annotations
 
-from typing import Annotated, Any, Literal, Union, get_type_hints
+from dataclasses import MISSING, fields
+from typing import Annotated, Any, Literal, Union, get_args, get_type_hints
 
 from pydantic import Field, create_model
 
+from orderbook import book
 from orderbook.book import (
-    CancelReason,
-    EventKind,
-    Execution,
-    OrderStatus,
-    OrderType,
     RejectReason,
-    SelfTrade,
-    Side,
-    TimeInForce,
-    to_json,
 )
-from orderbook.book.events import AMOUNT_FIELDS, VIEWS
+from orderbook.book.raw_events import AMOUNT_FIELDS, LAYOUTS, Layout, enum_in
 from orderbook.protocol import fields as f
-from orderbook.server.api.calls import VERSION_NOT_ACTIVE
 from raftgroup.storage import Health
 
 ERROR_CODES = (
@@ -72,36 +64,69 @@ class StreamErrorResponse(f.Document):
     error: StreamError
 
 
-def _names(codes: Any, *more: str) -> Any:
-    return Literal[tuple(code.name.lower() for code in codes) + more]
+_OWNER = "visible to this trader and to admins; empty for others"
+_DESCRIPTIONS = {
+    "client_order_id": "empty if it has none",
+    "price": "ticks; null for a market order",
+    "quantity": "lots; 0 for a market bid with `funds`",
+    "open": "lots that can still be filled",
+    "value": "of its fills, in units of the quote asset",
+    "fee": "in units of the asset that it receives",
+    "trigger_price": "ticks; that of a trailing stop moves",
+    "linked_order_id": "the other order, if one cancels the other",
+    "bid_trader": _OWNER,
+    "ask_trader": _OWNER,
+    "trade_id": "counts the fills of the pair",
+}
 
 
-def _event_model(code: int) -> Any:
-    """Create the model of an event with this code, as written by ``book.events.to_json``."""
-    labels: dict[str, Any] = {
-        "side": _names(Side),
-        "taker_side": _names(Side),
-        "type": _names(OrderType),
-        "time_in_force": _names(TimeInForce),
-        "self_trade": _names(SelfTrade),
-        "status": _names(OrderStatus),
-        "execution": _names(Execution),
-        "reason": _names(RejectReason if code == EventKind.REJECTED else CancelReason),
-        **dict.fromkeys(AMOUNT_FIELDS, f.Amount),
-    }
-    view, name = VIEWS[code], EventKind(code).name.lower()
-    fields: dict[str, Any] = {"event": (Literal[name], ...), "sequence": (f.Sequence, ...)}
-    defaults = to_json(view(code, *[0] * (len(view._fields) - len(view._field_defaults) - 1)))
-    for place, annotation in list(get_type_hints(view).items())[2:]:
-        fields[place] = (labels.get(place, annotation), defaults[place] if place in view._field_defaults else ...)
-    if code == EventKind.REPORT:
-        fields["reason"] = (labels["reason"] | None, ...)
-    if code in (EventKind.ACCEPTED, EventKind.CANCELLED, EventKind.CONTINUED, EventKind.REPORT):
-        fields["price"] = (Annotated[int | None, Field(description="null for a market order")], ...)
-    return create_model(f"{view.__name__}Event", __base__=f.Document, **fields)
+def _names(enum: Any) -> Any:
+    return Literal[tuple(member.value for member in enum)]
 
 
-EVENT_MODELS = {code: _event_model(code) for code in VIEWS}
+def _json_type(name: str, hint: Any) -> Any:
+    """Return the type in JSON of a field of a dataclass, with the description of its unit."""
+    options = get_args(hint) or (hint,)
+    description = _DESCRIPTIONS.get(name)
+    if name == "sequence":
+        return f.Sequence
+    if enum := enum_in(hint):
+        json_type = _names(enum)
+    elif name in AMOUNT_FIELDS:
+        json_type = f.Amount
+    elif name == "average_price":
+        json_type, description = float, "ticks"
+    elif book.Number in options:
+        json_type = Annotated[int, Field(ge=0)]
+        description = description or ("ticks" if name.endswith("price") else "lots")
+    else:
+        json_type = options[0]
+    if type(None) in options:
+        json_type |= None
+    elif description:
+        description = description.removesuffix("; null for a market order")
+    return Annotated[json_type, Field(description=description)] if description else json_type
+
+
+def _json_fields(record: Any, without: str = "") -> dict[str, Any]:
+    """Return the fields of a dataclass as arguments of ``create_model``."""
+    hints = get_type_hints(record)
+    found = {}
+    for field in fields(record):
+        default = ... if field.default is MISSING else field.default
+        if default is not ... and (field.name in AMOUNT_FIELDS or isinstance(default, str)):
+            default = str(default)
+        if field.name != without:
+            found[field.name] = (_json_type(field.name, hints[field.name]), default)
+    return found
+
+
+def _event_model(layout: Layout) -> Any:
+    json_fields: dict[str, Any] = {"event": (Literal[layout.name], ...), **_json_fields(layout.event_class)}
+    return create_model(f"{layout.event_class.__name__}Event", __base__=f.Document, **json_fields)
+
+
+EVENT_MODELS = {kind: _event_model(layout) for kind, layout in LAYOUTS.items()}
 Event: Any = Annotated[Union[tuple(EVENT_MODELS.values())], Field(discriminator="event")]  # noqa: UP007 - it needs a tuple
 Events: Any = Annotated[list[Event], Field(description="in order of sequence, up to 10,000")]
 Omitted = Annotated[int, Field(ge=0, description="number of further events; the event stream contains all of them")]
@@ -139,7 +164,7 @@ class OrderResult(f.Document):
 
     outcome: Literal["accepted", "rejected"]
     order_id: Annotated[int, Field(ge=0, description="0 for a rejected order without an id")]
-    reason: _names(RejectReason, VERSION_NOT_ACTIVE) | None  # type: ignore[valid-type]
+    reason: _names(RejectReason) | None  # type: ignore[valid-type]
     events: Events
 
 
@@ -151,39 +176,10 @@ class OrderResults(f.Document):
     events_omitted: Omitted
 
 
-class OrderFields(f.Document):
-    id: int
-    client_order_id: Annotated[str, Field(description="empty if it has none")]
-    pair: f.PairName
-    side: f.SideName
-    type: f.TypeName
-    price: f.Price | None
-    quantity: Annotated[int, Field(ge=0, description="lots; 0 for a market bid with `funds`")]
-    open: Annotated[int, Field(ge=0, description="lots that can still be filled")]
-    filled: Annotated[int, Field(ge=0, description="lots")]
-    value: Annotated[f.Amount, Field(description="of its fills, in units of the quote asset")]
-    average_price: Annotated[float | None, Field(description="ticks")]
-    fee: Annotated[f.Amount, Field(description="in units of the asset that it receives")]
-    status: _names(OrderStatus)  # type: ignore[valid-type]
-    reason: _names(CancelReason) | None  # type: ignore[valid-type]
-    created_ms: int | None
-    updated_ms: int | None
-    trader: f.Name
-    time_in_force: f.TimeInForceName
-    expires: f.Time | None
-    post_only: bool
-    self_trade: f.SelfTradeName
-    display: f.Quantity | None
-    funds: f.Amount | None
-    worst_price: f.Price | None
-    trigger_price: Annotated[int | None, Field(description="ticks; that of a trailing stop moves")]
-    take_profit: bool
-    trailing_ticks: int | None
-    trailing_bps: int | None
-    linked_order_id: Annotated[int | None, Field(description="the other order, if one cancels the other")]
+OrderFields: Any = create_model("OrderFields", __base__=f.Document, **_json_fields(book.OrderState, without="arrival"))
 
 
-class OrderState(OrderFields):
+class OrderState(OrderFields):  # type: ignore[misc]
     """An order with the terms of `NewOrder`. A larger `arrival` means a later arrival."""
 
     arrival: Annotated[int, Field(ge=0)]
@@ -283,25 +279,12 @@ class BookResponse(f.Document):
     asks: list[Level]
 
 
-_Owner = Annotated[str, Field(description="visible to this trader and to admins; empty for others")]
-
-
-class Fill(f.Document):
-    """A trade at the price of the resting order. `bid_open` and `ask_open` are the unfilled quantities after it."""
-
-    sequence: f.Sequence
-    bid_order_id: int
-    ask_order_id: int
-    pair: f.PairName
-    price: f.Price
-    quantity: f.Quantity
-    taker_side: f.SideName
-    bid_open: int
-    ask_open: int
-    time_ms: int
-    bid_trader: _Owner
-    ask_trader: _Owner
-    trade_id: Annotated[int, Field(description="counts the fills of the pair; absent in version 1 of the rules")] = 0
+Fill: Any = create_model(
+    "Fill",
+    __base__=f.Document,
+    __doc__="A trade at the resting order's price. `bid_open` and `ask_open` are the unfilled quantities after it.",
+    **_json_fields(book.Fill),
+)
 
 
 class FillsResponse(f.Document):

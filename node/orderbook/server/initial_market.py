@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import fields
 from typing import Any
 
-from orderbook.book import OrderBook, PairSpec, RejectReason, Role, view
+from orderbook.book import OrderBook, PairSpec, Role, typed
 from orderbook.book.constants import MAX_DECIMALS
 from orderbook.book.events import Rejected
 from orderbook.protocol import patterns
@@ -54,8 +54,8 @@ def order_book(accounts: str, assets: Sequence[str], pairs: Sequence[str]) -> Or
     context.role, context.machine_version = Role.ADMIN, book.version
     context.machine_bytes = shares(Settings()).machine
     for body in book.initial_commands():
-        event = view(trial.apply(context, body, 1)[-1])
+        event = typed(trial.apply(context, body, 1)[-1], (0, 0))
         if isinstance(event, Rejected):
-            reason = RejectReason(event.reason).name.lower().replace("_", " ")
+            reason = event.reason.replace("_", " ")
             raise ValueError(f"{event.pair or 'an asset'} can't be defined: {reason}: {event.message}".rstrip(": "))
     return book

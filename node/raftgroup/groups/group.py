@@ -33,7 +33,7 @@ from raftgroup.sessions.client import SessionClient
 from raftgroup.sessions.envelope import MAX_BODY_BYTES
 from raftgroup.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, Unavailable
 from raftgroup.sessions.state import Result
-from raftgroup.state_machine import Event, StateMachine
+from raftgroup.state_machine import RawEvent, StateMachine
 from raftgroup.storage import Health, Identity, StorageStatistics, Store, add_ancestor, ancestors, set_aside
 from raftgroup.tracing import Tracer
 
@@ -322,11 +322,11 @@ class Group:
 
     # --- commands and queries -----------------------------------------------------------------------------------------
 
-    async def execute(self, command: Any, *, timeout: float = 30.0) -> list[Event]:
+    async def execute(self, command: Any, *, timeout: float = 30.0) -> list[RawEvent]:
         """Execute one command and return its events. Raises the same errors as ``execute_many``."""
         return (await self.execute_many([command], timeout=timeout))[0]
 
-    async def execute_many(self, commands: Sequence[Any], *, timeout: float = 30.0) -> list[list[Event]]:
+    async def execute_many(self, commands: Sequence[Any], *, timeout: float = 30.0) -> list[list[RawEvent]]:
         """Execute commands in order, each exactly once. Return the events of each command.
 
         The commands are sent in batches. If several batches fail, the first error is raised when all have ended. Raises
@@ -343,15 +343,15 @@ class Group:
                 answers = await asyncio.gather(*futures, return_exceptions=True)
         except TimeoutError as error:
             raise OutcomeUnknown(f"no answer within {timeout} s") from error
-        results: list[list[Event]] = []
+        results: list[list[RawEvent]] = []
         for answer in answers:
             if isinstance(answer, BaseException):
                 raise answer
             results += answer
         return results
 
-    def _submit(self, session: SessionClient, count: int, body: bytes) -> asyncio.Future[list[list[Event]]]:
-        future: asyncio.Future[list[list[Event]]] = asyncio.get_running_loop().create_future()
+    def _submit(self, session: SessionClient, count: int, body: bytes) -> asyncio.Future[list[list[RawEvent]]]:
+        future: asyncio.Future[list[list[RawEvent]]] = asyncio.get_running_loop().create_future()
 
         def done(answer: Result | None, error: GroupError | None) -> None:
             if future.done():
@@ -483,9 +483,9 @@ def _batches(machine: StateMachine, commands: Sequence[Any], most: int) -> Itera
             raise ValueError(f"a command can have at most {MAX_BODY_BYTES} bytes, not {len(body)}")
 
 
-def by_command(result: Result, count: int) -> list[list[Event]]:
+def by_command(result: Result, count: int) -> list[list[RawEvent]]:
     """Return the events of each command of a batch."""
-    results: list[list[Event]] = [[] for _ in range(count)]
+    results: list[list[RawEvent]] = [[] for _ in range(count)]
     for event in result.events[result.start :]:
         if event[1] >= 0:
             results[event[1]].append(event)

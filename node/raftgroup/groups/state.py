@@ -39,7 +39,7 @@ from raftgroup.sessions.state import (
     Sessions,
     mix,
 )
-from raftgroup.state_machine import ApplyContext, Event, StateMachine
+from raftgroup.state_machine import ApplyContext, RawEvent, StateMachine
 
 SNAPSHOT_FORMAT = 3
 RECOVERY_SHIFT = 43  # session id = recovery number << 43 | log index of the OPEN_SESSION entry
@@ -54,7 +54,7 @@ class Applied(Struct, gc=False):
 
     log_index: int
     now_ms: int
-    events: Sequence[Event] = ()  # of all requests; the sequence of ``events[n]`` is (log_index, n)
+    events: Sequence[RawEvent] = ()  # of all requests; the sequence of ``events[n]`` is (log_index, n)
     type: int = 0  # of the first request; only batches of commands share an entry
     proposals: Sequence[Proposal] = ()
     metadata: dict[str, str] | None = None  # the trace context
@@ -88,7 +88,7 @@ class ReplicatedState:
         self._context = ApplyContext()
         self._entry = Applied(0, 0)
         self._stamp = 0  # the log time that the leader wrote into the entry
-        self._events: list[Sequence[Event]] = []  # of the entry so far, one element for each call of the machine
+        self._events: list[Sequence[RawEvent]] = []  # of the entry so far, one element for each call of the machine
         self._event_count = 0
 
     def _use(self, settings: Settings) -> None:
@@ -207,7 +207,7 @@ class ReplicatedState:
             context.principal, context.role, context.session = session.principal, session.role, session.id
             self._record(self.machine.session_closed(context, session.cancel_on_close))
 
-    def _record(self, events: Sequence[Event]) -> Result:
+    def _record(self, events: Sequence[RawEvent]) -> Result:
         """Add what the state machine has returned to the events of the entry."""
         ordinal = self._event_count
         if type(events) is PackedEvents:
@@ -459,7 +459,7 @@ class ReplicatedState:
         return int(contents_hash)
 
 
-def _concatenated(parts: list[Sequence[Event]], count: int) -> Sequence[Event]:
+def _concatenated(parts: list[Sequence[RawEvent]], count: int) -> Sequence[RawEvent]:
     """Return the ``count`` events of all parts as one sequence. Packed events stay packed."""
     if len(parts) == 1:
         return parts[0]

@@ -30,7 +30,7 @@ from typing import Any
 import msgpack
 from msgspec import Struct
 
-from raftgroup.state_machine import Event
+from raftgroup.state_machine import RawEvent
 
 HASH_MASK = (1 << 62) - 1
 CLOSED_PER_ENTRY = 256  # maximum number of expired sessions that one log entry closes
@@ -75,7 +75,7 @@ class Result(Struct, gc=False):
     log_index: int
     ordinal: int = 0
     start: int = 0
-    events: Sequence[Event] = ()
+    events: Sequence[RawEvent] = ()
     outcome: Outcome = Outcome.OK
     detail: int = 0
     opened: int = 0

@@ -190,13 +190,13 @@ async def _tokens(kubernetes: Kubernetes, group: str, observer: Login) -> tuple[
     return found, made
 
 
-async def _trade(endpoints: Endpoints, tokens: dict[str, str], deadline: Deadline) -> Fill:
+async def _trade(endpoints: Endpoints, tokens: dict[str, str], deadline: Deadline) -> Fill[int]:
     """Place both orders and return the fill that the observer receives. Raises GroupError, CommandError."""
     observer = endpoints.credentials
     use_credentials(observer)
 
-    async def job(connection: Connection) -> Fill:
-        feed: Feed[Fill] = Feed(
+    async def job(connection: Connection) -> Fill[int]:
+        feed: Feed[Fill[int]] = Feed(
             connection.runtime,
             WebSocketFeedSource(connection.http, endpoints.addresses, observer),
             FeedKind.FILLS,

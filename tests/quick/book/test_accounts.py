@@ -1,5 +1,7 @@
 """Holds, settlement, fees and transfers. The driver checks the laws after every entry."""
 
+from dataclasses import replace
+
 import pytest
 
 from orderbook.book import (
@@ -99,7 +101,7 @@ def test_a_transfer_happens_once():
     [first] = market.events
     market.do(*(Deposit("bob", "USDC", 1, number) for number in range(3, 1002)))
     market.do(Withdraw("bob", "USDC", 400, 2))
-    assert market.events == [first._replace(is_new=False)]
+    assert market.events == [replace(first, is_new=False, sequence=(market.context.index, 0))]
     assert market.do(Deposit("bob", "USDC", 400, 2)) == ["rejected 0 transfer_number_used"]
     for number in (1, 1003):
         assert market.do(Deposit("bob", "USDC", 1000, number)) == ["rejected 0 invalid_transfer_number"]

@@ -1,8 +1,12 @@
 """Events: their field names, their JSON form, and their private and public parts."""
 
+import json
+from dataclasses import astuple
+
 import pytest
 
 from orderbook.book import (
+    Accepted,
     AmendOrder,
     CancelAll,
     CancelOrder,
@@ -12,12 +16,14 @@ from orderbook.book import (
     OrderType,
     PlaceOrder,
     Side,
+    from_json,
 )
-from orderbook.book.events import VIEWS, Event, fill_of, public, to_json, traders_of, view
+from orderbook.book.raw_events import LAYOUTS, public, to_json, traders_of, typed
+from raftgroup.state_machine import RawEvent
 from support.book.market import PAIR, Market, order
 
 
-def some_events() -> list[Event]:
+def some_events() -> list[RawEvent]:
     """Return one event of each kind that concerns orders."""
     market = Market()
     commands = [
@@ -62,9 +68,49 @@ def test_events_contain_only_plain_integers_strings_and_booleans() -> None:
 
 
 def test_every_kind_has_field_names() -> None:
-    assert set(VIEWS) == {int(kind) for kind in EventKind}
-    for event in some_events():
-        assert tuple(view(event))[: len(event)] == event  # type: ignore[arg-type]
+    assert set(LAYOUTS) == {int(kind) for kind in EventKind}
+    for raw in some_events():
+        _, *values = astuple(typed(raw, (5, 0)))
+        assert (
+            tuple(getattr(value, "code", 0 if value is None else value) for value in values[: len(raw) - 2]) == raw[2:]
+        )
+
+
+def test_typed_events_have_enums_and_none() -> None:
+    event = typed(some_events()[7], (5, 7))
+    assert event == Accepted(4, PAIR, Side.BID, None, 9, 0, "bob", OrderType.MARKET, "gtc", sequence=(5, 7))
+    assert event.side is Side.BID
+
+
+@pytest.mark.parametrize("kind", EventKind)
+def test_from_json_is_the_inverse_of_to_json(kind: EventKind) -> None:
+    raw = (kind, 0, *({str: "x", bool: True}.get(hint, 1) for hint in LAYOUTS[kind].types.values()))
+    for event in (raw, *(event for event in some_events() if event[0] == kind)):
+        document = json.loads(json.dumps(to_json(event, line=3, sequence=(5, 1))))
+        assert repr(from_json(document)) == repr(typed(event, (5, 1)))
+
+
+@pytest.mark.parametrize(
+    ("change", "message"),
+    [({"event": "born"}, "event must be one of accepted, "), ({"side": "buy"}, "side must be one of bid, ask"),
+     ({"event": "fill"}, "incomplete event fill: .*bid_order_id")],
+)  # fmt: skip
+def test_invalid_json_is_explained(change: dict[str, str], message: str) -> None:
+    with pytest.raises(ValueError, match=message):
+        from_json(to_json(some_events()[0], sequence=(5, 0)) | change)
+
+
+def test_an_enum_reads_like_its_string_and_has_a_code() -> None:
+    assert (Side.BID, str(Side.BID), repr(Side.BID), Side.ASK.code) == ("bid", "bid", "'bid'", 2)
+    assert Side.of(2) is Side.ASK
+    with pytest.raises(ValueError, match=r"Side must be one of \[1, 2\], not 3"):
+        Side.of(3)
+
+
+def test_an_order_accepts_strings_for_its_enums() -> None:
+    assert order(1, "ask", 1, 5, "").side is Side.ASK
+    with pytest.raises(ValueError, match="time_in_force must be one of gtc, ioc, fok, gtd, not 'day'"):
+        order(1, "ask", 1, 5, "", tif="day")
 
 
 def test_json_has_names_instead_of_codes() -> None:
@@ -105,9 +151,9 @@ def test_public_events_have_no_names() -> None:
 
 
 def test_a_self_trade_lists_its_trader_once() -> None:
-    event = (3, 1, 2, 1, PAIR, 300, 4, 1, 0, 6, 0, "bob", "bob")
+    event = (3, 1, 2, 1, PAIR, 300, 4, 1, 0, 6, 0, "bob", "bob", 1)
     assert traders_of(event) == ("bob",)
-    assert str(fill_of(event)) == "Fill(bid=2, ask=1, ETH/USDC@300, qty=4)"
+    assert str(typed(event, (5, 0))) == "Fill(bid=2, ask=1, ETH/USDC@300, qty=4)"
 
 
 def test_a_halt_is_an_event_too() -> None:

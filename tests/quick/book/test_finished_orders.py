@@ -2,6 +2,7 @@
 
 import gc
 import sys
+from dataclasses import replace
 
 import pytest
 
@@ -16,7 +17,6 @@ from orderbook.book import (
     PlaceOrder,
     SelfTrade,
     Side,
-    to_json,
 )
 from orderbook.book import constants as c
 from support.book.market import PAIR, Market, RestartingMarket, order
@@ -36,7 +36,7 @@ def test_a_finished_order_keeps_its_terms_and_sums(client_order_id):
     before = market.find(3)
     assert (before.filled, before.value, before.average_price, before.created_ms) == (4, 412, 103, 5)
     market.tick(50)
-    assert market.find(3, "bob") == before._replace(status=OrderStatus.EXPIRED, open=0, updated_ms=50)
+    assert market.find(3, "bob") == replace(before, status=OrderStatus.EXPIRED, open=0, updated_ms=50)
     assert market.find(3, "alice") is None
 
 
@@ -47,8 +47,8 @@ def test_a_repeated_client_order_id_gets_the_first_order():
     assert market.cancel("a", trader="bob") == ["cancelled 1 5 requested"]
     market.do(HaltPair(PAIR))
     assert market.buy(3, 7, at=100, client_order_id="a") == ["rejected 3 duplicate_client_order_id"]
-    document = to_json(market.reports[0])
-    assert (document["order_id"], document["execution"], document["status"]) == (1, "duplicate", "cancelled")
+    [report] = market.reports
+    assert (report.order_id, report.execution, report.status) == (1, "duplicate", "cancelled")
 
 
 @pytest.mark.parametrize("text", ["a b", "a\n", "é", "x" * 37, 5])

@@ -9,7 +9,7 @@ from orderbook.book import (
     SelfTrade,
     Side,
 )
-from orderbook.book.events import public
+from orderbook.book.raw_events import public
 from orderbook.book.visibility import private
 from support.book.market import Market, RestartingMarket, fills, order
 

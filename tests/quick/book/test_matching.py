@@ -68,6 +68,8 @@ def test_a_fill_contains_both_remainders_the_takers_side_and_the_time() -> None:
             bid_open=5,
             ask_open=0,
             time_ms=77,
+            bid_trader="bob",
+            ask_trader="alice",
             sequence=(market.context.index, 1),
             trade_id=1,
         )

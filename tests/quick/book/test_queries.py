@@ -1,6 +1,7 @@
 """Queries of the book and their results."""
 
 import json
+from dataclasses import asdict, replace
 from typing import Any
 
 import pytest
@@ -17,7 +18,7 @@ from orderbook.book import (
     TimeInForce,
     TopOfBook,
 )
-from orderbook.book.queries import BookView, KeptFills, OrderView, PairView
+from orderbook.book.queries import BookView, KeptFills, OrderState, PairView
 from support.book.market import PAIR, Market
 
 
@@ -45,10 +46,15 @@ def test_a_depth_is_a_positive_integer(market: Market, depth: int) -> None:
 
 
 def test_orders(market: Market) -> None:
-    one = OrderView(1, PAIR, Side.BID, 300, 10, 6, "bob", TimeInForce.GTC, None, False, 1)
-    three = OrderView(3, PAIR, Side.BID, 299, 7, 7, "bob", TimeInForce.GTD, 50, False, 3)
-    one = one._replace(filled=4, value=1200, average_price=300, created_ms=0, updated_ms=0)
-    three = three._replace(created_ms=0, updated_ms=0)
+    one = OrderState(
+        id=1, client_order_id="", pair=PAIR, side=Side.BID, type="limit", price=300, quantity=10, open=6, filled=4,
+        value=1200, average_price=300, fee=0, status="open", reason=None, created_ms=0, updated_ms=0, trader="bob",
+        time_in_force=TimeInForce.GTC, expires=None, post_only=False, self_trade="allow", display=None, funds=None,
+        worst_price=None, trigger_price=None, take_profit=False, trailing_ticks=None, trailing_bps=None,
+        linked_order_id=None, arrival=1,
+    )  # fmt: skip
+    three = replace(one, id=3, price=299, quantity=7, open=7, time_in_force=TimeInForce.GTD, expires=50, arrival=3)
+    three = replace(three, filled=0, value=0, average_price=None)
     assert market.machine.query(OrderById(1)) == one
     for other in (5, 0, -1, 2**70, "1", None):
         assert market.machine.query(OrderById(other)) is None
@@ -156,7 +162,7 @@ def test_pairs(market: Market) -> None:
 
 def test_results_can_be_serialized_as_json(market: Market) -> None:
     for query in (TopOfBook(PAIR), Orders("bob"), Fills(), Pairs(), OrderById(1)):
-        json.dumps(market.machine.query(query))
+        json.dumps(market.machine.query(query), default=asdict)
 
 
 @pytest.mark.parametrize("query", [None, "book", 5, (), object()])

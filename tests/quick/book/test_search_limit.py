@@ -30,7 +30,11 @@ def sell_each(market: Market, count: int, prices: range, **terms: object) -> Non
     [
         pytest.param(25, 25, {}, 25 * SEARCH_STEPS_PER_LEVEL, id="level by level"),
         pytest.param(
-            500, 1, {"self_trade": 3}, 500 + SEARCH_STEPS_PER_LEVEL, id="order by order, because of self-trades"
+            500,
+            1,
+            {"self_trade": "cancel_oldest"},
+            500 + SEARCH_STEPS_PER_LEVEL,
+            id="order by order, because of self-trades",
         ),
     ],
 )
@@ -52,7 +56,9 @@ def test_a_fill_or_kill_order_that_needs_more_than_an_entry_matches_is_rejected(
     market = Market()
     sell_each(market, MATCHES_PER_BATCH + 1, range(100, 103))
     assert market.buy(8, MATCHES_PER_BATCH + 1, at=102, tif="fok") == ["rejected 8 search_limit_exceeded"]
-    assert market.buy(8, MATCHES_PER_BATCH + 1, at=102, tif="fok", self_trade=3) == ["rejected 8 search_limit_exceeded"]
+    assert market.buy(8, MATCHES_PER_BATCH + 1, at=102, tif="fok", self_trade="cancel_oldest") == [
+        "rejected 8 search_limit_exceeded"
+    ]
     assert market.buy(8, MATCHES_PER_BATCH + 2, at=102, tif="fok") == ["rejected 8 would_not_fill"]
     assert len(market.buy(8, MATCHES_PER_BATCH, at=102, tif="fok")) == MATCHES_PER_BATCH + 1
 

@@ -16,7 +16,7 @@ from orderbook.book import (
     ResumePair,
     Side,
 )
-from orderbook.book.events import public
+from orderbook.book.raw_events import public
 from support.book.market import PAIR, Market, RestartingMarket, fills, order
 
 
@@ -40,12 +40,12 @@ def test_a_stop_starts_at_its_trigger_price_and_is_rejected_after_it(side, take_
 def test_only_the_owner_sees_a_waiting_stop():
     market = Market()
     market.buy(1, 5, at=100, trigger_price=100)
-    assert [public(event) for event in market.events] == [None, None]
+    assert [public(event) for event in market.raw_events] == [None, None]
     assert (market.bids, market.machine.query(OrderCount())) == ([], 0)
     assert [view.status for view in market.machine.query(Orders("bob"))] == [OrderStatus.WAITING]
     assert market.amend(1, price=99) == market.cancel(1, 1) == ["rejected 1 not_amendable"]
     assert market.cancel(1) == ["cancelled 1 5 while_waiting"]
-    assert [public(event) for event in market.events] == [None, None]
+    assert [public(event) for event in market.raw_events] == [None, None]
     assert market.find(1).reason is CancelReason.REQUESTED
 
 

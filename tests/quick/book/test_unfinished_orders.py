@@ -75,7 +75,7 @@ def test_the_remainder_runs_before_the_commands_of_the_next_entry() -> None:
     market = asks(4)
     market.buy(9, 4, at=300)
     assert market.buy(10, 1, at=100) == [fill(3), fill(4), "accepted 10 rests 1"]
-    assert [event.offset for event in market.events] == [-1, -1, 0]
+    assert [event[1] for event in market.raw_events] == [-1, -1, 0]
 
 
 def unfinished() -> Market:

@@ -15,7 +15,7 @@ from orderbook.book import (
     Withdraw,
 )
 from orderbook.book import constants as c
-from orderbook.book.events import public
+from orderbook.book.raw_events import public
 from support.book.market import PAIR, Market, RestartingMarket
 
 
@@ -56,7 +56,7 @@ def test_a_suspended_trader_can_only_cancel():
     assert market.buy(1, 5, at=100) == market.amend(1, price=99) == ["rejected 1 trader_suspended"]
     assert market.cancel(1, 1) == ["cancelled 1 1 requested leaves 4"]
     assert market.do(Suspend("bob", cancel=True))[1] == "cancelled 1 4 suspension"
-    assert [event[-1] for event in map(public, market.events) if event] == [CancelReason.REQUESTED]
+    assert [event[-1] for event in map(public, market.raw_events) if event] == [CancelReason.REQUESTED.code]
     market.do(Reinstate("bob"))
     assert market.buy(1, 5, at=100) == ["accepted 1 rests 5"]
 

@@ -20,7 +20,7 @@ def view(depth: int = 10) -> MarketView:
 
 
 def fill(index: int, price: int) -> Fill:
-    return Fill(1, 2, PAIR, price, 1, Side.BID, sequence=(index, 0))
+    return Fill(1, 2, PAIR, price, 1, Side.BID, 0, 0, 0, "", "", index, sequence=(index, 0))
 
 
 def test_totals_add_up_from_the_best_level() -> None:

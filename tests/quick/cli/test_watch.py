@@ -16,7 +16,7 @@ from orderbook.cli.watch.market_view import MarketView
 
 def test_all_quantities_of_a_fill_are_decimals(capsys: pytest.CaptureFixture[str]) -> None:
     market = MarketView(Increments("A/B", Decimal("0.5"), Decimal("0.001")), 10)
-    fill = Fill(1, 2, "A/B", 21, 1500, Side.ASK, bid_open=500, ask_open=0, time_ms=7, sequence=(3, 1), trade_id=9)
+    fill = Fill(1, 2, "A/B", 21, 1500, Side.ASK, 500, 0, 7, "", "", sequence=(3, 1), trade_id=9)
     JsonLines(market, GroupView()).item(fill)
     assert json.loads(capsys.readouterr().out) == {
         "fill": {

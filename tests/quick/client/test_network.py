@@ -14,9 +14,9 @@ from orderbook import (
     CancelOrder,
     Consistency,
     Depth,
-    Event,
     Fill,
     Fills,
+    LoggedEvent,
     Network,
     NotBootstrapped,
     Order,
@@ -62,7 +62,11 @@ async def test_any_node_accepts_orders_and_every_node_publishes_their_fills(tmp_
 async def test_a_feed_has_no_gaps_or_repeats_when_its_node_restarts(tmp_path):
     async with Exchange(tmp_path) as exchange:
         client = await exchange.client()
-        events, depth, levels = client.streams.consume(Event, start=(0, 0)), Depth(), client.streams.consume(BookDelta)
+        events, depth, levels = (
+            client.streams.consume(LoggedEvent, start=(0, 0)),
+            Depth(),
+            client.streams.consume(BookDelta),
+        )
         orders = client.streams.produce(Order)
         await levels.when(SECONDS).subscribed()
         outcomes = []
@@ -77,12 +81,12 @@ async def test_a_feed_has_no_gaps_or_repeats_when_its_node_restarts(tmp_path):
             if dead is not None:
                 await exchange.start(name)
         assert all(outcome.rejected is None for outcome in outcomes)
-        wanted = sorted((event.sequence, event.fields[2:]) for outcome in outcomes for event in outcome.events)
+        wanted = sorted((event for outcome in outcomes for event in outcome.events), key=lambda event: event.sequence)
         seen = []
         while len(seen) < len(wanted):
             (event,) = await take(events, 1)
             if event.fields[0] in (1, 3):
-                seen.append((event.sequence, event.fields[2:]))
+                seen.append(event.typed)
         assert seen == wanted
         await exchange.caught_up()
         book = (await exchange.groups["ada"].query(OrderCount())).value
@@ -96,7 +100,7 @@ async def test_a_rejection_is_an_outcome_with_its_reason(tmp_path):
     async with Exchange(tmp_path) as exchange:
         orders = (await exchange.client()).streams.produce(Order)
         refused, placed = await asyncio.gather(orders.send(bid(1, 0)), orders.send(bid(2, 300)))
-        assert (refused.rejected, refused.fills) == (RejectReason.INVALID_PRICE, [])
+        assert (refused.rejected.reason, refused.fills) == (RejectReason.INVALID_PRICE, [])
         assert placed.rejected is None
         assert placed.sequence > refused.sequence
         cancelled = await orders.execute(CancelOrder(2, trader="bob"))
@@ -124,11 +128,11 @@ async def test_cancel_on_disconnect_applies_when_a_connection_breaks(tmp_path):
         client = await exchange.client()
         orders = client.streams.produce(Order, cancel_on_disconnect=True, session_timeout_ms=1000)
         await orders.send(ask(1, 300))
-        watching = (await exchange.client()).streams.consume(Event)
+        watching = (await exchange.client()).streams.consume(LoggedEvent)
         await watching.when(SECONDS).subscribed()
         await orders._on_close()  # breaks the connection
         (event,) = await take(watching, 1)
-        assert (event.view.order_id, event.document()["reason"]) == (1, "session_closed")
+        assert (event.typed.order_id, event.document()["reason"]) == (1, "session_closed")
         with pytest.raises(TimeoutError):
             await orders.when(0.01).subscribed()
 
@@ -240,7 +244,7 @@ async def test_a_client_watches_orders_of_all_nodes_and_continues_at_the_next_on
 async def test_another_client_can_resume_from_a_token(tmp_path: Path):
     async with Exchange(tmp_path) as exchange:
         first = await exchange.client()
-        feed = first.streams.consume(Event, start=(0, 0))
+        feed = first.streams.consume(LoggedEvent, start=(0, 0))
         orders = exchange.networks["ada"].streams.produce(Order)
         await orders.send(ask(1, 300))
         await take(feed, 2)
@@ -248,6 +252,6 @@ async def test_another_client_can_resume_from_a_token(tmp_path: Path):
         assert isinstance(token, ResumeToken)
         await first.close()
         await orders.send(ask(2, 300))
-        again = (await exchange.client("bea")).streams.consume(Event, start=token)
+        again = (await exchange.client("bea")).streams.consume(LoggedEvent, start=token)
         (event,) = await take(again, 1)
-        assert event.view.order_id == 2
+        assert event.typed.order_id == 2

@@ -28,7 +28,7 @@ from orderbook.addons.binance.stream_sockets import StreamConnection
 from orderbook.addons.binance.streams import Streams, Subscriber
 from orderbook.addons.binance.websocket_api import ApiConnection
 from orderbook.book import EventKind, Side
-from orderbook.protocol.market_data import Depth, Event, ResumeToken
+from orderbook.protocol.market_data import Depth, LoggedEvent, ResumeToken
 from raftgroup.sessions.errors import Unavailable
 from support.gateway.spot_client import SECRET, key_entry
 from support.gateway.symbols import SYMBOL, SYMBOLS
@@ -43,10 +43,10 @@ def test_depth_updates_continue_a_snapshot_from_any_index() -> None:
     for index in range(1, 200):
         if random.random() < 0.7:  # other entries have no event of this pair
             price = random.randint(10, 13)
-            order = (0, price, SYMBOL.pair, Side.BID, price, 5)
+            order = (0, price, SYMBOL.pair, Side.BID.code, price, 5)
             fields = (EventKind.EXPIRED, *order, "") if price in prices else (EventKind.ACCEPTED, *order, 5, "", 1, 1)
             prices ^= {price}
-            books.apply([Event((index, 0), fields)], SYMBOLS)
+            books.apply([LoggedEvent((index, 0), fields)], SYMBOLS)
         books.publish_depth(SYMBOLS, index * 20)
         snapshots[index] = dict(SYMBOL.levels((price, 5) for price in prices))
 

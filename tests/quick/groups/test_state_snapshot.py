@@ -9,7 +9,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orderbook.book.commands import CancelOrder, DefinePair, Order, PairSpec, PlaceOrder, Side, TimeInForce
+from orderbook.book.commands import CancelOrder, DefinePair, Order, PairSpec, PlaceOrder
+from orderbook.book.enums import Side, TimeInForce
 from orderbook.book.machine import OrderBook
 from raftgroup.groups.state import ReplicatedState
 from raftgroup.roles import Role

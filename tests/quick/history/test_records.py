@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import asdict
 from enum import Enum
 from random import Random
 
@@ -19,10 +20,10 @@ def test_each_order_equals_that_of_the_book_after_each_entry(accounts: bool) -> 
         unfinished = [id for id, order in orders.items() if not order.finished]
         changed = records.apply(orders, [log.do_at_random(random)])
         for id in {*unfinished, *(order.id for order in changed)}:
-            document = orders[id].document() | {"price": orders[id].price or 0}
+            document = orders[id].document()
             statuses.add(document["status"])
             assert document["complete"]
-            for name, value in log.book.query(FindOrder(id, document["trader"]))._asdict().items():
+            for name, value in asdict(log.book.query(FindOrder(id, document["trader"]))).items():
                 if name != "arrival":
                     expected = value.name.lower() if isinstance(value, Enum) else value
                     assert document[name] in (expected, str(expected)), (name, document)

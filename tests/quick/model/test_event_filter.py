@@ -7,10 +7,10 @@ import msgpack
 
 from orderbook.book import EventKind, Role
 from orderbook.book.codec import pack
-from orderbook.book.events import Event
 from orderbook.book.visibility import visible
 from orderbook.protocol import order_frames as frames
 from raftgroup.packing import PackedEvents
+from raftgroup.state_machine import RawEvent
 from support.book.flows import random_row
 from support.book.market import PAIR, Market
 from support.book.streams import Stream
@@ -20,7 +20,7 @@ RENAMED = {"carol": LONG_NAME, "dave": "bobby"}
 READERS = [("root", Role.ADMIN), *((name, Role.TRADER) for name in ("bob", LONG_NAME, PAIR, ""))]
 
 
-def events_with_unusual_names() -> Iterator[Sequence[Event]]:
+def events_with_unusual_names() -> Iterator[Sequence[RawEvent]]:
     random, market = Random(1), Market(PAIR, "BTC/USDC")
     machine, context = market.machine, market.context
     machine._book.matches_limit = 5

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from enum import IntEnum
+from enum import Enum
 
 import pytest
 
@@ -15,7 +15,7 @@ from raftgroup.sessions.envelope import EntryType
 from raftgroup.sessions.state import Outcome
 from raftgroup.streams.frames import TopicFrameKind
 
-FROM_ONE: dict[type[IntEnum], str] = {
+FROM_ONE: dict[type[Enum], str] = {
     EntryType: "COMMANDS PLAIN_COMMANDS KEYED_COMMANDS OPEN_SESSION CLOSE_SESSION KEEP_ALIVE TICK CONSISTENCY_CHECK"
     " CHECK_RESULT CONFIGURE SET_MACHINE_VERSION RECOVERY SET_LOG_TIME_BACK MARK ARCHIVE_CUT ARCHIVED RESTORED",
     FrameKind: "ANNOUNCE RAFT PROPOSE PROPOSED SNAPSHOT_CHUNK SNAPSHOT_PROGRESS LOG_END_WANTED LOG_END",
@@ -43,12 +43,13 @@ FROM_ONE: dict[type[IntEnum], str] = {
 
 
 @pytest.mark.parametrize("kind", FROM_ONE, ids=lambda kind: kind.__name__)
-def test_numbers_keep_their_meaning(kind: type[IntEnum]) -> None:
+def test_numbers_keep_their_meaning(kind: type[Enum]) -> None:
     names = FROM_ONE[kind].split()
-    assert [kind(number).name for number in range(1, len(names) + 1)] == names
+    member = getattr(kind, "of", kind)
+    assert [member(number).name for number in range(1, len(names) + 1)] == names
 
 
 def test_cancel_reasons_for_a_taker_remainder_start_at_eleven() -> None:
     names = ["IOC_REMAINDER", "MARKET_REMAINDER", "SELF_TRADE_TAKER", "WHILE_MATCHING"]
-    assert [CancelReason(number).name for number in (11, 12, 13, 14)] == names
+    assert [CancelReason.of(number).name for number in (11, 12, 13, 14)] == names
     assert Outcome.OK == 0

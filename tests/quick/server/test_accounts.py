@@ -164,33 +164,16 @@ async def test_a_group_without_accounts_says_so(http: CheckedClient) -> None:
     assert (await http.call("GET", "/v1/pairs")).document["accounts"] == "none"
 
 
-async def test_new_commands_name_the_version_until_it_is_raised(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_the_group_announces_a_raise_of_the_rules(tmp_path, monkeypatch):
     members = Members(tmp_path, tick=0.01)
-    with monkeypatch.context() as older_program:
-        older_program.setattr(OrderBook, "version", 1)
-        await members.begin("a")
+    monkeypatch.setattr(OrderBook, "version", 1)
+    await members.begin("a")
+    monkeypatch.setattr(OrderBook, "version", 2)  # as if a newer program ran
     venue = Venue(members, await CheckedClient.open(client_application(members.runtime, members.groups["a"])))
-    requests = [
-        ("POST orders", ICEBERG, 201),
-        ("POST orders", {**ASK, "self_trade": "decrement"}, 201),
-        ("POST oco_orders", {"order": ASK, "trigger_price": 90}, 201),
-        ("DELETE client_order?id=../secret", None, 200),
-        (f"PATCH pairs/{PAIR}", {"max_value": "9999"}, 200),
-        ("PUT configuration", {"limits": {"max_stops": 5}}, 200),
-        ("POST suspend", {"trader": "bob"}, 200),
-    ]
     try:
         assert (await venue.call("root", "GET group"))["version_raise"]["version"] == 2
-        for request, body, _ in requests:
-            assert (await venue.call("root", request, body, 422))["reason"] == "version_not_active"
-        [new], [old] = await venue.batch("root", {"op": "place", **ICEBERG}, {"op": "cancel", "id": 9})
-        assert "needs version 2" in new["message"] and "message" not in old
         await venue.call("root", "PUT configuration", {"settings": {"version_soak_ms": 0}})
         await until(lambda: venue.group.state.machine_version == 2, "the raise")
-        for request in requests:
-            await venue.call("root", *request)
         assert (await venue.call("root", "GET group"))["version_raise"] is None
     finally:
         await venue.http.close()

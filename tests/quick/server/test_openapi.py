@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
-from typing import Any, get_type_hints
+from typing import Any
 
 import pytest
 from pydantic import ValidationError
 
-from orderbook.book.events import VIEWS, to_json
+from orderbook.book.raw_events import LAYOUTS, to_json
 from orderbook.protocol.responses import ERROR_CODES, EVENT_MODELS
 from orderbook.server.api.application import client_application
 from orderbook.server.api.errors import error_of
@@ -125,10 +125,9 @@ def test_bodies_are_validated_as_described(route: Any, value: Any) -> None:
 
 
 def test_all_events_match_their_description() -> None:
-    examples = {str: "x", int: 1, bool: True}
-    for code, view in VIEWS.items():
-        types = list(get_type_hints(view).values())
-        event = (code, 0, *[examples[kind] for kind in types[2:]])
+    examples = {str: "x", bool: True}
+    for code, layout in LAYOUTS.items():
+        event = (code, 0, *[examples.get(hint, 1) for hint in layout.types.values()])
         schema = EVENT_MODELS[code].model_json_schema(mode="serialization")
         Schema(schema, schema).check(to_json(event, sequence=(5, 0)))
 

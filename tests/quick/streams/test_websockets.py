@@ -97,8 +97,8 @@ async def test_a_trader_gets_only_its_own_events(site, http):
     await feed.when(5).subscribed()
     site.node.do(bid(1, 300), ask(2, 300, 4), bid(3, 200))
     seen = await take(feed, 2)
-    assert [event.view.kind for event in seen] == [1, 3]
-    assert seen[1].view.bid_trader == ""
+    assert [event.typed.kind for event in seen] == [1, 3]
+    assert seen[1].typed.bid_trader == ""
     await feed.close()
 
 

@@ -11,7 +11,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orderbook.book.commands import Order, PlaceOrder, Side
+from orderbook.book.commands import Order, PlaceOrder
+from orderbook.book.enums import Side
 from orderbook.protocol import feed_frames, order_frames
 from orderbook.protocol.feed_frames import FeedFrameKind, MalformedFeedFrame, pack_feed_frame
 from orderbook.protocol.order_frames import MalformedRequest, ReplyKind, RequestKind

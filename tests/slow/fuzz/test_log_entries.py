@@ -9,7 +9,8 @@ import msgpack
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orderbook.book.commands import CancelOrder, DefinePair, Order, PairSpec, PlaceOrder, Side
+from orderbook.book.commands import CancelOrder, DefinePair, Order, PairSpec, PlaceOrder
+from orderbook.book.enums import Side
 from orderbook.book.machine import OrderBook
 from raftgroup.groups.settings import Settings, changed
 from raftgroup.groups.state import ReplicatedState

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import fields, is_dataclass
+from dataclasses import asdict, fields, is_dataclass
 from enum import Enum
 from itertools import groupby, zip_longest
 from math import isclose
 from typing import Any
 
 from orderbook import book
-from orderbook.book import Command, OrderBook, view
-from orderbook.book.events import AMOUNT_FIELDS, Event, to_json
+from orderbook.book import Command, EventKind, OrderBook, typed
+from raftgroup.state_machine import RawEvent
 from support.book.invariants import check_structure
 from support.book.laws import Audit, name_of
 from support.book.market import Context, restored
@@ -31,7 +31,7 @@ class Comparison:
         self.context = Context()
         self.context.machine_version, self.context.now_ms = version, 1_000_000
         self.seen: Counter[str] = Counter()
-        self.results: list[tuple[Sequence[Event], int]] = []  # the packed events and the state hash after each call
+        self.results: list[tuple[Sequence[RawEvent], int]] = []  # the packed events and the state hash after each call
         self._audit, self._market_data = Audit(), MarketData()
 
     def _bounded(self, engine: OrderBook) -> OrderBook:
@@ -58,7 +58,7 @@ class Comparison:
         self._compare(lambda engine: engine.session_closed(self.context, True), self.model.session_closed(self.context))
 
     def _compare(
-        self, call: Callable[[OrderBook], Sequence[Event]], expected: list[Any], commands: Sequence[Command] = ()
+        self, call: Callable[[OrderBook], Sequence[RawEvent]], expected: list[Any], commands: Sequence[Command] = ()
     ) -> None:
         engine, state = self.engine, self.model.state
         packed = call(engine)
@@ -133,7 +133,7 @@ class Comparison:
 def _compare_order(found: Any, order: Order) -> None:
     expected = vars(order) | {
         "pair": order.pair.name,
-        "price": order.price or 0,
+        "price": order.price or None,
         "open": order.reported_open,
         "status": order.status,
         "filled": order.filled,
@@ -142,7 +142,7 @@ def _compare_order(found: Any, order: Order) -> None:
         "trigger_price": order.trigger_price or None,
         "linked_order_id": order.linked and order.linked.id,
     }
-    for name, value in found._asdict().items():
+    for name, value in asdict(found).items():
         if name == "average_price":
             average = order.value / order.pair.quote_units / order.filled if order.fills and order.created_ms else 0
             assert isclose(value or 0, average) or order.value >= MAX_AMOUNT, f"{found} has the average {average}"
@@ -163,11 +163,11 @@ def _plain(value: Any) -> Any:
     return {field.name: _plain(getattr(value, field.name)) for field in fields(value)}
 
 
-def _in_words(event: Event) -> list[Any]:
-    document = to_json(view(event))
-    document.pop("message", None)
-    kind, *values = (int(value or 0) if name in _NUMBERS else value for name, value in document.items())
+def _in_words(event: RawEvent) -> list[Any]:
+    document = asdict(typed(event, (0, 0)))
+    values = [value or 0 if name == "price" else value for name, value in document.items() if name not in _NOT_MODELLED]
+    kind = EventKind(event[0]).name.lower()
     return [kind, event[1], *values]
 
 
-_NUMBERS = {*AMOUNT_FIELDS, "price"}
+_NOT_MODELLED = ("sequence", "message")

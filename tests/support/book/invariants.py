@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from orderbook.book import BrokenLaws, EventKind, OrderBook, OrderStatus, Pairs, Side, TopOfBook, view
+from orderbook.book import BrokenLaws, EventKind, OrderBook, OrderStatus, Pairs, Side, TopOfBook, typed
 from orderbook.book.constants import (
     BALANCE_BYTES,
     DETAILS_BYTES,
@@ -16,10 +16,12 @@ from orderbook.book.constants import (
     TRADER_BYTES,
     TRANSFER_BYTES,
 )
-from orderbook.book.events import Event, Execution, public
+from orderbook.book.enums import Execution
 from orderbook.book.finished import kept_orders
 from orderbook.book.levels import LevelBook
+from orderbook.book.raw_events import public
 from orderbook.book.state_hash import HASH_MASK
+from raftgroup.state_machine import RawEvent
 
 
 def check_structure(machine: OrderBook) -> None:
@@ -44,7 +46,7 @@ def check_structure(machine: OrderBook) -> None:
 
 
 def _check_stops(book: Any, index: list[Any]) -> list[Any]:
-    waiting = [order for order in index if order.status == OrderStatus.WAITING]
+    waiting = [order for order in index if order.status == OrderStatus.WAITING.code]
     assert len(waiting) == sum(trader.stops for trader in book.traders.values())
     for name, pair in book.pairs.items():
         assert pair.stops.count == sum(order.side.pair is pair for order in waiting)
@@ -151,11 +153,11 @@ class Ledger:
         self.levels = LevelBook()
         self.open: dict[int, int] = {}
 
-    def follow(self, events: Iterable[Event]) -> None:
+    def follow(self, events: Iterable[RawEvent]) -> None:
         for event in events:
             if seen := public(event):
                 self.levels.follow(seen)
-            named: Any = view(event)
+            named: Any = typed(event, (0, 0))
             kind = event[0]
             if kind == EventKind.ACCEPTED:
                 self.open[named.order_id] = named.quantity

@@ -19,18 +19,18 @@ from orderbook.book import (
     Pairs,
     RejectReason,
     Side,
-    view,
+    typed,
 )
-from orderbook.book.events import Event
+from raftgroup.state_machine import RawEvent
 
 
-def name_of(event: Event) -> str:
+def name_of(event: RawEvent) -> str:
     """Return the kind of an event, with its reason or execution if it has one."""
     kind = EventKind(event[0])
     if kind not in _DETAILS:
         return kind.name.lower()
-    field, codes = _DETAILS[kind]
-    return f"{kind.name} {codes(getattr(view(event), field)).name}".lower()
+    field, _ = _DETAILS[kind]
+    return f"{kind.name} {getattr(typed(event, (0, 0)), field)}".lower()
 
 
 _DETAILS = {
@@ -58,11 +58,11 @@ class Audit:
         self._supply: Counter[str] = Counter()
         self._owned: Counter[tuple[str, str]] = Counter()
 
-    def check(self, machine: OrderBook, events: Iterable[Event], version: int) -> None:
+    def check(self, machine: OrderBook, events: Iterable[RawEvent], version: int) -> None:
         """Check the book after these events, which ``version`` of the rules produced."""
         pairs, assets = {pair.pair: pair for pair in machine.query(Pairs())}, machine.query(Assets())
         event: Any
-        for event in map(view, events):
+        for event in (typed(raw, (0, 0)) for raw in events):
             if event.kind == EventKind.FILL:
                 self._trades[event.pair] += 1
                 assert event.trade_id == (self._trades[event.pair] if version > 1 else 0), f"wrong trade id: {event}"

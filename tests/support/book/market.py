@@ -16,7 +16,6 @@ from orderbook.book import (
     AmendOrder,
     Balances,
     CancelOrder,
-    CancelReason,
     Command,
     DefineAsset,
     DefinePair,
@@ -26,19 +25,16 @@ from orderbook.book import (
     FindOrder,
     Order,
     OrderBook,
-    OrderType,
     PairSpec,
     PlaceOrder,
-    RejectReason,
     Report,
     Role,
     Side,
-    TimeInForce,
     TopOfBook,
-    view,
+    typed,
 )
 from orderbook.book.codec import pack
-from orderbook.book.events import Event
+from raftgroup.state_machine import RawEvent
 from support.book.invariants import Ledger, check_structure
 
 PAIR = "ETH/USDC"
@@ -65,7 +61,8 @@ class Market:
         self.context = Context()
         self.ledger = Ledger()
         self.context.machine_version = version
-        self.events: list[Any] = []  # of the last entry, as named tuples
+        self.raw_events: list[RawEvent] = []  # of the last entry
+        self.events: list[Any] = []  # the same as typed events
         if assets is not None:
             self.do(EnableAccounts(), *(DefineAsset(*asset) for asset in assets.items()))
         for pair in pairs or (PAIR,):
@@ -73,7 +70,7 @@ class Market:
 
     # Entries
 
-    def entry(self, body: bytes, count: int) -> list[Event]:
+    def entry(self, body: bytes, count: int) -> list[RawEvent]:
         self.context.index += 1
         events = self.machine.apply(self.context, body, count)
         return self._checked(events)
@@ -162,9 +159,10 @@ class Market:
     def _levels(self) -> Any:
         return self.machine.query(TopOfBook(PAIR, 1_000))
 
-    def _checked(self, events: Sequence[Event]) -> list[Event]:
+    def _checked(self, events: Sequence[RawEvent]) -> list[RawEvent]:
         events = list(events)
-        self.events = [view(event) for event in events]
+        self.raw_events = events
+        self.events = [typed(event, (self.context.index, ordinal)) for ordinal, event in enumerate(events)]
         self.ledger.follow(events)
         check_structure(self.machine)
         self.ledger.check(self.machine)
@@ -174,7 +172,7 @@ class Market:
 class RestartingMarket(Market):
     """Continues from a snapshot after every entry, so a test also shows that snapshots contain all that it uses."""
 
-    def _checked(self, events: Sequence[Event]) -> list[Event]:
+    def _checked(self, events: Sequence[RawEvent]) -> list[RawEvent]:
         checked = super()._checked(events)
         old, self.machine = self.machine, restored(self.machine)
         assert self.machine.state_hash == old.state_hash
@@ -188,30 +186,30 @@ def order(id: int | None, side: Side, quantity: int, price: int | None, trader: 
     """Create an order. The terms are ``tif``, ``kind``, and other fields of ``Order``."""
     named: dict[str, Any] = {"pair": PAIR, **terms}
     if "tif" in named:
-        named["time_in_force"] = TimeInForce[named.pop("tif").upper()]
+        named["time_in_force"] = named.pop("tif")
     if "kind" in named:
-        named["type"] = OrderType[named.pop("kind").upper()]
+        named["type"] = named.pop("kind")
     return Order(id=id, side=side, price=price, quantity=quantity, trader=trader, **named)
 
 
-def described(events: Sequence[Event]) -> list[str]:
+def described(events: Sequence[RawEvent]) -> list[str]:
     """Describe all events except for execution reports."""
     return [short(event) for event in events if event[0] != EventKind.REPORT]
 
 
-def short(event: Event) -> str:
+def short(event: RawEvent) -> str:
     """Describe an event in a few words."""
-    named: Any = view(event)
+    named: Any = typed(event, (0, 0))
     kind = EventKind(event[0])
     if kind is EventKind.ACCEPTED:
         return f"accepted {named.order_id} rests {named.resting}"
     if kind is EventKind.REJECTED:
-        return f"rejected {named.order_id} {RejectReason(named.reason).name.lower()}"
+        return f"rejected {named.order_id} {named.reason}"
     if kind is EventKind.FILL:
         return f"fill {named.bid_order_id}x{named.ask_order_id} {named.quantity}@{named.price}"
     if kind is EventKind.CANCELLED:
         left = f" leaves {named.open}" if named.open else ""
-        return f"cancelled {named.order_id} {named.quantity} {CancelReason(named.reason).name.lower()}{left}"
+        return f"cancelled {named.order_id} {named.quantity} {named.reason}{left}"
     if kind is EventKind.AMENDED:
         place = ", keeps its place" if named.kept_place else ""
         return f"amended {named.order_id} {named.quantity}@{named.price} rests {named.resting}{place}"

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from orderbook.book import CancelReason, EventKind, OrderStatus, SelfTrade, Side, view
-from orderbook.book.events import Event, public
+from orderbook.book import CancelReason, EventKind, OrderStatus, SelfTrade, Side, typed
+from orderbook.book.raw_events import public
+from raftgroup.state_machine import RawEvent
 
 OF_ORDERS = {EventKind[name] for name in ("ACCEPTED", "AMENDED", "CONTINUED", "CANCELLED", "EXPIRED")}
 OF_THE_VENUE = {
@@ -24,17 +25,17 @@ class MarketData:
         self.orders: dict[int, list[Any]] = {}  # by id: pair, side, price, quantity; each level is in its order
         self._reports: dict[int, Any] = {}  # the last private report of each open order
 
-    def follow(self, events: list[Event]) -> None:
+    def follow(self, events: list[RawEvent]) -> None:
         for event, following in zip(events, [*events[1:], None], strict=False):
             if event[0] == EventKind.ACCEPTED:
                 self._reports.pop(event[2], None)
                 if following and following[0] == EventKind.REPORT:
-                    self._reports[event[2]] = view(following)
-            elif event[0] == EventKind.REPORT and view(event).status == OrderStatus.OPEN:
-                self._reports[event[2]] = view(event)
+                    self._reports[event[2]] = typed(following, (0, 0))
+            elif event[0] == EventKind.REPORT and typed(event, (0, 0)).status == OrderStatus.OPEN:
+                self._reports[event[2]] = typed(event, (0, 0))
             if (published := public(event)) is not None:
-                self._check_privacy(view(published), view(event))
-                self._apply(view(published))
+                self._check_privacy(typed(published, (0, 0)), typed(event, (0, 0)))
+                self._apply(typed(published, (0, 0)))
 
     def _check_privacy(self, event: Any, original: Any) -> None:
         if event.kind in OF_THE_VENUE:
@@ -46,7 +47,8 @@ class MarketData:
         else:
             assert event.kind in OF_ORDERS and not event.trader, event
             assert event.kind != EventKind.CANCELLED or (event.reason in PUBLIC_REASONS and event.quantity), event
-            assert event.kind != EventKind.ACCEPTED or event[-3:] == (0, False, SelfTrade.ALLOW), event
+            if event.kind == EventKind.ACCEPTED:
+                assert (event.expires, event.post_only, event.self_trade) == (0, False, SelfTrade.ALLOW), event
             self._check_order(event.order_id, max(getattr(event, name, 0) for name in QUANTITIES))
 
     def _check_order(self, id: int, quantity: int) -> None:
@@ -63,7 +65,7 @@ class MarketData:
             if event.kind == EventKind.AMENDED and not event.kept_place:
                 del self.orders[event.order_id]
             if event.resting:
-                self.orders[event.order_id] = [event.pair, Side(event.side).name.lower(), event.price, event.resting]
+                self.orders[event.order_id] = [event.pair, event.side, event.price, event.resting]
 
     def _reduce(self, id: int, quantity: int) -> None:
         self.orders[id][-1] -= quantity

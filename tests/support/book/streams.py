@@ -44,6 +44,17 @@ class UnknownCommand:
         return (99,)
 
 
+class UnknownCode(int):
+    code = property(int)
+
+
+class UncheckedOrder(Order):
+    """An order whose enums may be an ``UnknownCode``, as another client could send it."""
+
+    def __post_init__(self) -> None:
+        pass
+
+
 class Stream:
     """A stream that begins with ``version`` 1 raises it after a third of its entries."""
 
@@ -126,7 +137,8 @@ class Stream:
         name = self._pick(*names)
         old = getattr(command, name)
         if name in ("side", "type", "time_in_force", "self_trade"):
-            return replace(command, **{name: self._pick(0, 6)})
+            terms = {field.name: getattr(command, field.name) for field in fields(command)}
+            return UncheckedOrder(**terms | {name: UnknownCode(self._pick(0, 6))})
         values = (not old,) if isinstance(old, bool) else TEXTS if isinstance(old, str) or name == "pair" else EDGES
         return replace(command, **{name: self._pick(*values)})
 

@@ -8,7 +8,7 @@ from typing import Any, Self
 
 import msgpack
 
-from raftgroup.state_machine import ApplyContext, Event, StateMachine
+from raftgroup.state_machine import ApplyContext, RawEvent, StateMachine
 
 RINGS_PER_ENTRY = 2
 
@@ -34,7 +34,7 @@ class Counter(StateMachine):
     def initial_commands(self) -> Sequence[bytes]:
         return self._initial
 
-    def apply(self, context: ApplyContext, body: bytes, count: int) -> list[Event]:
+    def apply(self, context: ApplyContext, body: bytes, count: int) -> list[RawEvent]:
         events = self.tick(context)
         commands = self._decoded(body, count)
         if commands is None:
@@ -49,7 +49,7 @@ class Counter(StateMachine):
                 events.append(("alarm_set", offset, context.now_ms + amount))
         return events
 
-    def tick(self, context: ApplyContext) -> list[Event]:
+    def tick(self, context: ApplyContext) -> list[RawEvent]:
         due = [at for at in self.alarms if at <= context.now_ms][:RINGS_PER_ENTRY]
         self.alarms = self.alarms[len(due) :]
         return [("rang", -1, at) for at in due]
@@ -57,7 +57,7 @@ class Counter(StateMachine):
     def next_deadline(self) -> int | None:
         return self.alarms[0] if self.alarms else None
 
-    def session_closed(self, context: ApplyContext, cancel: bool) -> list[Event]:
+    def session_closed(self, context: ApplyContext, cancel: bool) -> list[RawEvent]:
         self.closed.append([context.session, context.principal, context.role, cancel])
         return [("closed", -1, context.session)]
 

@@ -16,7 +16,7 @@ from raftgroup.sessions.envelope import (
     encode_proposal,
 )
 from raftgroup.sessions.state import Outcome, Result
-from raftgroup.state_machine import Event
+from raftgroup.state_machine import RawEvent
 
 
 def entry_of(*proposals: Proposal, stamp_ms: int = 5, elapsed_ms: int = 0) -> bytes:
@@ -36,14 +36,14 @@ class Written(NamedTuple):
 
     applied: Applied
     log_index: int
-    events: list[Event]
+    events: list[RawEvent]
     closed: tuple[int, ...]
     result: Result
     outcome: Outcome
     detail: int
 
     @property
-    def answer(self) -> list[Event]:
+    def answer(self) -> list[RawEvent]:
         return list(self.result.events[self.result.start :])
 
 

@@ -46,7 +46,7 @@ from orderbook.client.feed import Feed
 from orderbook.client.order_stream import BatchAnswer, OrderStream
 from orderbook.client.websockets import WebSocketFeedSource
 from orderbook.protocol.feed_frames import FeedKind
-from orderbook.protocol.market_data import Event, FeedBroken
+from orderbook.protocol.market_data import FeedBroken, LoggedEvent
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.client import SessionClient
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
@@ -125,7 +125,7 @@ class Consumer:
 
     def __init__(self, world: World, number: int, http: aiohttp.ClientSession) -> None:
         self.number = number
-        self.feed: Feed[Event] = Feed(
+        self.feed: Feed[LoggedEvent] = Feed(
             world.runtime,
             WebSocketFeedSource(http, world.addresses_from(number), world.credentials),
             FeedKind.EVENTS,

@@ -7,6 +7,7 @@ registers with leases. The plain workloads don't depend on log time, so their an
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import astuple
 from functools import partial
 from random import Random
 from typing import Any, NamedTuple
@@ -16,7 +17,7 @@ import msgpack
 from orderbook.book import Balances, Fills, FinishedOrders, Limits, OrderBook, OrderCount, Orders, Pairs, TopOfBook
 from raftgroup.roles import Role
 from raftgroup.sessions.state import HASH_MASK, digest_of, mix
-from raftgroup.state_machine import ApplyContext, Event, StateMachine
+from raftgroup.state_machine import ApplyContext, RawEvent, StateMachine
 from support.book.market import short
 from support.linearizability.models import BookModel, RegisterModel
 from support.simulation.trading import PAIR, PAIRS, TRADERS, SteppingBook, Trading
@@ -66,17 +67,17 @@ class RecordingMachine(StateMachine):
         bodies: Sequence[bytes] = self.inner.initial_commands()
         return bodies
 
-    def apply(self, context: ApplyContext, body: bytes, count: int) -> list[Event]:
+    def apply(self, context: ApplyContext, body: bytes, count: int) -> list[RawEvent]:
         self._record(Run(context.index, context.session, digest_of(body), len(self.runs)))
-        events: list[Event] = self.inner.apply(context, body, count)
+        events: list[RawEvent] = self.inner.apply(context, body, count)
         return events
 
     def _record(self, run: Run) -> None:
         self.runs.append(run)
         self._chain = mix(self._chain, *run)
 
-    def tick(self, context: ApplyContext) -> list[Event]:
-        events: list[Event] = self.inner.tick(context)
+    def tick(self, context: ApplyContext) -> list[RawEvent]:
+        events: list[RawEvent] = self.inner.tick(context)
         return events
 
     def next_deadline(self) -> int | None:
@@ -87,8 +88,8 @@ class RecordingMachine(StateMachine):
         timeout: int | None = self.inner.next_timeout()
         return timeout
 
-    def session_closed(self, context: ApplyContext, cancel: bool) -> list[Event]:
-        events: list[Event] = self.inner.session_closed(context, cancel)
+    def session_closed(self, context: ApplyContext, cancel: bool) -> list[RawEvent]:
+        events: list[RawEvent] = self.inner.session_closed(context, cancel)
         return events
 
     def query(self, query: Any) -> Any:
@@ -135,7 +136,7 @@ class RegisterMachine(StateMachine):
     def fresh(self) -> RegisterMachine:
         return RegisterMachine(self.version)
 
-    def apply(self, context: ApplyContext, body: bytes, count: int) -> list[Event]:
+    def apply(self, context: ApplyContext, body: bytes, count: int) -> list[RawEvent]:
         if context.machine_version > self.version:
             raise AssertionError(f"version {context.machine_version} is in force; this member supports {self.version}")
         events = self.tick(context)
@@ -150,7 +151,7 @@ class RegisterMachine(StateMachine):
             events.append(("did", offset, key, self.values.get(key), context.index))
         return events
 
-    def tick(self, context: ApplyContext) -> list[Event]:
+    def tick(self, context: ApplyContext) -> list[RawEvent]:
         due = [key for key, deadline in sorted(self.leases.items()) if deadline <= context.now_ms]
         for key in due:
             del self.leases[key]
@@ -221,7 +222,7 @@ def _observe_book(machine: OrderBook) -> Any:
     seen += [machine.query(TopOfBook(pair, SEEN_LEVELS)) for pair in PAIRS]
     seen += [machine.query(Orders(TRADERS[0], limit=5)), machine.query(Fills(PAIR))[-SEEN_FILLS:]]
     seen += [machine.query(FinishedOrders(TRADERS[0], limit=2)), machine.query(Balances(TRADERS[0]))]
-    return msgpack.unpackb(msgpack.packb(seen))
+    return msgpack.unpackb(msgpack.packb(seen, default=astuple))
 
 
 def _frozen(value: Any) -> Any:

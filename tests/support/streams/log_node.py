@@ -22,7 +22,7 @@ from raftgroup.sessions.envelope import (
     Proposal,
     Request,
 )
-from raftgroup.state_machine import Event
+from raftgroup.state_machine import RawEvent
 from raftgroup.storage import Identity
 from raftgroup.tracing import Tracer
 from support.groups.log_writer import apply_entry, entry_of
@@ -97,7 +97,7 @@ class LogNode:
         self.runtime = runtime or VirtualRuntime()
         self.group = GroupDouble(machine or OrderBook(), tracer)
         self.feeds = Feeds(self.runtime, self.group, options)
-        self.history: list[tuple[int, list[Event]]] = []
+        self.history: list[tuple[int, list[RawEvent]]] = []
 
     @property
     def index(self) -> int:

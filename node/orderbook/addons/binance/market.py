@@ -19,11 +19,10 @@ from orderbook.addons.binance.streams import Streams
 from orderbook.addons.binance.symbols import Symbol, Symbols
 from orderbook.addons.binance.venue import UnsuitableGroup, Venue
 from orderbook.book import EventKind, Fill, Side
-from orderbook.book.events import fill_of
 from orderbook.book.levels import level_changes
 from orderbook.client.api import ApiRejected, Document
 from orderbook.client.feed import Feed
-from orderbook.protocol.market_data import BookDelta, Depth, Event, FeedBroken, ResumeToken, SubscriptionRejected
+from orderbook.protocol.market_data import BookDelta, Depth, FeedBroken, LoggedEvent, ResumeToken, SubscriptionRejected
 from raftgroup.sessions.errors import GroupError, Unavailable
 
 SPEEDS = {"@100ms": 100, "@1000ms": 1000, "": 1000}  # the end of a stream's name: milliseconds between updates
@@ -47,7 +46,7 @@ class _Updates:
 
     def __init__(self, index: int) -> None:
         self.period = 0
-        self.touched: defaultdict[str, set[tuple[int, int]]] = defaultdict(set)  # pair: (side, price)
+        self.touched: defaultdict[str, set[tuple[Side, int]]] = defaultdict(set)  # pair: (side, price)
         self.last_ids: defaultdict[str, int] = defaultdict(lambda: index)
 
 
@@ -65,7 +64,7 @@ class Books:
         bid, ask = symbol.levels((self._depth.side(symbol.pair, side, 1) or [(0, 0, 0)])[0] for side in Side)
         return (*bid, *ask)
 
-    def apply(self, entry: list[Event], symbols: Symbols) -> None:
+    def apply(self, entry: list[LoggedEvent], symbols: Symbols) -> None:
         """Apply all events of an entry, and publish its trades and the new best prices."""
         changes = [change for event in entry for change in level_changes(event.fields)]
         changed = [symbols.by_pair[pair] for pair in {change.pair for change in changes} if pair in symbols.by_pair]
@@ -75,7 +74,7 @@ class Books:
         for updates in self._updates.values():
             for change in changes:
                 updates.touched[change.pair].add((change.side, change.price))
-        fills = [fill_of(event.fields) for event in entry if event.fields[0] == EventKind.FILL]
+        fills = [fill for event in entry if isinstance(fill := event.typed, Fill)]
         for symbol in changed:
             self._publish_trades(symbol, [fill for fill in fills if fill.pair == symbol.pair])
             if symbol in before and (best := self.best(symbol)) != before[symbol]:
@@ -107,7 +106,7 @@ class Books:
                 update[field] = symbol.levels((price, self._depth.quantity(pair, side, price)) for price in prices)
             self._streams.publish(name, update)
 
-    def _publish_trades(self, symbol: Symbol, fills: list[Fill]) -> None:
+    def _publish_trades(self, symbol: Symbol, fills: list[Fill[int]]) -> None:
         if (name := symbol.stream("trade")) in self._streams:
             for fill in fills:
                 self._streams.publish(name, {"e": "trade", "t": fill.trade_id, **_trade(symbol, fill, fill.quantity)})
@@ -118,16 +117,16 @@ class Books:
                 self._streams.publish(name, {"e": "aggTrade", **ids, **_trade(symbol, run[0], quantity)})
 
 
-def _aggregates(fills: Iterable[Fill]) -> Iterator[list[Fill]]:
+def _aggregates(fills: Iterable[Fill[int]]) -> Iterator[list[Fill[int]]]:
     """Group consecutive fills of one taker at one price, as the history does."""
 
-    def taker_and_price(fill: Fill) -> tuple[int, int]:
+    def taker_and_price(fill: Fill[int]) -> tuple[int, int]:
         return (fill.bid_order_id if fill.taker_side is Side.BID else fill.ask_order_id), fill.price
 
     return (list(run) for _, run in groupby(fills, taker_and_price))
 
 
-def _trade(symbol: Symbol, fill: Fill, quantity: int) -> Document:
+def _trade(symbol: Symbol, fill: Fill[int], quantity: int) -> Document:
     return {
         "E": fill.time_ms,
         "s": symbol.name,
@@ -147,7 +146,7 @@ class Market:
         self._books = Books(self.streams, Depth(), 0)
         self.is_loaded = asyncio.Event()
         self._venue = venue
-        self._events: Feed[Event] | None = None
+        self._events: Feed[LoggedEvent] | None = None
         self._has_leader = True
 
     @property
@@ -213,8 +212,8 @@ class Market:
             self.streams.disconnect(name, "market data was interrupted")
 
     async def _follow(self, start: ResumeToken) -> None:
-        entry: list[Event] = []
-        async with self._venue.feed(Event, start=start) as feed:
+        entry: list[LoggedEvent] = []
+        async with self._venue.feed(LoggedEvent, start=start) as feed:
             self._events = feed
             while True:
                 if (event := await _next_or_none(feed)) is not None:
@@ -226,7 +225,7 @@ class Market:
                 if self.is_live:
                     self._books.publish_depth(self._venue.symbols, self._venue.runtime.wall_ms())
 
-    async def _apply(self, entry: list[Event]) -> None:
+    async def _apply(self, entry: list[LoggedEvent]) -> None:
         """Apply a complete entry, and empty the list."""
         if any(event.fields[0] in _SYMBOL_EVENTS for event in entry):
             await self._venue.load_symbols()

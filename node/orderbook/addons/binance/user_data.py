@@ -11,9 +11,9 @@ from orderbook.addons.binance.keys import ApiKey
 from orderbook.addons.binance.reports import execution_report
 from orderbook.addons.binance.streams import Streams, Subscriber
 from orderbook.addons.binance.venue import Venue
-from orderbook.book.events import traders_of
+from orderbook.book.raw_events import traders_of
 from orderbook.client.api import Document
-from orderbook.protocol.market_data import Event, FeedBroken, SubscriptionRejected
+from orderbook.protocol.market_data import FeedBroken, LoggedEvent, SubscriptionRejected
 from raftgroup.sessions.errors import GroupError, Unavailable
 
 BALANCE_SECONDS = 0.05  # between two reads of a trader's balances
@@ -79,7 +79,7 @@ class _Follower:
             await asyncio.sleep(_RETRY_SECONDS)
 
     async def _follow_events(self) -> None:
-        async with self._venue.feed(Event, self._trader) as feed:
+        async with self._venue.feed(LoggedEvent, self._trader) as feed:
             await feed.when().subscribed()
             self.is_subscribed.set()
             async for event in feed:

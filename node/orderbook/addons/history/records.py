@@ -15,15 +15,12 @@ from msgspec import Struct
 from msgspec.structs import asdict, replace
 
 from orderbook.book import constants as c
-from orderbook.book.commands import OrderType, SelfTrade, Side, TimeInForce
-from orderbook.book.events import Accepted, Amended, Cancelled, CancelReason, Expired, Filled, OrderStatus, Report, view
+from orderbook.book.enums import Execution, Side
+from orderbook.book.events import Accepted, Amended, Cancelled, Expired, Fill, Report
+from orderbook.book.raw_events import typed
 from orderbook.protocol.candles import NO_TRADES, SECOND, STORED, Candle
-from raftgroup.state_machine import Event
+from raftgroup.state_machine import RawEvent
 
-_SIDES, _TYPES, _TIMES_IN_FORCE, _SELF_TRADES, _STATUSES, _REASONS = (
-    {code.value: code.name.lower() for code in codes}
-    for codes in (Side, OrderType, TimeInForce, SelfTrade, OrderStatus, CancelReason)
-)
 _OF_ONE_ORDER = {c.ACCEPTED, c.CANCELLED, c.AMENDED, c.EXPIRED, c.REPORT}  # the id follows kind and offset
 _REPORTED = ("quantity", "open", "filled", "value", "fee", "client_order_id", "post_only", "take_profit")
 _REPORTED_UNLESS_ZERO = (
@@ -43,7 +40,7 @@ class Position(NamedTuple):
 class Entry(NamedTuple):
     log_index: int
     time_ms: int
-    events: list[Event]
+    events: list[RawEvent]
 
 
 class Batch(NamedTuple):
@@ -168,14 +165,16 @@ class Order(Struct):
 def trades_of(entry: Entry) -> Iterator[Trade]:
     trades: list[Trade] = []
     for ordinal, event in enumerate(entry.events):
-        if event[0] == c.FILL:
-            fill = Filled(*event)
-            terms = fill.pair, fill.time_ms, fill.price, fill.quantity, _SIDES[fill.taker_side]
-            parties = fill.bid_order_id, fill.ask_order_id, fill.bid_trader, fill.ask_trader
-            trades.append(Trade(entry.log_index, ordinal, fill.trade_id, *terms, *parties))
-        elif event[0] == c.REPORT and (report := Report(*event)).last_fee:  # it follows its fill
-            last, fee = trades[-1], report.last_fee
-            trades[-1] = last._replace(bid_fee=fee) if report.side == c.BID else last._replace(ask_fee=fee)
+        if event[0] not in (c.FILL, c.REPORT):
+            continue
+        match typed(event, (entry.log_index, ordinal)):
+            case Fill() as fill:
+                terms = fill.pair, fill.time_ms, fill.price, fill.quantity, fill.taker_side.value
+                parties = fill.bid_order_id, fill.ask_order_id, fill.bid_trader, fill.ask_trader
+                trades.append(Trade(entry.log_index, ordinal, fill.trade_id, *terms, *parties))
+            case Report(side=side, last_fee=fee) if fee:  # it follows its fill
+                last = trades[-1]
+                trades[-1] = last._replace(bid_fee=fee) if side is Side.BID else last._replace(ask_fee=fee)
     for _, group in groupby(trades, _aggregate_key):
         run = list(group)
         yield run[0]._replace(aggregate_quantity=sum(trade.quantity for trade in run), aggregate_last_id=run[-1].id)
@@ -239,7 +238,7 @@ def recomputed(orders: list[Order], entries: Iterable[Entry]) -> list[Order]:
     return [replace(order, complete=complete[order.sequence]) for order in found if order.sequence in complete]
 
 
-def _order_ids(event: Event) -> tuple[int, ...]:
+def _order_ids(event: RawEvent) -> tuple[int, ...]:
     return event[2:4] if event[0] == c.FILL else event[2:3] if event[0] in _OF_ONE_ORDER else ()
 
 
@@ -248,19 +247,19 @@ def _after(order: Order | None, entry: Entry, ordinal: int) -> Order | None:
 
     After a gap, the order can be unknown, and its id can belong to another order.
     """
-    event = view(entry.events[ordinal])
+    event = typed(entry.events[ordinal], (entry.log_index, ordinal))
     if isinstance(event, Accepted):
-        return _new_order(entry.log_index, ordinal, entry.time_ms, event)
+        return _new_order(entry.time_ms, event)
     if isinstance(event, Report):
-        if event.execution == c.EXECUTION_DUPLICATE:
+        if event.execution is Execution.DUPLICATE:
             return None
         if order is None or (order.trader, order.time_ms) != (event.trader, event.created_ms):
-            order = _new_order(entry.log_index, ordinal, event.created_ms, event)
+            order = _new_order(event.created_ms, event)
             order.ticks, order.lots = event.last_price * event.last_quantity, event.last_quantity
         return _reported(order, event)
     if order is None:
         return None
-    if isinstance(event, Filled):
+    if isinstance(event, Fill):
         return _filled(order, event)
     assert isinstance(event, Cancelled | Amended | Expired)
     if order.has_reports or order.trader != event.trader:
@@ -272,11 +271,12 @@ def _after(order: Order | None, entry: Entry, ordinal: int) -> Order | None:
     elif event.open:
         order.open, order.quantity = event.open, order.quantity - event.quantity
     else:
-        order.open, order.status, order.reason = 0, "cancelled", _REASONS[event.reason]
+        order.open, order.status, order.reason = 0, "cancelled", event.reason.value
     return order
 
 
-def _new_order(index: int, ordinal: int, time_ms: int, event: Accepted | Report) -> Order:
+def _new_order(time_ms: int, event: Accepted[int] | Report[int]) -> Order:
+    index, ordinal = event.sequence
     return Order(
         log_index=index,
         ordinal=ordinal,
@@ -284,11 +284,11 @@ def _new_order(index: int, ordinal: int, time_ms: int, event: Accepted | Report)
         id=event.order_id,
         pair=event.pair,
         trader=event.trader,
-        side=_SIDES[event.side],
-        type=_TYPES[event.type],
-        time_in_force=_TIMES_IN_FORCE[event.time_in_force],
-        self_trade=_SELF_TRADES[event.self_trade],
-        price=event.price or None,
+        side=event.side.value,
+        type=event.type.value,
+        time_in_force=event.time_in_force.value,
+        self_trade=event.self_trade.value,
+        price=event.price,
         quantity=event.quantity,
         open=event.quantity,
         expires=event.expires or None,
@@ -296,7 +296,7 @@ def _new_order(index: int, ordinal: int, time_ms: int, event: Accepted | Report)
     )
 
 
-def _filled(order: Order, fill: Filled) -> Order | None:
+def _filled(order: Order, fill: Fill[int]) -> Order | None:
     is_bid = order.id == fill.bid_order_id
     if order.trader != (fill.bid_trader if is_bid else fill.ask_trader):
         return None
@@ -309,11 +309,11 @@ def _filled(order: Order, fill: Filled) -> Order | None:
     return order
 
 
-def _reported(order: Order, report: Report) -> Order:
+def _reported(order: Order, report: Report[int]) -> Order:
     for name in _REPORTED:
         setattr(order, name, getattr(report, name))
     for name in _REPORTED_UNLESS_ZERO:
         setattr(order, name, getattr(report, name) or None)
-    order.status, order.reason = _STATUSES[report.status], _REASONS.get(report.reason)
+    order.status, order.reason = report.status.value, report.reason and report.reason.value
     order.has_reports, order.complete = True, order.lots == report.filled
     return order

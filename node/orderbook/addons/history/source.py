@@ -16,7 +16,7 @@ from orderbook.book import OrderBook
 from orderbook.client.api import ApiClient
 from orderbook.client.feed import Feed, FeedSource
 from orderbook.protocol.feed_frames import FeedKind
-from orderbook.protocol.market_data import Event, Gap, ResumeToken
+from orderbook.protocol.market_data import Gap, LoggedEvent, ResumeToken
 from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
 from raftgroup.archive.catalog import Chain
 from raftgroup.archive.reader import Replay, read_catalog
@@ -68,8 +68,8 @@ class Source:
 
     async def _from_feed(self, incarnation: str, after: int) -> Batches:
         start = ResumeToken(bytes.fromhex(incarnation), (after + 1, 0))
-        feed: Feed[Event] = Feed(self._runtime, self._feeds, FeedKind.EVENTS, start=start)
-        events: list[Event] = []
+        feed: Feed[LoggedEvent] = Feed(self._runtime, self._feeds, FeedKind.EVENTS, start=start)
+        events: list[LoggedEvent] = []
         heartbeat_at = self._runtime.monotonic()
         try:
             while True:
@@ -132,7 +132,7 @@ class Source:
                 after = name.last
 
 
-async def _receive(feed: Feed[Event], events: list[Event]) -> Gap | None:
+async def _receive(feed: Feed[LoggedEvent], events: list[LoggedEvent]) -> Gap | None:
     """Wait briefly for events, and append those that have arrived. Return the gap after them, if there is one."""
     try:
         with suppress(TimeoutError):
@@ -145,6 +145,6 @@ async def _receive(feed: Feed[Event], events: list[Event]) -> Gap | None:
     return None
 
 
-def _entries(events: list[Event]) -> list[Entry]:
+def _entries(events: list[LoggedEvent]) -> list[Entry]:
     by_entry = groupby(events, lambda event: (event.sequence[0], event.time_ms or 0))
     return [Entry(index, time_ms, [event.fields for event in some]) for (index, time_ms), some in by_entry]

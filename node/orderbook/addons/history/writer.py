@@ -30,7 +30,7 @@ from orderbook.addons.history.database import (
 )
 from orderbook.addons.history.records import Batch, Entry, Order, Position, Trade
 from orderbook.protocol.candles import DAY, STORED, Candle
-from raftgroup.state_machine import Event
+from raftgroup.state_machine import RawEvent
 
 CHUNK = 1000  # rows in memory, or parameters of a statement
 
@@ -177,4 +177,4 @@ def _rewind_orders(connection: Connection, shared: int) -> None:
 def _entries(connection: Connection, first: int, last: int) -> Iterator[Entry]:
     stored = ENTRIES.select().where(ENTRIES.c.log_index.between(first, last)).order_by(ENTRIES.c.log_index)
     for index, time_ms, events in connection.execute(stored.execution_options(yield_per=CHUNK // 10)):
-        yield Entry(index, time_ms, msgspec.msgpack.decode(events, type=list[Event]))
+        yield Entry(index, time_ms, msgspec.msgpack.decode(events, type=list[RawEvent]))

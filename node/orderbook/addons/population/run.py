@@ -11,7 +11,7 @@ from orderbook.addons.population.traders import Population, Quote, Terms
 from orderbook.book import PlaceOrder, RejectReason
 from orderbook.client.api import ApiClient, Document
 from orderbook.client.credentials import NotAuthorized
-from orderbook.client.producer import OrderOutcome, OrderProducer
+from orderbook.client.producer import OrderProducer
 from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
 
 FIRST_PRICE = 3000  # in the quote asset, for a pair without a trade or a reference price
@@ -79,20 +79,21 @@ class PopulationRun:
     async def _step(self, population: Population) -> None:
         book = await self._api.book(population.terms.pair, 1, consistency="weak")
         quote = Quote(*(levels[0][0] if levels else None for levels in (book["bids"], book["asks"])))
-        outcomes: list[OrderOutcome] = await asyncio.gather(*map(self._orders.execute, population.step(quote)))
+        commands = list(population.step(quote))
+        outcomes = await asyncio.gather(*map(self._orders.execute, commands))
         short_of_funds = set()
-        for outcome in outcomes:
-            is_order = isinstance(outcome.command, PlaceOrder)
+        for command, outcome in zip(commands, outcomes, strict=True):
+            is_order = isinstance(command, PlaceOrder)
             if outcome.rejected is None:
                 self.accepted += is_order
                 self.fills += len(outcome.fills)
-            elif outcome.rejected is RejectReason.NOT_OWNER:
+            elif outcome.rejected.reason is RejectReason.NOT_OWNER:
                 raise NotAuthorized("simulated traders need a token with the role admin")
             else:
-                reason = outcome.rejected.name.lower()
+                reason = outcome.rejected.reason.value
                 self._note(reason, f"{population.terms.pair} rejects commands: {reason}")
-                if outcome.rejected is RejectReason.INSUFFICIENT_FUNDS:
-                    short_of_funds.add(outcome.events[0].document()["trader"])
+                if outcome.rejected.reason is RejectReason.INSUFFICIENT_FUNDS:
+                    short_of_funds.add(outcome.rejected.trader)
         for trader in sorted(short_of_funds):
             await self._fund(trader)
 

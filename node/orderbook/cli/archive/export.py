@@ -21,7 +21,7 @@ from raftgroup.roles import Role
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.envelope import EntryType, Proposal
 from raftgroup.sessions.state import Outcome, Result
-from raftgroup.state_machine import Event
+from raftgroup.state_machine import RawEvent
 
 Record = dict[str, Any]
 
@@ -72,7 +72,7 @@ async def export(
     await replay.follow(chain.logs_for(state.index, indexes.stop - 1))
 
 
-def _events(applied: Applied | None, results: list[Result]) -> Iterator[tuple[int, Event, Proposal | None]]:
+def _events(applied: Applied | None, results: list[Result]) -> Iterator[tuple[int, RawEvent, Proposal | None]]:
     """Yield the events of an entry, each with its ordinal and the proposal that requested it."""
     if applied is None:
         return
@@ -88,7 +88,7 @@ def _events(applied: Applied | None, results: list[Result]) -> Iterator[tuple[in
         yield ordinal, event, sender if event[1] >= 0 else None
 
 
-def _is_audited(event: Event, sender: Proposal | None) -> bool:
+def _is_audited(event: RawEvent, sender: Proposal | None) -> bool:
     if event[0] in _AUDITED_IF_NEW:
         return bool(to_json(event)["is_new"])
     if event[0] in (EventKind.CANCELLED_ALL, EventKind.TIMER_SET):

@@ -5,16 +5,14 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import IO, Any, get_type_hints
+from typing import IO, Any
 
 import msgspec
 
-from orderbook.book.events import AMOUNT_FIELDS, VIEWS
+from orderbook.book.raw_events import AMOUNT_FIELDS, LAYOUTS, enum_in
 from orderbook.cli.archive.export import Record
 
 ROW_GROUP = 50_000
-# Codes in events, but names in records
-_NAMED = ("side", "taker_side", "type", "time_in_force", "reason", "self_trade", "status", "execution")
 
 Write = Callable[[Record], Any]
 
@@ -52,6 +50,7 @@ def parquet(file: IO[bytes]) -> Iterator[Write]:
 
 def _columns() -> dict[str, type]:
     columns: dict[str, type] = {"index": int, "ordinal": int, "time": str, "principal": str, "event": str}
-    for view in VIEWS.values():
-        columns |= list(get_type_hints(view).items())[2:]
-    return columns | dict.fromkeys((*_NAMED, "detail"), str)
+    for layout in LAYOUTS.values():
+        for name, hint in layout.types.items():
+            columns[name] = hint if hint in (str, bool) else str if enum_in(hint) else int
+    return columns | {"detail": str}

@@ -13,7 +13,6 @@ import typer
 
 from orderbook.book import OrderBook, Pairs, TopOfBook
 from orderbook.book.constants import MAX_INTEGER
-from orderbook.book.events import Event
 from orderbook.cli.match.files import (
     FORMAT_HELP,
     FileFormat,
@@ -25,6 +24,7 @@ from orderbook.cli.match.files import (
 )
 from orderbook.cli.match.matcher import InvalidLine, Matcher
 from orderbook.cli.output import STANDARD, check_files
+from raftgroup.state_machine import RawEvent
 
 Instruments = Annotated[
     Path | None, typer.Option(help="Tick and lot of each pair. Commands for other pairs are rejected.")
@@ -72,7 +72,7 @@ def match(
     _summarize(matcher, as_json, to_stderr=STANDARD in (events, book))
 
 
-def _write_events(output: IO[str], line: int, events: list[Event]) -> None:
+def _write_events(output: IO[str], line: int, events: list[RawEvent]) -> None:
     for ordinal, event in enumerate(events):
         output.write(event_line(event, line, (line, ordinal)))
 

@@ -31,13 +31,14 @@ from typing import IO, Any
 
 from orderbook.book import constants as c
 from orderbook.book import to_json
-from orderbook.book.commands import ChangePair, Order, OrderType, PairSpec, PlaceOco, SelfTrade, Side, TimeInForce
-from orderbook.book.events import AMOUNT_FIELDS, Event
+from orderbook.book.commands import ChangePair, Order, PairSpec, PlaceOco
+from orderbook.book.enums import OrderType, SelfTrade, Side, TimeInForce
+from orderbook.book.raw_events import AMOUNT_FIELDS
 from orderbook.cli.match.lobster import milliseconds, pair_of, read_lobster
 from orderbook.cli.match.matcher import InvalidLine, Line
 from orderbook.cli.output import STANDARD, open_text_output
 from orderbook.protocol import strict
-from orderbook.server.orders.old_rules import VERSION_1_LENGTHS
+from raftgroup.state_machine import RawEvent
 
 INVALID = -1
 INTEGER_LIMIT = 1 << 63  # of the log's encoding
@@ -80,6 +81,7 @@ _COMMANDS: dict[str, tuple[int, tuple[str, ...]]] = {
     "reinstate": (c.REINSTATE, ("trader",)),
 }
 _POSITIONS = {op: _positions(keys) for op, (_, keys) in _COMMANDS.items()}
+_USUAL_LENGTHS = {c.PLACE: 12, c.DEFINE_PAIR: 8, c.CHANGE_PAIR: 5, c.CONFIGURE: 5}  # longer only if fields are used
 _ENUMS = {"side": Side, "type": OrderType, "time_in_force": TimeInForce, "tif": TimeInForce, "self_trade": SelfTrade}
 _KEYS = frozenset(("op", "t", "tif", *(key for _, keys in _COMMANDS.values() for key in keys)))
 _SPELLED = {key.replace("_", ""): key for key in _KEYS}
@@ -123,7 +125,7 @@ def open_writer(path: Path, opened: ExitStack) -> IO[str]:
     return sys.stdout if path == STANDARD else opened.enter_context(open_text_output(path))
 
 
-def event_line(event: Event, line: int, sequence: tuple[int, int]) -> str:
+def event_line(event: RawEvent, line: int, sequence: tuple[int, int]) -> str:
     """Return an event as a line of the file of ``--events``."""
     return json.dumps(to_json(event, line=line, sequence=sequence), ensure_ascii=False) + "\n"
 
@@ -188,7 +190,7 @@ def _row(document: dict[str, Any]) -> tuple[Any, ...]:
     """Return a command in its positional form."""
     (code, keys), positions = _COMMANDS[document["op"]], _POSITIONS[document["op"]]
     row: list[Any] = [code] + [None] * len(keys)
-    last = VERSION_1_LENGTHS.get(code, len(row)) - 1  # later fields are left out unless they are used
+    last = _USUAL_LENGTHS.get(code, len(row)) - 1
     for key, found in document.items():
         if found is not None and (position := positions.get(key)):
             row[position] = _field(key, found)
@@ -252,4 +254,4 @@ def _is_text(value: str) -> bool:
 
 def _code(enum: Any, name: Any) -> Any:
     member = enum.__members__.get(name.upper()) if type(name) is str and name.islower() else None
-    return INVALID if member is None else int(member)
+    return INVALID if member is None else member.code

@@ -30,9 +30,9 @@ from typing import Any
 
 from orderbook.book import EventKind, OrderById, PairSpec
 from orderbook.book import constants as c
-from orderbook.book.events import Event
 from orderbook.cli.match.matcher import InvalidLine, Line, Matcher
 from orderbook.protocol.strict import decimal, whole_number
+from raftgroup.state_machine import RawEvent
 
 NEW, PARTLY_CANCELLED, DELETED, EXECUTED, EXECUTED_HIDDEN, CROSS_TRADE, HALT = range(1, 8)
 
@@ -86,7 +86,7 @@ def _row(pair: str, kind: int, order: int, size: int, price: int, direction: int
     return None
 
 
-def _check_execution(number: int, order: int, events: Iterable[Event]) -> None:
+def _check_execution(number: int, order: int, events: Iterable[RawEvent]) -> None:
     """Raise InvalidLine if another order than the named one was filled."""
     for event in events:
         if event[0] == EventKind.FILL and order not in (event[2], event[3]):

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from orderbook.book import DefinePair, EventKind, OrderBook, PairSpec, RejectReason, Role
 from orderbook.book.codec import encode_commands, pack
-from orderbook.book.events import Event
+from raftgroup.state_machine import RawEvent
 
 
 class Line(NamedTuple):
@@ -59,9 +59,9 @@ class Matcher:
         self._context.index = 0
         event = self.book.apply(self._context, encode_commands([DefinePair(pair)]), 1)[-1]
         if event[0] == EventKind.REJECTED:
-            raise ValueError(f"{pair.pair}: {RejectReason(event[3]).name.lower()}")
+            raise ValueError(f"{pair.pair}: {RejectReason.of(event[3])}")
 
-    def execute(self, line: Line) -> list[Event]:
+    def execute(self, line: Line) -> list[RawEvent]:
         """Return the events of a line, beginning with the orders that expired since the previous one."""
         context = self._context
         if self._known is not None and line.pair is not None and line.pair not in self._known:

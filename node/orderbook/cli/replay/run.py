@@ -10,8 +10,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO
 
-from orderbook.book import EventKind, RejectReason, view
-from orderbook.book.events import Event, PairDefined, Rejected
+from orderbook.book import EventKind, typed
+from orderbook.book.events import PairDefined, Rejected
 from orderbook.cli.match.files import event_line
 from orderbook.cli.output import STANDARD, open_output, required
 from orderbook.cli.replay.batches import NO_LINE, Batch
@@ -20,6 +20,7 @@ from orderbook.client.order_stream import BatchAnswer
 from raftgroup.runtime import Conditions, Runtime
 from raftgroup.sessions.client import SessionClient
 from raftgroup.sessions.errors import GroupError, Unavailable
+from raftgroup.state_machine import RawEvent
 from raftgroup.storage.disk import sync_descriptor
 
 WINDOW = 64  # batches that are sent and not recorded yet
@@ -227,11 +228,10 @@ class Replay:
             self.save()
 
 
-def _check_defined(event: Event) -> None:
+def _check_defined(event: RawEvent) -> None:
     """Raise PairConflict if the definition of a pair was rejected."""
-    named = view(event)
+    named = typed(event, (0, 0))
     if isinstance(named, Rejected):
-        reason = RejectReason(named.reason).name.lower()
-        raise PairConflict(f"{named.pair or 'a pair'} can't be defined: {reason}")
+        raise PairConflict(f"{named.pair or 'a pair'} can't be defined: {named.reason}")
     if not isinstance(named, PairDefined):
         raise PairConflict(f"unexpected answer to the definition of a pair: {named!r}")

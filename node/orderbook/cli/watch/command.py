@@ -6,6 +6,7 @@ import asyncio
 import json
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
+from dataclasses import asdict
 from typing import Annotated, Any
 
 import typer
@@ -198,8 +199,9 @@ class JsonLines:
         units = self._market.units
         if isinstance(item, Fill):
             quantities = {name: units.quantity(getattr(item, name)) for name in ("quantity", "bid_open", "ask_open")}
-            own = {"price": units.price(item.price), **quantities, "taker_side": item.taker_side.name.lower()}
-            return {"fill": {**item._asdict(), **own}}
+            own = {"price": units.price(item.price), **quantities}
+            public = {name: value for name, value in asdict(item).items() if not name.endswith("_trader")}
+            return {"fill": public | own}
         if isinstance(item, FeedBroken):
             return {"broken": str(item)}
         rows = {}

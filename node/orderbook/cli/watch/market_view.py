@@ -17,7 +17,7 @@ MAX_TRADES = 1000
 CHANGE_SHOWN_MS = 1000
 NOTE_SHOWN_MS = 60_000
 
-Item = BookSnapshot | BookDelta | Fill | FeedBroken
+Item = BookSnapshot | BookDelta | Fill[int] | FeedBroken
 
 
 class Level(NamedTuple):
@@ -38,15 +38,14 @@ class Trade(NamedTuple):
     taker: Side
 
     @classmethod
-    def of(cls, fill: Fill) -> Self:
-        assert fill.sequence is not None
+    def of(cls, fill: Fill[int]) -> Self:
         return cls(fill.sequence, fill.time_ms, fill.price, fill.quantity, fill.taker_side)
 
     @classmethod
     def parse(cls, document: dict[str, Any]) -> Self:
         """Parse a fill from the answer of /v1/fills."""
         index, ordinal = document["sequence"]
-        taker = Side[document["taker_side"].upper()]
+        taker = Side(document["taker_side"])
         return cls((index, ordinal), document["time_ms"], document["price"], document["quantity"], taker)
 
 
@@ -60,7 +59,7 @@ class MarketView:
         self.disconnected_since_ms: int | None = 0  # None while the feeds are connected
         self._notes: deque[tuple[int, str]] = deque(maxlen=3)
         self._book = Depth()
-        self._moved: dict[tuple[int, int], tuple[int, int]] = {}  # (side, price) -> (1 or -1, time)
+        self._moved: dict[tuple[Side, int], tuple[int, int]] = {}  # (side, price) -> (1 or -1, time)
         self._snapshots = 0
 
     def update(self, item: Item, now_ms: int) -> None:

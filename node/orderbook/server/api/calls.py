@@ -9,16 +9,16 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime
 from hashlib import blake2b
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, TypeVar, cast
 
 import msgpack
 from msgspec import Struct
 from pydantic import BaseModel
 
-from orderbook.book import EventKind, RejectReason, TopOfBook, to_json
-from orderbook.book.events import AMOUNT_FIELDS, Rejected
+from orderbook.book import EventKind, TopOfBook, to_json, typed
+from orderbook.book.events import Rejected
+from orderbook.book.raw_events import AMOUNT_FIELDS
 from orderbook.book.visibility import MOST_NAMED
 from orderbook.protocol.fields import NoParameters, Parameters, Reading
 from orderbook.protocol.strict import reject_repeated_keys
@@ -27,7 +27,6 @@ from orderbook.server.api.errors import ApiError
 from orderbook.server.api.history_link import HistoryLink
 from orderbook.server.api.request_turns import RequestTurns
 from orderbook.server.credentials import CredentialReport
-from orderbook.server.orders.old_rules import NOT_ACTIVE, explained
 from raftgroup.archive.writer import Archiver
 from raftgroup.groups.group import Consistency, Group, QueryResult
 from raftgroup.network.admission import NameOwnership
@@ -35,11 +34,10 @@ from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Request
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown, RequestRejected
 from raftgroup.sessions.state import Outcome, Result
-from raftgroup.state_machine import Event
+from raftgroup.state_machine import RawEvent
 
 INDEX_HEADER = "Orderbook-Index"
 REPLAYED_HEADER = "Idempotent-Replayed"
-VERSION_NOT_ACTIVE = "version_not_active"
 MAX_EVENTS = 10_000
 FEW_COMMANDS = 32  # the response to more takes long to create, so it waits for another turn
 _NOT_PUNCTUATION = bytes(byte for byte in range(256) if byte not in b'"[{,')
@@ -47,17 +45,6 @@ MAX_CONTAINERS = 8192  # twice as many as the largest batch of orders has
 MAX_VALUES = 65_536
 # A command can cause any number of these.
 _UNBOUNDED = (EventKind.FILL, EventKind.CANCELLED, EventKind.EXPIRED, EventKind.REPORT, EventKind.CONTINUED)
-_RULES: dict[int, str] = {
-    RejectReason.INVALID_EXPIRY: "gtd requires expires, in milliseconds since 1970; other orders must not have it",
-    RejectReason.INVALID_ID: "ids of 15 digits that begin with 9 are reserved, and linked orders need different ids",
-    RejectReason.INVALID_DISPLAY: "only a limit order that can rest has it, from a hundredth of its quantity to all",
-    RejectReason.INVALID_FUNDS: "they must be above 0, in a market bid without fok or the self-trade mode decrement",
-    RejectReason.INVALID_TRIGGER: "a stop has one of trigger_price, trailing_ticks and trailing_bps, and is neither "
-    "fok nor post-only; take_profit requires trigger_price",
-    RejectReason.WORST_PRICE_REQUIRED: "with accounts, a market bid needs worst_price or funds",
-    RejectReason.NOT_AMENDABLE: "waiting stops and linked orders can only be cancelled completely",
-    RejectReason.NO_ACCOUNTS: "this group was created with accounts = none",
-}
 _AMOUNTS = (*AMOUNT_FIELDS, "supply", "base_units", "quote_units")
 _OK = Outcome.OK  # a lookup in an enum is slow
 
@@ -91,7 +78,7 @@ class Outcomes(Struct, frozen=True):
     """
 
     index: int
-    by_command: list[list[tuple[Event, tuple[int, int]]]]
+    by_command: list[list[tuple[RawEvent, tuple[int, int]]]]
     omitted: int
     replayed: bool
 
@@ -100,7 +87,7 @@ class Outcomes(Struct, frozen=True):
         headers = {INDEX_HEADER: str(self.index)}
         return {**headers, REPLAYED_HEADER: "true"} if self.replayed else headers
 
-    def find(self, kind: EventKind, command: int = 0) -> Event | None:
+    def find(self, kind: EventKind, command: int = 0) -> RawEvent | None:
         """Return a command's first event of this kind."""
         for event, _ in self.by_command[command]:
             if event[0] == kind:
@@ -150,7 +137,7 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
 
         Raises RequestRejected, Unavailable, OutcomeUnknown.
         """
-        body = batch = self.group.machine.encode(commands)
+        body = self.group.machine.encode(commands)
         entry_type = EntryType.PLAIN_COMMANDS
         if self.key is not None:
             entry_type = EntryType.KEYED_COMMANDS
@@ -158,15 +145,15 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
         result = await self.submit(entry_type, body, len(commands))
         if len(commands) > FEW_COMMANDS:
             await self.node.turns.turn(self.principal.name)
-        return self._outcomes(result, batch, len(commands))
+        return self._outcomes(result, len(commands))
 
     async def run_one(self, command: Any) -> Outcomes:
         """Execute a command, and raise ApiError if the book rejects it."""
         outcomes = await self.run([command])
         rejection = rejection_of(outcomes, 0)
         if rejection is not None:
-            reason, events, index = reason_of(rejection), outcomes.documents(), outcomes.index
-            message = f"rejected: {reason.replace('_', ' ')}{_details(rejection)}"
+            reason, events, index = rejection.reason.value, outcomes.documents(), outcomes.index
+            message = f"rejected: {rejection}"
             raise ApiError(422, "rejected", message, outcomes.headers, reason=reason, index=index, events=events)
         return outcomes
 
@@ -193,12 +180,10 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
         replica.submit(self.principal.name, self.principal.role, Request(entry_type, body, count), done, self.trace)
         return future
 
-    def _outcomes(self, result: Result, batch: bytes, count: int) -> Outcomes:
-        by_command: list[list[tuple[Event, tuple[int, int]]]] = [[] for _ in range(count)]
+    def _outcomes(self, result: Result, count: int) -> Outcomes:
+        by_command: list[list[tuple[RawEvent, tuple[int, int]]]] = [[] for _ in range(count)]
         start = result.ordinal + result.start
         visible = self.group.machine.visible(result.events, result.start, self.principal.name, self.principal.role)
-        if (state := self.group.state) is not None and state.machine_version == 1:
-            visible = explained(visible, batch)
         kept = omitted = 0
         for ordinal, event in enumerate(visible, start):
             if event is None or event[1] < 0:
@@ -219,8 +204,8 @@ def read_at(index: int, **document: Any) -> Response:
 
 
 def document_of(view: Any) -> dict[str, Any]:
-    """Convert the named tuple from a query to JSON. Amounts become strings, because they can exceed 2^53."""
-    document: dict[str, Any] = view._asdict()
+    """Convert a record from a query to JSON. Amounts become strings, because they can exceed 2^53."""
+    document: dict[str, Any] = {name: getattr(view, name) for name in view.__match_args__}
     for name in _AMOUNTS:
         if document.get(name) is not None:
             document[name] = str(document[name])
@@ -233,21 +218,10 @@ def unknown_pair(pair: str, index: int) -> ApiError:
 
 def rejection_of(outcomes: Outcomes, command: int) -> Rejected | None:
     """Return the rejection of a command, or None if it was executed."""
-    event = outcomes.find(EventKind.REJECTED, command)
-    return None if event is None else Rejected(*event)
-
-
-def reason_of(rejection: Rejected) -> str:
-    return VERSION_NOT_ACTIVE if rejection.message == NOT_ACTIVE else RejectReason(rejection.reason).name.lower()
-
-
-def _details(rejection: Rejected) -> str:
-    if text := rejection.message or _RULES.get(rejection.reason):
-        return f": {text}"
-    if rejection.reason == RejectReason.EXPIRY_PASSED:
-        log_time = datetime.fromtimestamp(rejection.time_ms / 1000, UTC)
-        return f": log time is {log_time.isoformat(timespec='milliseconds')}; expires is in milliseconds since 1970"
-    return ""
+    for event, sequence in outcomes.by_command[command]:
+        if event[0] == EventKind.REJECTED:
+            return cast("Rejected", typed(event, sequence))
+    return None
 
 
 @dataclass(frozen=True, slots=True)

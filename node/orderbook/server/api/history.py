@@ -246,7 +246,7 @@ class StatisticsResponse(FromHistory):
     statistics: list[Window]
 
 
-class PastOrder(responses.OrderFields):
+class PastOrder(responses.OrderFields):  # type: ignore[misc]
     sequence: f.Sequence
     complete: Annotated[bool, Field(description="false if the order may have changed in missing entries")]
 

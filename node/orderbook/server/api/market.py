@@ -4,22 +4,16 @@ from __future__ import annotations
 
 from typing import Any
 
-from orderbook.book import (
-    Assets,
-    Event,
-    Limits,
-    Pairs,
-    TopOfBook,
-    to_json,
-)
-from orderbook.book.events import public
+from orderbook.book import Assets, Limits, Pairs, TopOfBook, to_json
 from orderbook.book.queries import KeptFills
+from orderbook.book.raw_events import public
 from orderbook.book.visibility import private
 from orderbook.protocol import fields as f
 from orderbook.protocol.fields import NoParameters, PairPath, Reading
 from orderbook.server.api.access import Grant
 from orderbook.server.api.calls import Call, Response, document_of, read_at, unknown_pair
 from raftgroup.roles import Role
+from raftgroup.state_machine import RawEvent
 
 
 class BookReading(Reading):
@@ -63,9 +57,9 @@ async def list_pairs(call: Call[NoParameters, Reading, None]) -> Response:
     return read_at(index, halted=halted, accounts=accounts, decimals=decimals, pairs=list(map(document_of, pairs)))
 
 
-def _fill(event: Event, sequence: tuple[int, int], principal: Grant) -> dict[str, Any]:
+def _fill(event: RawEvent, sequence: tuple[int, int], principal: Grant) -> dict[str, Any]:
     """Return a fill as a document, without the trader names that the principal may not see."""
-    seen: Event | None = event
+    seen: RawEvent | None = event
     if principal.role != Role.ADMIN:
         own = private(event, principal.name) if principal.role == Role.TRADER else None
         seen = own or public(event)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import fields
 from typing import Annotated, Any, Self
 
 import msgspec
@@ -19,15 +20,14 @@ from orderbook.book import (
     FinishedOrders,
     Order,
     Orders,
-    OrderType,
     PlaceOco,
     PlaceOrder,
     Side,
     to_json,
 )
-from orderbook.book.commands import Row, SelfTrade, TimeInForce
+from orderbook.book.commands import Row
 from orderbook.book.constants import BASIS_POINTS, MAX_CHOSEN_ID, MAX_INTEGER, MAX_TIMEOUT_MS, MAX_TRADER, PLACE
-from orderbook.book.queries import OrderView
+from orderbook.book.queries import OrderState
 from orderbook.protocol import fields as f
 from orderbook.protocol.fields import NoParameters, TraderReading
 from orderbook.protocol.patterns import PAIR
@@ -38,7 +38,6 @@ from orderbook.server.api.calls import (
     Response,
     document_of,
     read_at,
-    reason_of,
     rejection_of,
 )
 from orderbook.server.api.errors import ApiError
@@ -46,11 +45,8 @@ from raftgroup.roles import Role
 
 MAX_ORDERS = 4096
 _ORDERS_A_TURN = 1000
-_SIDES = {side.name.lower(): side for side in Side}
-_SIDE_CODES = {name: side.value for name, side in _SIDES.items()}
-_TYPES = {type.name.lower(): type for type in OrderType}
-_TIMES_IN_FORCE = {time.name.lower(): time for time in TimeInForce}
-_SELF_TRADES = {mode.name.lower(): mode for mode in SelfTrade}
+_SIDE_CODES = {side.value: side.code for side in Side}
+_ORDER_FIELDS = [field.name for field in fields(Order)]
 
 
 class NewOrder(f.Document):
@@ -94,27 +90,10 @@ class NewOrder(f.Document):
         return PlaceOrder(self.order())
 
     def order(self) -> Order:
-        return Order(
-            self.id,
-            self.pair,
-            _SIDES[self.side],
-            self.price,
-            self.quantity or 0,
-            self.trader or "",
-            _TYPES[self.type],
-            _TIMES_IN_FORCE[self.time_in_force],
-            self.expires,
-            self.post_only,
-            _SELF_TRADES[self.self_trade],
-            self.client_order_id or "",
-            self.display,
-            None if self.funds is None else int(self.funds),
-            self.worst_price,
-            self.trigger_price,
-            self.take_profit,
-            self.trailing_ticks,
-            self.trailing_bps,
-        )
+        terms = {name: value for name in _ORDER_FIELDS if (value := getattr(self, name)) is not None}
+        if self.funds is not None:
+            terms |= {"funds": int(self.funds), "quantity": 0}
+        return Order(**{"id": None, "price": None, **terms})
 
 
 class PlainOrder(Struct, forbid_unknown_fields=True, gc=False):
@@ -315,7 +294,7 @@ async def _find(call: Call[Any, Any, Any], id: int | str, trader: str) -> Respon
     if order is None or trader not in ("", order.trader):
         message = f"order {id} is not open, and not among the finished orders that are kept"
         raise ApiError(404, "unknown_order", message, {INDEX_HEADER: str(index)}, index=index)
-    return read_at(index, order=_order(order))
+    return read_at(index, order=document_of(order))
 
 
 async def _change(call: Call[Any, Any, Any], command: AmendOrder | CancelOrder) -> Response:
@@ -346,7 +325,7 @@ def executed(outcomes: Outcomes, **more: Any) -> dict[str, Any]:
 def _result(outcomes: Outcomes, number: int) -> dict[str, Any]:
     rejection, events = rejection_of(outcomes, number), outcomes.documents(number)
     if rejection is not None:
-        reason = reason_of(rejection)
+        reason = rejection.reason.value
         return {"outcome": "rejected", "order_id": rejection.order_id, "reason": reason, "events": events}
     return {"outcome": "accepted", "order_id": _order_id(outcomes, number), "reason": None, "events": events}
 
@@ -361,20 +340,11 @@ def _require_trader(call: Call[Any, Any, Any]) -> None:
         raise ApiError(403, "forbidden", "this requires the role trader, not observer", reason="not_permitted")
 
 
-async def _orders(call: Call[Any, Any, Any], orders: list[OrderView]) -> list[dict[str, Any]]:
+async def _orders(call: Call[Any, Any, Any], orders: list[OrderState[int]]) -> list[dict[str, Any]]:
     """Convert a list of orders. Other requests run between the parts of a long one."""
     documents: list[dict[str, Any]] = []
     for start in range(0, len(orders), _ORDERS_A_TURN):
         if start:
             await call.node.turns.turn(call.principal.name)
-        documents += map(_order, orders[start : start + _ORDERS_A_TURN])
+        documents += map(document_of, orders[start : start + _ORDERS_A_TURN])
     return documents
-
-
-def _order(order: OrderView) -> dict[str, Any]:
-    document = document_of(order)
-    for name in ("side", "type", "time_in_force", "self_trade", "status", "reason"):
-        if document[name] is not None:
-            document[name] = document[name].name.lower()
-    document["price"] = order.price or None
-    return document

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from operator import itemgetter
 from typing import Any, NamedTuple
 
-from raftgroup.state_machine import Event
+from raftgroup.state_machine import RawEvent
 
 EVENT_BYTES = 256  # estimated size of an event in memory
 _MIN_FREE_SLOTS = 1024  # before the list of entries is compacted
@@ -24,7 +24,7 @@ class AppliedEvents(NamedTuple):
 
     log_index: int
     time_ms: int
-    events: Sequence[Event]
+    events: Sequence[RawEvent]
 
 
 class RecentEvents:
@@ -50,7 +50,7 @@ class RecentEvents:
         self._entries = []
         self._start = 0
 
-    def record(self, index: int, time_ms: int, events: Sequence[Event]) -> None:
+    def record(self, index: int, time_ms: int, events: Sequence[RawEvent]) -> None:
         """Add an applied entry. The caller must not change ``events`` afterwards."""
         self.last = index
         if events:

@@ -22,21 +22,21 @@ from typing import NamedTuple
 from msgspec import Raw
 
 from orderbook.book.constants import FILL
-from orderbook.book.events import VIEWS, public, traders_of
 from orderbook.book.levels import level_changes
+from orderbook.book.raw_events import LAYOUTS, public, traders_of
 from orderbook.book.visibility import private
 from orderbook.protocol.feed_frames import FeedKind, encode_event, encode_events_frame
 from orderbook.protocol.market_data import EventSequence
 from orderbook.server.feeds.recent_events import AppliedEvents
 from raftgroup.roles import Role
-from raftgroup.state_machine import Event
+from raftgroup.state_machine import RawEvent
 
-Rows = list[tuple[EventSequence, Event]]
+Rows = list[tuple[EventSequence, RawEvent]]
 EncodedRows = dict[EventSequence, Raw]  # in the order of the log
 Changes = dict[tuple[str, int, int], tuple[int, int]]  # (pair, side, price): (quantity, orders)
 MAX_ROWS = 1000  # events in a frame
 
-_PAIR_POSITIONS = {kind: view._fields.index("pair") for kind, view in VIEWS.items() if "pair" in view._fields}
+_PAIR_POSITIONS = {kind: layout.positions["pair"] for kind, layout in LAYOUTS.items() if "pair" in layout.positions}
 
 
 class ViewKey(NamedTuple):
@@ -78,8 +78,8 @@ class Excerpt:
         """The sum of the changes to each price level."""
         changes: Changes = {}
         for _, event in self._rows:
-            for change in level_changes(event):
-                add_change(changes, change[:3], change.quantity, change.orders)
+            for pair, side, price, quantity, orders in level_changes(event):
+                add_change(changes, (pair, side.code, price), quantity, orders)
         return changes
 
     def shared(self, view: ViewKey) -> ViewKey:
@@ -156,13 +156,13 @@ class Excerpt:
         return [row for row in rows if concerns(row[1], pair)]
 
 
-def _filtered(rows: Rows, view: Callable[[Event], Event | None]) -> Rows:
+def _filtered(rows: Rows, view: Callable[[RawEvent], RawEvent | None]) -> Rows:
     """Apply ``view`` to each event. Events for which it returns None are left out."""
     viewed = ((sequence, view(event)) for sequence, event in rows)
     return [(sequence, event) for sequence, event in viewed if event is not None]
 
 
-def concerns(event: Event, pair: str) -> bool:
+def concerns(event: RawEvent, pair: str) -> bool:
     """Whether an event belongs to the pair or to all pairs."""
     position = _PAIR_POSITIONS.get(event[0])
     return position is None or event[position] in (pair, "")

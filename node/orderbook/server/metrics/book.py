@@ -62,7 +62,7 @@ def book_metrics(statistics: Statistics) -> Iterator[Metric]:
     yield RESTING_QUANTITY.by(resting(lambda numbers: numbers.quantity))
     yield LEVELS.by(resting(lambda numbers: numbers.levels))
     yield BEST.by(((pair, side), numbers.best) for pair, side, numbers in sides if numbers.orders)
-    yield REJECTIONS.by(([reason.name.lower()], statistics.rejected[reason]) for reason in RejectReason)
+    yield REJECTIONS.by(([reason.value], statistics.rejected[reason.code]) for reason in RejectReason)
     yield TRADERS.of(statistics.traders)
     yield STOPS.by(([pair.pair], pair.stops) for pair in statistics.pairs)
     yield TRIGGERED.by(([pair.pair], pair.triggered) for pair in statistics.pairs)

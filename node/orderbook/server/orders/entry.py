@@ -13,7 +13,6 @@ from functools import partial
 import msgpack
 from msgspec import Struct
 
-from orderbook.book import OrderBook
 from orderbook.protocol.order_frames import (
     Batch,
     Close,
@@ -27,7 +26,6 @@ from orderbook.protocol.order_frames import (
     unpack_request,
 )
 from orderbook.server.connection import ClientConnection
-from orderbook.server.orders.old_rules import explained
 from raftgroup.groups.group import Group
 from raftgroup.groups.state import ReplicatedState
 from raftgroup.roles import Role
@@ -92,7 +90,7 @@ class OrderEntry:
             )
         elif replica.state.machine.holds(frame.body, frame.commands):
             request = Request(_COMMANDS, frame.body, frame.commands, frame.session, frame.first, frame.acked)
-            done = _SubmittedBatch(self, replica.state, frame.request, frame.body).ended
+            done = _SubmittedBatch(self, replica.state, frame.request).ended
             context = None if replica.spans is None else frame.trace_context()
             replica.submit(connection.principal, connection.role, request, done, context)
         else:
@@ -131,7 +129,6 @@ class _SubmittedBatch(Struct, gc=False):
     entry: OrderEntry
     state: ReplicatedState
     number: int  # of the request
-    body: bytes
 
     def ended(self, result: Result | None, error: GroupError | None) -> None:
         entry = self.entry
@@ -140,8 +137,6 @@ class _SubmittedBatch(Struct, gc=False):
         elif not entry.is_disconnected:
             machine, client = self.state.machine, entry.connection
             events = machine.visible(result.events, result.start, client.principal, client.role)
-            if self.state.machine_version == 1 and isinstance(machine, OrderBook):
-                events = explained(events, self.body)
             entry.reply(pack_answer(self.number, result.log_index, result.ordinal + result.start, events))
 
 

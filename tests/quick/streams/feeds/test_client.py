@@ -15,8 +15,8 @@ from orderbook.protocol.market_data import (
     BookDelta,
     BookSnapshot,
     Depth,
-    Event,
     Gap,
+    LoggedEvent,
     Reset,
     ResumeToken,
     SubscriptionRejected,
@@ -106,7 +106,21 @@ async def test_fills_have_their_sequence(nodes):
     await feed.when(5).subscribed()
     nodes.do(ask(1, 300), bid(2, 300, 4))
     (fill,) = await take(feed, 1)
-    assert fill == Fill(2, 1, PAIR, 300, 4, Side.BID, 0, 6, fill.time_ms, (2, 2))
+    assert fill == Fill(
+        2,
+        1,
+        PAIR,
+        300,
+        4,
+        Side.BID,
+        0,
+        6,
+        fill.time_ms,
+        fill.bid_trader,
+        fill.ask_trader,
+        fill.trade_id,
+        sequence=(2, 2),
+    )
     assert str(fill) == "Fill(bid=2, ask=1, ETH/USDC@300, qty=4)"
 
 
@@ -114,8 +128,8 @@ async def test_events_have_named_fields(nodes):
     feed = nodes.feed(start=(2, 0))
     nodes.do(ask(1, 300))
     (event,) = await take(feed, 1)
-    assert isinstance(event, Event)
-    assert (event.sequence, event.view.order_id, event.view.trader) == ((2, 0), 1, "alice")
+    assert isinstance(event, LoggedEvent)
+    assert (event.sequence, event.typed.order_id, event.typed.trader) == ((2, 0), 1, "alice")
     assert event.document()["sequence"] == [2, 0]
 
 

@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from orderbook.book import Side
 from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind
 from orderbook.protocol.market_data import BookDelta, BookSnapshot, Depth
 from orderbook.server.feeds.publisher import FeedNotFound, FeedOptions
@@ -495,15 +496,16 @@ def test_a_book_feed_that_resumes_has_no_snapshot_and_all_changes(node):
         follow(depth, frame)
     for frame in middle + node.listen(FeedKind.BOOK, start=(token, 0)).frames(FeedFrameKind.LEVELS):
         follow(resumed, frame)
-    assert depth.side(PAIR, 1) == resumed.side(PAIR, 1) == [(290, 5, 1)]
-    assert depth.side(PAIR, 2) == resumed.side(PAIR, 2) == [(300, 6, 1)]
+    assert depth.side(PAIR, "bid") == resumed.side(PAIR, "bid") == [(290, 5, 1)]
+    assert depth.side(PAIR, "ask") == resumed.side(PAIR, "ask") == [(300, 6, 1)]
 
 
 def follow(depth: Depth, frame: list) -> None:
     if frame[0] == FeedFrameKind.BOOK:
         depth.apply(BookSnapshot((0, 0), *frame[1:]))
     elif frame[0] == FeedFrameKind.LEVELS:
-        depth.apply(BookDelta((frame[1], 0), frame[2], frame[3]))
+        changes = [(pair, Side.of(side), *rest) for pair, side, *rest in frame[3]]
+        depth.apply(BookDelta((frame[1], 0), frame[2], changes))
 
 
 @pytest.mark.parametrize(

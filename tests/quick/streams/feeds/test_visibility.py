@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from orderbook.book import CancelAll, CancelOrder, Configure, HaltPair, ResumePair, Side
 from orderbook.book import constants as c
-from orderbook.book.events import public, traders_of
+from orderbook.book.raw_events import public, traders_of
 from orderbook.book.visibility import MOST_NAMED, private, visible
 from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind
 from orderbook.protocol.market_data import BookDelta, BookSnapshot, Depth
@@ -221,7 +221,8 @@ def test_a_book_built_from_changes_equals_the_snapshot(flow, joined, pair):
                 depth.apply(BookSnapshot((0, 0), *frame[1:]))
             else:
                 assert all(any(change[3:]) for change in frame[3])
-                depth.apply(BookDelta((frame[1], 0), frame[2], frame[3]))
+                changes = [(name, Side.of(side), *rest) for name, side, *rest in frame[3]]
+                depth.apply(BookDelta((frame[1], 0), frame[2], changes))
     for name in (PAIR, OTHER) if pair is None else (pair,):
         for side in Side:
             assert depths[0].side(name, side) == depths[-1].side(name, side)

@@ -143,7 +143,7 @@ async def test_events_without_a_command_are_in_no_outcome():
     accepted, expired = [1, 0, 1, PAIR, 1, 300, 10, 10, "bob", 1, 1], [6, -1, 9, PAIR, 1, 300, 10, "eve"]
     done(BatchAnswer(4, 3, [None, expired, accepted, None]), None)
     outcome = await future
-    assert [(event.sequence, event.fields) for event in outcome.events] == [((4, 5), tuple(accepted))]
+    assert [(event.sequence, event.order_id) for event in outcome.events] == [((4, 5), 1)]
 
 
 async def test_a_rejection_by_the_book_is_an_outcome():
@@ -152,7 +152,7 @@ async def test_a_rejection_by_the_book_is_an_outcome():
     producing.turn()
     producing.session.answer()
     outcome = await refused
-    assert (outcome.rejected, outcome.order_id) == (RejectReason.INVALID_PRICE, 1)
+    assert (outcome.rejected.reason, outcome.order_id) == (RejectReason.INVALID_PRICE, 1)
 
 
 async def test_the_book_assigns_missing_ids():
@@ -171,7 +171,7 @@ async def test_an_outcome_has_no_fills_or_reports_of_the_stops_that_it_triggered
     producing.turn()
     producing.session.answer()
     outcome = await future
-    assert [event.document()["event"] for event in outcome.events].count("fill") == 2
+    assert [event.kind.name for event in outcome.events].count("FILL") == 2
     assert [fill.quantity for fill in outcome.fills] == [7]
     assert [(report.order_id, report.filled) for report in outcome.reports] == [(3, 0), (3, 7)]
 
