@@ -90,8 +90,8 @@ format: $(VENV)/dev.installed
 ## Generate the CRD from the models, the tables of docs/observability.md from the metrics and alerts, and the plain
 ## manifests from the chart (needs helm).
 generate: $(VENV)/dev.installed
-	$(BIN)/python -m orderbook_operator.generate
-	$(BIN)/python -m orderbook_operator.metric_tables
+	$(BIN)/python -m orderbook_operator.api.generate
+	$(BIN)/python -m orderbook_operator.controller.metric_tables
 	helm template orderbook-operator charts/orderbook-operator --namespace orderbook-system --kube-version 1.34.0 \
 	  --no-hooks --set crds.install=false > $(VENV)/operator.yaml
 	mv $(VENV)/operator.yaml k8s/operator.yaml

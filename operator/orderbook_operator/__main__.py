@@ -23,18 +23,19 @@ from prometheus_client import disable_created_metrics
 
 from orderbook.cli.program import with_strict_values
 from orderbook.server import logs
-from orderbook_operator import act, names, probes
-from orderbook_operator.allowed import Allowed
-from orderbook_operator.cluster import connect
-from orderbook_operator.events import Recorder
-from orderbook_operator.groups import Groups, log_fields
-from orderbook_operator.lease import Lease
-from orderbook_operator.metrics import Metrics
-from orderbook_operator.namespace_rights import NamespaceRights
-from orderbook_operator.nodes import open_node_clients
-from orderbook_operator.observe import ClusterCache, Observer
-from orderbook_operator.reconcile import Reconciler
-from orderbook_operator.watches import Watches
+from orderbook_operator.api import names
+from orderbook_operator.api.allowed import Allowed
+from orderbook_operator.controller import act, probes
+from orderbook_operator.controller.cluster import connect
+from orderbook_operator.controller.events import Recorder
+from orderbook_operator.controller.groups import Groups, log_fields
+from orderbook_operator.controller.lease import Lease
+from orderbook_operator.controller.metrics import Metrics
+from orderbook_operator.controller.namespace_rights import NamespaceRights
+from orderbook_operator.controller.nodes import open_node_clients
+from orderbook_operator.controller.observe import ClusterCache, Observer
+from orderbook_operator.controller.reconcile import Reconciler
+from orderbook_operator.controller.watches import Watches
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.network.http_server import HttpServer
 from raftgroup.network.listener import ALL_ADDRESSES
@@ -59,7 +60,6 @@ class Options:
     host: str = ALL_ADDRESSES
     port: int = 9465
     log: Literal["auto", "human", "json"] = "auto"
-    failpoint: str = ""
     allowed: Allowed = field(default_factory=Allowed)
 
 
@@ -92,7 +92,7 @@ async def serve(options: Options) -> int:
             operator_namespace=options.namespace,
             allowed=options.allowed,
         )
-        actor = act.Actor(cluster, nodes, act.failpoint(options.failpoint))
+        actor = act.Actor(cluster, nodes)
         rights = NamespaceRights(cluster, options.namespace, options.service_account)
         reconciler = Reconciler(cluster, rights, observer, actor, Recorder(cluster, instance), metrics, lease.valid)
         groups = Groups(reconciler, metrics, Random())
@@ -191,34 +191,27 @@ def run(
     """
     listed = os.environ.get("ORDERBOOK_OPERATOR_NAMESPACES", "")
     namespaces = namespace or [part.strip() for part in listed.split(",") if part.strip()]
-    failpoint = os.environ.get("ORDERBOOK_FAILPOINT", "")  # for tests; see act.FAILPOINTS
     own = operator_namespace or (IN_CLUSTER_NAMESPACE.read_text().strip() if IN_CLUSTER_NAMESPACE.exists() else "")
-    problem = _problem(image, own, log, failpoint, allow) or _problem_of_namespaces(listed, namespaces)
+    problem = _problem(image, own, log, allow) or _problem_of_namespaces(listed, namespaces)
     if problem:
         typer.echo(f"orderbook-operator: {problem}", err=True)
         raise typer.Exit(2)
     style: Any = log
     allowed = Allowed.from_json(allow)
-    options = Options(
-        tuple(namespaces), own, image, lease, read_nodes, service_account, host, port, style, failpoint, allowed
-    )
+    options = Options(tuple(namespaces), own, image, lease, read_nodes, service_account, host, port, style, allowed)
     logs.set_up(options.log, names.FIELD_MANAGER, log_fields)
     logging.getLogger("kopf").setLevel(logging.CRITICAL)  # watches.py logs the reason when it ends
     disable_created_metrics()  # type: ignore[no-untyped-call]  # they would double the series
     raise typer.Exit(asyncio.run(serve(options)))
 
 
-def _problem(image: str, namespace: str, log: str, failpoint: str, allow: str) -> str:
+def _problem(image: str, namespace: str, log: str, allow: str) -> str:
     if not image:
         return "--image or ORDERBOOK_IMAGE is required: the default image of the nodes"
     if not namespace:
         return "--operator-namespace is required outside a pod"
     if log not in ("auto", "human", "json"):
         return f"--log must be auto, human or json, not {log!r}"
-    try:
-        act.failpoint(failpoint)
-    except ValueError as error:
-        return f"ORDERBOOK_FAILPOINT: {error}"
     try:
         Allowed.from_json(allow)
     except ValueError as error:

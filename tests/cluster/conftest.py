@@ -18,7 +18,7 @@ import pytest_asyncio
 from kubernetes.aio import client, config
 from kubernetes.aio.client import ApiClient, ApiException
 
-from orderbook_operator.names import API_GROUP, API_VERSION, PLURAL
+from orderbook_operator.api.names import API_GROUP, API_VERSION, PLURAL
 from support.cluster.api import SECONDS, apply_definition
 from support.cluster.evidence import evidence
 from support.cluster.figures import Figures

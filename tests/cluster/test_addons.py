@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 import yaml
 
-from orderbook_operator import names
+from orderbook_operator.api import names
 from support.cluster.api import read_until
 from support.cluster.archives import own_address
 from support.cluster.client_pod import ClientPod, idle_client

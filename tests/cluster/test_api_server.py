@@ -9,15 +9,15 @@ from typing import Any
 import pytest
 from kubernetes.aio.client import ApiClient
 
-from orderbook_operator import cluster as c
-from orderbook_operator.act import Actor, Outcome
-from orderbook_operator.actions import ApplyObject
-from orderbook_operator.cluster import AlreadyExists, Cluster, Conflict
-from orderbook_operator.from_manifests import uid_of
-from orderbook_operator.lease import Lease, Timing
+from orderbook_operator.controller import cluster as c
+from orderbook_operator.controller.act import Actor, Outcome
+from orderbook_operator.controller.cluster import AlreadyExists, Cluster, Conflict
+from orderbook_operator.controller.lease import Lease, Timing
+from orderbook_operator.controller.observe import Snapshot
 from orderbook_operator.manifests.compare import drift
-from orderbook_operator.observation import Observation
-from orderbook_operator.observe import Snapshot
+from orderbook_operator.policy.actions import ApplyObject
+from orderbook_operator.policy.from_manifests import uid_of
+from orderbook_operator.policy.observation import Observation
 from support.operator import resources
 
 OTHER = "00000000-0000-0000-0000-000000000000"

@@ -52,7 +52,8 @@ def render(*settings: str, namespace: str = "orderbook-system", fails: bool = Fa
 
 
 def objects(text: str) -> list[dict[str, Any]]:
-    return [document for document in yaml.safe_load_all(text) if document]
+    loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # the one in Python takes a second for the CRD
+    return [document for document in yaml.load_all(text, loader) if document]
 
 
 def rules(*settings: str) -> list[dict[str, Any]]:

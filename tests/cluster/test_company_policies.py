@@ -15,7 +15,7 @@ import pytest
 import pytest_asyncio
 from kubernetes.aio.client import ApiClient
 
-from orderbook_operator import names
+from orderbook_operator.api import names
 from support.cluster.cluster_nodes import local_cluster
 from support.cluster.commands import run
 from support.cluster.group_under_test import GroupUnderTest, message, reason

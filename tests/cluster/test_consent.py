@@ -12,7 +12,7 @@ import pytest
 import pytest_asyncio
 from kubernetes.aio import client
 
-from orderbook_operator import names
+from orderbook_operator.api import names
 from raftgroup.network import certificates
 from support.cluster.api import SECONDS, group
 from support.cluster.commands import attempt, run

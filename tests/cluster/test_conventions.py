@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orderbook_operator import names
+from orderbook_operator.api import names
 from support.cluster.api import read_until
 from support.cluster.group_under_test import GroupUnderTest
 from support.cluster.operator_release import OperatorRelease

@@ -10,7 +10,7 @@ import pytest
 import pytest_asyncio
 from kubernetes.aio.client import V1Pod
 
-from orderbook_operator.names import TEMPLATE
+from orderbook_operator.api.names import TEMPLATE
 from support.cluster.cluster_nodes import drained, zones
 from support.cluster.figures import Figures
 from support.cluster.group_under_test import GroupUnderTest, one_per_node, quorum_watched

@@ -13,7 +13,7 @@ import pytest_asyncio
 
 from orderbook.book import Fill, Order, Side
 from orderbook.embed.network import Network
-from orderbook_operator import names
+from orderbook_operator.api import names
 from support.cluster.api import SECONDS, read_until
 from support.cluster.client_pod import ClientPod, idle_client, mint_token, service_url
 from support.cluster.cluster_nodes import zones
@@ -152,6 +152,7 @@ async def test_a_client_without_a_token_is_rejected(trader: ClientPod, group: Gr
     assert output.strip() == "401"
 
 
+@pytest.mark.long  # test_teardown.py checks the same objects
 async def test_deleting_a_group_deletes_its_objects(operator: OperatorRelease, figures: Figures) -> None:
     group = GroupUnderTest(operator, "brief")
     await group.create(replicas=1)

@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator
 import pytest
 import pytest_asyncio
 
-from orderbook_operator import names
+from orderbook_operator.api import names
 from support.cluster.api import eventually
 from support.cluster.client_pod import ClientPod
 from support.cluster.cluster_nodes import kill_processes, local_cluster
@@ -43,7 +43,8 @@ async def test_each_pod_is_deleted_once(group: GroupUnderTest, figures: Figures)
     assert not set(before.values()) & set((await group.uids()).values())
 
 
-@pytest.mark.parametrize("whose", ["the leader", pytest.param("each member", marks=pytest.mark.long)])
+@pytest.mark.long  # the power loss in test_histories.py also kills the leader's process
+@pytest.mark.parametrize("whose", ["the leader", "each member"])
 async def test_the_process_of_a_pod_is_killed(
     group: GroupUnderTest, privileged: str, figures: Figures, whose: str
 ) -> None:

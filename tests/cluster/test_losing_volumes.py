@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator
 import pytest
 import pytest_asyncio
 
-from orderbook_operator import names
+from orderbook_operator.api import names
 from support.cluster.cluster_nodes import local_cluster
 from support.cluster.commands import run
 from support.cluster.figures import Figures

@@ -6,7 +6,7 @@ import pytest
 from kubernetes.aio import client
 from kubernetes.aio.client import ApiClient, ApiException
 
-from orderbook_operator import names
+from orderbook_operator.api import names
 from support.cluster.api import SECONDS, eventually
 from support.cluster.commands import attempt, run
 from support.cluster.evidence import evidence

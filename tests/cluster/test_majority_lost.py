@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from orderbook_operator import names
+from orderbook_operator.api import names
 from support.cluster.api import eventually
 from support.cluster.client_pod import ClientPod, idle_client
 from support.cluster.events import events

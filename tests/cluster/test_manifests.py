@@ -16,11 +16,11 @@ from kubernetes.aio.client import ApiClient
 from kubernetes.aio.dynamic import DynamicClient
 from kubernetes.aio.dynamic.exceptions import ConflictError
 
-from orderbook_operator import manifests
+from orderbook_operator import addons, manifests
+from orderbook_operator.api.names import FIELD_MANAGER
+from orderbook_operator.api.resource import OrderBookGroup
 from orderbook_operator.manifests import drift
 from orderbook_operator.manifests.compare import reclaimed
-from orderbook_operator.names import FIELD_MANAGER
-from orderbook_operator.resource import OrderBookGroup
 from support.cluster.api import SECONDS, eventually
 from support.cluster.commands import Kubectl
 from support.operator.resources import UID
@@ -185,8 +185,8 @@ def rendered(of: OrderBookGroup) -> list[dict[str, Any]]:
         manifests.peer_service(of),
         manifests.client_service(of),
         *budgets,
-        *manifests.addon_objects(of),
-        *(manifests.deployment(of, addon, "example.com/orderbook:0") for addon in of.spec.addons),
+        *addons.other_objects(of),
+        *(addons.deployment(of, addon, "example.com/orderbook:0") for addon in of.spec.addons),
         *manifests.network_policies(of, "orderbook-system"),
         manifests.service_account(of),
         manifests.stateful_set(of, "example.com/orderbook:0", 0),

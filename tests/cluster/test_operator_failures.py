@@ -3,19 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
-from typing import NamedTuple
+from collections.abc import AsyncIterator
 
 import pytest
 import pytest_asyncio
 from kubernetes.aio import client
 from kubernetes.aio.client import ApiClient
 
-from orderbook_operator.act import EXIT_FAILPOINT, FAILPOINTS
 from support.cluster.api import SECONDS, eventually
 from support.cluster.client_pod import lines
 from support.cluster.cluster_nodes import kill_processes
-from support.cluster.evidence import evidence
 from support.cluster.figures import Figures
 from support.cluster.group_under_test import LONG, GroupUnderTest, message
 from support.cluster.operator_release import RELEASE, OperatorRelease, installed
@@ -24,63 +21,6 @@ from support.cluster.soak import under_load
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1800)]
 module_loop = {"scope": "module", "loop_scope": "session"}
-
-
-async def _create(group: GroupUnderTest) -> None:
-    await group.create(replicas=1)
-
-
-async def _scale_up(group: GroupUnderTest) -> None:
-    await group.scale(3)
-
-
-async def _update(group: GroupUnderTest) -> None:
-    await group.change(resources={"requests": {"cpu": "60m"}})
-
-
-class Kill(NamedTuple):
-    """The change that triggers a failpoint, and the number of members before and after it."""
-
-    step: Callable[[GroupUnderTest], Awaitable[None]]
-    before: int
-    after: int
-
-
-KILLS = {
-    "after-finalizer": Kill(_create, 0, 1),
-    "after-identity": Kill(_create, 0, 1),
-    "after-members-changed": Kill(_scale_up, 1, 3),
-    "after-evict": Kill(_update, 3, 3),
-}
-
-
-# The operator's simulation covers a crash after every action.
-@pytest.mark.parametrize(
-    "failpoint",
-    [pytest.param(name, marks=() if name == "after-members-changed" else pytest.mark.long) for name in FAILPOINTS],
-)
-async def test_the_group_converges_after_a_crash_at_a_failpoint(
-    session_api: ApiClient, image: str, failpoint: str
-) -> None:
-    kill, settings = KILLS[failpoint], ("extraEnv[0].name=ORDERBOOK_FAILPOINT", f"extraEnv[0].value={failpoint}")
-    async with installed(session_api, image, *settings) as operator:
-        try:
-            group = GroupUnderTest(operator, "steady")
-            if kill.before:
-                await group.create(replicas=kill.before)
-                await group.ready(kill.before)
-            before = await group.uids()
-            async with pods_watched(group) as watched:
-                await kill.step(group)
-                await _was_killed(operator)
-                await operator.configure()
-                await group.ready(kill.after)
-            replaced = sorted(before) if kill.before == kill.after else []
-            assert sorted(watched.replaced) == replaced
-            assert len(watched.most_down) == min(1, len(replaced)), f"down at once: {watched.most_down}"
-        except Exception as error:
-            error.add_note(evidence(operator.namespace))
-            raise
 
 
 @pytest_asyncio.fixture(**module_loop)
@@ -112,6 +52,24 @@ async def test_a_group_keeps_working_without_the_operator(
             await group.replaced(leader, uid)
             await soak.wait_for_progress()
         await group.ready(3)
+
+
+@pytest.mark.long  # the operator's simulation has a crash after every action, and the next test a real takeover
+async def test_an_update_continues_after_the_operator_is_killed(
+    own_operator: OperatorRelease, group: GroupUnderTest, privileged: str
+) -> None:
+    await own_operator.configure()
+    await group.ready(3)
+    before = await group.uids()
+    async with pods_watched(group) as watched:
+        await group.change(resources={"requests": {"cpu": "60m"}}, minReady="1h")
+        await group.until("waits after the first pod", lambda found: "ready for 1h" in message(found, "Progressing"))
+        [pod] = await own_operator.pods()
+        await kill_processes(own_operator.api, privileged, own_operator.image, pod)
+        await group.change(minReady="0s")
+        await group.ready(3)
+    assert sorted(watched.replaced) == sorted(before), "each pod was replaced once"
+    assert len(watched.most_down) == 1, f"down at once: {watched.most_down}"
 
 
 async def test_only_one_of_two_operators_acts_even_after_a_stall(
@@ -168,15 +126,6 @@ async def test_many_groups_converge_and_their_idle_cost_is_measured(
         figures.note(f"{count} idle groups: memory (MiB)", after["memory"] / 2**20)
     finally:
         await asyncio.gather(*(one.delete() for one in many))
-
-
-async def _was_killed(operator: OperatorRelease) -> None:
-    async def holds() -> bool:
-        statuses = [status for pod in await operator.pods() for status in pod.status.container_statuses or ()]
-        ends = [end for status in statuses for end in (status.state.terminated, status.last_state.terminated) if end]
-        return EXIT_FAILPOINT in [end.exit_code for end in ends]
-
-    await eventually(holds, "the operator was killed at its failpoint", LONG)
 
 
 async def _leading(operator: OperatorRelease, but: str = "") -> str:

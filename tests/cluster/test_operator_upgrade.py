@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 import pytest
 from kubernetes.aio.client import ApiClient, V1Pod
 
-from orderbook_operator import names
+from orderbook_operator.api import names
 from orderbook_operator.policy.decision import Reason
 from support.cluster.api import POLL_SECONDS, SECONDS, eventually
 from support.cluster.evidence import evidence

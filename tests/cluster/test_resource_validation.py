@@ -11,8 +11,8 @@ import pytest_asyncio
 import yaml
 from kubernetes.aio.client import ApiClient, ApiException
 
-from orderbook_operator.market_settings import MAX_ASSETS, MAX_PAIRS
-from orderbook_operator.resource import Condition, MemberStatus, OrderBookGroup, Status
+from orderbook_operator.api.market_settings import MAX_ASSETS, MAX_PAIRS
+from orderbook_operator.api.resource import Condition, MemberStatus, OrderBookGroup, Status
 from support.cluster.api import Groups, error_message
 from support.cluster.commands import Kubectl
 from support.cluster.operator_release import temporary_namespace

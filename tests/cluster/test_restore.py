@@ -16,7 +16,7 @@ import pytest
 import pytest_asyncio
 from kubernetes.aio.client import ApiClient
 
-from orderbook_operator import names
+from orderbook_operator.api import names
 from support.cluster.client_pod import idle_client
 from support.cluster.commands import attempt, run
 from support.cluster.group_under_test import GroupUnderTest, ids, message, reason

@@ -8,7 +8,7 @@ import pytest
 from kubernetes.aio import client
 from kubernetes.aio.client import ApiClient, V1PersistentVolumeClaim
 
-from orderbook_operator.scalars import Quantity
+from orderbook_operator.api.scalars import Quantity
 from support.cluster.api import SECONDS, eventually
 from support.cluster.figures import Figures
 from support.cluster.group_under_test import LONG, GroupUnderTest

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator
 import pytest
 import pytest_asyncio
 
-from orderbook_operator import names
+from orderbook_operator.api import names
 from support.cluster.api import eventually
 from support.cluster.client_pod import idle_client
 from support.cluster.figures import Figures

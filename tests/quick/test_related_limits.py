@@ -15,8 +15,10 @@ from orderbook.server import node, open_telemetry
 from orderbook.server.api import application, calls, orders, websockets
 from orderbook.server.feeds import publisher
 from orderbook.server.orders import entry
-from orderbook_operator import cluster, credentials, groups, nodes, probes, schedule, spec, watches
+from orderbook_operator.api import spec
+from orderbook_operator.controller import cluster, groups, nodes, probes, schedule, watches
 from orderbook_operator.manifests.pod_template import GRACE_SECONDS
+from orderbook_operator.policy import credentials
 from raftgroup import tracing
 from raftgroup.groups import frames, group, log_queue, proposals, recovery, replica, snapshots
 from raftgroup.groups.options import ReplicaOptions
@@ -90,10 +92,10 @@ ASCENDING = {
     "the operator reads all pairs": (spec.MAX_PAIRS, book.MAX_PAIRS, nodes.ANSWER_BYTES // 300),
     "nodes load all keys": (credentials.MAX_TOKEN_KEYS + 1, tokens.MAX_KEYS),
     "a cached token outlives its use": (
-        nodes.TOKEN_KEPT_SECONDS + groups.TIMEOUT_SECONDS + credentials._SKEW,
+        nodes.TOKEN_KEPT_SECONDS + groups.TIMEOUT_SECONDS + credentials.SKEW,
         credentials.ADMIN_TOKEN_LIFETIME,
     ),
-    "certificates tolerate the same clocks": (credentials._SKEW, certificates.BACKDATED_SECONDS),
+    "certificates tolerate the same clocks": (credentials.SKEW, certificates.BACKDATED_SECONDS),
     "an authority outlives its certificates": (
         credentials.ANNOUNCED + credentials.CERTIFICATE_LIFETIME,
         credentials.AUTHORITY_RENEWED_BEFORE,

@@ -4,7 +4,6 @@ Manifests contain only fields that the operator needs, so that defaults of the A
 finds out whether an object has changed since it was applied. Secrets are not applied; see ``credentials``.
 """
 
-from orderbook_operator.manifests.addons import addon_objects, deployment, history_claim
 from orderbook_operator.manifests.compare import Drift, differences, drift
 from orderbook_operator.manifests.network_policies import network_policies
 from orderbook_operator.manifests.objects import (
@@ -20,13 +19,10 @@ from orderbook_operator.manifests.stateful_set import stateful_set, with_claim_t
 __all__ = [
     "Drift",
     "requested_hash",
-    "addon_objects",
     "client_service",
-    "deployment",
     "differences",
     "disruption_budget",
     "drift",
-    "history_claim",
     "network_policies",
     "peer_service",
     "pod_template",

@@ -25,8 +25,8 @@ from typing import Any, NamedTuple
 
 from kubernetes.utils.quantity import parse_quantity
 
-from orderbook_operator.names import FIELD_MANAGER
-from orderbook_operator.observation import Difference, Manifest
+from orderbook_operator.api.names import FIELD_MANAGER
+from orderbook_operator.api.objects import Difference, Manifest
 
 # Fields that identify the items of lists. Other lists are compared by position.
 _KEYS: Mapping[str, tuple[str, ...]] = {

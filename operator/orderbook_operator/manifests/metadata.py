@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from orderbook_operator import names
-from orderbook_operator.model import Model
-from orderbook_operator.resource import OrderBookGroup
+from orderbook_operator.api import names
+from orderbook_operator.api.model import Model
+from orderbook_operator.api.resource import OrderBookGroup
 
 _EMPTY_SELECTORS = (
     "podSelector",

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from orderbook_operator import names
+from orderbook_operator.api import names
+from orderbook_operator.api.network_settings import Service
+from orderbook_operator.api.resource import OrderBookGroup
 from orderbook_operator.manifests.metadata import owned
-from orderbook_operator.network_settings import Service
-from orderbook_operator.resource import OrderBookGroup
 
 _GROUP = f"__meta_kubernetes_pod_label_{re.sub('[^a-zA-Z0-9_]', '_', names.GROUP_LABEL)}"
 _APP = "__meta_kubernetes_pod_label_app_kubernetes_io_"

@@ -12,10 +12,10 @@ import json
 from hashlib import sha256
 from typing import Any
 
-from orderbook_operator import names
+from orderbook_operator.api import names
+from orderbook_operator.api.resource import OrderBookGroup
+from orderbook_operator.api.scalars import Duration
 from orderbook_operator.manifests.metadata import document
-from orderbook_operator.resource import OrderBookGroup
-from orderbook_operator.scalars import Duration
 from raftgroup.network.listener import ALL_ADDRESSES
 
 USER = 10001  # the user in the image, and owner of the volume
@@ -208,7 +208,7 @@ def _environment(group: OrderBookGroup) -> list[dict[str, Any]]:
         "RAFT__SNAPSHOT_EVERY": str(raft.snapshot_every),
         "STREAMS__RETAINED_ENTRIES": str(kept.entries),
         **({"STREAMS__RETAINED_BYTES": str(int(kept.memory.number))} if kept.memory is not None else {}),
-        **({"ACCOUNTS": "spot"} if group.spec.accounts == "spot" else {}),  # older nodes reject the variable
+        "ACCOUNTS": group.spec.accounts,
         "LOG": "json",
         **_tls(group),
         **_auth(group),

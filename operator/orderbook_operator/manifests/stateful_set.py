@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from orderbook_operator import names
+from orderbook_operator.api import names
+from orderbook_operator.api.objects import Manifest
+from orderbook_operator.api.resource import OrderBookGroup
 from orderbook_operator.manifests.metadata import owned
 from orderbook_operator.manifests.pod_template import pod_template
-from orderbook_operator.observation import Manifest
-from orderbook_operator.resource import OrderBookGroup
 
 
 def stateful_set(group: OrderBookGroup, image: str, replicas: int) -> dict[str, Any]:

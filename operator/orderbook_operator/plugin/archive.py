@@ -9,8 +9,9 @@ import typer
 
 from orderbook.cli.output import make_output_optional
 from orderbook.cli.tables import printable
-from orderbook_operator.archive_status import describe_gaps, describe_origin, log_time, why_behind
-from orderbook_operator.nodes import Json, parse_archive, parse_origin, parse_replay
+from orderbook_operator.controller.answers import parse_archive, parse_origin, parse_replay
+from orderbook_operator.controller.archive_status import describe_gaps, describe_origin, log_time, why_behind
+from orderbook_operator.controller.nodes import Json
 from orderbook_operator.plugin.kubernetes import CommandError, reports_errors
 from orderbook_operator.plugin.options import (
     SUBJECT,

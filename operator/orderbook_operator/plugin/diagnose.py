@@ -21,8 +21,8 @@ from kubernetes.aio.client import ApiException, CoreV1Api, VersionApi
 from orderbook.cli.connection import EXIT_USAGE
 from orderbook.cli.output import check_files, make_output_optional
 from orderbook.client.api import read_text
-from orderbook_operator import names
-from orderbook_operator.cluster import (
+from orderbook_operator.api import names
+from orderbook_operator.controller.cluster import (
     CLAIM,
     DEPLOYMENT,
     DISRUPTION_BUDGET,
@@ -38,13 +38,13 @@ from orderbook_operator.cluster import (
     Cluster,
     ClusterError,
 )
-from orderbook_operator.from_manifests import parse_secret
 from orderbook_operator.plugin.endpoints import Endpoints, GroupAccess, find_access, open_endpoints
 from orderbook_operator.plugin.kubernetes import CommandError, Kubernetes, open_kubernetes, reason_of, reports_errors
 from orderbook_operator.plugin.options import SUBJECT, Context, GroupName, Location, Login, Namespace
 from orderbook_operator.plugin.redaction import Redactor, secret_summary
 from orderbook_operator.plugin.status import query_nodes
 from orderbook_operator.plugin.top import METRICS_BYTES
+from orderbook_operator.policy.from_manifests import parse_secret
 
 LOG_SECONDS = 60.0
 LOG_BYTES = 32 << 20

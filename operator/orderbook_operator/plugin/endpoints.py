@@ -16,16 +16,16 @@ from dataclasses import dataclass
 
 from orderbook.cli.connection import EXIT_UNAVAILABLE, EXIT_USAGE
 from orderbook.client.credentials import ClientCredentials
-from orderbook_operator import credentials, names
-from orderbook_operator.certificates import read_certificate
-from orderbook_operator.cluster import POD, SECRET, Refused
-from orderbook_operator.from_manifests import parse_pods, parse_secret
-from orderbook_operator.nodes import CERTIFICATE
-from orderbook_operator.observation import ObservedPod, ObservedSecret
+from orderbook_operator.api import names
+from orderbook_operator.api.resource import OrderBookGroup
+from orderbook_operator.controller.cluster import POD, SECRET, Refused
 from orderbook_operator.plugin.kubernetes import FORBIDDEN, CommandError, Kubernetes, open_kubernetes
 from orderbook_operator.plugin.options import Location, Login
 from orderbook_operator.plugin.port_forward import PortForwards
-from orderbook_operator.resource import OrderBookGroup
+from orderbook_operator.policy import credentials
+from orderbook_operator.policy.certificates import read_certificate
+from orderbook_operator.policy.from_manifests import parse_pods, parse_secret
+from orderbook_operator.policy.observation import ObservedPod, ObservedSecret
 
 TOKEN_SECONDS = 600.0
 SKEW_SECONDS = 60.0  # tolerated clock difference
@@ -158,7 +158,7 @@ async def read_trust(kubernetes: Kubernetes, resource: OrderBookGroup, login: Lo
         secret = await read_secret(
             kubernetes, tls.secret or names.credentials_secret(resource.name), "--ca with the CA certificates"
         )
-        pem = secret.data.get(CERTIFICATE if own else names.TRUST, b"").decode("ascii", "replace")
+        pem = secret.data.get(names.USER_CERTIFICATE if own else names.TRUST, b"").decode("ascii", "replace")
     first = read_certificate(pem)
     if first is None:
         where = (

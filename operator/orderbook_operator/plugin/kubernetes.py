@@ -20,10 +20,18 @@ from kubernetes.aio.client import ApiClient, Configuration
 
 from orderbook.cli.connection import EXIT_REJECTED, EXIT_UNAVAILABLE, EXIT_USAGE, fail
 from orderbook.cli.output import EXIT_OUTCOME_UNKNOWN, make_output_optional
-from orderbook_operator import names
-from orderbook_operator.cluster import GROUP, Cluster, ClusterError, NotFound, Refused, Throttled, Unreachable
+from orderbook_operator.api import names
+from orderbook_operator.api.resource import OrderBookGroup, ResourceError
+from orderbook_operator.controller.cluster import (
+    GROUP,
+    Cluster,
+    ClusterError,
+    NotFound,
+    Refused,
+    Throttled,
+    Unreachable,
+)
 from orderbook_operator.plugin.options import Location
-from orderbook_operator.resource import OrderBookGroup, ResourceError
 from raftgroup.sessions.errors import GroupError
 
 SERVICE_ACCOUNT_NAMESPACE = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")

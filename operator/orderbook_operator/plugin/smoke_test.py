@@ -22,8 +22,9 @@ from orderbook.client.feed import Feed
 from orderbook.client.websockets import WebSocketFeedSource
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import SubscriptionRejected
-from orderbook_operator import names
-from orderbook_operator.cluster import GROUP, AlreadyExists, ClusterError, Conflict
+from orderbook_operator.api import names
+from orderbook_operator.api.resource import OrderBookGroup
+from orderbook_operator.controller.cluster import GROUP, AlreadyExists, ClusterError, Conflict
 from orderbook_operator.plugin.endpoints import (
     Endpoints,
     GroupAccess,
@@ -35,7 +36,6 @@ from orderbook_operator.plugin.endpoints import (
 from orderbook_operator.plugin.kubernetes import CommandError, Kubernetes, open_kubernetes, reports_errors
 from orderbook_operator.plugin.options import Context, Location, Login, Namespace
 from orderbook_operator.plugin.status import is_bad, is_ready
-from orderbook_operator.resource import OrderBookGroup
 
 PAIR = "TRY/OUT"
 PRICE, QUANTITY = 100, 5

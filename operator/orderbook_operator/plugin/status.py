@@ -16,9 +16,10 @@ from orderbook.cli.admin import engine_problem, log_time_problem, version_proble
 from orderbook.cli.connection import Connection, connect, use_credentials
 from orderbook.cli.output import make_output_optional
 from orderbook.cli.tables import PlainTable, printable, show
-from orderbook_operator.archive_status import log_time
-from orderbook_operator.cluster import ClusterError
-from orderbook_operator.observation import ObservedPod
+from orderbook_operator.api.resource import Condition, OrderBookGroup
+from orderbook_operator.controller.archive_status import log_time
+from orderbook_operator.controller.cluster import ClusterError
+from orderbook_operator.controller.status import image_tag
 from orderbook_operator.plugin.endpoints import Endpoints, GroupAccess, find_access, list_pods, open_endpoints
 from orderbook_operator.plugin.kubernetes import CommandError, open_kubernetes, reason_of, reports_errors
 from orderbook_operator.plugin.options import (
@@ -33,8 +34,7 @@ from orderbook_operator.plugin.options import (
     Token,
     TokenFile,
 )
-from orderbook_operator.resource import Condition, OrderBookGroup
-from orderbook_operator.status import image_tag
+from orderbook_operator.policy.observation import ObservedPod
 from raftgroup.sessions.errors import GroupError
 
 Json = dict[str, Any]

@@ -1,1 +1,1 @@
-"""The policies that ``plan`` combines. Each module covers one concern with pure functions of the observation."""
+"""The rules that ``controller.plan`` combines: pure functions from an ``observation`` to ``actions``, by concern."""

@@ -12,12 +12,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from orderbook_operator import names
-from orderbook_operator.actions import DeletePod, EvictPod, Promote
-from orderbook_operator.archive_settings import Standby
-from orderbook_operator.observation import Observation, ObservedPod
+from orderbook_operator.api import names
+from orderbook_operator.api.archive_settings import Standby
 from orderbook_operator.policy import rolling_update
+from orderbook_operator.policy.actions import DeletePod, EvictPod, Promote
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
+from orderbook_operator.policy.observation import Observation, ObservedPod
 
 _STORE_FAILURES = ("unavailable", "denied")  # all other problems concern the content of the archive
 
@@ -53,7 +53,10 @@ def missing(observed: Observation) -> list[str]:
 def plan(observed: Observation) -> Plan:
     """Return the next step while ``is_replaying``."""
     update = replace_pod(observed, rolling_update.outdated(observed))
-    return _problems(observed) + update + (NOTHING if update.actions else _progress(observed))
+    result = _problems(observed) + update
+    if update.actions:
+        return result
+    return result + _progress(observed)
 
 
 def replace_pod(observed: Observation, old: Iterable[ObservedPod]) -> Plan:

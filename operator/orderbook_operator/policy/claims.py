@@ -13,14 +13,15 @@ A claim that a user deleted exists until its pod stops. This cannot be undone, s
 
 from __future__ import annotations
 
-from orderbook_operator import names
-from orderbook_operator.actions import DeleteClaim, GrowClaim, LabelClaim
-from orderbook_operator.observation import Observation, ObservedClaim
+from orderbook_operator.api import names
+from orderbook_operator.api.objects import ObjectKey
+from orderbook_operator.api.scalars import Quantity
 from orderbook_operator.policy import identity
+from orderbook_operator.policy.actions import DeleteClaim, DeleteObject, GrowClaim, LabelClaim
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
+from orderbook_operator.policy.observation import Observation, ObservedClaim
 from orderbook_operator.policy.quorum import holds_only_copy
 from orderbook_operator.policy.size import Size
-from orderbook_operator.scalars import Quantity
 
 UNKNOWN = "unknown"  # value of the label if the id of the member is not known any more
 
@@ -54,6 +55,13 @@ def delete(observed: Observation, size: Size) -> Plan:
             reason = f"its member {claim.retired} left the group"
             return do(DeleteClaim(claim.name, claim.uid, reason, claim.resource_version))
     return NOTHING
+
+
+def release(observed: Observation, claim: ObservedClaim | None, reason: str) -> Plan:
+    """Delete a claim of an add-on, unless it has a volume that is to be retained."""
+    if claim is None or claim.terminating or (claim.volume and observed.resource.spec.storage.retention == "Retain"):
+        return NOTHING
+    return do(DeleteObject(ObjectKey("v1", "PersistentVolumeClaim", claim.name), claim.uid, reason))
 
 
 def _at_risk(observed: Observation, claim: ObservedClaim) -> Plan:

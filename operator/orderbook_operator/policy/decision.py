@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import NamedTuple
 
-from orderbook_operator.actions import Action
+from orderbook_operator.policy.actions import Action
 
 
 class Reason(Enum):
@@ -23,7 +23,6 @@ class Reason(Enum):
     TEARING_DOWN = "TearingDown"
     PAIR_DIFFERS = "PairDiffers"
     ACCOUNTS_DIFFER = "AccountsDiffer"
-    VERSION_TOO_OLD = "VersionTooOld"
     CHANGED_ON_ADMISSION = "ChangedOnAdmission"
     # The state of the group
     BOOTSTRAPPING = "Bootstrapping"

@@ -12,11 +12,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from orderbook_operator import names
-from orderbook_operator.actions import CreateSecret, ReplaceSecret
-from orderbook_operator.observation import Identity, Observation
+from orderbook_operator.api import names
 from orderbook_operator.policy import recovery
+from orderbook_operator.policy.actions import CreateSecret, ReplaceSecret
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
+from orderbook_operator.policy.observation import Identity, Observation
 
 KEY_BYTES = 32
 

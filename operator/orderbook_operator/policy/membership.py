@@ -14,10 +14,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from orderbook_operator import names
-from orderbook_operator.actions import ChangeMembers, TransferLeadership
-from orderbook_operator.observation import Member, Observation, ObservedGroup, ObservedMember
+from orderbook_operator.api import names
+from orderbook_operator.policy.actions import ChangeMembers, TransferLeadership
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
+from orderbook_operator.policy.observation import Member, Observation, ObservedGroup, ObservedMember
 from orderbook_operator.policy.quorum import down, may_change_voters, up
 
 

@@ -10,16 +10,18 @@ that has lost the lease could otherwise stop pods.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
-from orderbook_operator import manifests, names
-from orderbook_operator.actions import ApplyObject, DeleteObject
-from orderbook_operator.from_manifests import is_ours, uid_of
+from orderbook_operator import manifests
+from orderbook_operator.api import names
+from orderbook_operator.api.objects import Manifest, ObjectKey
 from orderbook_operator.manifests.compare import differences, drift
-from orderbook_operator.observation import Manifest, ObjectKey, Observation
-from orderbook_operator.policy import gateway_access, permissions
+from orderbook_operator.policy import permissions
+from orderbook_operator.policy.actions import ApplyObject, DeleteObject
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
+from orderbook_operator.policy.from_manifests import is_ours, uid_of
+from orderbook_operator.policy.observation import Observation
 from orderbook_operator.policy.size import Size
 from orderbook_operator.policy.template import Choice
 
@@ -39,11 +41,14 @@ def names_taken(observed: Observation) -> Plan:
     return result
 
 
-def plan(observed: Observation) -> Plan:
-    """Return the changes to all objects except the StatefulSet and wanted Deployments. No member is affected."""
-    desired = {key_of(manifest): manifest for manifest in _wanted(observed)}
+def plan(observed: Observation, of_addons: Iterable[Manifest], held_back: Iterable[ObjectKey]) -> Plan:
+    """Return the changes to all objects except the StatefulSet and wanted Deployments. No member is affected.
+
+    ``of_addons`` are the objects that the add-ons need. Those in ``held_back`` are neither applied nor deleted.
+    """
+    desired = {key_of(manifest): manifest for manifest in _wanted(observed, of_addons)}
     not_allowed = {ObjectKey("v1", "Service", name) for name in permissions.for_services(observed)}
-    not_allowed.update(gateway_access.held_back(observed, desired))
+    not_allowed.update(held_back)
     workloads = {observed.stateful_set_key, *map(observed.deployment_key, observed.resource.spec.addons)}
     result = NOTHING
     for key, manifest in desired.items():
@@ -82,13 +87,13 @@ def key_of(manifest: Manifest) -> ObjectKey:
     return ObjectKey(manifest["apiVersion"], manifest["kind"], manifest["metadata"]["name"])
 
 
-def _wanted(observed: Observation) -> Iterator[Manifest]:
+def _wanted(observed: Observation, of_addons: Iterable[Manifest]) -> Iterator[Manifest]:
     group = observed.resource
     yield manifests.service_account(group)
     yield manifests.peer_service(group)
     yield manifests.client_service(group)
     yield from manifests.network_policies(group, observed.operator_namespace)
-    yield from manifests.addon_objects(group)
+    yield from of_addons
     budget = manifests.disruption_budget(group, _voters(observed))
     if budget is not None:
         yield budget

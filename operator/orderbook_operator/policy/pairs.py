@@ -10,12 +10,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from orderbook_operator.actions import ChangePair, DefineAsset, DefinePair
-from orderbook_operator.market_settings import Asset, Pair, PairFees
-from orderbook_operator.observation import LIMITS, Observation, PairDefinition
+from orderbook_operator.api.market_settings import Asset, Pair, PairFees
+from orderbook_operator.policy.actions import ChangePair, DefineAsset, DefinePair
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
-
-OPTIONAL_LIMITS_VERSION = 2  # of the matching rules
+from orderbook_operator.policy.observation import Observation, PairDefinition
 
 
 def plan(observed: Observation) -> Plan:
@@ -31,14 +29,7 @@ def plan(observed: Observation) -> Plan:
         return result
     known = {(pair.base, pair.quote): pair for pair in group.pairs}
     for pair in spec.pairs:
-        optional = _optional_limits(pair)
-        if group.version < OPTIONAL_LIMITS_VERSION and any(optional.values()):
-            message = (
-                f"{pair.name}: maxValue, collarBps and referencePrice take effect with version"
-                f" {OPTIONAL_LIMITS_VERSION} of the matching rules, and the group has version {group.version}"
-            )
-            result, optional = result + wait(Reason.VERSION_TOO_OLD, message), {}
-        result += _pair(pair, optional, known.get((pair.base, pair.quote)))
+        result += _pair(pair, known.get((pair.base, pair.quote)))
     return result
 
 
@@ -51,9 +42,13 @@ def _asset(asset: Asset, decimals: Mapping[str, int]) -> Plan:
     return NOTHING
 
 
-def _optional_limits(pair: Pair) -> dict[str, int]:
+def _limits(pair: Pair) -> dict[str, int]:
+    """Return the values of ``observation.LIMITS``."""
     limits, fees = pair.limits, pair.fees or PairFees()
     return {
+        "max_quantity": limits.max_quantity,
+        "min_price": limits.min_price,
+        "max_price": limits.max_price,
         "max_value": limits.max_value or 0,
         "collar_bps": limits.collar_bps or 0,
         "reference_price": limits.reference_price or 0,
@@ -62,11 +57,9 @@ def _optional_limits(pair: Pair) -> dict[str, int]:
     }
 
 
-def _pair(pair: Pair, optional: Mapping[str, int], known: PairDefinition | None) -> Plan:
-    """Define or change a pair. Optional limits that stay 0 are left out, because older nodes reject them."""
-    present = dict(known.limits) if known is not None else {}
-    limits = {name: getattr(pair.limits, name) for name in LIMITS}
-    limits |= {name: value for name, value in optional.items() if value or present.get(name)}
+def _pair(pair: Pair, known: PairDefinition | None) -> Plan:
+    """Define or change a pair."""
+    limits = _limits(pair)
     terms = (("fills_kept", pair.fills_kept), *limits.items())
     target = PairDefinition(pair.base, pair.quote, str(pair.tick_size), str(pair.lot_size), terms)
     if known is None:
@@ -74,4 +67,4 @@ def _pair(pair: Pair, optional: Mapping[str, int], known: PairDefinition | None)
     if (known.tick, known.lot) != (target.tick, target.lot):
         message = f"{pair.name} has tick {known.tick} and lot {known.lot}, which cannot be changed"
         return wait(Reason.PAIR_DIFFERS, message)
-    return NOTHING if limits.items() <= present.items() else do(ChangePair(target))
+    return NOTHING if limits.items() <= set(known.limits) else do(ChangePair(target))

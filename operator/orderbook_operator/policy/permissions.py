@@ -13,9 +13,9 @@ A running group keeps its present pod template and Service when a change is not 
 
 from __future__ import annotations
 
-from orderbook_operator import names
-from orderbook_operator.observation import Observation
+from orderbook_operator.api import names
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason, wait
+from orderbook_operator.policy.observation import Observation
 
 _NOT_USED_BY_PODS = ("ServiceMonitor",)
 

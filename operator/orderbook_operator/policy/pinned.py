@@ -16,10 +16,10 @@ from __future__ import annotations
 
 import re
 
-from orderbook_operator import names
-from orderbook_operator.actions import DeleteClaim, DeletePod
-from orderbook_operator.observation import Member, Observation, ObservedClaim, ObservedMember
+from orderbook_operator.api import names
+from orderbook_operator.policy.actions import DeleteClaim, DeletePod
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
+from orderbook_operator.policy.observation import Member, Observation, ObservedClaim, ObservedMember
 
 _FORMAT = re.compile(r"(?P<name>[^/@\s]+)/(?P<id>[1-9][0-9]{0,18})")
 

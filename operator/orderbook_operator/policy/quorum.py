@@ -11,8 +11,8 @@ stopping the pod would destroy the only copy of the data.
 
 from __future__ import annotations
 
-from orderbook_operator import names
-from orderbook_operator.observation import Member, Observation, ObservedGroup, ObservedMember
+from orderbook_operator.api import names
+from orderbook_operator.policy.observation import Member, Observation, ObservedGroup, ObservedMember
 
 
 def quorum(voters: int) -> int:

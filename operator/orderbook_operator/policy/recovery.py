@@ -32,10 +32,10 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
-from orderbook_operator import names
-from orderbook_operator.actions import Recover
-from orderbook_operator.observation import Member, Observation, ObservedNode
+from orderbook_operator.api import names
+from orderbook_operator.policy.actions import Recover
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
+from orderbook_operator.policy.observation import Member, Observation, ObservedNode
 from orderbook_operator.policy.quorum import quorum
 
 _FORMAT = re.compile(r"(?P<name>[^/@\s]+)/(?P<id>[1-9][0-9]{0,18})@(?P<incarnation>[0-9a-f]{32})")

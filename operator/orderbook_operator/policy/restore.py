@@ -11,11 +11,11 @@ A resource that is created from a manifest does not have the annotation and look
 
 from __future__ import annotations
 
-from orderbook_operator import names
-from orderbook_operator.actions import RecordMembers
-from orderbook_operator.observation import Observation
+from orderbook_operator.api import names
 from orderbook_operator.policy import identity
+from orderbook_operator.policy.actions import RecordMembers
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
+from orderbook_operator.policy.observation import Observation
 
 
 def missing(observed: Observation) -> Plan:

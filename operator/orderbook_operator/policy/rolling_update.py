@@ -23,10 +23,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from orderbook_operator.actions import DeletePod, EvictPod, TransferLeadership
-from orderbook_operator.observation import Observation, ObservedGroup, ObservedMember, ObservedPod
 from orderbook_operator.policy import recovery
+from orderbook_operator.policy.actions import DeletePod, EvictPod, TransferLeadership
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
+from orderbook_operator.policy.observation import Observation, ObservedGroup, ObservedMember, ObservedPod
 from orderbook_operator.policy.quorum import down, holds_only_copy, is_up, may_disrupt, up
 
 REASON = "its pod template is outdated"

@@ -17,9 +17,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from orderbook_operator import names
-from orderbook_operator.observation import Observation, ObservedGroup
+from orderbook_operator.api import names
 from orderbook_operator.policy import identity, recovery
+from orderbook_operator.policy.observation import Observation, ObservedGroup
 from orderbook_operator.policy.quorum import down
 
 

@@ -14,12 +14,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from collections.abc import Set as AbstractSet
 
-from orderbook_operator import names
-from orderbook_operator.actions import Action, DeleteClaim, DeleteObject, DeletePod, SetFinalizer
-from orderbook_operator.from_manifests import is_ours, uid_of
-from orderbook_operator.observation import Identity, ObjectKey, Observation, ObservedPod, ObservedSecret
-from orderbook_operator.policy import addons
+from orderbook_operator.api import names
+from orderbook_operator.api.objects import ObjectKey
+from orderbook_operator.policy import claims
+from orderbook_operator.policy.actions import Action, DeleteClaim, DeleteObject, DeletePod, SetFinalizer
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
+from orderbook_operator.policy.from_manifests import is_ours, uid_of
+from orderbook_operator.policy.observation import Identity, Observation, ObservedPod, ObservedSecret
 
 _REASON = "the group is being deleted"
 
@@ -32,8 +33,12 @@ def plan(observed: Observation) -> Plan:
         return do(*stateful_set)
     if pods := _pods(observed):
         return _await_pods(pods, orphaned=observed.stateful_set is None)
-    remaining = do(*_delete_others(observed)) + addons.release_claim(observed, _REASON) + _delete_claims(observed)
-    return remaining or do(SetFinalizer(False, metadata.resource_version))
+    remaining = do(*_delete_others(observed))
+    remaining += claims.release(observed, observed.history_claim, _REASON)
+    remaining += _delete_claims(observed)
+    if remaining.actions:
+        return remaining
+    return do(SetFinalizer(False, metadata.resource_version))
 
 
 def _pods(observed: Observation) -> list[ObservedPod]:
@@ -43,7 +48,9 @@ def _pods(observed: Observation) -> list[ObservedPod]:
 def _await_pods(pods: list[ObservedPod], *, orphaned: bool) -> Plan:
     result = wait(Reason.TEARING_DOWN, f"waiting until {', '.join(pod.name for pod in pods)} has stopped")
     left = next((pod for pod in pods if not pod.terminating), None)
-    return do(DeletePod(left.name, left.uid, _REASON)) + result if orphaned and left is not None else result
+    if orphaned and left is not None:
+        return do(DeletePod(left.name, left.uid, _REASON)) + result
+    return result
 
 
 def _delete_claims(observed: Observation) -> Plan:

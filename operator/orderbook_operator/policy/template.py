@@ -29,11 +29,12 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass
 
-from orderbook_operator import names
-from orderbook_operator.from_manifests import epoch
-from orderbook_operator.observation import Manifest, Observation, ObservedPod, ObservedRevision
+from orderbook_operator.api import names
+from orderbook_operator.api.objects import Manifest
 from orderbook_operator.policy import bootstrap, identity, permissions, recovery, rolling_update
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason, wait
+from orderbook_operator.policy.from_manifests import epoch
+from orderbook_operator.policy.observation import Observation, ObservedPod, ObservedRevision
 from orderbook_operator.policy.quorum import down
 
 CRASHES = 3  # after so many restarts in short succession, the times in between do not count as ready
@@ -151,7 +152,10 @@ def _is_proven(observed: Observation) -> bool:
 
 
 def _why_not_yet(observed: Observation, *, is_upgrade: bool) -> Plan | None:
-    """Return why the rendered template has to wait, or None if it can be applied."""
+    """Return why the rendered template has to wait, or None if it can be applied.
+
+    An empty plan also means that it has to wait; another policy reports the reason.
+    """
     if recovery.sole_survivor(observed) is not None:
         return NOTHING
     is_replaying = bootstrap.is_replaying(observed)
@@ -182,13 +186,11 @@ def _current(observed: Observation) -> Manifest:
 
 
 def _revision(observed: Observation, template: str) -> ObservedRevision | None:
-    """Return the revision with this template that most pods have, preferring ready ones, or the newest revision."""
+    """Return a revision with this template: that of the most ready pods, then of the most pods, then the newest."""
     revisions = {revision.name: revision for revision in observed.revisions if _hash(revision.template) == template}
-    votes = Counter[str]()
-    for pod in observed.pods:
-        if pod.revision in revisions:
-            votes[pod.revision] += 100 if pod.ready else 1
-    return max(revisions.values(), key=lambda revision: (votes[revision.name], revision.number), default=None)
+    ready = Counter(pod.revision for pod in observed.pods if pod.ready)
+    used = Counter(pod.revision for pod in observed.pods)
+    return max(revisions.values(), key=lambda one: (ready[one.name], used[one.name], one.number), default=None)
 
 
 def _hash(template: Manifest) -> str:

@@ -12,7 +12,7 @@ import yaml
 
 from orderbook.server.metrics.exposition import FAMILIES
 from orderbook_dashboards import replication
-from orderbook_operator.metrics import Metrics
+from orderbook_operator.controller.metrics import Metrics
 from raftgroup.groups.administration import UNASSIGNED
 from raftgroup.groups.replica import Phase
 from raftgroup.raft import RaftRole

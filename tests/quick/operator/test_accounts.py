@@ -7,13 +7,15 @@ from typing import Any
 
 import pytest
 
-from orderbook_operator import manifests, nodes, status
-from orderbook_operator.actions import ChangePair, DefineAsset, DefinePair
-from orderbook_operator.observation import Observation
+from orderbook_operator import manifests
+from orderbook_operator.api.resource import Status
+from orderbook_operator.controller import status
+from orderbook_operator.controller.answers import parse_market
 from orderbook_operator.policy import pairs
+from orderbook_operator.policy.actions import ChangePair, DefineAsset, DefinePair
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason
-from orderbook_operator.resource import Status
-from support.operator import resources
+from orderbook_operator.policy.observation import Observation
+from support.operator import node_servers, resources
 from support.operator.observed_groups import changed, converged, group, no_leader, observation
 from support.operator.refusals import ETH, SPOT
 
@@ -25,37 +27,28 @@ def planned(spec: dict[str, Any], **book: Any) -> Plan:
 
 
 def test_a_pair_is_defined_only_after_the_accounts_and_its_assets() -> None:
-    early = planned(WITH_FEES, version=2, pairs=())
+    early = planned(WITH_FEES, pairs=())
     assert not early.actions and [wait.reason for wait in early.waits] == [Reason.ACCOUNTS_DIFFER]
-    assert planned(WITH_FEES, version=2, pairs=(), decimals={}).actions == (DefineAsset("USDC", 6),)
-    [defined] = planned(WITH_FEES, version=2, pairs=(), decimals={"USDC": 6}).actions
-    assert isinstance(defined, DefinePair) and defined.pair.limits[-2:] == (("max_value", 7), ("taker_fee", 2000))
-    assert not planned(WITH_FEES, version=2, pairs=(defined.pair,), decimals={"USDC": 6})
+    assert planned(WITH_FEES, pairs=(), decimals={}).actions == (DefineAsset("USDC", 6),)
+    [defined] = planned(WITH_FEES, pairs=(), decimals={"USDC": 6}).actions
+    assert isinstance(defined, DefinePair) and {("max_value", 7), ("taker_fee", 2000)} <= set(defined.pair.limits)
+    assert not planned(WITH_FEES, pairs=(defined.pair,), decimals={"USDC": 6})
 
 
 def test_a_fee_or_limit_that_the_spec_no_longer_has_is_removed() -> None:
-    limits = {"max_quantity": 9, "min_price": 1, "max_price": 8, "max_value": "7", "maker_fee": 0, "taker_fee": 5}
-    pair = {"pair": "ETH/USDC", "tick": "0.01", "lot": "0.001", "halted": False, **limits}
-    answer = {"accounts": "spot", "decimals": {"USDC": 6}, "pairs": [pair]}
-    book = {"version": 2, "pairs": nodes.parse_pairs(answer), "decimals": nodes.parse_decimals(answer)}
-    [change] = planned({**SPOT, "pairs": [ETH]}, **book).actions
-    assert isinstance(change, ChangePair) and change.pair.limits[-2:] == (("max_value", 0), ("taker_fee", 0))
+    answer = node_servers.market(node_servers.pair(max_value="7", taker_fee=5), accounts="spot", decimals={"USDC": 6})
+    known, decimals = parse_market(answer)
+    [change] = planned({**SPOT, "pairs": [ETH]}, pairs=known, decimals=decimals).actions
+    assert isinstance(change, ChangePair) and {("max_value", 0), ("taker_fee", 0)} <= set(change.pair.limits)
 
 
 def test_other_decimals_in_the_book_are_reported() -> None:
-    [wait] = planned(SPOT, version=2, decimals={"USDC": 8}).waits
+    [wait] = planned(SPOT, decimals={"USDC": 8}).waits
     assert wait.message == "USDC has 8 decimals, which cannot be changed"
 
 
-def test_new_limits_wait_for_version_2() -> None:
-    spec = {"pairs": [{**ETH, "limits": {"collarBps": 500}}]}
-    old = planned(spec, version=1)
-    assert not old.actions and [wait.reason for wait in old.waits] == [Reason.VERSION_TOO_OLD]
-    assert [type(action) for action in planned(spec, version=2).actions] == [ChangePair]
-
-
-@pytest.mark.parametrize(("spec", "values"), [({}, []), (SPOT, ["spot"])])
-def test_only_nodes_with_accounts_get_the_variable(spec: dict[str, Any], values: list[str]) -> None:
+@pytest.mark.parametrize(("spec", "values"), [({}, ["none"]), (SPOT, ["spot"])])
+def test_nodes_get_the_kind_of_accounts(spec: dict[str, Any], values: list[str]) -> None:
     [container] = manifests.pod_template(resources.group(spec), "image")["spec"]["containers"]
     assert [one["value"] for one in container["env"] if one["name"] == "ORDERBOOK_ACCOUNTS"] == values
 

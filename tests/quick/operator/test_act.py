@@ -11,13 +11,14 @@ import pytest
 import pytest_asyncio
 
 from orderbook.client.api import ApiRejected
-from orderbook_operator import actions as a
-from orderbook_operator import names
-from orderbook_operator.act import EXIT_FAILPOINT, FAILPOINTS, Actor, Outcome, failpoint
-from orderbook_operator.cluster import SERVICE, Cluster, Unreachable
-from orderbook_operator.nodes import NodeAccess
-from orderbook_operator.observation import Member, ObjectKey, Observation, ObservedGroup, ObservedPod, PairDefinition
-from orderbook_operator.observe import Snapshot
+from orderbook_operator.api import names
+from orderbook_operator.api.objects import ObjectKey
+from orderbook_operator.controller.act import Actor, Outcome
+from orderbook_operator.controller.cluster import SERVICE, Cluster, Unreachable
+from orderbook_operator.controller.nodes import NodeAccess
+from orderbook_operator.controller.observe import Snapshot
+from orderbook_operator.policy import actions as a
+from orderbook_operator.policy.observation import Member, Observation, ObservedGroup, ObservedPod, PairDefinition
 from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
 from support.operator import api_server, resources
 from support.operator.api_server import ApiServer, Faults
@@ -350,38 +351,3 @@ async def test_an_action_without_a_target_node_is_stale(actor: Actor, nodes: Fak
     assert (await actor.act(CHANGE, snapshot(pods=()))).outcome is Outcome.STALE
     assert (await actor.act(a.Recover(MEMBER, "ab", 3, 99), snapshot(pods=()))).outcome is Outcome.STALE
     assert not nodes.asked
-
-
-# --- failpoints -------------------------------------------------------------------------------------------------------
-
-AT = {
-    "after-finalizer": a.SetFinalizer(True, "1"),
-    "after-identity": a.CreateSecret("eth-identity", {}),
-    "after-members-changed": CHANGE,
-    "after-evict": a.EvictPod("eth-0", "uid", "why"),
-}
-
-
-@pytest.mark.parametrize("name", FAILPOINTS)
-def test_a_failpoint_ends_the_process_after_its_action_and_no_other(name: str) -> None:
-    for other, action in AT.items():
-        ended: list[int] = []
-        failpoint(name, ended.append)(action)
-        assert ended == ([EXIT_FAILPOINT] if other == name else [])
-    failpoint(name, ended.append)(a.SetFinalizer(False, "1"))
-    failpoint(name, ended.append)(a.CreateSecret("eth-authority", {}))
-
-
-async def test_a_failpoint_is_not_reached_by_a_failed_action(server: ApiServer, cluster: Cluster) -> None:
-    ended: list[int] = []
-    actor = Actor(cluster, FakeNodes(), failpoint("after-evict", ended.append))  # type: ignore[arg-type]
-    live = stored(server, "Pod", "eth-0")
-    await actor.act(a.EvictPod("eth-0", "another", "why"), snapshot())
-    assert not ended
-    await actor.act(a.EvictPod("eth-0", live["metadata"]["uid"], "why"), snapshot())
-    assert ended == [EXIT_FAILPOINT]
-
-
-def test_the_error_for_an_unknown_failpoint_lists_the_others() -> None:
-    with pytest.raises(ValueError, match="unknown failpoint 'after-lunch'; available: after-finalizer, after-identity"):
-        failpoint("after-lunch")

@@ -8,11 +8,16 @@ from typing import Any
 import pytest
 
 from orderbook.protocol import tokens
-from orderbook_operator import addon_status, credentials, manifests, names, status
-from orderbook_operator.actions import ApplyObject, CreateSecret, DeleteObject, GrowClaim, ReplaceSecret
-from orderbook_operator.observation import ObjectKey, Observation, ObservedClaim, ObservedSecret
-from orderbook_operator.policy import addons, objects, permissions, restore, teardown
+from orderbook_operator import addons, manifests
+from orderbook_operator.addons import status as addon_status
+from orderbook_operator.api import names
+from orderbook_operator.api.objects import ObjectKey
+from orderbook_operator.controller import status
+from orderbook_operator.controller.plan import plan_objects
+from orderbook_operator.policy import credentials, objects, permissions, restore, teardown
+from orderbook_operator.policy.actions import ApplyObject, CreateSecret, DeleteObject, GrowClaim, ReplaceSecret
 from orderbook_operator.policy.decision import NOTHING, Plan
+from orderbook_operator.policy.observation import Observation, ObservedClaim, ObservedSecret
 from support.operator import resources
 from support.operator.observed_groups import changed, converged, metadata, spec
 from support.operator.policy_evaluator import Source, allows, allows_out
@@ -36,7 +41,7 @@ def exchange(**change: Any) -> Observation:
 def deployed(observed: Observation, **reported: Any) -> Observation:
     """Create what the operator plans for the add-ons. The gateway's Deployment reports ``reported``."""
     found = dict(observed.objects)
-    for action in (objects.plan(observed) + addons.plan(replace(observed, history_claim=CLAIM))).actions:
+    for action in (plan_objects(observed) + addons.plan(replace(observed, history_claim=CLAIM))).actions:
         assert isinstance(action, ApplyObject)
         key, count = objects.key_of(action.manifest), action.manifest["spec"].get("replicas")
         state = {"observedGeneration": 1, "replicas": count, "updatedReplicas": count, "availableReplicas": count}
@@ -62,12 +67,12 @@ def test_the_add_ons_are_deployed_once_and_only_sqlite_gets_a_claim() -> None:
     assert applied(addons.plan(exchange())) == ["PersistentVolumeClaim eth-history", *both]
     assert applied(addons.plan(exchange(history={"databaseSecret": "database"}))) == both
     after = deployed(exchange())
-    assert not addons.plan(after) + objects.plan(after) + addons.secret(after, seeded())
+    assert not addons.plan(after) + plan_objects(after) + addons.secret(after, seeded())
 
 
 def test_an_image_reaches_the_add_ons_only_after_the_members() -> None:
     updating = replace(deployed(exchange()), default_image="registry.example.com/orderbook:2")
-    assert not addons.plan(updating) + objects.plan(updating)
+    assert not addons.plan(updating) + plan_objects(updating)
 
 
 def test_nothing_is_deployed_for_a_standby_or_with_the_objects_of_another_owner() -> None:
@@ -91,7 +96,7 @@ def test_a_secret_needs_the_consent_of_its_owner(addon: str, field: str) -> None
 def test_annotations_of_the_gateways_service_must_be_allowed() -> None:
     observed = exchange(gateway={"service": {"annotations": {"example.com/public": "true"}}})
     assert list(permissions.for_services(observed)) == ["eth-gateway"]
-    assert "Service eth-gateway" not in applied(objects.plan(observed))
+    assert "Service eth-gateway" not in applied(plan_objects(observed))
 
 
 def test_a_restore_waits_for_the_claim_of_sqlite() -> None:
@@ -119,13 +124,13 @@ def test_everything_but_a_retained_claim_is_deleted_with_the_add_ons_or_the_grou
     created = running.objects.keys() - before.objects.keys() | {ObjectKey("v1", "Secret", "eth-addons"), claim}
     expected = created - {claim} if retention == "Retain" else created
     unset = changed(running, spec(gateway=None, history=None))
-    assert deleted(addons.secret(unset, seeded()) + objects.plan(unset) + addons.plan(unset)) == expected
+    assert deleted(addons.secret(unset, seeded()) + plan_objects(unset) + addons.plan(unset)) == expected
     left = {key: live for key, live in running.objects.items() if key != running.stateful_set_key}
     assert deleted(teardown.plan(replace(running, objects=left, pods=()))) & created == expected
 
 
 def test_the_gateway_mounts_no_key_of_the_members_or_the_history() -> None:
-    volumes = manifests.deployment(resources.group(EXCHANGE), "gateway", "image")["spec"]["template"]["spec"]["volumes"]
+    volumes = addons.deployment(resources.group(EXCHANGE), "gateway", "image")["spec"]["template"]["spec"]["volumes"]
     assert {f"{one['secret']['secretName']}/{item['key']}" for one in volumes for item in one["secret"]["items"]} == {
         "api-keys/keys.toml",
         "eth-credentials/ca.crt",
@@ -156,7 +161,9 @@ def test_the_token_and_the_certificate_are_renewed(days: int, renewed: set[str])
 def test_the_policies_allow_exactly_the_needed_connections() -> None:
     bots, databases = ([{"podSelector": {"matchLabels": {"app": app}}}] for app in ("bot", "database"))
     closed = {"gateway": {"clientsFrom": bots}, "networkPolicy": {"clientsFrom": [], "egressTo": databases}}
-    policies = manifests.network_policies(resources.group(merged(EXCHANGE, closed)), "orderbook-system")
+    group = resources.group(merged(EXCHANGE, closed))
+    of_addons = [one for one in addons.other_objects(group) if one["kind"] == "NetworkPolicy"]
+    policies = [*manifests.network_policies(group, "orderbook-system"), *of_addons]
     pods = {"node": names.owned_labels("eth"), "bot": {"app": "bot"}, "database": {"app": "database"}}
     pods |= {addon: names.addon_selector("eth", addon) for addon in names.ADDON_PORTS}
     ports = [("node", 7400), ("node", 8443), ("database", 5432), *names.ADDON_PORTS.items()]
@@ -219,21 +226,21 @@ def test_a_change_that_has_not_reached_an_add_on_is_reported(change: dict[str, A
 @pytest.mark.parametrize("field", ["keysSecret", "tlsSecret"])
 def test_the_gateway_is_opened_only_when_all_pods_have_its_secrets(field: str) -> None:
     observed = with_spec(deployed(exchange()), gateway={**PUBLIC, field: "database"})
-    assert not objects.plan(observed)
+    assert not plan_objects(observed)
     observed = replace(observed, addon_credentials=None)
-    assert not objects.plan(deployed(observed, observedGeneration=0))
-    assert not objects.plan(deployed(observed, replicas=3))
-    assert applied(objects.plan(deployed(observed))) == ACCESS
+    assert not plan_objects(deployed(observed, observedGeneration=0))
+    assert not plan_objects(deployed(observed, replicas=3))
+    assert applied(plan_objects(deployed(observed))) == ACCESS
 
 
 def test_a_gateway_with_previous_secrets_keeps_its_policy() -> None:
     observed = with_spec(deployed(exchange()), gateway={"tlsSecret": "passwords"}, networkPolicy={"enabled": False})
-    assert {key.name for key in deleted(objects.plan(observed))} & {"eth-gateway", "eth-history"} == {"eth-history"}
+    assert {key.name for key in deleted(plan_objects(observed))} & {"eth-gateway", "eth-history"} == {"eth-history"}
 
 
 def test_a_gateway_with_previous_secrets_can_be_closed() -> None:
     public = deployed(exchange(gateway=PUBLIC))
-    assert applied(objects.plan(with_spec(public, gateway={"tlsSecret": "passwords", "clientsFrom": []}))) == ACCESS
+    assert applied(plan_objects(with_spec(public, gateway={"tlsSecret": "passwords", "clientsFrom": []}))) == ACCESS
 
 
 @pytest.mark.parametrize(("kind", "policy"), [("LoadBalancer", "Local"), ("NodePort", None), ("ClusterIP", None)])

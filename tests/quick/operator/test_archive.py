@@ -7,16 +7,17 @@ from typing import Any
 
 import pytest
 
-from orderbook_operator import manifests, status
-from orderbook_operator.actions import DISRUPTIVE, Promote
-from orderbook_operator.archive_settings import Archive, Bootstrap
+from orderbook_operator import manifests
+from orderbook_operator.api.archive_settings import Archive, Bootstrap
+from orderbook_operator.api.resource import Status
+from orderbook_operator.controller import status
+from orderbook_operator.controller.answers import parse_archive
+from orderbook_operator.controller.plan import Plan, plan
 from orderbook_operator.manifests.pod_template import pod_template
-from orderbook_operator.nodes import parse_archive
-from orderbook_operator.observation import Observation, Origin
-from orderbook_operator.plan import Plan, plan
 from orderbook_operator.plugin.archive import archive_document, has_problem, lines
+from orderbook_operator.policy.actions import DISRUPTIVE, Promote
 from orderbook_operator.policy.decision import Reason
-from orderbook_operator.resource import Status
+from orderbook_operator.policy.observation import Observation, Origin
 from support.operator.observed_groups import changed, converged, down, group, no_leader, observation, pod, spec
 from support.simulation_operator.archive_scenarios import (
     OTHER,
@@ -34,7 +35,7 @@ OWN = {**SOURCE, "url": "s3://backups/eth"}
 DENIED = {"reason": "denied", "message": "403"}
 REPORTED = {
     "url": OWN["url"], "interval": 5, "index": 70, "time_ms": 1_007, "lag_entries": 3, "lag_seconds": 1.5,
-    "writer": "eth-1", "overflowed": False, "gaps": 0, "last_gap": None, "problem": None,
+    "writer": "eth-1", "overflowed": False, "gaps": 0, "last_gap": None, "problem": None, "snapshot_index": 0,
 }  # fmt: skip
 
 
@@ -114,7 +115,7 @@ def test_the_progress_of_the_archive_does_not_change_the_status():
 
 
 def test_a_gap_is_reported_once_and_stays_during_an_election():
-    observed = archiving(gaps=1, last_gap={"first": 10, "last": 60})
+    observed = archiving(gaps=1, last_gap={"first": 10, "last": 60, "time_ms": 0})
     kind, message = events(observed)["ArchiveGap"]
     assert kind == "Warning" and "entries 10 to 60" in message
     assert events(reported(observed)) == {}
@@ -205,5 +206,5 @@ def test_the_plugin_shows_the_archive_as_the_leader_reports_it():
 
 def test_the_plugin_shows_why_a_node_cannot_replay():
     replay = {"mode": "standby", "url": OTHER, "index": 0, "time_ms": 0, "archive_index": 0, "problem": DENIED}
-    document = archive_document({"eth-0": {"role": None, "applied": None, "bootstrap": replay}})
+    document = archive_document({"eth-0": {"role": None, "applied": None, "bootstrap": {**replay, "promoting": False}}})
     assert has_problem(document) and list(lines(document))[-1] == "eth-0  problem (denied): 403"

@@ -8,8 +8,9 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from orderbook_operator import cluster as c
-from orderbook_operator.cluster import (
+from orderbook_operator.api.objects import ObjectKey
+from orderbook_operator.controller import cluster as c
+from orderbook_operator.controller.cluster import (
     AlreadyExists,
     Cluster,
     ClusterError,
@@ -19,7 +20,6 @@ from orderbook_operator.cluster import (
     Throttled,
     Unreachable,
 )
-from orderbook_operator.observation import ObjectKey
 from support.operator import api_server
 from support.operator.api_server import ApiServer, Faults
 

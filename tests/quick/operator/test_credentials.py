@@ -11,11 +11,15 @@ import pytest
 
 from orderbook.protocol.tokens import TokenKeys
 from orderbook.server.credentials import CredentialFiles, load
-from orderbook_operator import credentials, names
-from orderbook_operator.actions import CreateSecret
-from orderbook_operator.credentials import UnreadableSecret, read, read_authority
-from orderbook_operator.nodes import NodeAccessCache
-from orderbook_operator.observation import (
+from orderbook_operator.api import names
+from orderbook_operator.api.spec import Spec
+from orderbook_operator.controller.nodes import NodeAccessCache
+from orderbook_operator.controller.plan import plan
+from orderbook_operator.policy import credentials
+from orderbook_operator.policy.actions import CreateSecret
+from orderbook_operator.policy.credentials import UnreadableSecret, read, read_authority
+from orderbook_operator.policy.decision import Reason
+from orderbook_operator.policy.observation import (
     LoadedCredentials,
     Member,
     Observation,
@@ -24,9 +28,6 @@ from orderbook_operator.observation import (
     ObservedSecret,
     ObservedStatefulSet,
 )
-from orderbook_operator.plan import plan
-from orderbook_operator.policy.decision import Reason
-from orderbook_operator.spec import Spec
 from raftgroup.network.certificates import issue_server, new_authority
 from raftgroup.network.tls import (
     PEER_NAME,

@@ -6,8 +6,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
-from orderbook_operator import credentials, names
-from orderbook_operator.credentials import read, read_authority
+from orderbook_operator.api import names
+from orderbook_operator.policy import credentials
+from orderbook_operator.policy.credentials import read, read_authority
 from support.operator.secret_store import AUTHORITY, CREDENTIALS, DAY, SecretStore
 
 NODES = ("eth-0", "eth-1", "eth-2")

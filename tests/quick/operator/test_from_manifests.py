@@ -8,9 +8,10 @@ from typing import Any
 
 import pytest
 
-from orderbook_operator import names
-from orderbook_operator.actions import CreateSecret, ReplaceSecret
-from orderbook_operator.from_manifests import (
+from orderbook_operator.api import names
+from orderbook_operator.api.objects import Manifest
+from orderbook_operator.policy.actions import CreateSecret, ReplaceSecret
+from orderbook_operator.policy.from_manifests import (
     InvalidObject,
     creation_errors,
     epoch,
@@ -24,7 +25,7 @@ from orderbook_operator.from_manifests import (
     parse_stateful_set,
     volumes_on_lost_nodes,
 )
-from orderbook_operator.observation import Identity, Manifest
+from orderbook_operator.policy.observation import Identity
 
 KEY = b"c0ffee"
 RUNNING = {"state": {"running": {"startedAt": "2026-01-01T00:00:00Z"}}}

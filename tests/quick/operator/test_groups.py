@@ -10,15 +10,15 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from orderbook_operator import groups as g
-from orderbook_operator import schedule
-from orderbook_operator.cluster import Unreachable
-from orderbook_operator.groups import Groups, log_fields
-from orderbook_operator.metrics import Metrics, ReconcileResult
-from orderbook_operator.observation import Observation
-from orderbook_operator.observe import Snapshot
-from orderbook_operator.reconcile import Key, Reconciliation
-from orderbook_operator.resource import ResourceError
+from orderbook_operator.api.resource import ResourceError
+from orderbook_operator.controller import groups as g
+from orderbook_operator.controller import schedule
+from orderbook_operator.controller.cluster import Unreachable
+from orderbook_operator.controller.groups import Groups, log_fields
+from orderbook_operator.controller.metrics import Metrics, ReconcileResult
+from orderbook_operator.controller.observe import Snapshot
+from orderbook_operator.controller.reconcile import Key, Reconciliation
+from orderbook_operator.policy.observation import Observation
 from support.operator import resources
 from support.operator.api_server import until
 

@@ -11,8 +11,8 @@ from contextlib import asynccontextmanager, suppress
 
 import pytest
 
-from orderbook_operator.cluster import LEASE
-from orderbook_operator.lease import Lease, Timing
+from orderbook_operator.controller.cluster import LEASE
+from orderbook_operator.controller.lease import Lease, Timing
 from support.operator import api_server
 from support.operator.api_server import ApiServer, Faults, until
 

@@ -6,17 +6,19 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from orderbook_operator import credentials, names, status
-from orderbook_operator.act import Actor, Outcome
-from orderbook_operator.actions import ApplyObject
-from orderbook_operator.cluster import Conflict
-from orderbook_operator.events import About, Recorder
-from orderbook_operator.lease import Lease, Timing
+from orderbook_operator.api import names
+from orderbook_operator.controller import status
+from orderbook_operator.controller.act import Actor, Outcome
+from orderbook_operator.controller.cluster import Conflict
+from orderbook_operator.controller.events import About, Recorder
+from orderbook_operator.controller.lease import Lease, Timing
+from orderbook_operator.controller.metrics import ReconcileResult
+from orderbook_operator.controller.observe import ClusterCache
+from orderbook_operator.controller.schedule import Schedule
+from orderbook_operator.controller.watches import Watches
 from orderbook_operator.manifests.pod_template import pod_template
-from orderbook_operator.metrics import ReconcileResult
-from orderbook_operator.observe import ClusterCache
-from orderbook_operator.schedule import Schedule
-from orderbook_operator.watches import Watches
+from orderbook_operator.policy import credentials
+from orderbook_operator.policy.actions import ApplyObject
 from support.groups.virtual_runtime import VirtualRuntime
 from support.operator.resources import group
 from support.operator.secret_store import DAY, SecretStore
@@ -112,7 +114,7 @@ async def test_facts_about_the_cluster_are_cached_for_ten_seconds_from_each_requ
 
 async def test_the_delays_of_failing_watches_double_up_to_30_seconds(monkeypatch):
     sleep = AsyncMock(side_effect=[None] * 7 + [asyncio.CancelledError])
-    monkeypatch.setattr("orderbook_operator.watches.asyncio", Mock(sleep=sleep))
+    monkeypatch.setattr("orderbook_operator.controller.watches.asyncio", Mock(sleep=sleep))
     with pytest.raises(asyncio.CancelledError):
         await Watches(AsyncMock(**{"serves.return_value": False}), Mock(), ["a", "b"], Mock(random=lambda: 1)).run()
     assert [call.args[0] for call in sleep.call_args_list] == [0.5, 1, 2, 4, 8, 16, 30, 30]

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from orderbook_operator.api.names import FIELD_MANAGER
 from orderbook_operator.manifests.compare import reclaimed
-from orderbook_operator.names import FIELD_MANAGER
 
 
 def entry(manager: str, fields: dict[str, Any], operation: str = "Update", subresource: str = "") -> dict[str, Any]:

@@ -12,9 +12,10 @@ from typing import Any
 import pytest
 
 from orderbook.server.configuration import load
-from orderbook_operator import manifests, names
+from orderbook_operator import manifests
+from orderbook_operator.api import names
+from orderbook_operator.api.resource import OrderBookGroup, ResourceError
 from orderbook_operator.manifests.pod_template import CREDENTIALS, DATA, IDENTITY, OWN_CERTIFICATE
-from orderbook_operator.resource import OrderBookGroup, ResourceError
 from support.operator.resources import NAMESPACE, UID, group
 
 IMAGE = "example.com/orderbook:1"

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from orderbook_operator import manifests
+from orderbook_operator.api.objects import Difference
 from orderbook_operator.manifests import Drift, differences, drift
 from orderbook_operator.manifests.compare import is_foreign
-from orderbook_operator.observation import Difference
 from support.operator.resources import group
 
 ENV = ("f:spec", "f:template", "f:spec", "f:containers", 'k:{"name":"node"}', "f:env")

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from orderbook_operator import names
-from orderbook_operator.cluster import Cluster, NamespaceTerminating
-from orderbook_operator.namespace_rights import NamespaceRights, Rights
+from orderbook_operator.api import names
+from orderbook_operator.controller.cluster import Cluster, NamespaceTerminating
+from orderbook_operator.controller.namespace_rights import NamespaceRights, Rights
 from support.operator import api_server
 from support.operator.api_server import ApiServer, Faults
 

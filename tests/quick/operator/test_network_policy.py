@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 
-from orderbook_operator import manifests, names
+from orderbook_operator import manifests
+from orderbook_operator.api import names
 from support.operator.policy_evaluator import Source, allows, allows_out
 from support.operator.resources import NAMESPACE, group
 

@@ -11,9 +11,9 @@ import pytest
 import pytest_asyncio
 
 from orderbook.client.api import ApiRejected
-from orderbook_operator import names
-from orderbook_operator import nodes as n
-from orderbook_operator.nodes import (
+from orderbook_operator.api import names
+from orderbook_operator.controller import nodes as n
+from orderbook_operator.controller.nodes import (
     NodeAccess,
     NodeAccessCache,
     NodeClients,
@@ -22,15 +22,13 @@ from orderbook_operator.nodes import (
     UnexpectedAnswer,
     open_node_clients,
 )
-from orderbook_operator.observation import LoadedCredentials, Member, ObservedSecret, PairDefinition
+from orderbook_operator.policy.observation import LoadedCredentials, Member, ObservedSecret, PairDefinition
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
 from support.operator import node_servers, resources
-from support.operator.node_servers import NodeServer, member, status
+from support.operator.node_servers import CERTIFICATE_DIGEST, TRUST_DIGEST, NodeServer, member, status
 
 PLAIN = NodeAccess("eth", "trading")
-PAIR = {"pair": "ETH/USDC", "tick": "0.01", "lot": "0.001", "fills_kept": 1000, "halted": False}
-LIMITS = {"max_quantity": 9, "min_price": 1, "max_price": 8}
 OWN = {"tls": {"auto": True, "secret": "mine"}}
 DAMAGED = b"-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n"
 
@@ -56,7 +54,7 @@ async def leader() -> AsyncIterator[NodeServer]:
             unassigned_nodes=[{"name": "eth-1", "id": "8"}, {"name": "eth-2", "id": "9"}],
             transferring_to="eth-1",
         )
-        node.documents["/v1/pairs"] = {"pairs": [{**PAIR, **LIMITS}]}
+        node.documents["/v1/pairs"] = node_servers.market(node_servers.pair(max_value="7"))
         yield node
 
 
@@ -67,7 +65,7 @@ async def test_the_state_of_each_node_is_read_and_errors_are_reported(nodes: Nod
     seen = found["eth-0"]
     assert (seen.pod, seen.member, seen.phase, seen.role) == ("eth-0", Member("eth-0", 7), "member", "leader")
     assert (seen.term, seen.leader, seen.last_term, seen.last_index, seen.commit) == (3, "eth-0", 3, 40, 40)
-    assert (seen.credentials, seen.disk) == (LoadedCredentials("c1", "t1", ""), "ok")
+    assert (seen.credentials, seen.disk) == (LoadedCredentials(CERTIFICATE_DIGEST, TRUST_DIGEST, ""), "ok")
     assert leader.requests == [("GET", "/v1/group", {"consistency": "weak"}, None)]
     assert set(problems) == {"eth-1"}
     assert addresses["eth-1"] in problems["eth-1"]
@@ -135,6 +133,7 @@ async def test_an_answer_in_an_unknown_format_is_an_error(
         {"configuration": {"index": 12, "committed": True, "joint": False, "members": [{"name": "eth-0"}]}},
         {"configuration": {"index": "12", "committed": True, "joint": False, "members": []}},
         {"configuration": {"index": 12, "committed": 1, "joint": False, "members": []}},
+        {"configuration": {"index": 12, "committed": True, "joint": False, "members": [member("eth-0", 7, "witness")]}},
         {"unassigned_nodes": [["eth-3", 9]]},
         {"incarnation": None},
         {"term": None},
@@ -147,10 +146,21 @@ async def test_an_answer_of_the_leader_in_an_unknown_format_is_an_error(
     with pytest.raises(UnexpectedAnswer, match="unexpected answer of eth-0"):
         await nodes.ask_leader(PLAIN, "eth-0", leader.address)
     leader.documents["/v1/group"] = status("eth-0", 7, role="leader")
-    for pairs in ({}, {"pairs": [7]}, {"pairs": [{"pair": None}]}):
+    for pairs in ({}, node_servers.market(pairs=[7]), node_servers.market(node_servers.pair(pair=None))):
         leader.documents["/v1/pairs"] = pairs
         with pytest.raises(UnexpectedAnswer):
             await nodes.ask_leader(PLAIN, "eth-0", leader.address)
+
+
+async def test_a_newer_node_may_report_more_fields_phases_and_reasons(nodes: NodeClients, leader: NodeServer) -> None:
+    problem = {"reason": "throttled", "message": "slow down", "retry_ms": 5}
+    replay = {"mode": "standby", "url": "s3://old", "index": 0, "time_ms": 0, "archive_index": 0, "promoting": False}
+    newer = {"phase": "draining", "disk": "worn", "bootstrap": {**replay, "problem": problem}, "uptime": 7}
+    leader.documents["/v1/group"] |= newer
+    leader.documents["/v1/pairs"] = node_servers.market(node_servers.pair(auction=True))
+    seen = (await nodes.observe(PLAIN, {"eth-0": leader.address}))[0]["eth-0"]
+    assert (seen.phase, seen.disk, seen.replay) == ("draining", "worn", ("s3://old", ("throttled", "slow down")))
+    assert len((await nodes.ask_leader(PLAIN, "eth-0", leader.address)).pairs) == 1
 
 
 async def test_the_group_and_its_pairs_are_read_strongly(nodes: NodeClients, leader: NodeServer) -> None:
@@ -161,7 +171,7 @@ async def test_the_group_and_its_pairs_are_read_strongly(nodes: NodeClients, lea
     assert not group.settled
     learner = group.members[1]
     assert (learner.member, learner.role, learner.lag, learner.caught_up) == (Member("eth-1", 8), "learner", 5, False)
-    limits = tuple((name, LIMITS[name]) for name in n.LIMITS)
+    limits = tuple(zip(n.LIMITS, (9, 1, 8, 7, 0, 0, 0, 0), strict=True))
     assert group.pairs == (PairDefinition("ETH", "USDC", "0.01", "0.001", limits),)
     assert [(path, query) for _, path, query, _ in leader.requests] == [
         ("/v1/group", {"consistency": "strong"}),

@@ -12,12 +12,13 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from orderbook_operator import names
-from orderbook_operator.cluster import CLAIM, STATEFUL_SET, Cluster, Kind, Unreachable
-from orderbook_operator.from_manifests import InvalidObject
-from orderbook_operator.nodes import open_node_clients
-from orderbook_operator.observation import Member, ObjectKey, ObservedSecret
-from orderbook_operator.observe import CACHE_SECONDS, ClusterCache, Observer
+from orderbook_operator.api import names
+from orderbook_operator.api.objects import ObjectKey
+from orderbook_operator.controller.cluster import CLAIM, STATEFUL_SET, Cluster, Kind, Unreachable
+from orderbook_operator.controller.nodes import open_node_clients
+from orderbook_operator.controller.observe import CACHE_SECONDS, ClusterCache, Observer
+from orderbook_operator.policy.from_manifests import InvalidObject
+from orderbook_operator.policy.observation import Member, ObservedSecret
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.operator import api_server, node_servers, resources
 from support.operator.api_server import ApiServer, Faults
@@ -88,7 +89,7 @@ class World:
         node = await self._parts.enter_async_context(node_servers.running(self.trusted))
         name = f"eth-{ordinal}"
         node.documents["/v1/group"] = status(name, 10 + ordinal, incarnation=INCARNATION, **fields)
-        node.documents["/v1/pairs"] = {"pairs": []}
+        node.documents["/v1/pairs"] = node_servers.market()
         container = {"name": "node", "state": {"running": {}}}
         self.put(
             "Pod",

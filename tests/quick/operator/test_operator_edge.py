@@ -12,13 +12,13 @@ from aiohttp.test_utils import TestClient, TestServer
 from typer.testing import CliRunner
 
 from orderbook_operator import __main__ as process
-from orderbook_operator import events
-from orderbook_operator.act import Outcome
-from orderbook_operator.actions import Action, EvictPod
-from orderbook_operator.cluster import RESULTS, VERBS, Cluster
-from orderbook_operator.events import About, Recorder
-from orderbook_operator.metrics import Metrics, ReconcileResult
-from orderbook_operator.probes import STALLED_SECONDS, OperatorHealth, application
+from orderbook_operator.controller import events
+from orderbook_operator.controller.act import Outcome
+from orderbook_operator.controller.cluster import RESULTS, VERBS, Cluster
+from orderbook_operator.controller.events import About, Recorder
+from orderbook_operator.controller.metrics import Metrics, ReconcileResult
+from orderbook_operator.controller.probes import STALLED_SECONDS, OperatorHealth, application
+from orderbook_operator.policy.actions import Action, EvictPod
 from support.operator import api_server
 from support.operator.api_server import ApiServer, Faults
 
@@ -237,25 +237,19 @@ async def test_an_event_that_cannot_be_written_has_no_other_effect(server: ApiSe
 
 
 @pytest.mark.parametrize(
-    ("arguments", "environment", "problem"),
+    ("arguments", "problem"),
     [
-        ([], {}, "--image or ORDERBOOK_IMAGE is required"),
-        (["--image", "x"], {}, "--operator-namespace is required"),
+        ([], "--image or ORDERBOOK_IMAGE is required"),
+        (["--image", "x"], "--operator-namespace is required"),
         (
             ["--image", "x", "--operator-namespace", "o", "--log", "loud"],
-            {},
             "--log must be auto, human or json, not 'loud'",
-        ),
-        (
-            ["--image", "x", "--operator-namespace", "o"],
-            {"ORDERBOOK_FAILPOINT": "after-lunch"},
-            "ORDERBOOK_FAILPOINT: unknown failpoint 'after-lunch'; available: after-finalizer",
         ),
     ],
 )
-def test_the_error_names_the_invalid_option(arguments: list[str], environment: dict[str, str], problem: str) -> None:
+def test_the_error_names_the_invalid_option(arguments: list[str], problem: str) -> None:
     command = typer.Typer()
     command.command()(process.run)
-    result = CliRunner(env={"ORDERBOOK_IMAGE": "", **environment}).invoke(command, arguments)
+    result = CliRunner(env={"ORDERBOOK_IMAGE": ""}).invoke(command, arguments)
     assert result.exit_code == 2
     assert problem in result.output

@@ -8,13 +8,14 @@ from typing import Any
 
 import pytest
 
-from orderbook_operator.actions import ApplyObject
-from orderbook_operator.allowed import Allowed, repository
-from orderbook_operator.cluster import CLAIM, SECRET, SERVICE, SERVICE_ACCOUNT, SERVICE_MONITOR, STATEFUL_SET
-from orderbook_operator.observation import ObjectKey, Observation
-from orderbook_operator.plan import Plan, plan
+from orderbook_operator.api.allowed import Allowed, repository
+from orderbook_operator.api.objects import ObjectKey
+from orderbook_operator.api.resource import OrderBookGroup
+from orderbook_operator.controller.cluster import CLAIM, SECRET, SERVICE, SERVICE_ACCOUNT, SERVICE_MONITOR, STATEFUL_SET
+from orderbook_operator.controller.plan import Plan, plan
+from orderbook_operator.policy.actions import ApplyObject
 from orderbook_operator.policy.decision import Reason
-from orderbook_operator.resource import OrderBookGroup
+from orderbook_operator.policy.observation import Observation
 from support.operator.observed_groups import changed, converged, observation, spec
 
 OWN = "registry.example.com/orderbook:1"

@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
-from orderbook_operator import actions as a
-from orderbook_operator import names
-from orderbook_operator.observation import ObjectKey
-from orderbook_operator.plan import Plan
+from orderbook_operator.api import names
+from orderbook_operator.api.objects import ObjectKey
+from orderbook_operator.api.scalars import Quantity
+from orderbook_operator.controller.plan import Plan
+from orderbook_operator.policy import actions as a
 from orderbook_operator.policy.decision import Reason
-from orderbook_operator.scalars import Quantity
 from support.operator.observed_groups import (
     Change,
     annotated,

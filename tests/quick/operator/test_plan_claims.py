@@ -7,11 +7,11 @@ from dataclasses import replace
 
 import pytest
 
-from orderbook_operator import actions as a
-from orderbook_operator import names
-from orderbook_operator.observation import Observation, ObservedClaim
-from orderbook_operator.plan import plan
+from orderbook_operator.api import names
+from orderbook_operator.controller.plan import plan
+from orderbook_operator.policy import actions as a
 from orderbook_operator.policy.decision import Reason
+from orderbook_operator.policy.observation import Observation, ObservedClaim
 from support.operator.observed_groups import (
     Change,
     changed,

@@ -7,13 +7,13 @@ from dataclasses import replace
 
 import pytest
 
-from orderbook_operator import names
-from orderbook_operator.actions import ApplyObject, Recover, ReplaceSecret
-from orderbook_operator.observation import Member, Observation, ObservedNode
-from orderbook_operator.plan import Plan, plan
+from orderbook_operator.api import names
+from orderbook_operator.api.resource import Status
+from orderbook_operator.controller.plan import Plan, plan
 from orderbook_operator.policy import recovery, rolling_update
+from orderbook_operator.policy.actions import ApplyObject, Recover, ReplaceSecret
 from orderbook_operator.policy.decision import Reason
-from orderbook_operator.resource import Status
+from orderbook_operator.policy.observation import Member, Observation, ObservedNode
 from support.operator.lost_majority import lost, narrowed, with_consent
 from support.operator.observed_groups import changed, new_pod, stateful_set
 from support.simulation_operator import scenarios

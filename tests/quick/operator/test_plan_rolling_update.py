@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from orderbook_operator import actions as a
-from orderbook_operator import names
+from orderbook_operator.api import names
+from orderbook_operator.policy import actions as a
 from orderbook_operator.policy.decision import Reason
 from support.operator.observed_groups import changed, converged, leader_is, member, observation, pod, stateful_set
 from support.operator.plans import NEW_IMAGE, NOT_NOW, UPGRADE, described, planned

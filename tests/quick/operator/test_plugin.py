@@ -12,7 +12,7 @@ import pytest
 import typer
 
 from orderbook.protocol.tokens import TokenKeys
-from orderbook_operator import names
+from orderbook_operator.api import names
 from orderbook_operator.plugin import application
 from raftgroup.roles import Role
 from support.operator.api_server import Faults

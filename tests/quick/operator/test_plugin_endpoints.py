@@ -7,8 +7,8 @@ import ssl
 
 import pytest
 
-from orderbook_operator import credentials, names
-from orderbook_operator.observation import ObservedPod
+from orderbook_operator.api import names
+from orderbook_operator.api.resource import OrderBookGroup, Status
 from orderbook_operator.plugin.endpoints import (
     GroupAccess,
     TokenCache,
@@ -20,7 +20,8 @@ from orderbook_operator.plugin.endpoints import (
 )
 from orderbook_operator.plugin.kubernetes import CommandError, Kubernetes
 from orderbook_operator.plugin.options import Login
-from orderbook_operator.resource import OrderBookGroup, Status
+from orderbook_operator.policy import credentials
+from orderbook_operator.policy.observation import ObservedPod
 from raftgroup.network import certificates
 from support.operator import api_server
 from support.operator.resources import NAMESPACE, group, seeded

@@ -14,10 +14,10 @@ from pathlib import Path
 import pytest
 
 from orderbook.protocol import tokens
-from orderbook_operator import names
-from orderbook_operator.credentials import token
+from orderbook_operator.api import names
 from orderbook_operator.plugin.diagnose import Archive
 from orderbook_operator.plugin.redaction import LAST_APPLIED, REDACTED, Redactor, secret_summary
+from orderbook_operator.policy.credentials import token
 from support.operator.secret_store import SecretStore
 
 GROUP_KEY = bytes(range(200, 232))

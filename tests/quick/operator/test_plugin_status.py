@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from orderbook_operator.observation import ObservedPod
+from orderbook_operator.api.resource import OrderBookGroup, Status
 from orderbook_operator.plugin import status
-from orderbook_operator.resource import OrderBookGroup, Status
+from orderbook_operator.policy.observation import ObservedPod
 from support.operator.resources import group
 
 

@@ -6,9 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from orderbook_operator.actions import DeleteClaim, GrowClaim, SetFinalizer
-from orderbook_operator.observation import ObjectKey, ObservedSecret
+from orderbook_operator.api.objects import ObjectKey
 from orderbook_operator.policy import claims, membership, quorum, restore, rolling_update, size, teardown
+from orderbook_operator.policy.actions import DeleteClaim, GrowClaim, SetFinalizer
+from orderbook_operator.policy.observation import ObservedSecret
 from orderbook_operator.policy.size import Size
 from support.operator.observed_groups import (
     changed,

@@ -7,21 +7,13 @@ from functools import cache
 
 import pytest
 
-from orderbook_operator import names
-from orderbook_operator.actions import (
-    ChangeMembers,
-    DeleteClaim,
-    DeleteObject,
-    DeletePod,
-    SetFinalizer,
-    TransferLeadership,
-)
-from orderbook_operator.observation import Member, ObjectKey
+from orderbook_operator.api import names
+from orderbook_operator.api.objects import ObjectKey
+from orderbook_operator.controller.plan import plan_objects
 from orderbook_operator.policy import (
     claims,
     identity,
     membership,
-    objects,
     pinned,
     quorum,
     recovery,
@@ -30,7 +22,16 @@ from orderbook_operator.policy import (
     teardown,
     template,
 )
+from orderbook_operator.policy.actions import (
+    ChangeMembers,
+    DeleteClaim,
+    DeleteObject,
+    DeletePod,
+    SetFinalizer,
+    TransferLeadership,
+)
 from orderbook_operator.policy.decision import Reason
+from orderbook_operator.policy.observation import Member
 from orderbook_operator.policy.size import Size
 from support.operator.lost_majority import lost, narrowed
 from support.operator.observed_groups import (
@@ -159,24 +160,24 @@ def test_an_unneeded_object_is_deleted_once_and_only_if_it_belongs_to_the_group(
         pods=(),
         credentials=None,
     )
-    for policy in (objects, teardown):
-        assert (DeleteObject in outcome(policy.plan(observed))) is deleted
+    for policy in (plan_objects, teardown.plan):
+        assert (DeleteObject in outcome(policy(observed))) is deleted
 
 
 def test_a_terminating_object_is_not_repaired():
-    assert objects.plan(three(live_metadata(labels={}))).actions
-    assert not objects.plan(three(live_metadata(labels={}, deletionTimestamp="now"))).actions
+    assert plan_objects(three(live_metadata(labels={}))).actions
+    assert not plan_objects(three(live_metadata(labels={}, deletionTimestamp="now"))).actions
 
 
 @pytest.mark.parametrize("wanted", [True, False])
 def test_a_service_monitor_is_created_only_if_the_spec_asks_for_it(wanted):
     monitoring = three().resource.spec.monitoring.model_copy(update={"service_monitor": wanted})
-    assert bool(objects.plan(three(observation(has_service_monitors=True), spec(monitoring=monitoring)))) is wanted
+    assert bool(plan_objects(three(observation(has_service_monitors=True), spec(monitoring=monitoring)))) is wanted
 
 
 def test_without_a_leader_the_disruption_budget_follows_the_last_known_voters():
     observed = three(no_leader)
-    assert not objects.plan(replace(observed, identity=replace(observed.identity, initial_size=1)))
+    assert not plan_objects(replace(observed, identity=replace(observed.identity, initial_size=1)))
 
 
 @pytest.mark.parametrize(

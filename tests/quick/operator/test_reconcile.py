@@ -9,19 +9,22 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from orderbook_operator import actions as a
-from orderbook_operator import manifests, names, reconcile
-from orderbook_operator.act import DONE, Outcome, Result
-from orderbook_operator.cluster import Cluster, Unreachable
-from orderbook_operator.events import Recorder
-from orderbook_operator.metrics import Metrics, ReconcileResult
-from orderbook_operator.namespace_rights import NamespaceRights
-from orderbook_operator.observation import Difference, ObservedPod, ObservedStatefulSet
-from orderbook_operator.observe import Snapshot
+from orderbook_operator import addons
+from orderbook_operator.api import names
+from orderbook_operator.api.objects import Difference
+from orderbook_operator.api.resource import OrderBookGroup
+from orderbook_operator.controller import reconcile
+from orderbook_operator.controller.act import DONE, Outcome, Result
+from orderbook_operator.controller.cluster import Cluster, Unreachable
+from orderbook_operator.controller.events import Recorder
+from orderbook_operator.controller.metrics import Metrics, ReconcileResult
+from orderbook_operator.controller.namespace_rights import NamespaceRights
+from orderbook_operator.controller.observe import Snapshot
+from orderbook_operator.controller.reconcile import Reconciler, Upgrades
+from orderbook_operator.policy import actions as a
 from orderbook_operator.policy.decision import Plan, Reason, Wait
 from orderbook_operator.policy.objects import key_of
-from orderbook_operator.reconcile import Reconciler, Upgrades
-from orderbook_operator.resource import OrderBookGroup
+from orderbook_operator.policy.observation import ObservedPod, ObservedStatefulSet
 from support.operator import api_server, observed_groups, resources
 from support.operator.api_server import ApiServer, Faults
 
@@ -482,8 +485,8 @@ async def test_an_add_on_that_a_webhook_has_changed_is_ready(
     server: ApiServer, reconciler: Reconciler, fake: FakeGroup, planned: list[Plan]
 ) -> None:
     group = resources.group({"history": {}})
-    wanted = manifests.deployment(group, names.HISTORY, "image")
-    live = manifests.deployment(group, names.HISTORY, "mirror/image")
+    wanted = addons.deployment(group, names.HISTORY, "image")
+    live = addons.deployment(group, names.HISTORY, "mirror/image")
     live["status"] = {"replicas": 1, "updatedReplicas": 1, "availableReplicas": 1}
     fake.seen = {"resource": group, "default_image": "image", "objects": {key_of(live): live}}
     fake.results.append(Result(Outcome.DONE, answer=live))

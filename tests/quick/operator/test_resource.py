@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 import yaml
 
-from orderbook_operator.resource import Condition, MemberStatus, OrderBookGroup, ResourceError, Status
-from orderbook_operator.scalars import Duration, Quantity
+from orderbook_operator.api.resource import Condition, MemberStatus, OrderBookGroup, ResourceError, Status
+from orderbook_operator.api.scalars import Duration, Quantity
 from support.operator.refusals import LEGAL
 from support.paths import ROOT
 

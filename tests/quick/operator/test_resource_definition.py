@@ -10,11 +10,11 @@ import pytest
 import yaml
 from pydantic import BaseModel
 
-from orderbook_operator.crd import crd, structural
-from orderbook_operator.generate import FILES, document, main
-from orderbook_operator.model import VALIDATIONS
-from orderbook_operator.resource import OrderBookGroup
-from orderbook_operator.spec import Spec
+from orderbook_operator.api.crd import crd, structural
+from orderbook_operator.api.generate import FILES, document, main
+from orderbook_operator.api.model import VALIDATIONS
+from orderbook_operator.api.resource import OrderBookGroup
+from orderbook_operator.api.spec import Spec
 from support.paths import ROOT
 
 VERSION = crd()["spec"]["versions"][0]

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from orderbook_operator.crd import crd
-from orderbook_operator.model import VALIDATIONS
-from orderbook_operator.names import API_GROUP, API_VERSION, KIND
-from orderbook_operator.resource import OrderBookGroup, ResourceError
+from orderbook_operator.api.crd import crd
+from orderbook_operator.api.model import VALIDATIONS
+from orderbook_operator.api.names import API_GROUP, API_VERSION, KIND
+from orderbook_operator.api.resource import OrderBookGroup, ResourceError
 from support.operator.refusals import LEGAL, Bound, Refusal, bounds, merged, refusals
 
 ALL = tuple(refusals())

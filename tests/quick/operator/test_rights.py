@@ -6,10 +6,10 @@ from collections import defaultdict
 
 import yaml
 
-from orderbook_operator import cluster as c
-from orderbook_operator import names
-from orderbook_operator.observe import OWNED_KINDS
-from orderbook_operator.watches import WATCHED
+from orderbook_operator.api import names
+from orderbook_operator.controller import cluster as c
+from orderbook_operator.controller.observe import OWNED_KINDS
+from orderbook_operator.controller.watches import WATCHED
 from support.paths import ROOT
 
 OPERATOR = ROOT / "k8s" / "operator.yaml"  # generated from the chart

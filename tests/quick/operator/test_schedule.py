@@ -6,9 +6,9 @@ from random import Random
 
 import pytest
 
-from orderbook_operator import schedule as s
-from orderbook_operator.metrics import ReconcileResult as Result
-from orderbook_operator.schedule import Schedule
+from orderbook_operator.controller import schedule as s
+from orderbook_operator.controller.metrics import ReconcileResult as Result
+from orderbook_operator.controller.schedule import Schedule
 
 
 def fresh() -> Schedule:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from orderbook_operator import names
-from orderbook_operator.actions import ApplyObject, DeleteClaim, DeletePod, EvictPod, TransferLeadership
+from orderbook_operator.api import names
+from orderbook_operator.policy.actions import ApplyObject, DeleteClaim, DeletePod, EvictPod, TransferLeadership
 from support.simulation_operator import scenarios
 from support.simulation_operator.operator_model import Operator, changes, comparable_state, recoveries
 from support.simulation_operator.scenarios import SCENARIOS

@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
-from orderbook_operator import problems, status
-from orderbook_operator.actions import EvictPod
-from orderbook_operator.from_manifests import parse_identity
-from orderbook_operator.observation import Member, NameConflict, Observation, ObservedNode, ProcessLocation
-from orderbook_operator.plan import Plan, plan
+from orderbook_operator.api.resource import Status
+from orderbook_operator.controller import problems, status
+from orderbook_operator.controller.plan import Plan, plan
+from orderbook_operator.policy.actions import EvictPod
 from orderbook_operator.policy.decision import Reason, Wait
-from orderbook_operator.resource import Status
+from orderbook_operator.policy.from_manifests import parse_identity
+from orderbook_operator.policy.observation import Member, NameConflict, Observation, ObservedNode, ProcessLocation
 from raftgroup.groups.identity import group_id
 from support.operator.observed_groups import (
     Change,

@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from orderbook_operator import names
-from orderbook_operator.observation import Observation
+from orderbook_operator.api import names
+from orderbook_operator.api.resource import Condition
 from orderbook_operator.policy import template
-from orderbook_operator.resource import Condition
+from orderbook_operator.policy.observation import Observation
 from support.operator.observed_groups import (
     Change,
     changed,

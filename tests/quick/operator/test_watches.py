@@ -15,10 +15,11 @@ import kopf
 import pytest
 import pytest_asyncio
 
-from orderbook_operator import cluster as c
-from orderbook_operator import names, watches
-from orderbook_operator.cluster import Cluster
-from orderbook_operator.watches import WATCHED, Watches
+from orderbook_operator.api import names
+from orderbook_operator.controller import cluster as c
+from orderbook_operator.controller import watches
+from orderbook_operator.controller.cluster import Cluster
+from orderbook_operator.controller.watches import WATCHED, Watches
 from support.operator import api_server
 from support.operator.api_server import ApiServer, Faults, until
 
@@ -193,7 +194,7 @@ async def test_the_watches_restart_when_kopf_fails_even_if_it_never_exits(
         finally:
             released.wait(60)
 
-    monkeypatch.setattr("orderbook_operator.watches.END_SECONDS", 0.1)
+    monkeypatch.setattr("orderbook_operator.controller.watches.END_SECONDS", 0.1)
     monkeypatch.setattr(kopf, "operator", run_and_hang)
     async with watching(cluster, woken, "trading") as opened:
         await until(lambda: not opened.why_broken())

@@ -8,7 +8,8 @@ import pytest
 import typer
 
 from orderbook import cli
-from orderbook_operator import metric_tables, plugin
+from orderbook_operator import plugin
+from orderbook_operator.controller import metric_tables
 from support.paths import ROOT
 
 DOCS = ROOT / "docs"

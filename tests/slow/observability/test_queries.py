@@ -13,7 +13,7 @@ from unittest.mock import Mock
 from orderbook.addons.history.follower import Follower
 from orderbook.addons.history.process import HistoryMetrics
 from orderbook.server.metrics.exposition import FAMILIES
-from orderbook_operator.metrics import Metrics
+from orderbook_operator.controller.metrics import Metrics
 from support.observability import queries
 from support.observability.prometheus_server import Prometheus
 from support.observability.queries import Query

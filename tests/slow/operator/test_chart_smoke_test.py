@@ -8,7 +8,7 @@ import subprocess
 import pytest
 import yaml
 
-from orderbook_operator.observe import needed
+from orderbook_operator.controller.observe import needed
 from support.operator import resources
 from support.paths import ROOT
 

@@ -9,8 +9,11 @@ from typing import Any
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orderbook_operator import names, status
-from orderbook_operator.actions import (
+from orderbook_operator.api import names
+from orderbook_operator.api.resource import OrderBookGroup, Status
+from orderbook_operator.controller import status
+from orderbook_operator.controller.plan import Plan, plan
+from orderbook_operator.policy.actions import (
     DISRUPTIVE,
     ApplyObject,
     ChangeMembers,
@@ -23,7 +26,7 @@ from orderbook_operator.actions import (
     ReplaceSecret,
     TransferLeadership,
 )
-from orderbook_operator.observation import (
+from orderbook_operator.policy.observation import (
     Member,
     Observation,
     ObservedClaim,
@@ -32,8 +35,6 @@ from orderbook_operator.observation import (
     ObservedNode,
     ObservedPod,
 )
-from orderbook_operator.plan import Plan, plan
-from orderbook_operator.resource import OrderBookGroup, Status
 from support.simulation_operator.observe import observe
 from support.simulation_operator.scenarios import converged_world
 

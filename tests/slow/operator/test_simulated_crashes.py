@@ -15,20 +15,18 @@ from support.simulation_operator.world import World
 ALL = SCENARIOS | ARCHIVE_SCENARIOS
 
 
-def run_scenario(name: str, kill_after: int | None = None) -> Operator:
-    make_world, run = ALL[name]
-    operator = Operator(make_world(), kill_after)
-    run(operator)
-    return operator
-
-
 @pytest.mark.parametrize("name", [name for name in ALL if name != "scale repeatedly, claims deleted"])
 def test_a_crash_after_any_action_does_not_change_the_result(name):
-    undisturbed = run_scenario(name)
+    make_world, run = ALL[name]
+    start = make_world()
+    undisturbed = Operator(start.copy())
+    run(undisturbed)
     expected = comparable_state(undisturbed.world)
-    for step in range(1, len(undisturbed.done) + 1):
-        result = comparable_state(run_scenario(name, step).world)
-        assert result == expected, f"crashed after {undisturbed.done[step - 1]!r}"
+    for step, action in enumerate(undisturbed.done, start=1):
+        crashing = Operator(start.copy(), kill_after=step, known=undisturbed.reconciliations)
+        run(crashing)
+        assert crashing.done[:step] == undisturbed.done[:step]
+        assert comparable_state(crashing.world) == expected, f"crashed after {action!r}"
 
 
 @pytest.mark.parametrize("seed", range(24))

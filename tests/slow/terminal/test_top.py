@@ -11,7 +11,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
-from orderbook_operator import names
+from orderbook_operator.api import names
 from support.operator.node_metrics import Node
 from support.operator.plugin_cluster import plugin_cluster
 from support.terminal.terminal import CTRL_C, Terminal, terminal

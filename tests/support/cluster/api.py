@@ -10,8 +10,8 @@ from typing import Any, TypeVar
 from kubernetes.aio import client
 from kubernetes.aio.client import ApiClient, ApiException
 
-from orderbook_operator.crd import crd
-from orderbook_operator.names import API_GROUP, API_VERSION, KIND, PLURAL
+from orderbook_operator.api.crd import crd
+from orderbook_operator.api.names import API_GROUP, API_VERSION, KIND, PLURAL
 
 SECONDS = 100.0  # timeout for steps that are quick on an idle machine
 POLL_SECONDS = 0.2

@@ -12,8 +12,9 @@ from typing import Any
 
 from kubernetes.aio.client import ApiException
 
-from orderbook_operator import credentials, names
-from orderbook_operator.observation import ObservedSecret
+from orderbook_operator.api import names
+from orderbook_operator.policy import credentials
+from orderbook_operator.policy.observation import ObservedSecret
 from support.cluster.api import SECONDS, eventually
 from support.cluster.commands import CommandResult, attempt
 from support.cluster.group_under_test import LONG, GroupUnderTest

@@ -12,7 +12,7 @@ from typing import Any
 from kubernetes.aio import client
 from kubernetes.aio.client import ApiClient, ApiException
 
-from orderbook_operator import names
+from orderbook_operator.api import names
 from orderbook_operator.policy.quorum import quorum
 from support.cluster.api import POLL_SECONDS, SECONDS, Groups, eventually
 from support.cluster.commands import run

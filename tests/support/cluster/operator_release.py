@@ -16,7 +16,7 @@ from kubernetes.aio import client
 from kubernetes.aio.client import ApiClient
 from prometheus_client.parser import text_string_to_metric_families
 
-from orderbook_operator.names import API_GROUP, MOUNTABLE
+from orderbook_operator.api.names import API_GROUP, MOUNTABLE
 from support.cluster.api import APPLY, MERGE, SECONDS, Groups, eventually
 from support.cluster.commands import run
 

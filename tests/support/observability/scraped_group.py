@@ -20,10 +20,10 @@ from aiohttp.test_utils import TestServer
 from orderbook.bench.nodes import until_online
 from orderbook.client.api import ApiClient
 from orderbook.server.local_group import LocalGroup, NodeProcess
-from orderbook_operator.act import Outcome
-from orderbook_operator.actions import EvictPod
-from orderbook_operator.metrics import Metrics, ReconcileResult
-from orderbook_operator.probes import OperatorHealth, application
+from orderbook_operator.controller.act import Outcome
+from orderbook_operator.controller.metrics import Metrics, ReconcileResult
+from orderbook_operator.controller.probes import OperatorHealth, application
+from orderbook_operator.policy.actions import EvictPod
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.observability.prometheus_server import Prometheus, Target, running_prometheus
 from support.process.processes import SECONDS, STABLE_LEADER, end_group, finish, free_ports, raise_it, start_command

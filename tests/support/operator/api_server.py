@@ -15,7 +15,7 @@ from typing import Any
 from aiohttp import web
 from kubernetes.aio.client import ApiClient, Configuration
 
-from orderbook_operator.cluster import Cluster
+from orderbook_operator.controller.cluster import Cluster
 
 Json = dict[str, Any]
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from orderbook_operator import names
-from orderbook_operator.observation import Member
+from orderbook_operator.api import names
+from orderbook_operator.policy.observation import Member
 from support.simulation_operator import scenarios
 from support.simulation_operator.operator_model import Operator
 from support.simulation_operator.world import World

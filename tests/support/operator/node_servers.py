@@ -14,13 +14,16 @@ from typing import Any
 
 from aiohttp import web
 
-from orderbook.protocol import tokens
-from orderbook_operator import credentials, names
-from orderbook_operator.actions import CreateSecret
-from orderbook_operator.observation import ObservedSecret
+from orderbook.protocol import responses, tokens
+from orderbook_operator.api import names
+from orderbook_operator.policy import credentials
+from orderbook_operator.policy.actions import CreateSecret
+from orderbook_operator.policy.observation import ObservedSecret
 from support.operator import resources
 
 Json = dict[str, Any]
+
+CERTIFICATE_DIGEST, TRUST_DIGEST = "c1" * 32, "d1" * 32
 
 
 def new_address() -> str:
@@ -30,12 +33,12 @@ def new_address() -> str:
 
 
 def member(name: str, id: int, role: str = "voter", **known: Any) -> Json:
-    document = {"name": name, "id": str(id), "role": role, "leader": False, "match": 10}
+    document = {"name": name, "id": str(id), "role": role, "leader": False, "connected": True, "match": 10}
     return {**document, "lag": 0, "active": True, "caught_up": True, "progress": "replicate", **known}
 
 
 def status(name: str, id: int, **fields: Any) -> Json:
-    """Return an answer to GET /v1/group with the fields that the operator reads."""
+    """Return an answer to GET /v1/group."""
     return {
         "name": name,
         "id": str(id),
@@ -58,9 +61,34 @@ def status(name: str, id: int, **fields: Any) -> Json:
         "unassigned_nodes": [],
         "version": 1,
         "version_supported": 1,
-        "credentials": {"certificate": "c1", "trust": "t1", "token_keys": None},
+        "credentials": {
+            **dict.fromkeys(responses.GroupCredentials.model_fields),
+            "certificate": CERTIFICATE_DIGEST,
+            "trust": TRUST_DIGEST,
+        },
+        "state_hash": "0" * 16,
+        "accounts": "none",
+        "engine": "compiled",
+        "auth": "none",
+        "name_refused": "",
+        **dict.fromkeys(("index", "first_index", "applied", "log_time_ms", "snapshot_index", "book_filled"), 0),
+        **dict.fromkeys(("log_time_ahead_ms", "version_raise", "archive", "bootstrap", "origin")),
         **fields,
     }
+
+
+def pair(**fields: Any) -> Json:
+    """Return ETH/USDC as GET /v1/pairs describes it."""
+    return {
+        "pair": "ETH/USDC", "tick": "0.01", "lot": "0.001", "fills_kept": 1000, "halted": False, "last_price": 0,
+        "max_quantity": 9, "min_price": 1, "max_price": 8, "max_value": "0", "collar_bps": 0, "reference_price": 0,
+        "maker_fee": 0, "taker_fee": 0, "base_units": "1", "quote_units": "1", **fields,
+    }  # fmt: skip
+
+
+def market(*pairs: Json, **fields: Any) -> Json:
+    """Return an answer to GET /v1/pairs."""
+    return {"index": 40, "halted": False, "accounts": "none", "decimals": {}, "pairs": list(pairs), **fields}
 
 
 class NodeServer:

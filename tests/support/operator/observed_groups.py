@@ -6,8 +6,8 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from orderbook_operator import names
-from orderbook_operator.observation import Member, Observation, ObservedGroup, ObservedMember, ObservedPod
+from orderbook_operator.api import names
+from orderbook_operator.policy.observation import Member, Observation, ObservedGroup, ObservedMember, ObservedPod
 from support.simulation_operator.observe import observe
 from support.simulation_operator.scenarios import converged_world
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from orderbook_operator import actions as a
-from orderbook_operator.observation import Observation
-from orderbook_operator.plan import Plan, plan
+from orderbook_operator.controller.plan import Plan, plan
+from orderbook_operator.policy import actions as a
+from orderbook_operator.policy.observation import Observation
 from support.operator.observed_groups import (
     observation,
     spec,

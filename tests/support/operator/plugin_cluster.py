@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 from typer.testing import CliRunner, Result
 
-from orderbook_operator import names
+from orderbook_operator.api import names
 from orderbook_operator.plugin import application
 from support.operator import api_server
 from support.operator.api_server import ApiServer, Json

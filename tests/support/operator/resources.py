@@ -6,7 +6,7 @@ import random
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from orderbook_operator.resource import OrderBookGroup
+from orderbook_operator.api.resource import OrderBookGroup
 
 UID = "5a5b5c5d-0000-4000-8000-000000000000"
 NAMESPACE = "trading"

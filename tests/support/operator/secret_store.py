@@ -8,12 +8,12 @@ from functools import cache
 from hashlib import sha256
 
 from orderbook.protocol.tokens import TokenKeys, TokenRefused
-from orderbook_operator import names
-from orderbook_operator.actions import Action, CreateSecret, ReplaceSecret
-from orderbook_operator.certificates import read_bundle, read_certificate
-from orderbook_operator.credentials import plan_secrets
-from orderbook_operator.observation import LoadedCredentials, ObservedSecret
-from orderbook_operator.resource import OrderBookGroup
+from orderbook_operator.api import names
+from orderbook_operator.api.resource import OrderBookGroup
+from orderbook_operator.policy.actions import Action, CreateSecret, ReplaceSecret
+from orderbook_operator.policy.certificates import read_bundle, read_certificate
+from orderbook_operator.policy.credentials import plan_secrets
+from orderbook_operator.policy.observation import LoadedCredentials, ObservedSecret
 from support.operator.resources import group, seeded
 
 AUTHORITY, CREDENTIALS = "eth-authority", "eth-credentials"

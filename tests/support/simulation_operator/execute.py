@@ -5,10 +5,10 @@ from __future__ import annotations
 import copy
 from typing import Any
 
-from orderbook_operator import actions as a
-from orderbook_operator import names
-from orderbook_operator.from_manifests import is_owned
-from orderbook_operator.observation import ObjectKey
+from orderbook_operator.api import names
+from orderbook_operator.api.objects import ObjectKey
+from orderbook_operator.policy import actions as a
+from orderbook_operator.policy.from_manifests import is_owned
 from raftgroup.groups.identity import recovered_incarnation
 from raftgroup.raft import Member as RaftMember
 from support.simulation_operator.raft_model import Disk, Refused, SimulatedGroup

@@ -5,10 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from orderbook_operator import names
-from orderbook_operator.credentials import read
-from orderbook_operator.from_manifests import is_owned, parse_stateful_set
-from orderbook_operator.observation import (
+from orderbook_operator.api import names
+from orderbook_operator.api.resource import OrderBookGroup
+from orderbook_operator.policy.credentials import read
+from orderbook_operator.policy.from_manifests import is_owned, parse_stateful_set
+from orderbook_operator.policy.observation import (
     ArchiveProblem,
     Identity,
     LoadedCredentials,
@@ -24,7 +25,6 @@ from orderbook_operator.observation import (
     Origin,
     Replay,
 )
-from orderbook_operator.resource import OrderBookGroup
 from support.simulation_operator.raft_model import SimulatedGroup
 from support.simulation_operator.world import ARCHIVE_SECRET, NAME, NAMESPACE, STATEFUL_SET, Claim, Pod, World
 

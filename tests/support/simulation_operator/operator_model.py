@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, NamedTuple
 
-from orderbook_operator import names, status
-from orderbook_operator.actions import DISRUPTIVE, Action, ApplyObject, ChangeMembers, EvictPod, Recover
-from orderbook_operator.observation import Observation
-from orderbook_operator.plan import Plan, plan
+from orderbook_operator.api import names
+from orderbook_operator.controller import status
+from orderbook_operator.controller.plan import Plan, plan
+from orderbook_operator.controller.reconcile import WebhookChanges
+from orderbook_operator.policy.actions import DISRUPTIVE, Action, ApplyObject, ChangeMembers, EvictPod, Recover
 from orderbook_operator.policy.objects import key_of
-from orderbook_operator.reconcile import WebhookChanges
+from orderbook_operator.policy.observation import Observation
 from support.simulation_operator.execute import execute
 from support.simulation_operator.observe import observe
 from support.simulation_operator.raft_model import Refused
@@ -23,9 +24,22 @@ MAX_RECONCILIATIONS = 400
 IDLE_RECONCILIATIONS = 5  # enough for a deleted pod to be recreated and to catch up
 
 
+class Reconciliation(NamedTuple):
+    """A completed reconciliation: its plan, the status that it wrote, and the random state after it."""
+
+    plan: Plan
+    status: dict[str, Any]
+    random_state: Any
+    actions_done: int  # by the operator since its start
+
+
 @dataclass
 class Operator:
-    """``kill_after`` is the number of actions after which the operator crashes, once. ``done`` lists its actions."""
+    """``kill_after`` is the number of actions after which the operator crashes, once. ``done`` lists its actions.
+
+    ``known`` are the ``reconciliations`` of an undisturbed run of the same scenario. Those before the crash are the
+    same in this run, so their actions are executed without observing and planning again.
+    """
 
     world: World
     kill_after: int | None = None
@@ -33,6 +47,8 @@ class Operator:
     done: list[Action] = field(default_factory=list)
     refused: list[tuple[Action, str]] = field(default_factory=list)
     webhook_changes: WebhookChanges = field(default_factory=WebhookChanges)
+    known: Sequence[Reconciliation] = ()
+    reconciliations: list[Reconciliation] = field(default_factory=list)
 
     def __post_init__(self) -> None:
         self._random = random.Random(self.seed)
@@ -42,6 +58,10 @@ class Operator:
 
     def reconcile(self, observed: Observation | None = None) -> Plan:
         """Observe, plan, act and report the status. Pass ``observed`` to simulate a stale cache."""
+        if self.known and self.kill_after is not None:
+            known = self.known[len(self.reconciliations)]
+            if known.actions_done < self.kill_after:
+                return self._repeat(known)
         is_stale = observed is not None
         observed = observe(self.world) if observed is None else observed
         planned = self.plan(observed)
@@ -61,6 +81,7 @@ class Operator:
                 return planned
         if not self.world.gone:
             self.world.status = status.report(observed, replace(planned, actions=tuple(executed))).status
+        self.reconciliations.append(Reconciliation(planned, self.world.status, self._random.getstate(), len(self.done)))
         return planned
 
     def settle(self, until: Callable[[World], bool] = lambda world: True) -> None:
@@ -80,6 +101,15 @@ class Operator:
             planned = self.reconcile()
             self.world.tick()
         return planned
+
+    def _repeat(self, known: Reconciliation) -> Plan:
+        for action in known.plan.actions[: known.actions_done - len(self.done)]:
+            self._execute(action, is_stale=False)
+            self.done.append(action)
+        self.world.status = known.status
+        self._random.setstate(known.random_state)
+        self.reconciliations.append(known)
+        return known.plan
 
     def _execute(self, action: Action, is_stale: bool) -> None:
         """Execute an action and check that the group still has a quorum.

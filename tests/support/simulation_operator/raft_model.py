@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
-from orderbook_operator.observation import Member
+from orderbook_operator.policy.observation import Member
 
 CATCHING_UP = 2  # ticks that a member needs to catch up after its start
 

@@ -9,8 +9,8 @@ from collections.abc import Callable
 from functools import cache
 from typing import Any
 
-from orderbook_operator import names
-from orderbook_operator.observation import Member
+from orderbook_operator.api import names
+from orderbook_operator.policy.observation import Member
 from support.simulation_operator.operator_model import Operator
 from support.simulation_operator.world import NAME, STATEFUL_SET, World
 

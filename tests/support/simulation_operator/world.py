@@ -19,8 +19,9 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
-from orderbook_operator import names
-from orderbook_operator.observation import Member, ObjectKey
+from orderbook_operator.api import names
+from orderbook_operator.api.objects import ObjectKey
+from orderbook_operator.policy.observation import Member
 from support.simulation_operator.raft_model import Disk, Refused, SimulatedGroup
 
 NAME, NAMESPACE = "eth", "trading"

@@ -1,0 +1,82 @@
+"""The history of trades, orders and candles: its workload, its token, and the claim for SQLite."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from orderbook_operator.addons.workload import SECRETS, Workload, connection, secret_volume, trust_volume
+from orderbook_operator.api import names
+from orderbook_operator.api.addon_settings import History
+from orderbook_operator.api.resource import OrderBookGroup
+from orderbook_operator.api.scalars import Quantity
+from orderbook_operator.manifests.metadata import document
+from orderbook_operator.manifests.network_policies import member_pods
+from orderbook_operator.manifests.pod_template import DATA
+from orderbook_operator.manifests.stateful_set import claim_spec
+from orderbook_operator.policy import claims, credentials, objects
+from orderbook_operator.policy.actions import ApplyObject, GrowClaim
+from orderbook_operator.policy.decision import NOTHING, Plan, do
+from orderbook_operator.policy.observation import Observation, ObservedSecret
+
+TOKEN_RENEWED = credentials.DAY
+
+
+def workload(group: OrderBookGroup, history: History) -> Workload:
+    """Describe the history. Only the members may connect to it."""
+    variables = {**connection(group), "KEY_FILE": f"{SECRETS}/identity/{names.IDENTITY_KEY}"}
+    secrets = {"identity": secret_volume(names.identity_secret(group.name), names.IDENTITY_KEY), **trust_volume(group)}
+    if group.spec.auth.mode == "tokens":
+        secrets["token"] = secret_volume(names.addon_secret(group.name), names.HISTORY_TOKEN)
+        variables["TOKEN_FILE"] = f"{SECRETS}/token/{names.HISTORY_TOKEN}"
+    if group.spec.tls.auto:
+        files = {"TLS__CERTIFICATE": names.PEER_CERTIFICATE, "TLS__KEY": names.PEER_KEY, "TLS__CA": names.TRUST}
+        secrets["tls"] = secret_volume(names.credentials_secret(group.name), *files.values())
+        variables |= {name: f"{SECRETS}/tls/{file}" for name, file in files.items()}
+    if (archive := group.spec.archive) is not None:
+        secrets["archive"] = {**secret_volume(archive.secret), "optional": True}
+        variables |= {"ARCHIVE__URL": archive.url, "ARCHIVE__CREDENTIALS": f"{SECRETS}/archive"}
+    database: dict[str, Any] = {"value": f"{DATA}/history.sqlite"}
+    if history.database_secret is not None:
+        database = {"valueFrom": {"secretKeyRef": {"name": history.database_secret, "key": names.DATABASE_URL}}}
+    return Workload(
+        names.HISTORY,
+        ["history"],
+        variables,
+        secrets,
+        clients=[member_pods(group)],
+        destinations=[document(peer) for peer in group.spec.network_policy.egress_to or ()],
+        environment=[{"name": "ORDERBOOK_DATABASE", **database}],
+        claim=names.addon(group.name, names.HISTORY) if history.database_secret is None else "",
+    )
+
+
+def secret_data(observed: Observation, authority: ObservedSecret) -> dict[str, bytes]:
+    """Return the token by its key in the Secret. It is the same for ``TOKEN_RENEWED``. Raises UnreadableSecret."""
+    audience = names.audience(observed.name, observed.resource.namespace)
+    issued_at = (observed.now - credentials.SKEW) // TOKEN_RENEWED * TOKEN_RENEWED
+    token = credentials.token(authority, names.HISTORY, "admin", audience, credentials.TOKEN_LIFETIME, issued_at)
+    return {names.HISTORY_TOKEN: token.encode()}
+
+
+def plan_claim(observed: Observation, *, may_create: bool) -> Plan:
+    """Create, grow or release the claim for SQLite."""
+    history, claim = observed.resource.spec.history, observed.history_claim
+    if history is None:
+        return claims.release(observed, claim, objects.UNUSED)
+    if history.database_secret is not None:
+        return NOTHING  # a change to PostgreSQL can be undone
+    if claim is None:
+        return do(ApplyObject(_claim(observed.resource, history))) if may_create else NOTHING
+    is_small = claim.bound and not claim.terminating and Quantity.checked(claim.requested).number < history.size.number
+    return do(GrowClaim(claim.name, claim.uid, str(history.size))) if is_small else NOTHING
+
+
+def _claim(group: OrderBookGroup, history: History) -> dict[str, Any]:
+    """Return the claim for SQLite. Like those of the members it has no owner, so that it can be retained."""
+    labels = {**group.spec.pod.labels, **names.labels(group.name), names.COMPONENT: names.HISTORY}
+    return {
+        "apiVersion": "v1",
+        "kind": "PersistentVolumeClaim",
+        "metadata": {"name": names.addon(group.name, names.HISTORY), "namespace": group.namespace, "labels": labels},
+        "spec": claim_spec(group, history.size),
+    }

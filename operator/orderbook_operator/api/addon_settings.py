@@ -1,0 +1,87 @@
+"""The parts of the spec about add-ons: the gateway and the history, which run in Deployments beside the nodes."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pydantic import Field
+
+from orderbook_operator.api.model import Model, Rule
+from orderbook_operator.api.network_settings import NetworkPeer, Peers, Service
+from orderbook_operator.api.pod_settings import LabelSelector, ObjectName, Resources
+from orderbook_operator.api.scalars import Quantity, QuantityFrom, quantities
+
+Replicas = Annotated[int, Field(ge=1, le=64)]
+RateLimit = Annotated[int, Field(ge=1, le=1_000_000_000)]
+
+
+class Gateway(Model):
+    """The gateway for programs that use the spot API of Binance."""
+
+    keys_secret: ObjectName
+    """Name of a Secret with the API keys in keys.toml. It must have the label orderbook.dev/mountable=true. Changes of
+    its content need no restart."""
+
+    tls_secret: ObjectName | None = None
+    """Name of a Secret of type kubernetes.io/tls with the label orderbook.dev/mountable=true. By default the group's CA
+    issues the certificate, or with tls.auto: false there is none."""
+
+    replicas: Replicas = 2
+    """Number of pods."""
+
+    request_weight: RateLimit = 6000
+    """Request weight that a client may use in a minute, on each pod."""
+
+    orders: RateLimit = 100
+    """Number of orders that a trader may place in ten seconds, on each pod."""
+
+    service: Service = Service()
+    """The Service of the gateway."""
+
+    clients_from: Peers = (NetworkPeer(pod_selector=LabelSelector()),)
+    """Clients that the NetworkPolicy of the gateway admits. By default the pods of the group's namespace."""
+
+    resources: Resources = Resources()
+    """CPU and memory of each pod."""
+
+    @property
+    def secrets(self) -> dict[str, str]:
+        """The Secrets of the user, by the field that names them."""
+        return {"keysSecret": self.keys_secret, **({"tlsSecret": self.tls_secret} if self.tls_secret else {})}
+
+
+class History(Model):
+    """The database of past trades, orders and candles."""
+
+    database_secret: ObjectName | None = None
+    """Name of a Secret with a postgresql:// URL in the key uri. It must have the label orderbook.dev/mountable=true. By
+    default the history is a SQLite file on a volume."""
+
+    size: Annotated[Quantity, QuantityFrom("1Gi", "64Ti", "4Gi")] = Quantity("4Gi")
+    """Size of the volume for SQLite. storage.storageClass and storage.retention also apply to it."""
+
+    replicas: Replicas = 1
+    """Number of pods. More than one need PostgreSQL."""
+
+    resources: Resources = Resources()
+    """CPU and memory of each pod. To catch up from the archive, a pod needs as much memory as a node."""
+
+    rules = (
+        Rule(
+            "self.replicas == 1 || has(self.databaseSecret)",
+            "replicas must be 1 with SQLite; for more, set databaseSecret",
+            lambda history: history.replicas == 1 or history.database_secret is not None,
+            ".replicas",
+        ),
+        Rule(
+            f"!({quantities('self.size')})"
+            " || quantity(string(self.size)).compareTo(quantity(string(oldSelf.size))) >= 0",
+            "history.size cannot be reduced",
+            path=".size",
+        ),
+    )
+
+    @property
+    def secrets(self) -> dict[str, str]:
+        """The Secrets of the user, by the field that names them."""
+        return {"databaseSecret": self.database_secret} if self.database_secret else {}
