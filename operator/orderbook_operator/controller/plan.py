@@ -105,7 +105,7 @@ def plan(observed: Observation, random_bytes: Callable[[int], bytes]) -> Plan:
 
 
 def plan_objects(observed: Observation) -> Plan:
-    """Return the step "objects", for the members and the add-ons."""
+    """Return the changes to the objects of the members and the add-ons, except their workloads and Secrets."""
     return objects.plan(observed, addons.other_objects(observed.resource), gateway.held_back(observed))
 
 
