@@ -52,7 +52,7 @@ if TYPE_CHECKING:
         ResumeToken,
         SubscriptionRejected,
     )
-    from raftgroup.groups.group import Consistency, Group, QueryResult
+    from raftgroup.groups.member import Consistency, Group, QueryResult
     from raftgroup.groups.options import ReplicaOptions
     from raftgroup.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, RequestRejected, Unavailable
     from raftgroup.state_machine import ApplyContext, StateMachine
@@ -69,7 +69,7 @@ _MODULES = {
     "orderbook.client.network": ("ClientNetwork",),
     "orderbook.embed.network": ("Network",),
     "raftgroup.sessions.errors": ("GroupError", "NotBootstrapped", "OutcomeUnknown", "RequestRejected", "Unavailable"),
-    "raftgroup.groups.group": ("Consistency", "Group", "QueryResult"),
+    "raftgroup.groups.member": ("Consistency", "Group", "QueryResult"),
     "raftgroup.groups.options": ("ReplicaOptions",),
     "raftgroup.state_machine": ("ApplyContext", "StateMachine"),
     "raftgroup.streams.consumer": ("Disconnected",),

@@ -8,6 +8,6 @@ from enum import IntEnum
 class Role(IntEnum):
     """The numbers are stored in the log: never change or reuse one."""
 
-    OBSERVER = 1
-    TRADER = 2
+    OBSERVER = 1  # may only read
+    WRITER = 2  # may also send commands in its own name
     ADMIN = 3

@@ -40,7 +40,7 @@ class ApplyContext:
         self.machine_bytes = 0  # limit on the memory for the machine's state, the same on every member
 
 
-class StateMachine(Protocol):
+class ByteStateMachine(Protocol):
     """Base class with defaults for the optional methods.
 
     ``signature`` identifies the kind of machine and is part of the group's identity. ``version`` is the highest version

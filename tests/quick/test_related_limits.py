@@ -20,7 +20,8 @@ from orderbook_operator.controller import cluster, groups, nodes, probes, schedu
 from orderbook_operator.manifests.pod_template import GRACE_SECONDS
 from orderbook_operator.policy import credentials
 from raftgroup import tracing
-from raftgroup.groups import frames, group, log_queue, proposals, recovery, replica, snapshots
+from raftgroup.groups import frames, log_queue, proposals, recovery, replica, snapshots
+from raftgroup.groups import member as group
 from raftgroup.groups.options import ReplicaOptions
 from raftgroup.network import addresses, certificates, http_server, messages
 from raftgroup.network.types import NetworkOptions

@@ -22,13 +22,13 @@ from orderbook.server.api.application import client_application
 from orderbook.server.feeds.publisher import Feeds
 from orderbook.server.orders.drop_copy import DropCopy
 from raftgroup.asyncio_runtime import AsyncioRuntime
-from raftgroup.groups.group import Group, GroupSetup
+from raftgroup.groups.member import GroupMember, GroupSetup
 from raftgroup.groups.identity import group_id
 from raftgroup.groups.options import ReplicaOptions
 from raftgroup.network.http_server import HttpServer
 from raftgroup.network.peers import Peers
 from raftgroup.network.types import NetworkOptions
-from raftgroup.state_machine import StateMachine
+from raftgroup.state_machine import ByteStateMachine
 from raftgroup.storage import Disk, StoreOptions
 from raftgroup.streams.broker import TopicBroker, stream_channel_id
 from raftgroup.tracing import Tracer
@@ -47,7 +47,7 @@ class GroupPlan(NamedTuple):
     """A group to join. The key and the kind of state machine identify it."""
 
     key: bytes = b""
-    machine: StateMachine | None = None
+    machine: ByteStateMachine | None = None
     options: ReplicaOptions = ReplicaOptions()
     store_options: StoreOptions = StoreOptions()
 
@@ -55,7 +55,7 @@ class GroupPlan(NamedTuple):
 class Groups:
     """Describes a group step by step, then joins it. Each step returns a new object."""
 
-    def __init__(self, join: Callable[[GroupPlan], Awaitable[Group]], plan: GroupPlan | None = None) -> None:
+    def __init__(self, join: Callable[[GroupPlan], Awaitable[GroupMember]], plan: GroupPlan | None = None) -> None:
         self._join = join
         self._plan = plan or GroupPlan()
 
@@ -66,7 +66,7 @@ class Groups:
             raise ValueError("a group key must not be empty")
         return self._with(self._plan._replace(key=key))
 
-    def with_state_machine(self, machine: StateMachine) -> Self:
+    def with_state_machine(self, machine: ByteStateMachine) -> Self:
         """Set what the group replicates: an ``OrderBook`` or a state machine of your own."""
         return self._with(self._plan._replace(machine=machine))
 
@@ -84,10 +84,10 @@ class Groups:
         """Set the sizes of this member's log and of its disk reserve."""
         return self._with(self._plan._replace(store_options=options))
 
-    async def join(self) -> Group:
+    async def join(self) -> GroupMember:
         """Join the group. It may not be online yet when this returns; see ``await group.when().online()``.
 
-        Raises ValueError if the key or the state machine is missing, and the exceptions of ``Group.open``.
+        Raises ValueError if the key or the state machine is missing, and the exceptions of ``GroupMember.open``.
         """
         if not self._plan.key or self._plan.machine is None:
             raise ValueError("call with_key(...) and with_state_machine(...) before join()")
@@ -190,7 +190,7 @@ class Network:
         return self._peers.connected()
 
     async def serve_clients(
-        self, group: Group, host: str = "127.0.0.1", port: int = 0, names: Sequence[str] = ()
+        self, group: GroupMember, host: str = "127.0.0.1", port: int = 0, names: Sequence[str] = ()
     ) -> str:
         """Serve the HTTP API of a group that replicates an order book, and return its URL.
 
@@ -217,10 +217,10 @@ class Network:
         self._streams.close()
         await self._peers.close()
 
-    async def _join(self, plan: GroupPlan) -> Group:
+    async def _join(self, plan: GroupPlan) -> GroupMember:
         assert plan.machine is not None
         identity = group_id(plan.key, plan.machine.signature)
-        group = await Group.open(
+        group = await GroupMember.open(
             GroupSetup(
                 runtime=self._runtime,
                 filesystem=Disk(),

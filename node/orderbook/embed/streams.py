@@ -23,7 +23,7 @@ from orderbook.client.producer import SESSION_TIMEOUT_MS, OrderProducer
 from orderbook.protocol.market_data import BookDelta, BookSnapshot, LoggedEvent
 from orderbook.server.feeds.local import LocalFeedSource
 from orderbook.server.feeds.publisher import Feeds
-from raftgroup.groups.group import Group
+from raftgroup.groups.member import GroupMember
 from raftgroup.groups.local import LocalTransport
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.client import Answered, Opened, SessionClient
@@ -42,7 +42,7 @@ class NetworkStreams:
         self._runtime = runtime
         self._members = members
         self._name = name
-        self._feeds: dict[Group, Feeds] = {}
+        self._feeds: dict[GroupMember, Feeds] = {}
         self._open: list[Feed[Any] | OrderProducer] = []
 
     # The last overload is for all other types. mypy can't express that, and reports an overlap.
@@ -110,14 +110,14 @@ class NetworkStreams:
         self._open = [*(stream for stream in self._open if not stream.closed), feed]
         return feed
 
-    def add_group(self, group: Group, feeds: Feeds) -> None:
+    def add_group(self, group: GroupMember, feeds: Feeds) -> None:
         self._feeds[group] = feeds
 
     @property
-    def groups(self) -> list[Group]:
+    def groups(self) -> list[GroupMember]:
         return list(self._feeds)
 
-    def feeds_of(self, group: Group) -> Feeds:
+    def feeds_of(self, group: GroupMember) -> Feeds:
         return self._feeds[group]
 
     async def close(self) -> None:
@@ -126,7 +126,7 @@ class NetworkStreams:
         for feeds in self._feeds.values():
             feeds.close()
 
-    def _group(self, group: Group | None) -> Group:
+    def _group(self, group: GroupMember | None) -> GroupMember:
         if group is not None:
             return group
         books = [joined for joined in self._feeds if joined.machine.signature == "orderbook"]
@@ -138,7 +138,7 @@ class NetworkStreams:
 class _MemberTransport:
     """A ``SessionTransport`` to this process's member. The member may restart between two calls."""
 
-    def __init__(self, group: Group, principal: str) -> None:
+    def __init__(self, group: GroupMember, principal: str) -> None:
         self._group = group
         self._principal = principal
 
@@ -180,7 +180,7 @@ class _MemberTransport:
 
 def _order_producer(
     runtime: Runtime,
-    group: Group,
+    group: GroupMember,
     principal: str,
     announce: Callable[[Order], object],
     *,

@@ -38,7 +38,7 @@ MAX_SUBJECT_BYTES = 256
 MAX_TOKEN_BYTES = 4096
 MAX_KEYS = 16
 MAX_LIFETIME_SECONDS = 10 * 366 * 86400
-ROLES: Mapping[str, Role] = {"trader": Role.TRADER, "observer": Role.OBSERVER, "admin": Role.ADMIN}
+ROLES: Mapping[str, Role] = {"trader": Role.WRITER, "observer": Role.OBSERVER, "admin": Role.ADMIN}
 
 
 class Refusal(StrEnum):

@@ -10,11 +10,11 @@ from raftgroup.archive.catalog import Retention
 from raftgroup.archive.source import ArchiveSource
 from raftgroup.archive.target import parse_target
 from raftgroup.archive.writer import ArchiveOptions, Archiver
-from raftgroup.groups.group import Group
+from raftgroup.groups.member import GroupMember
 from raftgroup.groups.options import ReplicaOptions
 from raftgroup.groups.state import Applied
 from raftgroup.runtime import Runtime
-from raftgroup.state_machine import StateMachine
+from raftgroup.state_machine import ByteStateMachine
 
 MAX_DEFAULT_KEEP_BYTES = 1 << 30
 ENTRY_BYTES = 512  # limits the number of small entries, whose objects in memory are larger than their payloads
@@ -28,7 +28,7 @@ def with_unarchived_log(options: ReplicaOptions, archive: ArchiveSection) -> Rep
     return options._replace(unarchived_bytes=size, unarchived_entries=size // ENTRY_BYTES)
 
 
-def start_archiver(group: Group, archive: ArchiveSection) -> Archiver | None:
+def start_archiver(group: GroupMember, archive: ArchiveSection) -> Archiver | None:
     if archive.url is None:
         return None
     if archive.hashes_file is not None:
@@ -38,7 +38,7 @@ def start_archiver(group: Group, archive: ArchiveSection) -> Archiver | None:
     return Archiver(group, _bucket(archive.url, archive.credentials), options)
 
 
-def source_of(runtime: Runtime, machine: StateMachine, bootstrap: BootstrapSection) -> ArchiveSource | None:
+def source_of(runtime: Runtime, machine: ByteStateMachine, bootstrap: BootstrapSection) -> ArchiveSource | None:
     if bootstrap.url is None:
         return None
     target = parse_target(bootstrap.until) if bootstrap.mode == "restore" else None
@@ -51,7 +51,7 @@ def _bucket(url: str, credentials: Path | None) -> Bucket:
     return ObjectStoreBucket(url, credentials)
 
 
-def _record_hashes(group: Group, path: Path) -> None:
+def _record_hashes(group: GroupMember, path: Path) -> None:
     def record(applied: Applied) -> None:
         assert group.state is not None  # it has just applied the entry
         with path.open("a") as file:

@@ -40,7 +40,7 @@ from orderbook.server.orders.drop_copy import DropCopy
 from orderbook.server.probes import NodeHealth, probe_application
 from orderbook.server.state_logger import StateLogger
 from raftgroup.asyncio_runtime import AsyncioRuntime
-from raftgroup.groups.group import Group, GroupSetup
+from raftgroup.groups.member import GroupMember, GroupSetup
 from raftgroup.groups.identity import group_id
 from raftgroup.groups.options import ReplicaOptions
 from raftgroup.groups.snapshots import ContradictoryData
@@ -148,14 +148,14 @@ class Node:
         write_endpoints(configuration.data, Endpoints(self._peers.address, clients, probes))
         logger.info("listening", extra={"fields": {"clients": clients, "peers": self._peers.port, "probes": probes}})
 
-    async def _open_group(self, on_failure: Any) -> Group:
+    async def _open_group(self, on_failure: Any) -> GroupMember:
         """Recover the data directory and start this node's member of the group."""
         configuration = self.configuration
         key = configuration.key.encode()
         machine = order_book(configuration.accounts, configuration.assets, configuration.pairs)
         id = group_id(key, machine.signature)
         segment_bytes = configuration.storage.segment_bytes
-        return await Group.open(
+        return await GroupMember.open(
             GroupSetup(
                 runtime=self._runtime,
                 filesystem=Disk(),
@@ -172,7 +172,7 @@ class Node:
             )
         )
 
-    async def _serve_clients(self, group: Group) -> str:
+    async def _serve_clients(self, group: GroupMember) -> str:
         """Open the port for clients and return its URL."""
         configuration = self.configuration
         channel = self._peers.channel(stream_channel_id(configuration.network), configuration.key.encode())

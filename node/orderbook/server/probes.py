@@ -30,7 +30,7 @@ from orderbook.server.loop_lag import LoopLag
 from orderbook.server.metrics.exposition import Metrics, Scraper
 from orderbook.server.orders.entry import OrderStreamStatistics
 from raftgroup.archive.writer import Archiver
-from raftgroup.groups.group import Group
+from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica import Phase
 from raftgroup.network.peers import Peers
 from raftgroup.runtime import Runtime
@@ -49,7 +49,7 @@ class NodeHealth:
     """
 
     name: str = ""
-    group: Group | None = None
+    group: GroupMember | None = None
     feeds: Feeds | None = None
     peers: Peers | None = None
     credentials: CredentialWatcher | None = None

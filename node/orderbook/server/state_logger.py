@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from orderbook.book import Assets, OrderBook, Pairs
-from raftgroup.groups.group import Group
+from raftgroup.groups.member import GroupMember
 from raftgroup.groups.leadership import VersionRaise
 from raftgroup.groups.replica import Phase
 from raftgroup.runtime import Runtime, Timer
@@ -110,7 +110,7 @@ def _disk(health: Health) -> LogLine:
     return LogLine(logging.ERROR, OBSTACLES.get(health, "the disk is stalled"), {})
 
 
-def member_state(group: Group) -> MemberState:
+def member_state(group: GroupMember) -> MemberState:
     """Return the present state of the member."""
     replica, disk = group.replica, group.disk
     if replica is None:
@@ -142,7 +142,7 @@ def _lacks_accounts(machine: object) -> bool:
 class StateLogger:
     """Logs the changes of one member, from the start of its group until ``close``."""
 
-    def __init__(self, runtime: Runtime, group: Group) -> None:
+    def __init__(self, runtime: Runtime, group: GroupMember) -> None:
         self._runtime = runtime
         self._group = group
         self._logged = MemberState()

@@ -33,7 +33,7 @@ from raftgroup.roles import Role
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.envelope import EntryType, UnknownFormat, decode_entry
 from raftgroup.sessions.state import Result
-from raftgroup.state_machine import StateMachine
+from raftgroup.state_machine import ByteStateMachine
 
 READ_AHEAD = 4  # objects; hides the latency of the store
 SLICE_SECONDS = 0.01  # of work, after which the event loop continues
@@ -128,7 +128,7 @@ def _log_times(entries: Iterable[Entry], now_ms: int) -> Iterator[tuple[int, int
 class Replay:
     """A state that follows an archive. Between two ``await``, no entry is partly applied."""
 
-    def __init__(self, runtime: Runtime, bucket: Bucket, machine: StateMachine) -> None:
+    def __init__(self, runtime: Runtime, bucket: Bucket, machine: ByteStateMachine) -> None:
         self.state = ReplicatedState(machine.fresh())
         self.is_proven = False  # the state has passed a comparison of hashes since its last change
         self.observer: Observer | None = None  # called after each entry
@@ -230,7 +230,7 @@ class Replay:
                 task.cancel()
 
 
-async def verify(runtime: Runtime, bucket: Bucket, machine: StateMachine, chain: Chain) -> ReplicatedState:
+async def verify(runtime: Runtime, bucket: Bucket, machine: ByteStateMachine, chain: Chain) -> ReplicatedState:
     """Replay a whole chain and compare every hash. Then prove each further snapshot. Return the last state."""
     whole, part = Replay(runtime, bucket, machine), Replay(runtime, bucket, machine)
     await whole.load(chain.snapshots[0])

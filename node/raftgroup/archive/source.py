@@ -20,7 +20,7 @@ from raftgroup.backoff import Backoff
 from raftgroup.groups.archive_state import Origin, Promotion
 from raftgroup.groups.state import ReplicatedState
 from raftgroup.runtime import Runtime
-from raftgroup.state_machine import StateMachine
+from raftgroup.state_machine import ByteStateMachine
 
 POLL_SECONDS = 1.0
 LONGEST_PAUSE = 5.0  # seconds after a failure
@@ -32,7 +32,7 @@ class ArchiveSource:
     """Restores ``target``, or is a standby if it is None. ``incarnation`` selects a branch other than the newest."""
 
     def __init__(
-        self, runtime: Runtime, bucket: Bucket, machine: StateMachine, target: Target | None, incarnation: str = ""
+        self, runtime: Runtime, bucket: Bucket, machine: ByteStateMachine, target: Target | None, incarnation: str = ""
     ) -> None:
         self.bucket = bucket
         self.is_standby = target is None

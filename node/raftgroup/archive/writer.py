@@ -30,7 +30,7 @@ from raftgroup.archive.objects import Log, LogName, Snapshot, SnapshotName, bran
 from raftgroup.archive.reader import read_branches, read_catalog, read_object
 from raftgroup.backoff import Backoff
 from raftgroup.groups.archive_state import MAX_CUTS, Cut, Gap, Position, encode_record
-from raftgroup.groups.group import Group
+from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica import Replica
 from raftgroup.groups.state import Applied
 from raftgroup.raft import Entry
@@ -82,7 +82,7 @@ def turn_of(own: str, voters: Sequence[str], leader: str | None, last_writer: st
 class Archiver:
     """The part that one member has in the archive of its group, from its creation until ``close``."""
 
-    def __init__(self, group: Group, bucket: Bucket, options: ArchiveOptions) -> None:
+    def __init__(self, group: GroupMember, bucket: Bucket, options: ArchiveOptions) -> None:
         self.bucket = bucket
         self.options = options
         self.problem: ArchiveError | None = None  # until the position advances

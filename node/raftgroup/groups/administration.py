@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from raftgroup.groups.archive_state import Origin, Promotion
-from raftgroup.groups.group import Group
+from raftgroup.groups.member import GroupMember
 from raftgroup.groups.leadership import VersionRaise
 from raftgroup.groups.replica import Phase, Replica
 from raftgroup.raft import Configuration, Member, NotLeader, RaftRole, RawNode
@@ -108,7 +108,7 @@ class GroupStatus(NamedTuple):
     members: tuple[MemberStatus, ...] = ()
 
 
-def status(group: Group) -> GroupStatus:
+def status(group: GroupMember) -> GroupStatus:
     """Return the status of this member. Works in every phase, also without a leader."""
     replica, identity = group.replica, group.identity
     unassigned_nodes = tuple(sorted(group.unassigned_nodes.values()))
@@ -150,7 +150,7 @@ def status(group: Group) -> GroupStatus:
     )
 
 
-def _status_without_group(group: Group, unassigned_nodes: tuple[Member, ...]) -> GroupStatus:
+def _status_without_group(group: GroupMember, unassigned_nodes: tuple[Member, ...]) -> GroupStatus:
     identity, machine, state = group.identity, group.machine, group.standby_state
     found = GroupStatus(
         name=identity.name,
@@ -171,7 +171,7 @@ def _status_without_group(group: Group, unassigned_nodes: tuple[Member, ...]) ->
     return found._replace(phase=STANDBY, applied=state.index, state_hash=state.state_hash, log_time_ms=state.now_ms)
 
 
-async def promote(group: Group, principal: str, source_index: int = 0, timeout: float = 10.0) -> Origin:
+async def promote(group: GroupMember, principal: str, source_index: int = 0, timeout: float = 10.0) -> Origin:
     """Promote a standby, and return its origin when this node is a member of the new group.
 
     Works on any node. ``source_index`` is the last known index of the followed group. Raises NotStandby,
@@ -194,7 +194,7 @@ async def promote(group: Group, principal: str, source_index: int = 0, timeout: 
 
 
 async def change_members(
-    group: Group,
+    group: GroupMember,
     voters: Sequence[Member],
     learners: Sequence[Member],
     expected_index: int,
@@ -235,14 +235,14 @@ async def change_members(
     return node.configuration_index
 
 
-def _check_known(group: Group, configuration: Configuration, wanted: Sequence[Member]) -> None:
+def _check_known(group: GroupMember, configuration: Configuration, wanted: Sequence[Member]) -> None:
     known = {*configuration.voters, *configuration.outgoing, *configuration.learners, *group.unassigned_nodes.values()}
     for member in wanted:
         if member not in known:
             raise UnknownMember(f"no unassigned node {member.name} with id {member.id} is connected")
 
 
-async def transfer_leadership(group: Group, to: str, timeout: float = 10.0) -> str:
+async def transfer_leadership(group: GroupMember, to: str, timeout: float = 10.0) -> str:
     """Transfer the leadership to the voter ``to``, and return its name when it leads.
 
     Raises NotLeading, UnknownMember, NotTransferred, Unavailable, OutcomeUnknown and TransferRejected.
@@ -263,7 +263,7 @@ async def transfer_leadership(group: Group, to: str, timeout: float = 10.0) -> s
     return to
 
 
-async def snapshot(group: Group, timeout: float = 60.0) -> int:
+async def snapshot(group: GroupMember, timeout: float = 60.0) -> int:
     """Write a snapshot of this member's state, and return the index of the newest one when it is durable.
 
     Works on any member. Raises SnapshotFailed, Unavailable and OutcomeUnknown.
@@ -275,7 +275,7 @@ async def snapshot(group: Group, timeout: float = 60.0) -> int:
     return group.storage.snapshot_index
 
 
-def _serving(group: Group) -> Replica:
+def _serving(group: GroupMember) -> Replica:
     replica = group.replica
     if replica is None:
         raise NotBootstrapped(group.waits_for)
@@ -284,7 +284,7 @@ def _serving(group: Group) -> Replica:
     return replica
 
 
-async def _until(group: Group, complete: Callable[[], bool], timeout: float, what: str) -> None:
+async def _until(group: GroupMember, complete: Callable[[], bool], timeout: float, what: str) -> None:
     try:
         await group.until(complete, timeout, what)
     except TimeoutError as error:
@@ -297,7 +297,7 @@ def _transfer_ended(replica: Replica) -> bool:
     return not node.transferee if replica.leads else node.leader != 0
 
 
-def _waits_for(group: Group, replica: Replica) -> str:
+def _waits_for(group: GroupMember, replica: Replica) -> str:
     """Name the voters that a member without a leader can't reach."""
     reached = group.setup.channel.peers()
     voters = {member.name for member in (*replica.node.configuration.voters, *replica.node.configuration.outgoing)}

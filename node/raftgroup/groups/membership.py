@@ -1,7 +1,7 @@
 """A data directory and its member id, from the start of the node until the member is closed, removed or recovered.
 
 A node with an empty directory looks for a group (``bootstrap``). Then a ``Replica`` takes part in it. When the member
-was removed, or the group was recovered from a lost majority, this membership ends. ``group.Group`` then creates the
+was removed, or the group was recovered from a lost majority, this membership ends. ``group.GroupMember`` then creates the
 next one with the same channel.
 """
 
@@ -35,7 +35,7 @@ from raftgroup.raft import (
 )
 from raftgroup.runtime import Runtime, Timer, Worker, run_on
 from raftgroup.sessions.errors import MalformedPeer
-from raftgroup.state_machine import StateMachine
+from raftgroup.state_machine import ByteStateMachine
 from raftgroup.storage import (
     FileSystem,
     Identity,
@@ -50,13 +50,13 @@ from raftgroup.tracing import Tracer
 
 
 class GroupSetup(NamedTuple):
-    """The arguments of ``Group.open``."""
+    """The arguments of ``GroupMember.open``."""
 
     runtime: Runtime
     filesystem: FileSystem
     directory: str
     channel: Channel
-    machine: StateMachine
+    machine: ByteStateMachine
     group_id: bytes
     name: str
     options: ReplicaOptions

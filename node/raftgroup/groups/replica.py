@@ -8,7 +8,7 @@ that requests that arrive together share an entry.
 This class fulfils the duties that ``raft.node`` lists. It reports a write to Raft when the log calls back. It sends
 messages without waiting for the disk, because Raft holds back those that depend on a write.
 
-Results are delivered by callbacks, since each further iteration of the loop costs latency. ``group.Group`` offers
+Results are delivered by callbacks, since each further iteration of the loop costs latency. ``group.GroupMember`` offers
 coroutines.
 """
 

@@ -27,7 +27,7 @@ from raftgroup.raft import (
 )
 from raftgroup.runtime import Runtime, Worker, run_forked, run_on
 from raftgroup.sessions.errors import Unavailable
-from raftgroup.state_machine import StateMachine
+from raftgroup.state_machine import ByteStateMachine
 from raftgroup.storage import SnapshotInfo, StorageError, Store
 
 HELD_SNAPSHOTS = 2
@@ -70,7 +70,7 @@ def meta_of(info: SnapshotInfo) -> SnapshotMeta:
     return SnapshotMeta(info.index, info.term, decode_configuration(info.configuration), info.configuration_index)
 
 
-async def restored_state(worker: Worker, store: Store, info: SnapshotInfo, machine: StateMachine) -> ReplicatedState:
+async def restored_state(worker: Worker, store: Store, info: SnapshotInfo, machine: ByteStateMachine) -> ReplicatedState:
     """Read a snapshot into a new state.
 
     Raises ContradictoryData, UnknownFormat, and what ``Store.read_snapshot`` raises.

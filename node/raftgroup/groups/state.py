@@ -39,7 +39,7 @@ from raftgroup.sessions.state import (
     Sessions,
     mix,
 )
-from raftgroup.state_machine import ApplyContext, RawEvent, StateMachine
+from raftgroup.state_machine import ApplyContext, RawEvent, ByteStateMachine
 
 SNAPSHOT_FORMAT = 3
 RECOVERY_SHIFT = 43  # session id = recovery number << 43 | log index of the OPEN_SESSION entry
@@ -69,7 +69,7 @@ class CheckResult(NamedTuple):
 
 
 class ReplicatedState:
-    def __init__(self, machine: StateMachine) -> None:
+    def __init__(self, machine: ByteStateMachine) -> None:
         self.machine = machine
         self.index = 0  # last applied entry
         self.now_ms = 0  # log time

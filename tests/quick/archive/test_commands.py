@@ -88,7 +88,7 @@ def order_of(trader: str, id: int) -> Proposal:
     body = OrderBook().encode(
         [PlaceOrder(Order(id=id, pair="A/B", side=Side.BID, price=10, quantity=1, trader=trader))]
     )
-    return Proposal([Request(EntryType.PLAIN_COMMANDS, body, 1)], trader, Role.TRADER)
+    return Proposal([Request(EntryType.PLAIN_COMMANDS, body, 1)], trader, Role.WRITER)
 
 
 @pytest.fixture

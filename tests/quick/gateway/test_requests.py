@@ -164,7 +164,7 @@ def test_tokens_are_renewed_before_they_expire_and_after_a_new_signing_key() -> 
     for now in range(0, 3600, 100):
         runtime.wall_ms.return_value = now * 1000
         claims = TokenKeys.parse(old.jwks).verify(issuer.token("alice"), old.audience, now + 60)
-        assert (claims.subject, claims.role) == ("alice", Role.TRADER)
+        assert (claims.subject, claims.role) == ("alice", Role.WRITER)
     issuer.token(None)
     issuer.load(private_pem(new.key))
     assert TokenKeys.parse(new.jwks).verify(issuer.token(None), new.audience, 3600).role == Role.OBSERVER

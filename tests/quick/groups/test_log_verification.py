@@ -9,7 +9,7 @@ import pytest
 
 from orderbook.book import Order, OrderCount, PlaceOrder, Side
 from raftgroup.groups.administration import status
-from raftgroup.groups.group import Consistency, Group
+from raftgroup.groups.member import Consistency, GroupMember
 from raftgroup.groups.log_verification import KnownLog, KnownLogs, LogVerification, lacks_entries
 from raftgroup.groups.replica import Phase
 from raftgroup.raft import Member
@@ -24,12 +24,12 @@ async def members(tmp_path):
     await members.close_all()
 
 
-async def place(group: Group, *ids: int) -> None:
+async def place(group: GroupMember, *ids: int) -> None:
     for id in ids:
         await group.execute(PlaceOrder(Order(id, "ETH/USDC", Side.BID, 100, 10, "alice")), timeout=SECONDS)
 
 
-async def orders(group: Group) -> int:
+async def orders(group: GroupMember) -> int:
     return (await group.query(OrderCount(), Consistency.STRONG, timeout=SECONDS)).value
 
 

@@ -11,7 +11,7 @@ import pytest
 from orderbook.book import Fills, Order, OrderBook, OrderCount, Pairs, PlaceOrder, Side
 from raftgroup.groups.administration import change_members
 from raftgroup.groups.frames import FrameKind
-from raftgroup.groups.group import Consistency
+from raftgroup.groups.member import Consistency
 from raftgroup.groups.local import LocalTransport
 from raftgroup.groups.membership import Membership
 from raftgroup.groups.recovery import RecoveryRefused

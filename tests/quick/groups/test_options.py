@@ -61,7 +61,7 @@ def submit(replica: Replica, id: int) -> list[GroupError | None]:
     ends: list[GroupError | None] = []
     body = OrderBook().encode([order(id)])
     replica.submit(
-        "alice", Role.TRADER, Request(EntryType.PLAIN_COMMANDS, body, 1), lambda _applied, error: ends.append(error)
+        "alice", Role.WRITER, Request(EntryType.PLAIN_COMMANDS, body, 1), lambda _applied, error: ends.append(error)
     )
     return ends
 

@@ -113,7 +113,7 @@ def test_an_admin_changes_settings_through_the_log(state, log):
     assert state.settings == Settings(max_sessions=5, version_soak_ms=0)
 
 
-@pytest.mark.parametrize("role", [Role.OBSERVER, Role.TRADER])
+@pytest.mark.parametrize("role", [Role.OBSERVER, Role.WRITER])
 def test_only_an_admin_changes_settings(state, log, role):
     log.role = role
     assert log.write(EntryType.CONFIGURE, encode_changes({"max_sessions": 5})).outcome is Outcome.NOT_PERMITTED
@@ -314,21 +314,21 @@ def test_every_change_of_the_state_changes_the_hash(state, log):
     "other",
     [
         Session(1, "alice", Role.ADMIN, 10_000, False, 0),
-        Session(1, "alice", Role.TRADER, 10_001, False, 0),
-        Session(1, "alice", Role.TRADER, 10_000, True, 0),
-        Session(1, "alice", Role.TRADER, 10_000, False, 1),
-        Session(1, "bob", Role.TRADER, 10_000, False, 0),
-        Session(2, "alice", Role.TRADER, 10_000, False, 0),
+        Session(1, "alice", Role.WRITER, 10_001, False, 0),
+        Session(1, "alice", Role.WRITER, 10_000, True, 0),
+        Session(1, "alice", Role.WRITER, 10_000, False, 1),
+        Session(1, "bob", Role.WRITER, 10_000, False, 0),
+        Session(2, "alice", Role.WRITER, 10_000, False, 0),
     ],
 )
 def test_the_hash_covers_all_terms_of_a_session(other):
-    assert hash_of_one(other) != hash_of_one(Session(1, "alice", Role.TRADER, 10_000, False, 0))
+    assert hash_of_one(other) != hash_of_one(Session(1, "alice", Role.WRITER, 10_000, False, 0))
 
 
 @pytest.mark.parametrize(("log_index", "body_bytes"), [(8, 100), (7, 101)])
 def test_the_hash_covers_the_place_and_size_of_kept_results(log_index, body_bytes):
     def with_result(log_index, body_bytes):
-        session = Session(1, "alice", Role.TRADER, 10_000, False, 0)
+        session = Session(1, "alice", Role.WRITER, 10_000, False, 0)
         session.kept.append(KeptResult(1, 1, b"", False, Result(log_index), body_bytes))
         session.kept_bytes = body_bytes
         return session
@@ -380,7 +380,7 @@ ANY_BODY = st.binary(max_size=60) | ANY_VALUE.map(msgpack.packb)
 @given(
     type=st.sampled_from([type for type in EntryType if type is not EntryType.SET_MACHINE_VERSION]),
     body=ANY_BODY,
-    role=st.sampled_from([Role.OBSERVER, Role.TRADER]),
+    role=st.sampled_from([Role.OBSERVER, Role.WRITER]),
     session=st.integers(0, 3),
     first=st.integers(0, 5) | st.integers(0, 2**63 - 1),
     commands=st.integers(0, 5),

@@ -38,7 +38,7 @@ def log():
     return log
 
 
-def by(principal, *requests, role=Role.TRADER):
+def by(principal, *requests, role=Role.WRITER):
     return Proposal(list(requests), principal, role)
 
 

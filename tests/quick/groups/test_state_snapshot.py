@@ -256,7 +256,7 @@ def trade(log, sessions, rounds):
     book = OrderBook()
     log.role = Role.ADMIN
     log.write(EntryType.PLAIN_COMMANDS, book.encode([DefinePair(PairSpec("ETH/USDC"))]), commands=1)
-    log.role = Role.TRADER
+    log.role = Role.WRITER
     for number in rounds:
         log.principal = f"trader {number % 3}"
         log.clock_ms += 300

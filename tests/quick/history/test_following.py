@@ -26,7 +26,7 @@ from orderbook.server.feeds.publisher import FeedOptions, Feeds
 from raftgroup.archive.source import ArchiveSource
 from raftgroup.archive.target import Target
 from raftgroup.archive.writer import ArchiveOptions, Archiver
-from raftgroup.groups.group import Group
+from raftgroup.groups.member import GroupMember
 from support.faults.bucket import FaultyBucket
 from support.process.processes import free_ports
 from support.server.http_client import CheckedClient
@@ -49,7 +49,7 @@ class Venue(Members):
         self._port = free_ports(1)
         stack.push_async_callback(self.close)
 
-    async def open(self, name: str, size: int, source: Any = None) -> Group:
+    async def open(self, name: str, size: int, source: Any = None) -> GroupMember:
         group = await super().open(name, size, source)
         self.feeds[name] = Feeds(self.runtime, group, self._feed_options)
         return group

@@ -10,7 +10,7 @@ from orderbook.server.api.routes import ROUTES
 from raftgroup.archive.source import ArchiveSource
 from raftgroup.archive.writer import ArchiveOptions, Archiver
 from raftgroup.groups.administration import promote
-from raftgroup.groups.group import Group
+from raftgroup.groups.member import GroupMember
 from support.faults.bucket import FaultyBucket
 from support.server.http_client import CheckedClient
 from support.server.members import PAIR, SECONDS, Members, until
@@ -89,7 +89,7 @@ async def use_accounts(root: Path) -> set[tuple[str, str, int]]:
     return http.seen
 
 
-async def promote_a_standby_of(group: Group, root: Path) -> set[tuple[str, str, int]]:
+async def promote_a_standby_of(group: GroupMember, root: Path) -> set[tuple[str, str, int]]:
     bucket, members = FaultyBucket(), Members(root)
     archiver = Archiver(group, bucket, ArchiveOptions())
     await until(lambda: group.state.archive.position.index, "an archive")

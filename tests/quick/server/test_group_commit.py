@@ -20,9 +20,9 @@ async def test_a_single_request_after_a_burst_is_answered(alone, burst):
     def done(result, error):
         errors.append(error)
         if len(errors) == burst:
-            replica.submit("bob", Role.TRADER, ORDER, done)
+            replica.submit("bob", Role.WRITER, ORDER, done)
 
     for _ in range(burst):
-        replica.submit("bob", Role.TRADER, ORDER, done)
+        replica.submit("bob", Role.WRITER, ORDER, done)
     await until(lambda: len(errors) > burst, "the last request is answered")
     assert not any(errors)

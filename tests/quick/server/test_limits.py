@@ -27,7 +27,7 @@ class Tokens:
     reason = ""
 
     def grant(self, name):
-        return Grant(name, Role.TRADER)
+        return Grant(name, Role.WRITER)
 
     def revocation_reason(self, grant):
         return self.reason
@@ -39,7 +39,7 @@ class Tokens:
 def test_a_node_has_1000_streams_and_250_of_one_principal(names, refused, reason):
     sockets = ClientSockets(VirtualRuntime(), Tokens())
     early = sockets.grant(refused)
-    *accepted, late = (LocalConnection(name, Role.TRADER) for name in names * 250 + refused)
+    *accepted, late = (LocalConnection(name, Role.WRITER) for name in names * 250 + refused)
     with ExitStack() as stack:
         for connection in accepted:
             stack.enter_context(sockets.opened(connection, sockets.grant(connection.principal)))
@@ -52,8 +52,8 @@ def test_a_node_has_1000_streams_and_250_of_one_principal(names, refused, reason
 
 @pytest.mark.parametrize(("lifetime", "closed_at"), [(4000, 4000.001), (86400, 7200)])
 def test_the_token_of_a_stream_is_checked_when_it_expires_and_every_hour(lifetime, closed_at):
-    clock, access, connection = VirtualRuntime(), Tokens(), LocalConnection("a", Role.TRADER)
-    with ClientSockets(clock, access).opened(connection, Grant("a", Role.TRADER, clock.wall_ms() / 1000 + lifetime)):
+    clock, access, connection = VirtualRuntime(), Tokens(), LocalConnection("a", Role.WRITER)
+    with ClientSockets(clock, access).opened(connection, Grant("a", Role.WRITER, clock.wall_ms() / 1000 + lifetime)):
         clock.advance(3600)
         access.reason = "expired"
         assert clock.advance_until(lambda: connection.reason == "expired", lifetime)
@@ -62,7 +62,7 @@ def test_the_token_of_a_stream_is_checked_when_it_expires_and_every_hour(lifetim
 
 async def test_a_stream_can_have_32_mebibytes_unread():
     transport = Mock(get_write_buffer_size=lambda: 31 * MIB, is_closing=lambda: False)
-    orders, feed = (WebSocketConnection(Mock(transport=transport), Mock(closed=False), "a", Role.TRADER) for _ in "ab")
+    orders, feed = (WebSocketConnection(Mock(transport=transport), Mock(closed=False), "a", Role.WRITER) for _ in "ab")
     assert [orders.send(data) for data in [bytes(MIB)] * 32 + [b"x", b""]] == [True] * 32 + [False] * 2
     assert [feed.send_packet(Mock(size=size)) for size in (MIB, MIB + 1, 1)] == [True, False, False]
 

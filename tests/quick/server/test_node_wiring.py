@@ -12,7 +12,7 @@ from support.groups.virtual_runtime import VirtualRuntime
 
 MIB = 1 << 20
 PARTS = (
-    "ClientSockets", "CredentialWatcher", "DropCopy", "Feeds", "Group", "HttpServer", "LoopLag", "OpenAccess", "Peers",
+    "ClientSockets", "CredentialWatcher", "DropCopy", "Feeds", "GroupMember", "HttpServer", "LoopLag", "OpenAccess", "Peers",
     "StateLogger", "TokenAccess", "TopicBroker", "client_application", "probe_application", "write_endpoints",
     "start_archiver",
 )  # fmt: skip
@@ -50,7 +50,7 @@ def parts(monkeypatch):
     monkeypatch.setattr(module, "room_for_connections", lambda wanted: min(wanted, 1000))
     monkeypatch.setattr(module, "memory_limit", lambda: 512 * MIB)
     parts.group, parts.server = AsyncMock(), AsyncMock()
-    parts.Group.open = AsyncMock(return_value=parts.group)
+    parts.GroupMember.open = AsyncMock(return_value=parts.group)
     parts.HttpServer.return_value = parts.server
     parts.Peers.return_value.configure_mock(start=AsyncMock(), close=AsyncMock())
     parts.start_archiver.return_value.flush = AsyncMock()
@@ -108,7 +108,7 @@ async def test_each_port_accepts_the_configured_host_names(parts):
 
 async def test_the_member_gets_its_incarnation_its_tracer_and_shares_of_the_memory(parts):
     await started()
-    (setup,) = parts.Group.open.call_args.args
+    (setup,) = parts.GroupMember.open.call_args.args
     options = setup.options
     assert options.incarnation == b"\xab" * 16
     assert (options.snapshot_bytes, options.tail_bytes, options.max_pending_bytes) == (32 * MIB, 16 * MIB, 16 * MIB)

@@ -5,7 +5,7 @@ import pytest
 from orderbook.book import Order, OrderBook, OrderCount, PlaceOrder, Side, encode_commands
 from orderbook.server.api.application import client_application
 from orderbook.server.feeds.publisher import Feeds
-from raftgroup.groups.group import Consistency
+from raftgroup.groups.member import Consistency
 from raftgroup.groups.state import ReplicatedState
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Request
@@ -34,7 +34,7 @@ class Paused:
         monkeypatch.setattr(self.replica._apply_lag, "keeps_up", lambda *_: True)  # it stays online
         group.on_applied.append(lambda applied: self.hashes.update({applied.log_index: self.replica.state.state_hash}))
         for _ in range(ORDERS):
-            self.replica.submit("bob", Role.TRADER, ORDER, lambda result, error: self.ends.append(result or error))
+            self.replica.submit("bob", Role.WRITER, ORDER, lambda result, error: self.ends.append(result or error))
 
 
 @pytest.fixture

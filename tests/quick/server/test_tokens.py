@@ -45,7 +45,7 @@ def test_a_minted_token_is_accepted(role: str) -> None:
 
 def test_a_key_with_roles_signs_only_for_them() -> None:
     keys = TokenKeys.parse(public_jwks([KEY], [(OTHER, ["trader"])]))
-    assert keys.verify(mint(OTHER, "alice", "trader", "g", 60, NOW), "g", NOW).role is Role.TRADER
+    assert keys.verify(mint(OTHER, "alice", "trader", "g", 60, NOW), "g", NOW).role is Role.WRITER
     assert keys.verify(mint(KEY, "alice", "admin", "g", 60, NOW), "g", NOW).role is Role.ADMIN
     assert refused(mint(OTHER, "alice", "admin", "g", 60, NOW), keys) is Refusal.WRONG_CLAIMS
 

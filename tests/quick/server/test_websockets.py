@@ -46,7 +46,7 @@ class Client:
         self.request.transport.is_closing.return_value = False
         self.request.transport.get_write_buffer_size.return_value = 0
         self.connection = WebSocketConnection(
-            cast("web.Request", self.request), cast("web.WebSocketResponse", self.socket), "a", Role.TRADER, **options
+            cast("web.Request", self.request), cast("web.WebSocketResponse", self.socket), "a", Role.WRITER, **options
         )
         self.writing = asyncio.create_task(self.connection.write())
 

@@ -104,7 +104,7 @@ def test_beyond_16_mebibytes_the_oldest_excerpt_is_dropped():
 
 
 def test_a_local_reader_can_have_32_mebibytes_unread():
-    connection = LocalConnection("alice", Role.TRADER)
+    connection = LocalConnection("alice", Role.WRITER)
     assert all(map(connection.send, [bytes(MIB)] * 32))
     assert not connection.send(b"x")
 

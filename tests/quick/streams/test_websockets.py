@@ -31,7 +31,7 @@ class NamedInTheHeader(OpenAccess):
         name = request.headers.get("Authorization", "Bearer root").removeprefix("Bearer ")
         if name == "nobody":
             raise web.HTTPUnauthorized
-        return Grant(name, {"root": Role.ADMIN, "eve": Role.OBSERVER}.get(name, Role.TRADER))
+        return Grant(name, {"root": Role.ADMIN, "eve": Role.OBSERVER}.get(name, Role.WRITER))
 
 
 class Site:

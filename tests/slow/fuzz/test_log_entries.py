@@ -38,7 +38,7 @@ def prepared_log() -> LogWriter:
     log.open()
     log.write(EntryType.PLAIN_COMMANDS, body_of(1, 2, 3), commands=3)
     requests = [Request(EntryType.PLAIN_COMMANDS, body_of(id), 1) for id in (4, 5, 6)]
-    log.joined(Proposal(requests[:2], "alice", Role.TRADER), Proposal(requests[2:], "root", Role.ADMIN))
+    log.joined(Proposal(requests[:2], "alice", Role.WRITER), Proposal(requests[2:], "root", Role.ADMIN))
     return log
 
 

@@ -9,7 +9,7 @@ from typing import Any, Self
 
 from orderbook import Group, Network, OrderBook, ReplicaOptions
 from orderbook.client.network import ClientNetwork
-from raftgroup.state_machine import StateMachine
+from raftgroup.state_machine import ByteStateMachine
 from raftgroup.storage import StoreOptions
 from support.network.members import NETWORK
 
@@ -29,7 +29,7 @@ SECONDS = 30.0
 class Exchange:
     """Use it as ``async with Exchange(tmp_path) as exchange``. At the end, it checks that no member has failed."""
 
-    def __init__(self, root: Path, machine: type[StateMachine] | None = None) -> None:
+    def __init__(self, root: Path, machine: type[ByteStateMachine] | None = None) -> None:
         self.networks: dict[str, Network] = {}
         self.groups: dict[str, Group] = {}
         self.urls: dict[str, str] = {}

@@ -8,12 +8,12 @@ from typing import Any, Self
 
 import msgpack
 
-from raftgroup.state_machine import ApplyContext, RawEvent, StateMachine
+from raftgroup.state_machine import ApplyContext, RawEvent, ByteStateMachine
 
 RINGS_PER_ENTRY = 2
 
 
-class Counter(StateMachine):
+class Counter(ByteStateMachine):
     signature = "counter"
 
     def __init__(self, version: int = 2, initial: Sequence[bytes] = ()) -> None:

@@ -22,7 +22,7 @@ from support.groups.counter_machine import Counter
 from support.groups.virtual_runtime import VirtualRuntime
 from support.raft.cluster import Cluster
 
-ENTRY = [encode_proposal(Proposal([Request(EntryType.PLAIN_COMMANDS, b"", 1)], "alice", Role.TRADER, 1, 1))]
+ENTRY = [encode_proposal(Proposal([Request(EntryType.PLAIN_COMMANDS, b"", 1)], "alice", Role.WRITER, 1, 1))]
 
 
 class Disk:

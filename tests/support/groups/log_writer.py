@@ -59,7 +59,7 @@ class LogWriter:
         self.clock_ms = 1_000_000
         self.began_ms = 0
         self.principal = "alice"
-        self.role = Role.TRADER
+        self.role = Role.WRITER
         self.entries: list[tuple[int, bytes]] = []  # to replay the log
 
     @property

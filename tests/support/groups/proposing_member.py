@@ -55,7 +55,7 @@ class ProposingMember(VirtualRuntime):
         principal: str = "alice",
         size: int = 0,
         leader: int = 0,
-        role: Role = Role.TRADER,
+        role: Role = Role.WRITER,
         type: EntryType = EntryType.PLAIN_COMMANDS,
         metadata: dict[str, str] | None = None,
     ) -> int:

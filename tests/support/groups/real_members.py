@@ -9,7 +9,7 @@ from typing import Any
 
 from orderbook.book import OrderBook
 from raftgroup.asyncio_runtime import AsyncioRuntime
-from raftgroup.groups.group import Group, GroupSetup
+from raftgroup.groups.member import GroupMember, GroupSetup
 from raftgroup.groups.identity import group_id
 from raftgroup.groups.options import ReplicaOptions
 from raftgroup.groups.state import ReplicatedState
@@ -51,7 +51,7 @@ class RealMembers:
 
     def __init__(self, root: Path, pairs: tuple[str, ...] = ("ETH/USDC",), options: ReplicaOptions = OPTIONS) -> None:
         self.root = root
-        self.groups: dict[str, Group] = {}
+        self.groups: dict[str, GroupMember] = {}
         self.failures: list[BaseException] = []
         self.runtime = AsyncioRuntime(self.failures.append)
         self._pairs = pairs
@@ -62,7 +62,7 @@ class RealMembers:
         for name in names:
             await self.open(name, size, incarnation)
 
-    async def open(self, name: str, size: int = 3, incarnation: bytes = b"") -> Group:
+    async def open(self, name: str, size: int = 3, incarnation: bytes = b"") -> GroupMember:
         peers = Peers(self.runtime, name, NETWORK, QUICK)
         await peers.start()
         for other in self._peers.values():
@@ -70,7 +70,7 @@ class RealMembers:
         machine = OrderBook(self._pairs)
         group = group_id(KEY, machine.signature)
         self._peers[name] = peers
-        self.groups[name] = await Group.open(
+        self.groups[name] = await GroupMember.open(
             GroupSetup(
                 self.runtime,
                 Disk(),
@@ -100,10 +100,10 @@ class RealMembers:
         for group in self.groups.values():
             await group.when(SECONDS).online()
 
-    def leader(self) -> Group:
+    def leader(self) -> GroupMember:
         return next(group for group in self.groups.values() if group.replica is not None and group.replica.leads)
 
-    def a_follower(self) -> Group:
+    def a_follower(self) -> GroupMember:
         return next(group for group in self.groups.values() if group.replica is not None and not group.replica.leads)
 
     async def equal(self) -> None:

@@ -9,7 +9,7 @@ from typing import Any
 
 from orderbook.book import OrderBook, TopOfBook
 from raftgroup.asyncio_runtime import AsyncioRuntime
-from raftgroup.groups.group import Group, GroupSetup
+from raftgroup.groups.member import GroupMember, GroupSetup
 from raftgroup.groups.identity import group_id
 from raftgroup.groups.options import ReplicaOptions
 from raftgroup.groups.source import Source
@@ -81,7 +81,7 @@ class Members:
     def __init__(
         self, root: Path, pairs: tuple[str, ...] = (PAIR,), tick: float = 0.02, accounts: bool = False
     ) -> None:
-        self.groups: dict[str, Group] = {}
+        self.groups: dict[str, GroupMember] = {}
         self.channels: dict[str, LocalChannel] = {}
         self.failures: list[BaseException] = []
         self.runtime = AsyncioRuntime(self.failures.append)
@@ -93,7 +93,7 @@ class Members:
             tick=tick, announce_every=0.02, snapshot_entries=200, tail_entries=20, check_every=25
         )
 
-    async def open(self, name: str, size: int, source: Source | None = None) -> Group:
+    async def open(self, name: str, size: int, source: Source | None = None) -> GroupMember:
         channel = self.channels[name] = LocalChannel(self._net, name)
         channel.connect()
         machine = OrderBook(self._pairs, self._accounts)
@@ -110,7 +110,7 @@ class Members:
             on_failure=self.failures.append,
             source=source,
         )
-        group = self.groups[name] = await Group.open(setup)
+        group = self.groups[name] = await GroupMember.open(setup)
         return group
 
     async def begin(self, *names: str) -> None:
@@ -122,14 +122,14 @@ class Members:
             await group.until(lambda group=group: self._knows_pairs(group), SECONDS, "the pairs to be defined")
         await until(lambda: all(map(self._is_idle, self.groups.values())), "the first marks to be applied")
 
-    def _is_idle(self, group: Group) -> bool:
+    def _is_idle(self, group: GroupMember) -> bool:
         """Each member proposes a mark at its first tick online, which would add an entry during a test."""
         replica = group.replica
         assert replica is not None
         state, node = replica.state, replica.node
         return len(state.marks) == len(self.groups) and state.index == node.stable_index == node.last_index
 
-    def _knows_pairs(self, group: Group) -> bool:
+    def _knows_pairs(self, group: GroupMember) -> bool:
         return all(group.machine.query(TopOfBook(pair)) is not None for pair in self._pairs)
 
     def leader(self) -> str:

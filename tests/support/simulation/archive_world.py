@@ -21,7 +21,7 @@ from raftgroup.archive.reader import Replay, index_of, read_catalog, verify
 from raftgroup.archive.target import Target
 from raftgroup.archive.writer import ArchiveOptions, Archiver
 from raftgroup.groups.archive_state import Position
-from raftgroup.groups.group import Group
+from raftgroup.groups.member import GroupMember
 from raftgroup.groups.state import ReplicatedState
 from support.faults.bucket import FaultyBucket
 from support.simulation.laws import LawBroken
@@ -65,7 +65,7 @@ class ArchiveWorld(World):
         retention = random.choice((Retention(), Retention(), Retention(snapshots=1), Retention(3 / 86_400, 2)))
         self.archive_options = ArchiveOptions(random.choice((0.2, 1.0)), 4096, 1.0, retention=retention)
         self._created: dict[str, bytes] = {}
-        self._archiving: dict[str, Group] = {}  # by machine
+        self._archiving: dict[str, GroupMember] = {}  # by machine
         self.successor = Successor(self, self._network("successors", lambda first, second: True))
         self._change_the_store()
 

@@ -16,7 +16,7 @@ from typing import Any
 
 import msgpack
 
-from raftgroup.groups.group import Consistency, Group
+from raftgroup.groups.member import Consistency, GroupMember
 from raftgroup.groups.local import LocalTransport
 from raftgroup.groups.replica import Replica
 from raftgroup.roles import Role
@@ -33,14 +33,14 @@ Reply = Callable[[list[Any]], None]
 
 
 def role_of(client: str) -> Role:
-    return Role.TRADER if client.startswith("t") else Role.ADMIN
+    return Role.WRITER if client.startswith("t") else Role.ADMIN
 
 
 class Frontend:
     """Serves the requests of simulated clients on a node."""
 
     def __init__(
-        self, runtime: Runtime, channel: FaultyChannel, group: Callable[[], Group | None], is_busy: Callable[[], bool]
+        self, runtime: Runtime, channel: FaultyChannel, group: Callable[[], GroupMember | None], is_busy: Callable[[], bool]
     ) -> None:
         self._is_busy = is_busy
         self._runtime = runtime
@@ -111,7 +111,7 @@ class Frontend:
         else:
             transport.close_session(*fields, answered)
 
-    async def _read(self, group: Group, reply: Reply, strong: bool, min_index: int) -> None:
+    async def _read(self, group: GroupMember, reply: Reply, strong: bool, min_index: int) -> None:
         consistency = Consistency.STRONG if strong else Consistency.WEAK
         try:
             answer = await group.query(Observe(), consistency, min_index=min_index, timeout=5.0)

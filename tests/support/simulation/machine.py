@@ -17,7 +17,7 @@ import msgpack
 from orderbook.book import Balances, Fills, FinishedOrders, Limits, OrderBook, OrderCount, Orders, Pairs, TopOfBook
 from raftgroup.roles import Role
 from raftgroup.sessions.state import HASH_MASK, digest_of, mix
-from raftgroup.state_machine import ApplyContext, RawEvent, StateMachine
+from raftgroup.state_machine import ApplyContext, RawEvent, ByteStateMachine
 from support.book.market import short
 from support.linearizability.models import BookModel, RegisterModel
 from support.simulation.trading import PAIR, PAIRS, TRADERS, SteppingBook, Trading
@@ -41,7 +41,7 @@ class Observe(NamedTuple):
     """The query of simulated clients. It returns the part of the state that the checks compare."""
 
 
-class RecordingMachine(StateMachine):
+class RecordingMachine(ByteStateMachine):
     """Records every batch, as a part of the replicated state: in snapshots and in the hash."""
 
     def __init__(self, inner: Any, observe: Callable[[Any], Any]) -> None:
@@ -116,7 +116,7 @@ class RecordingMachine(StateMachine):
         yield from self.inner.restore(inner)
 
 
-class RegisterMachine(StateMachine):
+class RegisterMachine(ByteStateMachine):
     """Commands ``[key, "put", value]``, ``[key, "add", n]``, ``[key, "lease", milliseconds]``.
 
     A lease removes its register when log time has passed it. Since version 2 an "add" adds twice as much.

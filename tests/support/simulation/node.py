@@ -8,7 +8,7 @@ from enum import Enum
 from random import Random
 from typing import NamedTuple
 
-from raftgroup.groups.group import Group, GroupSetup
+from raftgroup.groups.member import GroupMember, GroupSetup
 from raftgroup.groups.options import ReplicaOptions
 from raftgroup.groups.replica import Phase, Replica
 from raftgroup.raft import Member
@@ -67,7 +67,7 @@ class Node:
         self.name = name
         self.member_name = name  # differs on a machine that runs a copy of another one
         self.clock = clock
-        self.group: Group | None = None
+        self.group: GroupMember | None = None
         self.watched: WatchedReplica | None = None
         self.runtime: SimulatedRuntime | None = None
         self.restart_at: float | None = None  # None if no start is scheduled
@@ -144,7 +144,7 @@ class Node:
 
     async def _open(self, setup: GroupSetup) -> None:
         start = self.starts
-        self.group = await Group.open(setup)
+        self.group = await GroupMember.open(setup)
         if self.damaged is not None and start > self.damaged:
             self.damaged = None
             self.environment.scheduler.note(self.name, "opened its damaged disk")
@@ -229,7 +229,7 @@ class Node:
         else:
             runtime.spawn(self._stop(group, seconds), "stop")
 
-    async def _stop(self, group: Group, seconds: float) -> None:
+    async def _stop(self, group: GroupMember, seconds: float) -> None:
         self.environment.scheduler.note(self.name, "stops")
         await group.resign(HAND_OVER_SECONDS)
         await group.close()

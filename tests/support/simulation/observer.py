@@ -13,7 +13,7 @@ from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import Gap, Reset
 from orderbook.server.feeds.local import LocalFeedSource
 from orderbook.server.feeds.publisher import FeedOptions, Feeds
-from raftgroup.groups.group import Group
+from raftgroup.groups.member import GroupMember
 from raftgroup.groups.state import Applied
 from raftgroup.runtime import Conditions
 from support.simulation.laws import LawBroken
@@ -76,7 +76,7 @@ class Consumers:
         self._world = world
         self._options = FeedOptions(retained_entries=ring, leaderless=2.0, mark_every=0.2, ahead_bytes=5_000)
         self._applied: dict[tuple[bytes, int], list[tuple[Any, ...]]] = {}  # by incarnation and log index
-        self._served: dict[str, tuple[Group, Feeds]] = {}
+        self._served: dict[str, tuple[GroupMember, Feeds]] = {}
         self.observers = [self._observer(number) for number in range(1, observers + 1)]
 
     def _observer(self, number: int) -> Observer:
@@ -104,7 +104,7 @@ class Consumers:
             self._served[node.name] = (group, Feeds(node.runtime, group, self._options))
             group.on_applied.append(lambda applied: self._note_applied(group, applied))
 
-    def _note_applied(self, group: Group, applied: Applied) -> None:
+    def _note_applied(self, group: GroupMember, applied: Applied) -> None:
         key = (group.identity.incarnation, applied.log_index)
         events = [tuple(event) for event in applied.events]
         if self._applied.setdefault(key, events) != events:

@@ -18,7 +18,7 @@ from raftgroup.archive.source import ArchiveSource
 from raftgroup.archive.target import END
 from raftgroup.archive.writer import Archiver
 from raftgroup.groups.archive_state import Promotion
-from raftgroup.groups.group import Group, GroupSetup
+from raftgroup.groups.member import GroupMember, GroupSetup
 from raftgroup.groups.state import Applied
 from support.faults.disk import FaultyDisk
 from support.faults.network import FaultyNetwork
@@ -82,7 +82,7 @@ class Successor:
             if len(self._incarnations) > 1:
                 raise LawBroken(f"{name} starts a second incarnation of the successor")
 
-    def applied(self, group: Group, applied: Applied) -> None:
+    def applied(self, group: GroupMember, applied: Applied) -> None:
         state, name = group.state, group.identity.name
         if state is None or (origin := state.archive.origin) is None:
             raise LawBroken(f"{name} applies {applied.log_index} without the restored state")
@@ -96,7 +96,7 @@ class Successor:
 class SuccessorNode:
     def __init__(self, name: str, successor: Successor) -> None:
         self.name = name
-        self.group: Group | None = None
+        self.group: GroupMember | None = None
         self.archiver: Archiver | None = None
         self.is_doomed = False
         self.crashed_as_member = False
@@ -120,7 +120,7 @@ class SuccessorNode:
 
     async def _open(self, setup: GroupSetup) -> None:
         successor = self._successor
-        group = self.group = await Group.open(setup)
+        group = self.group = await GroupMember.open(setup)
         group.on_applied.append(lambda applied: successor.applied(group, applied))
         self.archiver = Archiver(group, successor.world.bucket, successor.world.archive_options)
 

@@ -91,7 +91,7 @@ class Trading:
     def __init__(self, random: Random, client: int, role: Role, *, plain: bool = False, accounts: bool = False) -> None:
         self._random = random
         self._client = client
-        self._is_trader = role is Role.TRADER
+        self._is_trader = role is Role.WRITER
         self._plain = plain
         self._funds_traders = accounts and role is Role.ADMIN
         kinds = PLAIN_KINDS if plain else (KINDS | ACCOUNT_KINDS) if accounts else KINDS

@@ -41,7 +41,7 @@ class ReplicaDouble:
 
 
 class GroupDouble:
-    """The part of a ``Group`` that ``Feeds`` uses."""
+    """The part of a ``GroupMember`` that ``Feeds`` uses."""
 
     def __init__(self, machine: Any, tracer: Tracer | None = None) -> None:
         self.replica: ReplicaDouble | None = ReplicaDouble(ReplicatedState(machine))

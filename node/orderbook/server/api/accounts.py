@@ -13,7 +13,7 @@ from orderbook.protocol.fields import NoParameters, Reading, TraderReading
 from orderbook.server.api.calls import INDEX_HEADER, Call, Response, document_of, read_at
 from orderbook.server.api.errors import ApiError
 from orderbook.server.api.orders import create
-from raftgroup.groups.group import QueryResult
+from raftgroup.groups.member import QueryResult
 
 
 class NewAsset(f.Document):

@@ -49,7 +49,7 @@ from orderbook.server.feeds.publisher import Feeds
 from orderbook.server.orders.drop_copy import DropCopy
 from orderbook.server.orders.entry import OrderStreamStatistics
 from raftgroup.archive.writer import Archiver
-from raftgroup.groups.group import Group
+from raftgroup.groups.member import GroupMember
 from raftgroup.groups.statistics import Histogram
 from raftgroup.network.admission import NameOwnership
 from raftgroup.network.http_server import DIRECT_ROUTES, JsonResponse
@@ -89,7 +89,7 @@ HTTP_STATISTICS = web.AppKey("HTTP_STATISTICS", HttpStatistics)
 
 def client_application(
     runtime: Runtime,
-    group: Group,
+    group: GroupMember,
     feeds: Feeds | None = None,
     access: Access | None = None,
     max_queued_bytes: int = MAX_QUEUED_BYTES,
@@ -185,7 +185,7 @@ async def _preflight(_request: web.Request) -> web.Response:
     return web.Response(status=204, headers=_CORS_HEADERS)
 
 
-def _dispatch(route: Route, group: Group, node: NodeParts, body_seconds: float) -> Handler:
+def _dispatch(route: Route, group: GroupMember, node: NodeParts, body_seconds: float) -> Handler:
     bodies = _BodyParser(route)
     access, turns = node.access, node.turns
     has_path, has_query = route.path_model is not NoParameters, route.query_model is not NoParameters

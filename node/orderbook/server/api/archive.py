@@ -16,7 +16,7 @@ from raftgroup.archive.source import ArchiveSource
 from raftgroup.archive.writer import Archiver
 from raftgroup.groups import administration
 from raftgroup.groups.archive_state import Origin
-from raftgroup.groups.group import Group
+from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica import Replica
 
 STANDBY_HEADER = "Orderbook-Standby"
@@ -45,7 +45,7 @@ def marked_on_standby(route: Route) -> Route:
     return replace(route, handler=handler) if route.method == "GET" else route
 
 
-def archive_fields(group: Group, archiver: Archiver | None) -> dict[str, Any]:
+def archive_fields(group: GroupMember, archiver: Archiver | None) -> dict[str, Any]:
     """Return the fields ``archive``, ``bootstrap`` and ``origin`` of /v1/group."""
     replica, source = group.replica, group.source
     origin = replica.state.archive.origin if replica is not None else None

@@ -28,7 +28,7 @@ from orderbook.server.api.history_link import HistoryLink
 from orderbook.server.api.request_turns import RequestTurns
 from orderbook.server.credentials import CredentialReport
 from raftgroup.archive.writer import Archiver
-from raftgroup.groups.group import Consistency, Group, QueryResult
+from raftgroup.groups.member import Consistency, GroupMember, QueryResult
 from raftgroup.network.admission import NameOwnership
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Request
@@ -101,7 +101,7 @@ class Outcomes(Struct, frozen=True):
 class Call(Struct, Generic[P, Q, B], frozen=True):
     """A validated request. ``P``, ``Q`` and ``B`` are the types of path, query and body."""
 
-    group: Group
+    group: GroupMember
     node: NodeParts
     principal: Grant
     key: str | None  # the Idempotency-Key

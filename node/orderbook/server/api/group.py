@@ -18,7 +18,7 @@ from orderbook.server.api.archive import archive_fields
 from orderbook.server.api.calls import INDEX_HEADER, Call, Response
 from raftgroup.groups import administration
 from raftgroup.groups.administration import GroupStatus, MemberStatus
-from raftgroup.groups.group import Consistency
+from raftgroup.groups.member import Consistency
 from raftgroup.network.admission import NameOwnership
 from raftgroup.raft.types import Member
 

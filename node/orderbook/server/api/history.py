@@ -87,7 +87,7 @@ async def list_past_fills(call: Call[NoParameters, PastFillsReading, None]) -> R
         trader = call.trader(query.trader)
     else:
         _require_index(call)
-    viewer = {Role.ADMIN: None, Role.TRADER: call.principal.name, Role.OBSERVER: ""}[role]
+    viewer = {Role.ADMIN: None, Role.WRITER: call.principal.name, Role.OBSERVER: ""}[role]
     return await _ask(call, queries.Fills(query.page(), viewer, query.pair, trader, query.order_id), query.pair)
 
 
@@ -274,6 +274,6 @@ HISTORY_ROUTES = (
         "/statistics", "Get the figures of the last 24 hours", get_statistics, StatisticsReading, StatisticsResponse
     ),
     _route(
-        "/orders", "List all orders of a trader", list_past_orders, PastOrdersReading, PastOrdersResponse, Role.TRADER
+        "/orders", "List all orders of a trader", list_past_orders, PastOrdersReading, PastOrdersResponse, Role.WRITER
     ),
 )

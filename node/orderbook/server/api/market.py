@@ -61,7 +61,7 @@ def _fill(event: RawEvent, sequence: tuple[int, int], principal: Grant) -> dict[
     """Return a fill as a document, without the trader names that the principal may not see."""
     seen: RawEvent | None = event
     if principal.role != Role.ADMIN:
-        own = private(event, principal.name) if principal.role == Role.TRADER else None
+        own = private(event, principal.name) if principal.role == Role.WRITER else None
         seen = own or public(event)
     assert seen is not None  # fills are public
     document = to_json(seen, sequence=sequence)

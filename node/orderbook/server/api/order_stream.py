@@ -22,7 +22,7 @@ from orderbook.server.api.request_turns import RequestTurns
 from orderbook.server.api.websockets import ClientSockets, WebSocketConnection
 from orderbook.server.orders.drop_copy import DropCopy
 from orderbook.server.orders.entry import OrderEntry, OrderStreamStatistics
-from raftgroup.groups.group import Group
+from raftgroup.groups.member import GroupMember
 from raftgroup.network.sockets import CLOSED_TYPES, AcceptedSocket
 from raftgroup.runtime import Runtime
 
@@ -35,7 +35,7 @@ ORDER_STREAM_STATISTICS = web.AppKey("ORDER_STREAM_STATISTICS", OrderStreamStati
 
 def order_stream(
     runtime: Runtime,
-    group: Group,
+    group: GroupMember,
     sockets: ClientSockets,
     max_queued_bytes: int,
     drop_copy: DropCopy | None,

@@ -33,7 +33,7 @@ from orderbook.server.feeds.book_drafts import BookDrafts, ChangesDraft, Snapsho
 from orderbook.server.feeds.packets import Packet, PacketCache, SubscriberConnection
 from orderbook.server.feeds.recent_events import EVENT_BYTES, RecentEvents
 from orderbook.server.feeds.view import ViewKey
-from raftgroup.groups.group import Group
+from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica import Phase
 from raftgroup.groups.state import Applied, ReplicatedState
 from raftgroup.roles import Role
@@ -109,7 +109,7 @@ class Subscription:
 class Feeds:
     """The feeds of one node."""
 
-    def __init__(self, runtime: Runtime, group: Group, options: FeedOptions | None = None) -> None:
+    def __init__(self, runtime: Runtime, group: GroupMember, options: FeedOptions | None = None) -> None:
         self.options = options or FeedOptions()
         self.statistics = FeedStatistics()
         self.recent = RecentEvents(self.options.retained_entries, self.options.retained_bytes)
@@ -165,7 +165,7 @@ class Feeds:
         self._follow_state()
         key = ViewKey(request.kind, request.pair, connection.principal, connection.role, request.text)
         if request.trader is not None and connection.role == Role.ADMIN and self.is_book:
-            key = key._replace(principal=request.trader, role=Role.TRADER)
+            key = key._replace(principal=request.trader, role=Role.WRITER)
         position = (self.recent.last + 1, 0)
         if request.oldest and request.kind is not FeedKind.BOOK:
             position = (self.recent.first, 0)

@@ -52,7 +52,7 @@ class ViewKey(NamedTuple):
         """Return the same key for all subscribers that get the same frames."""
         if self.kind is FeedKind.BOOK:
             return self._replace(principal="", role=Role.OBSERVER)
-        return self if self.role == Role.TRADER else self._replace(principal="")
+        return self if self.role == Role.WRITER else self._replace(principal="")
 
 
 class Frame(NamedTuple):
@@ -84,7 +84,7 @@ class Excerpt:
 
     def shared(self, view: ViewKey) -> ViewKey:
         """Return the view of an observer if it has the same frames here, and otherwise ``view``."""
-        if view.kind is FeedKind.FILLS and view.role == Role.TRADER and view.principal not in self._by_trader:
+        if view.kind is FeedKind.FILLS and view.role == Role.WRITER and view.principal not in self._by_trader:
             return view._replace(principal="", role=Role.OBSERVER)
         return view
 
@@ -109,7 +109,7 @@ class Excerpt:
         return Frame(encode_events_frame(entries, after, text), after)
 
     def _encoded(self, view: ViewKey) -> EncodedRows:
-        if view.role != Role.TRADER:
+        if view.role != Role.WRITER:
             return self._encode(view, self._rows)
         own = self._by_trader.get(view.principal, []) if view.principal else []
         if view.kind is FeedKind.EVENTS:
@@ -147,7 +147,7 @@ class Excerpt:
             rows = [row for row in rows if row[1][0] == FILL]
             if role != Role.ADMIN:
                 rows = _filtered(rows, lambda fill: (private(fill, principal) if principal else None) or public(fill))
-        elif role == Role.TRADER:
+        elif role == Role.WRITER:
             rows = _filtered(rows, lambda event: private(event, principal))
         elif role != Role.ADMIN:
             rows = _filtered(rows, public)

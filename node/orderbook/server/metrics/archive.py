@@ -10,7 +10,7 @@ from orderbook.server.metrics.families import Family
 from raftgroup.archive.bucket import Reason
 from raftgroup.archive.source import ArchiveSource
 from raftgroup.archive.writer import Archiver
-from raftgroup.groups.group import Group
+from raftgroup.groups.member import GroupMember
 
 INDEX = Family.gauge("orderbook_archive_index", "Index up to which the archive is complete, except for gaps.")
 LAG_ENTRIES = Family.gauge("orderbook_archive_lag_entries", "Entries up to the last change that are not archived.")
@@ -32,7 +32,7 @@ FAMILIES = (
 )  # fmt: skip
 
 
-def archive_metrics(group: Group, archiver: Archiver | None, now: float) -> Iterator[Metric]:
+def archive_metrics(group: GroupMember, archiver: Archiver | None, now: float) -> Iterator[Metric]:
     replica, source = group.replica, group.source
     if archiver is not None and replica is not None:
         position, lag = replica.state.archive.position, archiver.lag(replica)

@@ -8,7 +8,7 @@ from prometheus_client.core import Metric
 
 from orderbook.server.metrics.families import Buckets, Family
 from raftgroup.groups.administration import UNASSIGNED
-from raftgroup.groups.group import Group
+from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica import Phase, Replica
 from raftgroup.groups.statistics import SECONDS_BUCKETS, Histogram
 from raftgroup.raft import RaftRole
@@ -147,7 +147,7 @@ FAMILIES = (
 )
 
 
-def group_metrics(group: Group) -> Iterator[Metric]:
+def group_metrics(group: GroupMember) -> Iterator[Metric]:
     """Return the metrics that exist even if the node belongs to no group."""
     phase = UNASSIGNED if group.replica is None else group.replica.phase.value
     yield PHASE.one_of([UNASSIGNED, *(known.value for known in Phase)], phase)
@@ -157,7 +157,7 @@ def group_metrics(group: Group) -> Iterator[Metric]:
     yield from _disk(group)
 
 
-def member_metrics(group: Group, replica: Replica, now: float) -> Iterator[Metric]:
+def member_metrics(group: GroupMember, replica: Replica, now: float) -> Iterator[Metric]:
     """Return the metrics of a member of a group. ``now`` is the runtime's monotonic time in seconds."""
     yield from _consensus(replica)
     yield from _followers(replica)
@@ -170,7 +170,7 @@ def member_metrics(group: Group, replica: Replica, now: float) -> Iterator[Metri
     yield from _snapshots(group, replica, now)
 
 
-def _snapshots(group: Group, replica: Replica, now: float) -> Iterator[Metric]:
+def _snapshots(group: GroupMember, replica: Replica, now: float) -> Iterator[Metric]:
     storage, snapshots = group.storage, replica.snapshots
     yield SNAPSHOTS.by([(["taken"], snapshots.taken), (["failed"], snapshots.failed)])
     yield SNAPSHOT_INDEX.of(storage.snapshot_index)
@@ -234,7 +234,7 @@ def _state(replica: Replica) -> Iterator[Metric]:
     yield VERDICTS.by([(["true"], statistics.checks_equal), (["false"], statistics.checks_differing)])
 
 
-def _disk(group: Group) -> Iterator[Metric]:
+def _disk(group: GroupMember) -> Iterator[Metric]:
     storage = group.storage
     yield LOG_BYTES.of(storage.log_bytes)
     yield LOG_SEGMENTS.of(storage.segments)

@@ -26,7 +26,7 @@ from orderbook.protocol.order_frames import (
     unpack_request,
 )
 from orderbook.server.connection import ClientConnection
-from raftgroup.groups.group import Group
+from raftgroup.groups.member import GroupMember
 from raftgroup.groups.state import ReplicatedState
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Request
@@ -52,7 +52,7 @@ class OrderEntry:
 
     def __init__(
         self,
-        group: Group,
+        group: GroupMember,
         connection: ClientConnection,
         statistics: OrderStreamStatistics | None = None,
         *,

@@ -276,7 +276,7 @@ async def test_the_token_belongs_to_the_last_returned_event(nodes):
 
 
 async def test_the_token_advances_with_invisible_events(nodes):
-    source = nodes.source(principal="carol", role=Role.TRADER)
+    source = nodes.source(principal="carol", role=Role.WRITER)
     feed = nodes.feed(source=source)
     await feed.when(5).subscribed()
     nodes.do(ask(1, 300))

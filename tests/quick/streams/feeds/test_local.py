@@ -7,7 +7,7 @@ from raftgroup.roles import Role
 
 
 async def test_messages_are_received_in_order_until_the_end() -> None:
-    connection = LocalConnection("alice", Role.TRADER)
+    connection = LocalConnection("alice", Role.WRITER)
     for data in (b"a", b"b"):
         assert connection.send(data)
     connection.close("going_away")
@@ -17,7 +17,7 @@ async def test_messages_are_received_in_order_until_the_end() -> None:
 
 
 async def test_a_slow_reader_is_disconnected() -> None:
-    connection = LocalConnection("alice", Role.TRADER, max_queued=5)
+    connection = LocalConnection("alice", Role.WRITER, max_queued=5)
     assert connection.send(b"12345")
     assert await connection.receive() == b"12345"
     assert connection.send(b"123")

@@ -144,7 +144,7 @@ def test_a_large_entry_is_encoded_in_shared_parts_but_changes_the_book_at_once(n
 
 
 def test_traders_share_the_frames_of_fills_that_are_not_theirs(node):
-    carol, dave, bob = (node.listen(FeedKind.FILLS, principal=n, role=Role.TRADER) for n in ("carol", "dave", "bob"))
+    carol, dave, bob = (node.listen(FeedKind.FILLS, principal=n, role=Role.WRITER) for n in ("carol", "dave", "bob"))
     node.do(ask(1, 300), bid(2, 300))
     assert carol.packets[-1] is dave.packets[-1]
     assert [reader.rows()[0][1][11:] for reader in (carol, bob)] == [("", ""), ("bob", "")]
@@ -202,7 +202,7 @@ def test_views_that_exceed_the_time_slice_are_served_later(node, monkeypatch):
         return node.runtime.now
 
     admins = [node.listen(pair=pair) for pair in (None, PAIR, OTHER)]
-    traders = [node.listen(principal="alice", role=Role.TRADER, pair=pair) for pair in (None, PAIR)]
+    traders = [node.listen(principal="alice", role=Role.WRITER, pair=pair) for pair in (None, PAIR)]
     since = (node.index + 1, 0)
     monkeypatch.setattr(node.runtime, "monotonic", slow_clock)
     node.log.write([ask(1, 300)])
@@ -319,7 +319,7 @@ def test_a_subscriber_can_request_events_that_are_not_applied_yet(node):
 
 
 def test_marks_contain_the_position_also_without_visible_events(node):
-    reader = node.listen(principal="carol", role=Role.TRADER)
+    reader = node.listen(principal="carol", role=Role.WRITER)
     node.do(ask(1, 300))
     node.log.quiet()
     node.follow()
@@ -457,7 +457,7 @@ def test_other_state_machines_have_only_events_for_admins():
     with pytest.raises(FeedNotFound, match="counter"):
         node.listen(FeedKind.FILLS)
     with pytest.raises(FeedNotFound, match="admins only"):
-        node.listen(role=Role.TRADER)
+        node.listen(role=Role.WRITER)
     assert node.listen().kinds() == ["SUBSCRIBED"]
 
 
@@ -543,7 +543,7 @@ def test_json_frames_have_the_same_content(node):
 
 
 def test_statistics_contain_each_subscriber_and_its_lag(node):
-    node.listen(FeedKind.FILLS, principal="alice", role=Role.TRADER, pair=PAIR)
+    node.listen(FeedKind.FILLS, principal="alice", role=Role.WRITER, pair=PAIR)
     node.do(ask(1, 300))
     node.listen(start=(1, 0))
     node.do(bid(2, 300))

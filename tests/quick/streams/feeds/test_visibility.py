@@ -36,11 +36,11 @@ def events_of(reader: Reader) -> list[tuple]:
 def test_an_answer_contains_rejections_and_no_orders_of_others():
     refused = (c.REJECTED, 0, 7, c.NOT_OWNER, "alice", PAIR)
     rested = (c.ACCEPTED, 1, 8, PAIR, c.BID, 300, 5, 5, "bob", c.LIMIT, c.GTC)
-    assert visible([refused, rested], 0, "alice", Role.TRADER) == [refused, None]
+    assert visible([refused, rested], 0, "alice", Role.WRITER) == [refused, None]
     assert visible([refused, rested], 1, "", Role.ADMIN) == [rested]
 
 
-@pytest.mark.parametrize("role", [Role.TRADER, Role.ADMIN])
+@pytest.mark.parametrize("role", [Role.WRITER, Role.ADMIN])
 def test_an_answer_has_a_limited_number_of_fills_and_the_outcome_of_each_command(role: Role):
     fills = [(c.FILL, 0, 1, 2 + n, PAIR, 300, 1, c.BID, 1, 0, 5, "alice", "bob") for n in range(MOST_NAMED + 10)]
     accepted = (c.ACCEPTED, 0, 1, PAIR, c.BID, 300, 5, 5, "alice", c.LIMIT, c.GTC)
@@ -54,7 +54,7 @@ def test_an_answer_has_a_limited_number_of_fills_and_the_outcome_of_each_command
     assert seen[-2:] == [cancelled, refused]
 
 
-@pytest.mark.parametrize("role", [Role.TRADER, Role.ADMIN])
+@pytest.mark.parametrize("role", [Role.WRITER, Role.ADMIN])
 def test_events_beyond_the_limit_of_an_answer_name_other_traders_only_to_an_admin(role: Role):
     fill = (c.FILL, 0, 1, 2, PAIR, 100, 1, c.BID, 1, 0, 5, "alice", "bob")
     cancelled = (c.CANCELLED, 1, 9, PAIR, c.BID, 100, 5, 0, "bob", c.REQUESTED)
@@ -65,7 +65,7 @@ def test_events_beyond_the_limit_of_an_answer_name_other_traders_only_to_an_admi
 
 
 def test_a_trader_sees_its_own_events_with_only_its_own_name(node):
-    alice = node.listen(principal="alice", role=Role.TRADER)
+    alice = node.listen(principal="alice", role=Role.WRITER)
     node.do(ask(1, 300), bid(2, 300, 4), bid(3, 290))
     node.do(bid(4, 300, 1, trader="carol"))
     seen = events_of(alice)
@@ -74,7 +74,7 @@ def test_a_trader_sees_its_own_events_with_only_its_own_name(node):
 
 
 def test_a_trader_sees_events_for_everyone_in_order(node):
-    alice = node.listen(principal="alice", role=Role.TRADER)
+    alice = node.listen(principal="alice", role=Role.WRITER)
     node.do(ask(1, 300), HaltPair(PAIR), bid(2, 300), ResumePair(PAIR), ask(3, 300))
     assert [event[0] for event in events_of(alice)] == [c.ACCEPTED, c.HALTED, c.RESUMED, c.ACCEPTED]
     assert [sequence[1] for sequence, _ in alice.rows()] == [0, 1, 3, 4]
@@ -83,7 +83,7 @@ def test_a_trader_sees_events_for_everyone_in_order(node):
 def test_only_the_sender_sees_a_rejection(node):
     alice, bob, observer = (
         node.listen(principal=name, role=role)
-        for name, role in (("alice", Role.TRADER), ("bob", Role.TRADER), ("eve", Role.OBSERVER))
+        for name, role in (("alice", Role.WRITER), ("bob", Role.WRITER), ("eve", Role.OBSERVER))
     )
     node.do(order(1, Side.BID, 0, 5, trader="alice"))
     assert [event[0] for event in events_of(alice)] == [c.REJECTED]
@@ -99,7 +99,7 @@ def test_an_observer_sees_no_names(node):
 
 
 def test_all_roles_see_all_fills_and_a_trader_its_own_name(node):
-    roles = {"root": Role.ADMIN, "alice": Role.TRADER, "carol": Role.TRADER, "eve": Role.OBSERVER}
+    roles = {"root": Role.ADMIN, "alice": Role.WRITER, "carol": Role.WRITER, "eve": Role.OBSERVER}
     readers = {name: node.listen(FeedKind.FILLS, principal=name, role=role) for name, role in roles.items()}
     node.do(ask(1, 300), bid(2, 300, 4), bid(3, 300, 4, trader="alice"))
     names = {name: [event[11:] for event in events_of(reader)] for name, reader in readers.items()}
@@ -135,7 +135,7 @@ _commands = st.one_of(
 _flows = histories(st.lists(_commands, min_size=1, max_size=6), 25)
 _audiences = st.tuples(
     st.sampled_from([FeedKind.FILLS, FeedKind.EVENTS]),
-    st.sampled_from([(Role.ADMIN, "root"), (Role.OBSERVER, "eve"), *((Role.TRADER, name) for name in TRADERS)]),
+    st.sampled_from([(Role.ADMIN, "root"), (Role.OBSERVER, "eve"), *((Role.WRITER, name) for name in TRADERS)]),
     st.sampled_from([None, PAIR]),
 )
 
@@ -148,7 +148,7 @@ def expected(log: list, kind: FeedKind, role: Role, name: str, pair: str | None)
             continue
         if role is Role.ADMIN:
             shown = event
-        elif role is Role.TRADER and (kind is FeedKind.EVENTS or name in traders_of(event)):
+        elif role is Role.WRITER and (kind is FeedKind.EVENTS or name in traders_of(event)):
             shown = private(event, name)
         else:
             shown = public(event)

@@ -34,7 +34,7 @@ class Node:
         self.drop_copy = DropCopy(self.members.runtime, self.members["a"], most)
         self.answered: list[bytes] = []
 
-    def client(self, principal: str = "alice", role: Role = Role.TRADER) -> Any:
+    def client(self, principal: str = "alice", role: Role = Role.WRITER) -> Any:
         return self.drop_copy.attach(Reader(principal, role, 1 << 20), self.answered.append)
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from orderbook.protocol.order_frames import ReplyKind, RequestKind, pack
 from orderbook.server.orders.entry import JOINED_REPLY_BYTES, OrderEntry
-from raftgroup.groups.group import Group
+from raftgroup.groups.member import GroupMember
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import (
     EntryType,
@@ -26,7 +26,7 @@ Done = Any
 class Client:
     """A client of the order stream. The test answers its requests with ``answer``."""
 
-    def __init__(self, role: Role = Role.TRADER) -> None:
+    def __init__(self, role: Role = Role.WRITER) -> None:
         self.principal = "alice"
         self.role = role
         self.takes = True
@@ -41,7 +41,7 @@ class Client:
             submit=self.submit, spans=None, state=SimpleNamespace(machine=machine, machine_version=2)
         )
         self.group = SimpleNamespace(replica=replica, setup=SimpleNamespace(runtime=self.runtime))
-        self.entry = OrderEntry(cast("Group", self.group), self)
+        self.entry = OrderEntry(cast("GroupMember", self.group), self)
 
     def submit(self, principal: str, role: Role, request: Request, done: Done, metadata: Any = None) -> None:
         self.asked.append((principal, role, request, done, metadata))
@@ -81,7 +81,7 @@ def test_requests_become_entries_of_the_connected_principal(kind: RequestKind, f
     client.ask(kind, 7, *fields)
     [(principal, role, request, _, metadata)] = client.asked
     assert (request.type, request.session, request.first, request.commands, request.acked, request.body) == asked
-    assert (principal, role, metadata) == ("alice", Role.TRADER, None)
+    assert (principal, role, metadata) == ("alice", Role.WRITER, None)
 
 
 @pytest.mark.parametrize(
@@ -182,7 +182,7 @@ def test_waiting_replies_are_sent_before_a_malformed_message_closes_the_connecti
 
 def test_a_client_that_does_not_accept_joined_replies_gets_one_frame_for_each() -> None:
     client = Client()
-    client.entry = OrderEntry(cast("Group", client.group), client, joins_replies=False)
+    client.entry = OrderEntry(cast("GroupMember", client.group), client, joins_replies=False)
     for number in range(2):
         client.batch(number)
     for asked in client.asked:

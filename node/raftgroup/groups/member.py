@@ -1,7 +1,7 @@
 """The API of a group, from the view of one member.
 
-``Group.open`` starts a member. Then ``execute`` runs commands on the replicated state machine, and ``query`` reads it.
-The order book is one such machine; any ``StateMachine`` can be replicated.
+``GroupMember.open`` starts a member. Then ``execute`` runs commands on the replicated state machine, and ``query`` reads it.
+The order book is one such machine; any ``ByteStateMachine`` can be replicated.
 """
 
 from __future__ import annotations
@@ -33,11 +33,11 @@ from raftgroup.sessions.client import SessionClient
 from raftgroup.sessions.envelope import MAX_BODY_BYTES
 from raftgroup.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, Unavailable
 from raftgroup.sessions.state import Result
-from raftgroup.state_machine import RawEvent, StateMachine
+from raftgroup.state_machine import RawEvent, ByteStateMachine
 from raftgroup.storage import Health, Identity, StorageStatistics, Store, add_ancestor, ancestors, set_aside
 from raftgroup.tracing import Tracer
 
-__all__ = ["Committed", "Consistency", "Group", "GroupSetup", "QueryResult", "When", "by_command"]
+__all__ = ["Committed", "Consistency", "GroupMember", "GroupSetup", "QueryResult", "When", "by_command"]
 
 BATCH_COMMANDS = 1000
 
@@ -54,7 +54,7 @@ class QueryResult(NamedTuple):
     at: int
 
 
-class Group:
+class GroupMember:
     """One member of a group. Create it with ``open``, and call all methods on its event loop."""
 
     def __init__(self, setup: GroupSetup) -> None:
@@ -73,7 +73,7 @@ class Group:
     # --- opening and closing ------------------------------------------------------------------------------------------
 
     @classmethod
-    async def open(cls, setup: GroupSetup) -> Group:
+    async def open(cls, setup: GroupSetup) -> GroupMember:
         """Start a member with the data in ``setup.directory``. It isn't online yet; see ``when``.
 
         Raises what ``Store.open`` raises if the directory is in use or damaged.
@@ -292,7 +292,7 @@ class Group:
         return replica.state if replica is not None else self.standby_state
 
     @property
-    def machine(self) -> StateMachine:
+    def machine(self) -> ByteStateMachine:
         """The present state machine. It is another object after a snapshot was installed."""
         state = self.state
         return state.machine if state is not None else self.setup.machine
@@ -434,7 +434,7 @@ class Group:
 class When:
     """Conditions of a group to wait for."""
 
-    def __init__(self, group: Group, conditions: Conditions, timeout: float | None) -> None:
+    def __init__(self, group: GroupMember, conditions: Conditions, timeout: float | None) -> None:
         self._group = group
         self._conditions = conditions
         self._timeout = timeout
@@ -455,7 +455,7 @@ class When:
 
 
 class Committed:
-    def __init__(self, group: Group, conditions: Conditions, timeout: float | None) -> None:
+    def __init__(self, group: GroupMember, conditions: Conditions, timeout: float | None) -> None:
         self._group = group
         self._conditions = conditions
         self._timeout = timeout
@@ -470,7 +470,7 @@ class Committed:
         )
 
 
-def _batches(machine: StateMachine, commands: Sequence[Any], most: int) -> Iterator[tuple[int, bytes]]:
+def _batches(machine: ByteStateMachine, commands: Sequence[Any], most: int) -> Iterator[tuple[int, bytes]]:
     """Yield the count and the body of batches that have up to ``most`` commands and fit into a log entry."""
     for start in range(0, len(commands), most):
         batch = commands[start : start + most]
@@ -492,6 +492,6 @@ def by_command(result: Result, count: int) -> list[list[RawEvent]]:
     return results
 
 
-def _leader_name(group: Group) -> str | None:
+def _leader_name(group: GroupMember) -> str | None:
     replica = group.replica
     return replica.transport.name_of(replica.leader) if replica is not None and replica.leader else None
