@@ -41,7 +41,6 @@ if TYPE_CHECKING:
         Withdraw,
     )
     from orderbook.client.network import ClientNetwork
-    from orderbook.embed.network import Network
     from orderbook.protocol.market_data import (
         BookDelta,
         BookSnapshot,
@@ -52,11 +51,7 @@ if TYPE_CHECKING:
         ResumeToken,
         SubscriptionRejected,
     )
-    from raftgroup.groups.member import Consistency, Group, QueryResult
-    from raftgroup.groups.options import ReplicaOptions
     from raftgroup.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, RequestRejected, Unavailable
-    from raftgroup.state_machine import ApplyContext, StateMachine
-    from raftgroup.streams.consumer import Disconnected
 
 _MODULES = {
     "orderbook.book": (
@@ -67,12 +62,7 @@ _MODULES = {
         "TimeInForce", "TopOfBook", "Withdraw",
     ),
     "orderbook.client.network": ("ClientNetwork",),
-    "orderbook.embed.network": ("Network",),
     "raftgroup.sessions.errors": ("GroupError", "NotBootstrapped", "OutcomeUnknown", "RequestRejected", "Unavailable"),
-    "raftgroup.groups.member": ("Consistency", "Group", "QueryResult"),
-    "raftgroup.groups.options": ("ReplicaOptions",),
-    "raftgroup.state_machine": ("ApplyContext", "StateMachine"),
-    "raftgroup.streams.consumer": ("Disconnected",),
     "orderbook.protocol.market_data": (
         "BookDelta", "BookSnapshot", "Depth", "LoggedEvent", "Gap", "Reset", "ResumeToken", "SubscriptionRejected",
     ),
@@ -80,12 +70,12 @@ _MODULES = {
 _HOME = {name: module for module, names in _MODULES.items() for name in names}
 
 __all__ = [
-    "AmendOrder", "ApplyContext", "Balances", "BookDelta", "BookSnapshot", "CancelAll", "CancelAllAfter", "CancelOrder",
-    "ClientNetwork", "Consistency", "DefinePair", "Deposit", "Depth", "Disconnected", "Fill", "Fills",
-    "FindOrder", "FinishedOrders", "Gap", "Group", "GroupError", "Network", "NotBootstrapped", "Order", "OrderBook",
+    "AmendOrder", "Balances", "BookDelta", "BookSnapshot", "CancelAll", "CancelAllAfter", "CancelOrder",
+    "ClientNetwork", "DefinePair", "Deposit", "Depth", "Fill", "Fills",
+    "FindOrder", "FinishedOrders", "Gap", "GroupError", "NotBootstrapped", "Order", "OrderBook",
     "OrderById", "OrderCount", "OrderStatus", "OrderType", "Orders", "OutcomeUnknown", "PairSpec",
-    "PlaceOco", "PlaceOrder", "QueryResult", "RejectReason", "ReplicaOptions", "Report", "RequestRejected", "Reset",
-    "ResumeToken", "SelfTrade", "Side", "StateMachine", "SubscriptionRejected", "TimeInForce", "TopOfBook",
+    "PlaceOco", "PlaceOrder", "RejectReason", "Report", "RequestRejected", "Reset",
+    "ResumeToken", "SelfTrade", "Side", "SubscriptionRejected", "TimeInForce", "TopOfBook",
     "Unavailable", "Withdraw", "CommandResult", "LoggedEvent",
 ]  # fmt: skip
 

@@ -28,7 +28,8 @@ T = TypeVar("T")
 OnFailure = Callable[[BaseException], object]
 Deliver = Callable[..., None]
 _PR_SET_PDEATHSIG = 1
-_prctl = getattr(ctypes.CDLL(None), "prctl", None)  # looked up here, so that a forked child loads nothing
+# Looked up here, so that a forked child loads nothing.
+_prctl = getattr(ctypes.CDLL(None), "prctl", None) if os.name == "posix" else None
 FORKED_NICENESS = 10  # event loops have priority over a child that writes a snapshot
 
 

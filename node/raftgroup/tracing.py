@@ -5,7 +5,7 @@ trace context, a small map of strings that includes ``traceparent`` and ``traces
 HTTP headers, and stored with the entry in the log. Unknown keys are kept.
 
 Components without a tracer get None, so that disabled tracing costs one comparison per stage. The real tracer is
-``orderbook.server.open_telemetry``.
+the application.
 """
 
 from __future__ import annotations

@@ -12,7 +12,7 @@ import pytest
 import pytest_asyncio
 
 from orderbook.book import Fill, Order, Side
-from orderbook.embed.network import Network
+from orderbook.client.network import connect
 from orderbook_operator.api import names
 from support.cluster.api import SECONDS, read_until
 from support.cluster.client_pod import ClientPod, idle_client, mint_token, service_url
@@ -123,7 +123,7 @@ async def test_orders_from_a_pod_and_through_a_port_forward_match_and_an_observe
     async with port_forward(group.namespace, names.client_service(group.name), names.CLIENT_PORT) as port:
         url = f"https://127.0.0.1:{port}"
         watcher, alice = [
-            await Network.connect([url], await mint_token(group, subject, role), ca=ca, server_name=host)
+            await connect([url], await mint_token(group, subject, role), ca=ca, server_name=host)
             for subject, role in (("watcher", "observer"), ("alice", "trader"))
         ]
         try:

@@ -64,11 +64,12 @@ async def test_the_process_of_a_pod_is_killed(
 # Places cancel-on-disconnect orders and keeps the session open.
 SESSION = """
 import asyncio, os, sys
-from orderbook import Network, Order, Side
+from orderbook import Order, Side
+from orderbook.client.network import connect
 
 async def main():
     ca, token = os.environ["ORDERBOOK_CA"], os.environ["ORDERBOOK_TOKEN_FILE"]
-    client = await Network.connect(sys.argv[1:], token_file=token, ca=ca)
+    client = await connect(sys.argv[1:], token_file=token, ca=ca)
     orders = client.streams.produce(Order, cancel_on_disconnect=True, session_timeout_ms=10_000)
     for id in range(1, 21):
         await orders.send(Order(id, "ETH/USDC", Side.BID, 100, 1, "sleeper"))

@@ -15,7 +15,8 @@ from typing import Any, NamedTuple
 
 import uvloop
 
-from orderbook import Network, Order
+from orderbook import Order
+from orderbook.client.network import connect
 from orderbook.addons.history.database import Database
 from orderbook.addons.history.follower import Follower
 from orderbook.addons.history.source import Source
@@ -39,7 +40,7 @@ async def trade(running: Running) -> int:
     """Execute the commands, and return the last index."""
     for pair in PAIRS:
         await running.api.define_pair({"pair": pair.pair, "tick": pair.tick, "lot": pair.lot})
-    network, flow = await Network.connect(running.nodes), OrderFlow(1)
+    network, flow = await connect(running.nodes), OrderFlow(1)
     orders = network.streams.produce(Order)
     for _ in range(COMMANDS // BATCH):
         outcomes = await asyncio.gather(*(orders.execute(Encoded(row)) for row in flow.batch(BATCH)))

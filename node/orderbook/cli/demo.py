@@ -162,9 +162,9 @@ class Demo:
         await self._fills.when(WAIT_SECONDS).subscribed()
 
     async def _client(self, addresses: list[str]) -> ClientNetwork:
-        from orderbook.embed.network import Network
+        from orderbook.client.network import connect
 
-        network = await Network.connect(addresses)
+        network = await connect(addresses)
         self._stack.push_async_callback(network.close)
         return network
 

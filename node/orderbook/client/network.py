@@ -1,8 +1,9 @@
 """A client of a group: send orders, and receive fills, events and the book.
 
-    from orderbook import Fill, Network, Order, Side
+    from orderbook import Fill, Order, Side
+    from orderbook.client.network import connect
 
-    network = await Network.connect("https://node-1:8443, https://node-2:8443", token_file="token")
+    network = await connect("https://node-1:8443, https://node-2:8443", token_file="token")
 
     orders = network.streams.produce(Order)
     outcome = await orders.send(Order(1, "ETH/USDC", Side.BID, price=300000, quantity=10))
@@ -30,7 +31,6 @@ from orderbook.client.credentials import ClientCredentials
 from orderbook.client.feed import FEEDS, Feed, open_feed
 from orderbook.client.order_stream import OrderStream
 from orderbook.client.producer import SESSION_TIMEOUT_MS, OrderProducer
-from orderbook.client.topics import RemoteConsumer
 from orderbook.client.websockets import WebSocketConnector, WebSocketFeedSource
 from orderbook.protocol.market_data import BookDelta, BookSnapshot, EventSequence, LoggedEvent, ResumeToken
 from raftgroup.asyncio_runtime import AsyncioRuntime
@@ -38,14 +38,45 @@ from raftgroup.network.sockets import DialledSocket
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.client import SessionClient
 from raftgroup.tracing import Tracer
+import ssl
+from pathlib import Path
+from orderbook.client.addresses import node_urls
 
-logger = logging.getLogger("orderbook.network")
+logger = logging.getLogger("orderbook.client")
 
-T = TypeVar("T")
+
+
+async def connect(
+    addresses: str | Sequence[str],
+    token: str | None = None,
+    *,
+    token_file: str | Path | None = None,
+    ca: str | Path | None = None,
+    server_name: str | None = None,
+    tls: ssl.SSLContext | bool = True,
+    tracer: Tracer | None = None,
+) -> ClientNetwork:
+    """Return a client of running nodes. It connects when a stream is opened.
+
+    addresses: URLs (https://host:port or http://host:port), as a list or separated by commas.
+    token: a JWT.
+    token_file: a file with a JWT, which is read for each connection, so that the token can be renewed.
+    ca: a PEM file with the authorities to trust instead of the system's. It is read for each connection, too.
+    server_name: the name in the nodes' certificates, if it differs from the host of the URL.
+    tls: a context to use instead of ``ca``.
+    tracer: receives a span for each batch of orders. The spans of the nodes are its children.
+
+    Raises ValueError if a URL is invalid, a file can't be read, or mutually exclusive arguments are given.
+    """
+    file = Path(token_file) if token_file is not None else None
+    authorities = Path(ca) if ca is not None else None
+    credentials = ClientCredentials(token, file, tls, server_name, authorities)
+    return ClientNetwork(node_urls(addresses, credentials), credentials, tracer)
+
 
 
 class ClientNetwork:
-    """A client of one or more nodes. ``Network.connect`` returns it.
+    """A client of one or more nodes. ``connect`` returns it.
 
     ``failure`` is the exception that stopped a stream because of a bug; None otherwise.
     """
@@ -85,7 +116,7 @@ class ClientStreams:
         self._addresses = list(addresses)
         self._credentials = credentials
         self._tracer = tracer
-        self._open: list[Feed[Any] | RemoteConsumer[Any] | OrderProducer] = []
+        self._open: list[Feed[Any] | OrderProducer] = []
 
     def produce(
         self,
@@ -124,7 +155,7 @@ class ClientStreams:
         return producer
 
     @overload
-    def consume(  # type: ignore[overload-overlap]
+    def consume(
         self,
         item_type: type[Fill[int]],
         *,
@@ -134,7 +165,7 @@ class ClientStreams:
     ) -> Feed[Fill[int]]: ...
 
     @overload
-    def consume(  # type: ignore[overload-overlap]
+    def consume(
         self,
         item_type: type[LoggedEvent],
         *,
@@ -144,7 +175,7 @@ class ClientStreams:
     ) -> Feed[LoggedEvent]: ...
 
     @overload
-    def consume(  # type: ignore[overload-overlap]
+    def consume(
         self,
         item_type: type[BookDelta],
         *,
@@ -153,10 +184,7 @@ class ClientStreams:
         patience: float = 10.0,
     ) -> Feed[BookSnapshot | BookDelta]: ...
 
-    @overload
-    def consume(self, item_type: type[T], name: str | None = None) -> RemoteConsumer[T]: ...
-
-    def consume(self, item_type: type[Any], name: str | None = None, **options: Any) -> Feed[Any] | RemoteConsumer[Any]:
+    def consume(self, item_type: type[Any], **options: Any) -> Feed[Any]:
         """Open a stream from the group.
 
         ``consume(Fill)``, ``consume(LoggedEvent)`` and ``consume(BookDelta)`` return a ``Feed``:
@@ -165,18 +193,11 @@ class ClientStreams:
         start: the ``ResumeToken`` or the sequence to start from, by default the next event. ``(0, 0)`` requests all
             events since the group was created.
         patience: the time in seconds to wait for unreachable nodes before events are given up as lost.
-
-        ``consume(Order)`` returns the orders that all clients send, before their execution. Other types return the
-        messages that members produce. Both need the role admin. ``name`` selects the topic if its name differs from the
-        type's name.
         """
-        stream: Feed[Any] | RemoteConsumer[Any]
-        if item_type in FEEDS:
-            source = WebSocketFeedSource(self._http, self._addresses, self._credentials)
-            stream = open_feed(self._runtime, source, item_type, **options)
-        else:
-            connector = WebSocketConnector(self._http, self._addresses, self._credentials)
-            stream = RemoteConsumer(self._runtime, connector, item_type, name or item_type.__qualname__, **options)
+        if item_type not in FEEDS:
+            raise TypeError(f"a client can consume only Fill, Event and BookDelta, not {item_type.__qualname__}")
+        source = WebSocketFeedSource(self._http, self._addresses, self._credentials)
+        stream = open_feed(self._runtime, source, item_type, **options)
         self._add(stream)
         return stream
 
@@ -184,5 +205,5 @@ class ClientStreams:
         for stream in self._open:
             await stream.close()
 
-    def _add(self, stream: Feed[Any] | RemoteConsumer[Any] | OrderProducer) -> None:
+    def _add(self, stream: Feed[Any] | OrderProducer) -> None:
         self._open = [*(each for each in self._open if not each.closed), stream]

@@ -21,7 +21,6 @@ from msgspec import Struct
 from orderbook.client.credentials import ANONYMOUS, UNAUTHORIZED, ClientCredentials, NotAuthorized
 from orderbook.client.websockets import HANDSHAKE_SECONDS
 from orderbook.protocol.order_frames import (
-    JOINING_SUBPROTOCOL,
     SUBPROTOCOL,
     AnswerReply,
     DoneReply,
@@ -160,7 +159,7 @@ class OrderStream:
                 async with asyncio.timeout(HANDSHAKE_SECONDS):
                     socket = await self._http.ws_connect(
                         f"{address}/v1/streams/orders",
-                        protocols=(JOINING_SUBPROTOCOL, SUBPROTOCOL),
+                        protocols=(SUBPROTOCOL,),
                         **self._credentials.request_options(),
                         max_msg_size=64 << 20,
                         heartbeat=5.0,

@@ -62,7 +62,6 @@ class OrderProducer:
         session: SessionClient,
         read: Callable[[Any], BatchAnswer],
         is_connected: Callable[[], bool],
-        announce: Callable[[Order], object] = lambda order: None,
         on_close: Callable[[], Awaitable[None]] | None = None,
         refusal: Callable[[], GroupError | None] = lambda: None,
         tracer: Tracer | None = None,
@@ -70,7 +69,6 @@ class OrderProducer:
         """Create a producer.
 
         read: converts an answer of the session's transport.
-        announce: is called with each order that is sent.
         refusal: returns the error if no node will ever accept orders of this client.
         tracer: receives a span for each batch.
         """
@@ -80,7 +78,6 @@ class OrderProducer:
         self._session = session
         self._read = read
         self._is_connected = is_connected
-        self._announce = announce
         self._on_close = on_close
         self._refusal = refusal
         self._tracer = tracer
@@ -103,9 +100,7 @@ class OrderProducer:
         This method itself raises OverflowError, TypeError or ValueError if a field of the order can't be encoded, or
         if the order has more than 2,048 bytes. Other orders are not affected.
         """
-        future = self.execute(PlaceOrder(order))
-        self._announce(order)
-        return future
+        return self.execute(PlaceOrder(order))
 
     def execute(self, command: Command) -> asyncio.Future[CommandResult[int]]:
         """Send any command, for example ``CancelOrder(1)``. Orders and commands are executed in the order of the calls.
@@ -178,7 +173,7 @@ class OrderProducer:
                 self._on_error(batch, error)
             if span is not None:
                 failure = str(error) if error is not None else ""
-                span.end(self._runtime.monotonic(), {"orderbook.commands": len(batch)}, failure)
+                span.end(self._runtime.monotonic(), {"raftgroup.commands": len(batch)}, failure)
 
         self.statistics.batches += 1
         self._session.submit(len(batch), body, done, span.context if span is not None else None)

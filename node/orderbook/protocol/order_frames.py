@@ -28,8 +28,6 @@ OUTCOME_UNKNOWN  message: the request may have been executed
 SEVERAL          [reply, ...]: replies that were ready at the same time; its own request number is 0
 ===============  ===================================================================================================
 
-Only a client that connects with ``JOINING_SUBPROTOCOL`` receives SEVERAL.
-
 Compatibility: a later version may append fields, which receivers ignore. A request of an unknown kind closes the
 connection.
 """
@@ -51,7 +49,6 @@ from raftgroup.packing import Number, PackedEvents
 from raftgroup.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
 
 SUBPROTOCOL = "orderbook.v1.msgpack"
-JOINING_SUBPROTOCOL = "orderbook.v2.msgpack"  # the same, and the client accepts SEVERAL
 MAX_REQUEST_BYTES = MAX_BODY_BYTES + 8192
 _MAX_METADATA_BYTES = 8192
 

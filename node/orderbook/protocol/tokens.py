@@ -39,6 +39,7 @@ MAX_TOKEN_BYTES = 4096
 MAX_KEYS = 16
 MAX_LIFETIME_SECONDS = 10 * 366 * 86400
 ROLES: Mapping[str, Role] = {"trader": Role.WRITER, "observer": Role.OBSERVER, "admin": Role.ADMIN}
+ROLE_NAMES: Mapping[Role, str] = {role: name for name, role in ROLES.items()}
 
 
 class Refusal(StrEnum):

@@ -36,8 +36,8 @@ from orderbook.server.gc_control import GcControl
 from orderbook.server.initial_market import order_book
 from orderbook.server.loop_lag import LoopLag
 from orderbook.server.memory import memory_limit
-from orderbook.server.orders.drop_copy import DropCopy
-from orderbook.server.probes import NodeHealth, probe_application
+from orderbook.server.probes import probe_application
+from orderbook.server.health import NodeHealth
 from orderbook.server.state_logger import StateLogger
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.groups.member import GroupMember, GroupSetup
@@ -52,7 +52,6 @@ from raftgroup.network.types import NetworkOptions
 from raftgroup.sessions.envelope import UnknownFormat
 from raftgroup.storage import DirectoryLocked, Disk, LogCorrupt, StorageError, StoreOptions
 from raftgroup.storage import UnknownFormat as UnknownStorageFormat
-from raftgroup.streams.broker import TopicBroker, stream_channel_id
 
 if TYPE_CHECKING:
     from orderbook.server.open_telemetry import NodeTracing
@@ -175,8 +174,6 @@ class Node:
     async def _serve_clients(self, group: GroupMember) -> str:
         """Open the port for clients and return its URL."""
         configuration = self.configuration
-        channel = self._peers.channel(stream_channel_id(configuration.network), configuration.key.encode())
-        topics = TopicBroker(self._runtime, channel, configuration.name)
         feeds = Feeds(self._runtime, group, _feed_options(configuration.streams))
         if configuration.history.url is not None:
             self._history = HistoryLink(configuration.history.url, configuration.key, self._credentials.peer_client)
@@ -185,8 +182,6 @@ class Node:
             group,
             feeds,
             access=self._access,
-            drop_copy=DropCopy(self._runtime, topics),
-            streams=topics,
             sockets=self._sockets,
             credentials=lambda: self._credentials.current.report,
             names=self._peers.names,

@@ -34,33 +34,12 @@ from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica import Phase
 from raftgroup.network.peers import Peers
 from raftgroup.runtime import Runtime
+from orderbook.server.health import NodeHealth
 
-if TYPE_CHECKING:
-    from orderbook.server.open_telemetry import NodeTracing
 
 STALLED_SECONDS = 5.0
 
 
-@dataclass
-class NodeHealth:
-    """The parts of a node that health checks and metrics read. They are None until the node has started them.
-
-    The node sets ``draining`` before it stops.
-    """
-
-    name: str = ""
-    group: GroupMember | None = None
-    feeds: Feeds | None = None
-    peers: Peers | None = None
-    credentials: CredentialWatcher | None = None
-    access: Access | None = None
-    http: HttpStatistics | None = None
-    order_streams: OrderStreamStatistics | None = None
-    tracing: NodeTracing | None = None
-    refused_connections: dict[str, int] = field(default_factory=lambda: {"client_port": 0, "probe_port": 0})
-    loop: LoopLag | None = None
-    archiver: Archiver | None = None
-    draining: bool = False
 
 
 def probe_application(runtime: Runtime, health: NodeHealth, names: HostNames | None = None) -> web.Application:

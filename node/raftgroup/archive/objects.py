@@ -24,7 +24,7 @@ from raftgroup.raft import Entry
 
 FORMAT = 1
 BRANCHES = "branches"
-_SIGNATURE = b"OBGARC\r\n"
+_SIGNATURE = b"RFGARC\r\n"
 _HEAD = struct.Struct("<8sII")
 _LOG_NAME = re.compile(r"([0-9a-f]{32})/log/([0-9]{20})-([0-9]{20})-([0-9]+)")
 _SNAPSHOT_NAME = re.compile(r"([0-9a-f]{32})/snapshots/([0-9]{20})")

@@ -25,7 +25,7 @@ from raftgroup.state_machine import ByteStateMachine
 POLL_SECONDS = 1.0
 LONGEST_PAUSE = 5.0  # seconds after a failure
 
-_logger = logging.getLogger("orderbook.archive")
+_logger = logging.getLogger("raftgroup.archive")
 
 
 class ArchiveSource:

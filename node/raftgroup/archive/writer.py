@@ -1,4 +1,4 @@
-"""Archives the log of a running group. Each member runs an ``Archiver``; orders never wait for it.
+"""Archives the log of a running group. Each member runs an ``Archiver``; requests never wait for it.
 
 1. When an object is due, the leader proposes a consistency check, and then ARCHIVE_CUT with the majority's hash.
 2. A member writes the entries from the position to this cut, and proposes ARCHIVED, which advances the position.
@@ -44,9 +44,9 @@ from raftgroup.storage import SnapshotInfo, StorageError
 POLL_SECONDS = 0.05
 CHECK_SECONDS = 5.0  # until the result of a consistency check
 _CHECK = EntryType.CONSISTENCY_CHECK
-_BOOKKEEPING = frozenset((_CHECK, EntryType.CHECK_RESULT, EntryType.MARK, EntryType.ARCHIVE_CUT, EntryType.ARCHIVED))
+_HOUSEKEEPING = frozenset((_CHECK, EntryType.CHECK_RESULT, EntryType.MARK, EntryType.ARCHIVE_CUT, EntryType.ARCHIVED))
 
-_logger = logging.getLogger("orderbook.archive")
+_logger = logging.getLogger("raftgroup.archive")
 
 
 class ArchiveOptions(NamedTuple):
@@ -133,7 +133,7 @@ class Archiver:
     # --- cutting ------------------------------------------------------------------------------------------------------
 
     def _applied(self, applied: Applied) -> None:
-        if not self._has_changed and (applied.type not in _BOOKKEEPING or applied.closed):
+        if not self._has_changed and (applied.type not in _HOUSEKEEPING or applied.closed):
             self._has_changed = True
             self._changes.append((applied.log_index, applied.now_ms))
         if applied.type == _CHECK:

@@ -96,16 +96,16 @@ class Join(NamedTuple):
 
 def view_from_wire(fields: list[Any]) -> View:
     """Raises ValueError that names the field."""
-    if len(fields) < 7:
-        raise ValueError(f"a view must have seven fields, not {len(fields)}")
-    name, id, initial_size, incarnation, first, sees, known_log = fields[:7]
+    if len(fields) < 9:
+        raise ValueError(f"a view must have nine fields, not {len(fields)}")
+    name, id, initial_size, incarnation, first, sees, known_log, known_logs, origin = fields[:9]
     if type(initial_size) is not int or not 1 <= initial_size <= 99:
         raise ValueError(f"initial_size must be an integer from 1 to 99, not {shown(initial_size)}")
     if type(incarnation) is not bytes or len(incarnation) not in (0, 16):
         raise ValueError("incarnation must have 16 bytes or none")
     own = _member([name, id])
-    logs = known_logs_from_wire(fields[7]) if len(fields) > 7 else ()  # older versions send seven fields
-    origin = decode_record(fields[8], Origin) if len(fields) > 8 and type(fields[8]) is bytes else None
+    logs = known_logs_from_wire(known_logs)
+    origin = decode_record(origin, Origin) if type(origin) is bytes else None
     known = known_log_from_wire(known_log)
     return View(own, initial_size, incarnation, _members(first), _members(sees), known, logs, origin)
 

@@ -3,10 +3,10 @@
 ===================  ====================  =========================================================================
 span                 member                from, to
 ===================  ====================  =========================================================================
-orderbook.propose    accepting member      the request arrives, its answer is available
+raftgroup.propose    accepting member      the request arrives, its answer is available
 raft.append          all                   the entry is passed to the member's log, it is durable there
 raft.commit          leader                the entry is passed to the leader's log, a quorum has committed it
-orderbook.apply      all                   the replicated state starts to apply the entry, it has finished
+raftgroup.apply      all                   the replicated state starts to apply the entry, it has finished
 ===================  ====================  =========================================================================
 
 ``propose`` is the parent of the others. The accepting member stores its context in the entry. Only entries with
@@ -44,16 +44,16 @@ class EntrySpans:
         """Start the span of a request. Return the metadata for the entry, and the callback for the answer."""
         began = self._now()
         received = self._received(metadata)
-        span = self._tracer.begin("orderbook.propose", received, began, Kind.SERVER) if request.commands else None
+        span = self._tracer.begin("raftgroup.propose", received, began, Kind.SERVER) if request.commands else None
         if span is None:
             return None, done
 
         def answered(result: Result | None, error: GroupError | None) -> None:
             answered_at = self._now()  # before the client gets the answer
             done(result, error)
-            attributes: dict[str, str | int] = {"orderbook.commands": request.commands}
+            attributes: dict[str, str | int] = {"raftgroup.commands": request.commands}
             if result is not None:
-                attributes |= {"orderbook.index": result.log_index, **_outcome(result)}
+                attributes |= {"raftgroup.index": result.log_index, **_outcome(result)}
             span.end(answered_at, attributes, "" if error is None else str(error))
 
         return {**(received or {}), **span.context}, answered
@@ -78,7 +78,7 @@ class EntrySpans:
             for entry in entries:
                 span = self._appends.pop((entry.index, entry.term), None)
                 if span is not None:
-                    span.end(now, {**_place(entry), "orderbook.entry_bytes": len(entry.payload)})
+                    span.end(now, {**_place(entry), "raftgroup.entry_bytes": len(entry.payload)})
 
     def committed(self, commit: int, term_at: Callable[[int], int | None]) -> None:
         """End the spans up to the index ``commit``. A quorum can have an entry before the leader's own disk has it."""
@@ -92,9 +92,9 @@ class EntrySpans:
     def applying(self, entry: Entry, metadata: Context, results: Iterator[Result], began: float) -> Iterator[Result]:
         """Pass on the result of a traced entry. Its span lasts from ``began`` until before the client is answered."""
         for result in results:
-            span = self._begin("orderbook.apply", metadata, began) if entry.index > self._last_index else None
+            span = self._begin("raftgroup.apply", metadata, began) if entry.index > self._last_index else None
             if span is not None:
-                events = {"orderbook.events": 0 if result.replayed else len(result.events)}
+                events = {"raftgroup.events": 0 if result.replayed else len(result.events)}
                 span.end(self._now(), {**_place(entry), **_outcome(result), **events})
             yield result
 
@@ -116,8 +116,8 @@ class EntrySpans:
 
 
 def _outcome(result: Result) -> dict[str, str]:
-    return {"orderbook.outcome": result.outcome.name.lower()}
+    return {"raftgroup.outcome": result.outcome.name.lower()}
 
 
 def _place(entry: Entry) -> dict[str, int]:
-    return {"orderbook.index": entry.index, "orderbook.term": entry.term}
+    return {"raftgroup.index": entry.index, "raftgroup.term": entry.term}

@@ -43,7 +43,7 @@ class FairQueue(Generic[T]):
         self._pace = pace  # for new principals
         self._accounts: dict[str, Account[T]] = {}
         self._order: list[tuple[float, int, Account[T]]] = []  # a heap of the accounts with waiting work
-        self._turn = count()  # orders accounts with equal times
+        self._turn = count()  # sorts accounts with equal times
         self._reached = 0.0  # what the principal that was served last had used
 
     def __bool__(self) -> bool:

@@ -165,7 +165,7 @@ class Transport:
     def send(self, to: int, kind: FrameKind, *fields: Any, now: bool = False) -> bool:
         """Pass a frame to the channel. Return False if it can't be sent.
 
-        Set ``now`` for frames that the latency of orders depends on.
+        Set ``now`` for frames that the latency of requests depends on.
         """
         name = self._names.get(to)
         if name is None:

@@ -8,8 +8,8 @@ An append costs each member as much as dozens of requests. The rules are:
    numbers, for at most ``MAX_SECONDS``. For example, with 58 requests answered and 6 gathered, it waits for 32.
 4. Gathering also ends with a tick, with a request that can't share an entry, or when ``ENOUGH`` requests wait.
 
-Rule 3 is for clients that send an order as soon as they have the last answer. Without it, the first few of them get an
-append of their own, and all others wait for it. With it, they form two halves that take turns. If orders arrive at a
+Rule 3 is for clients that send a request as soon as they have the last answer. Without it, the first few of them get an
+append of their own, and all others wait for it. With it, they form two halves that take turns. If requests arrive at a
 steady rate instead, both numbers are about equal, and the rule adds hardly any delay.
 """
 

@@ -16,7 +16,7 @@ MAX_MEMBER_ID = (1 << 63) - 1
 
 def group_id(key: bytes, signature: str) -> bytes:
     """Return the 16 bytes that identify a key and a kind of state machine. They don't reveal the key."""
-    return digest(key, b"orderbook group " + signature.encode(), "sha256")[:16]
+    return digest(key, b"raftgroup group " + signature.encode(), "sha256")[:16]
 
 
 def first_incarnation(group: bytes, members: Sequence[Member], origin: Origin | None = None) -> bytes:

@@ -2,7 +2,7 @@
 
 ``Leadership`` writes the time into each entry and appends it to the log. It also appends entries of the group itself,
 which ``Housekeeping`` selects. Both depend on what the members report with their Raft messages (``MemberReports``).
-``LeaderClocks`` reads the time for the entries, and ``CommitNotifier`` tells the followers what is committed.
+``LeaderClocks`` reads the time for the entries.
 
 If the disk of the leader is full or stalled, it transfers the leadership to another voter.
 """
@@ -35,6 +35,10 @@ from raftgroup.roles import Role
 from raftgroup.runtime import Runtime, Timer
 from raftgroup.sessions.envelope import EntryType, Proposal, Request, encode_entry, encode_proposal
 from raftgroup.storage import OBSTACLES, Store
+from raftgroup.groups.housekeeping import Housekeeping
+from raftgroup.groups.member_reports import MemberReports
+from raftgroup.groups.leader_clocks import LeaderClocks
+from raftgroup.sessions.errors import Unavailable
 
 Places = list[tuple[int, int]]  # (term, index) of each entry
 
@@ -45,8 +49,6 @@ REASONS = {
 }
 DISK_CHECK_SECONDS = 1.0
 MAX_TRANSFER_INTERVAL = 60.0  # seconds between leader transfers if the disks of all members have problems
-KEPT_CHECKS = 16
-LARGE_BYTES = 10_000
 
 
 class VersionRaise(NamedTuple):
@@ -86,21 +88,21 @@ class Leadership:
         self._next_transfer = 0.0
         self._transfer_interval = DISK_CHECK_SECONDS
 
-    def propose(self, entries: list[list[bytes]]) -> Places | str:
-        """Append entries, given as their proposals. Return their places in the log, or a reason of ``Unavailable``.
+    def propose(self, entries: list[list[bytes]]) -> Places:
+        """Append entries, given as their proposals. Return their places in the log. Raises Unavailable.
 
         A new leader accepts requests when its first entry is committed and the initial commands of the state machine
-        are in its log. So every order finds its pair defined. The first leader of a group also waits until a majority
+        are in its log. So these precede all requests. The first leader of a group also waits until a majority
         of the voters has reported its clocks. Otherwise the second entry would advance log time from 0 to now, and let
         all sessions and idempotency keys expire.
         """
         if self._leads() and not self._is_ready():
-            return "no_leader"
+            raise Unavailable("no_leader")
         if self.unavailable_reason is not None:
-            return self.unavailable_reason
+            raise Unavailable(self.unavailable_reason)
         stamp_ms, elapsed_ms = self._clocks.read(self._runtime.monotonic())
         if not stamp_ms and not self._state().now_ms:
-            return "no_leader"
+            raise Unavailable("no_leader")
         return self._append(entries, stamp_ms, elapsed_ms)
 
     def audit_entry(self, principal: str) -> bytes:
@@ -146,11 +148,11 @@ class Leadership:
     def _is_ready(self) -> bool:
         return self._soft_state.term == self._housekeeping.term and self._housekeeping.initial_done
 
-    def _append(self, entries: list[list[bytes]], stamp_ms: int, elapsed_ms: int) -> Places | str:
+    def _append(self, entries: list[list[bytes]], stamp_ms: int, elapsed_ms: int) -> Places:
         try:
             term, first = self._node.propose([encode_entry(proposals, stamp_ms, elapsed_ms) for proposals in entries])
         except (NotLeader, ProposalsPaused, TooManyUncommitted) as error:
-            return REASONS[type(error)]
+            raise Unavailable(REASONS[type(error)]) from error
         return [(term, first + number) for number in range(len(entries))]
 
     def tick(self, now: float) -> None:
@@ -236,303 +238,15 @@ class Leadership:
         result = self._reports.check_result(node.quorum)
         for request in self._housekeeping.due(stamp_ms, self._elapsed_ms, result, version, memory):
             proposal = encode_proposal(Proposal([request], "", Role.ADMIN))
-            if isinstance(self._append([[proposal]], stamp_ms, self._elapsed_ms), str):
+            try:
+                self._append([[proposal]], stamp_ms, self._elapsed_ms)
+            except Unavailable:
                 self._housekeeping.retry()
 
 
-class Housekeeping:
-    """Selects the entries that the leader proposes for the group itself.
-
-    These are the initial commands of the state machine, ticks, consistency checks and their results, a new version of
-    the state machine, and the memory of the smallest member. An entry that was lost is proposed again.
-    """
-
-    def __init__(self, state: ReplicatedState, check_every: int, member_id: int = 0) -> None:
-        self._recovery_number = member_id % MAX_RECOVERY_NUMBER + 1  # random, so two restores share no session ids
-        self._state = state
-        self._check_every = check_every
-        self.term = 0  # the term for which entries are selected
-        self.initial_done = False  # the initial commands were returned, and ``retry`` wasn't called since
-        self._proposed: set[int] = set()  # types that were proposed and aren't applied yet
-        self._last_check = 0
-        self._is_new_group = False
-
-    def start_term(self, term: int, is_new_group: bool = False) -> None:
-        """Start again for a new term, after its first entry was committed."""
-        if term != self.term:
-            self.term = term
-            self._is_new_group = is_new_group
-            self.initial_done = False
-            self._proposed.clear()
-            self._last_check = self._state.index
-
-    def applied(self, type: int) -> None:
-        """Allow the next entry of a type, because the last one was applied."""
-        self._proposed.discard(type)
-        if type == EntryType.CONSISTENCY_CHECK:
-            self._last_check = self._state.index
-
-    def retry(self) -> None:
-        """Make ``due`` return all entries again, because one of them could not be proposed."""
-        self.initial_done = False
-        self._proposed.clear()
-
-    def due(
-        self, stamp_ms: int, elapsed_ms: int, result: CheckResult | None, version: int, memory: int = 0
-    ) -> list[Request]:
-        """Return the entries to propose now, with these times.
-
-        ``result``, ``version`` and ``memory`` come from ``MemberReports``; None or 0 means unknown.
-        """
-        state = self._state
-        entries: list[Request] = []
-        if not self.initial_done:
-            self.initial_done = True
-            if state.has_foreign_sessions:
-                entries.append(Request(EntryType.RESTORED, msgpack.packb(self._recovery_number)))
-            if self._is_new_group and state.machine.version > state.machine_version:  # it has no release to return to
-                self._add(entries, EntryType.SET_MACHINE_VERSION, msgpack.packb(state.machine.version))
-            initial = state.machine.initial_commands()
-            entries += [Request(EntryType.PLAIN_COMMANDS, body, 1) for body in initial]
-        starts_log_time = stamp_ms > 0 and not state.has_begun
-        if starts_log_time or state.is_due(stamp_ms, elapsed_ms):
-            self._add(entries, EntryType.TICK)
-        if state.index - self._last_check >= self._check_every:
-            self._add(entries, EntryType.CONSISTENCY_CHECK)
-        if result is not None:
-            self._add(entries, EntryType.CHECK_RESULT, msgpack.packb([result.check_index, result.hash]))
-        if version > state.machine_version and not state.settings.hold_machine_version:
-            self._add(entries, EntryType.SET_MACHINE_VERSION, msgpack.packb(version))
-        if memory and memory != state.settings.member_memory:
-            self._add(entries, EntryType.CONFIGURE, encode_changes({"member_memory": memory}))
-        return entries
-
-    def _add(self, entries: list[Request], type: EntryType, body: bytes = b"") -> None:
-        if type not in self._proposed:
-            self._proposed.add(type)
-            entries.append(Request(type, body))
 
 
-class MemberReports:
-    """What the members report with their Raft messages, and the leader's conclusions.
-
-    Each member reports its clock, the version of the state machine that it supports, its memory, and its state hash at
-    the last consistency check. In a joint configuration, a conclusion needs a majority of both halves, as in Raft. A
-    new version needs all members, because each of them must be able to apply it.
-    """
-
-    def __init__(self, own_id: int) -> None:
-        self._own_id = own_id
-        self._clocks: dict[int, tuple[int, float]] = {}
-        self._versions: dict[int, tuple[int, int]] = {}  # id -> (version, elapsed time since it is supported)
-        self._checks: dict[int, dict[int, int]] = {}  # index of the check -> id -> hash
-        self._memory: dict[int, int] = {}  # id -> bytes
-        self._term_began_ms = 0  # elapsed time
-        self._last_result = 0  # index of the newest check with a result
-
-    def add(
-        self,
-        member: int,
-        clock_ms: int,
-        at: float,
-        version: int,
-        elapsed_ms: int,
-        check: tuple[int, int] | None,
-        memory: int = 0,
-    ) -> None:
-        """Store a report that arrived at ``at`` (monotonic seconds) and ``elapsed_ms`` (elapsed time of the group)."""
-        self._clocks[member] = (clock_ms, at)
-        known = self._versions.get(member)
-        if known is None or known[0] != version:
-            self._versions[member] = (version, elapsed_ms)
-        self._memory[member] = memory
-        if check is not None:
-            self.add_hash(member, *check)
-
-    def add_hash(self, member: int, index: int, hash: int) -> None:
-        if index > self._last_result:
-            self._checks.setdefault(index, {})[member] = hash
-            while len(self._checks) > KEPT_CHECKS:
-                del self._checks[min(self._checks)]
-
-    def median_clock(self, own_ms: int, at: float, quorum: JointQuorum) -> int:
-        """Return the median of the voters' clocks at ``at``, in milliseconds since 1970.
-
-        Unknown clocks count as 0. So the median isn't ahead if a majority of the voters has correct clocks. If less
-        than a majority is known, the result is 0 and log time stands still.
-        """
-
-        def clock_of(voter: int) -> int:
-            if voter == self._own_id:
-                return own_ms
-            if voter not in self._clocks:
-                return 0
-            clock, reported_at = self._clocks[voter]
-            return clock + int((at - reported_at) * 1000)
-
-        return max(0, quorum.agreed(clock_of))
-
-    def check_result(self, quorum: JointQuorum) -> CheckResult | None:
-        """Return the result of the newest consistency check that has one, or None."""
-        for index in sorted(self._checks, reverse=True):
-            hashes = self._checks[index]
-            results = set()
-            for candidate in set(hashes.values()):
-                result = quorum.vote_result({member: hash == candidate for member, hash in hashes.items()})
-                if result is VoteResult.WON:
-                    return CheckResult(index, candidate)
-                results.add(result)
-            if results == {VoteResult.LOST}:
-                return CheckResult(index, None)
-        return None
-
-    def checked(self, index: int) -> None:
-        """Discard the check at ``index`` and older ones, because a result was applied."""
-        self._last_result = max(self._last_result, index)
-        for older in [check for check in self._checks if check <= index]:
-            del self._checks[older]
-
-    def supported_version(self, members: Iterable[int], own: int, elapsed_ms: int, soak_ms: int) -> int:
-        """Return the highest version that all members have supported for ``soak_ms`` of elapsed time, or 0."""
-        version, since_ms = self.common_version(members, own)
-        return version if elapsed_ms - since_ms >= soak_ms else 0
-
-    def common_version(self, members: Iterable[int], own: int) -> tuple[int, int]:
-        """Return the highest version that all members support, or 0, and the elapsed time since which they do.
-
-        The leader counts from the start of its term, so that a group of one member waits too.
-        """
-        reports = [self._versions.get(member, (0, 0)) for member in members if member != self._own_id]
-        versions, times = zip((own, self._term_began_ms), *reports, strict=True)
-        return min(versions), max(times)
-
-    def least_memory(self, members: Iterable[int], own: int, agreed: int) -> int:
-        """Return the memory limit of the smallest member in bytes. ``agreed`` is used for members without a report."""
-        return min(own if member == self._own_id else self._memory.get(member, agreed) for member in members)
-
-    def start_term(self, elapsed_ms: int = 0) -> None:
-        """Discard reports of an earlier term, except for clocks, which the election has just updated."""
-        self._term_began_ms = elapsed_ms
-        self._versions.clear()
-        self._memory.clear()
-        self._checks.clear()
 
 
-class LeaderClocks:
-    """The two clocks that a leader writes into each entry: log time and elapsed time.
-
-    Log time is the leader's wall clock, limited to ``most_apart_ms`` around the median of the voters' clocks. So a
-    minority of wrong clocks doesn't affect it, even if one of them is the leader's.
-
-    Elapsed time is the time for which the group has run with a leader. A new leader continues from the value in the
-    replicated state. While the whole group is suspended, elapsed time must stand still, so a tick counts for at most
-    ``longest_tick`` seconds, which is an election timeout. If only the leader is suspended for longer, the other
-    members elect a new one.
-
-    ``now`` is monotonic time in seconds; all other times are in milliseconds.
-    """
-
-    def __init__(self, wall_ms: Callable[[], int], most_apart_ms: int, longest_tick: float) -> None:
-        self._wall_ms = wall_ms
-        self._most_apart_ms = most_apart_ms
-        self._longest_tick_ms = longest_tick * 1000
-        self._ticked_at = 0.0
-        self._elapsed_ms = 0.0  # at the last tick
-        self._median_ms = 0  # of the voters' clocks, at the last tick
-
-    def begin(self, now: float, elapsed_ms: int) -> None:
-        """Continue from the elapsed time in the replicated state, at the start of a term."""
-        self._ticked_at, self._elapsed_ms = now, elapsed_ms
-
-    def tick(self, now: float, elapsed_ms: int, median_ms: int) -> None:
-        """Add the time since the last tick, and store the median of the voters' clocks (0: unknown).
-
-        ``elapsed_ms`` is the value in the replicated state. It can be greater, because entries of an earlier leader may
-        have been applied only now.
-        """
-        self._elapsed_ms = max(self._elapsed_at(now), elapsed_ms)
-        self._ticked_at, self._median_ms = now, median_ms
-
-    def read(self, now: float) -> tuple[int, int]:
-        """Return log time and elapsed time for an entry. Log time is 0 while the voters' clocks are unknown."""
-        elapsed_ms = int(self._elapsed_at(now))
-        if not self._median_ms:
-            return 0, elapsed_ms
-        median_ms = self._median_ms + int((now - self._ticked_at) * 1000)
-        latest_ms = min(self._wall_ms(), median_ms + self._most_apart_ms)
-        return max(latest_ms, median_ms - self._most_apart_ms), elapsed_ms
-
-    def _elapsed_at(self, now: float) -> float:
-        return self._elapsed_ms + min((now - self._ticked_at) * 1000, self._longest_tick_ms)
 
 
-class CommitNotifier:
-    """Decides when the leader sends a new commit index to the followers.
-
-    Normally the next append carries it. A separate message costs each member a frame and a wake-up, as much as an
-    entry, and would delay the next order. So the commit index waits for an append, for at most ``hold`` seconds. It is
-    sent at once if
-
-    - no append is likely, because the last commit was longer than ``hold`` ago;
-    - another member needs it: the entry came from that member's client, or is a housekeeping entry;
-    - an entry is large. Applying it takes long, and the followers should start at the same time as the leader.
-
-    ``wake`` schedules a turn of the replica, which sends the message.
-    """
-
-    def __init__(self, runtime: Runtime, node: RawNode, hold: float, wake: Callable[[], None]) -> None:
-        self._runtime = runtime
-        self._node = node
-        self._hold = hold
-        self._wake = wake
-        self._awaited = False  # by another member
-        self._held_since: float | None = None
-        self._last_commit = float("-inf")
-        self._timer: Timer | None = None  # one for many commits, since an append usually comes first
-
-    def applied(self, origin: int) -> None:
-        """Register that an entry of the member ``origin`` was applied here; 0 means a housekeeping entry."""
-        if origin != self._node.id:
-            self._awaited = True
-
-    def announce_large(self, committed: Sequence[Entry]) -> bool:
-        """Announce the commit index if one of these entries is large. Return whether there is a message to send."""
-        if not (self._node.holds_commit() and any(len(entry.payload) > LARGE_BYTES for entry in committed)):
-            return False
-        self._node.announce_commit()
-        return True
-
-    def turn(self) -> None:
-        """Announce or hold the commit index. Called at the end of each turn."""
-        if not self._node.holds_commit():
-            self._held_since = None
-            return
-        if self._held_since is None:
-            before, self._last_commit = self._last_commit, self._runtime.monotonic()
-            self._held_since = self._last_commit
-            self._awaited = self._awaited or self._last_commit - before > self._hold
-        if self._awaited:
-            self._announce()
-        elif self._timer is None:
-            self._timer = self._runtime.call_later(self._hold, self._expired)
-
-    def stop(self) -> None:
-        if self._timer is not None:
-            self._timer.cancel()
-            self._timer = None
-
-    def _expired(self) -> None:
-        self._timer = None
-        if self._held_since is None:
-            return
-        left = self._held_since + self._hold - self._runtime.monotonic()
-        if left > 0:
-            self._timer = self._runtime.call_later(left, self._expired)
-        else:
-            self._announce()
-
-    def _announce(self) -> None:
-        self._held_since = None
-        self._awaited = False
-        self._node.announce_commit()
-        self._wake()

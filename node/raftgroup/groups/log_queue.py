@@ -33,7 +33,7 @@ from raftgroup.sessions.envelope import Proposal, Request, encode_proposal
 from raftgroup.sessions.errors import GroupError
 from raftgroup.sessions.state import Result
 
-REQUEST_BYTES = 1000  # the overhead of a request costs as much as this many bytes of orders
+REQUEST_BYTES = 1000  # the overhead of a request costs as much as this many bytes of commands
 JOINED_BYTES = 256 * REQUEST_BYTES  # maximum size of the requests that share a proposal or an entry
 JOINED_SECONDS = 0.002  # maximum expected time to apply the requests that share a proposal
 FIRST_PACE = 1e-7  # seconds per byte, for a principal without applied entries

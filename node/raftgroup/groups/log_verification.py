@@ -1,7 +1,7 @@
 """Checks whether the log of a restarted member still holds everything that the member has acknowledged.
 
 A disk can revert to an earlier state, for example after it was restored from a backup. The member then lacks entries
-that it has acknowledged, and its votes. If it took part, the group could elect a leader that lacks acknowledged orders.
+that it has acknowledged, and its votes. If it took part, the group could elect a leader that lacks acknowledged writes.
 Therefore the other members remember how far its log reached. The leader knows this exactly. The other members know the
 *marks* that each member writes to the log regularly. A member that starts asks them, and takes part only if its log is
 complete.

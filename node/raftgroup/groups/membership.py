@@ -1,7 +1,7 @@
 """A data directory and its member id, from the start of the node until the member is closed, removed or recovered.
 
 A node with an empty directory looks for a group (``bootstrap``). Then a ``Replica`` takes part in it. When the member
-was removed, or the group was recovered from a lost majority, this membership ends. ``group.GroupMember`` then creates the
+was removed, or the group was recovered from a lost majority, this membership ends. ``GroupMember`` then creates the
 next one with the same channel.
 """
 

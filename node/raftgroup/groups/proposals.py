@@ -64,7 +64,7 @@ class Proposals:
         self.answered = 0  # statistics: requests by result
         self.unavailable = 0
         self.outcome_unknown = 0
-        self.order_seconds = Histogram()  # from the arrival of a batch of commands to its answer
+        self.request_seconds = Histogram()  # from the arrival of a batch of commands to its answer
         self._monotonic = runtime.monotonic
         self._timeout = options.proposal_timeout
         self._own = own
@@ -141,9 +141,10 @@ class Proposals:
 
     def _append(self, taken: list[Pending]) -> None:
         entries = _in_entries(taken)
-        places = self._leadership.propose([[pending.encoded for pending in entry] for entry in entries])
-        if isinstance(places, str):
-            self._reject(taken, places)
+        try:
+            places = self._leadership.propose([[pending.encoded for pending in entry] for entry in entries])
+        except Unavailable as error:
+            self._reject(taken, error.reason)
         else:
             self._report([(pending, place) for entry, place in zip(entries, places, strict=True) for pending in entry])
 
@@ -213,7 +214,7 @@ class Proposals:
         if proposal.origin == self._own and (pending := self._remove(proposal.number)) is not None:
             self.answered += len(proposal.requests)
             if proposal.requests[0].type in COMMAND_TYPES:
-                self.order_seconds.observe(self._monotonic() - pending.began, len(proposal.requests))
+                self.request_seconds.observe(self._monotonic() - pending.began, len(proposal.requests))
 
     # --- errors -------------------------------------------------------------------------------------------------------
 

@@ -2,13 +2,13 @@
 
 Everything runs on the event loop, in turns. A turn processes what Raft has ready: it writes entries and hard state to
 the log, sends messages, and applies committed entries. It runs at once after a message from a member or a finished
-write, because the latency of orders depends on these. It runs in the next iteration of the loop after a request, so
+write, because the latency of requests depends on these. It runs in the next iteration of the loop after a request, so
 that requests that arrive together share an entry.
 
 This class fulfils the duties that ``raft.node`` lists. It reports a write to Raft when the log calls back. It sends
 messages without waiting for the disk, because Raft holds back those that depend on a write.
 
-Results are delivered by callbacks, since each further iteration of the loop costs latency. ``group.GroupMember`` offers
+Results are delivered by callbacks, since each further iteration of the loop costs latency. ``GroupMember`` offers
 coroutines.
 """
 
@@ -32,7 +32,8 @@ from raftgroup.groups.frames import (
     by_receiver,
 )
 from raftgroup.groups.group_commit import GroupCommit
-from raftgroup.groups.leadership import CommitNotifier, Leadership
+from raftgroup.groups.leadership import Leadership
+from raftgroup.groups.commit_notifier import CommitNotifier
 from raftgroup.groups.log_queue import Done
 from raftgroup.groups.log_verification import KnownLogs
 from raftgroup.groups.options import ReplicaOptions
@@ -41,11 +42,13 @@ from raftgroup.groups.reads import ReadDone, Reads
 from raftgroup.groups.snapshots import Snapshots
 from raftgroup.groups.state import Applied, ReplicatedState
 from raftgroup.groups.statistics import Histogram, Statistics
-from raftgroup.groups.ticker import ApplyLag, FailureDetector, Ticker
+from raftgroup.groups.ticker import Ticker
+from raftgroup.groups.apply_lag import ApplyLag
+from raftgroup.groups.failure_detector import FailureDetector
 from raftgroup.network.channel import Channel
 from raftgroup.raft import Entry, EntryKind, Member, Outgoing, RawNode, Ready
 from raftgroup.runtime import Runtime
-from raftgroup.sessions.envelope import EntryType, Proposal, Request, UnknownFormat
+from raftgroup.sessions.envelope import CLIENT_TYPES, EntryType, Proposal, Request, UnknownFormat
 from raftgroup.sessions.errors import MalformedPeer, Unavailable
 from raftgroup.sessions.state import Result
 from raftgroup.storage import Identity, Store
@@ -66,7 +69,7 @@ class Phase(StrEnum):
 
 # Constants for code that runs for each frame or entry, because enum lookups are slow.
 _MEMBER: Final = Phase.MEMBER
-_RAFT, _CONFIGURATION, _TICK = FrameKind.RAFT, EntryKind.CONFIGURATION, EntryType.TICK
+_RAFT, _CONFIGURATION = FrameKind.RAFT, EntryKind.CONFIGURATION
 _INACTIVE = (Phase.STOPPED, Phase.OUTDATED, Phase.QUARANTINED, Phase.HALTED)
 _IGNORES_FRAMES = (Phase.VERIFYING, *_INACTIVE)
 
@@ -317,17 +320,21 @@ class Replica:
     def _scheduled_turn(self) -> None:
         self._turn_scheduled = False
         if self.phase not in _INACTIVE:
-            self._turn(None)
+            self._pass_requests_to_raft()
+            self._turn(self.node.has_ready())
 
-    def _turn(self, ready: bool | None) -> None:
-        """``ready`` is ``node.has_ready()``. None means that there may also be new requests to pass to Raft first."""
+    def _pass_requests_to_raft(self) -> None:
         try:
-            if ready is None:
-                self.proposals.turn(self._soft_state.leader, self._soft_state.term)
-                if self._reads.gathered() and self.state.has_begun:
-                    self._reads.start_round()
-                ready = self.node.has_ready()
-            if ready:
+            self.proposals.turn(self._soft_state.leader, self._soft_state.term)
+            if self._reads.gathered() and self.state.has_begun:
+                self._reads.start_round()
+        except Exception as error:
+            self.fail(error)
+            raise
+
+    def _turn(self, has_ready: bool) -> None:
+        try:
+            if has_ready:
                 work = self.node.ready()
                 self._handle(work)
                 if work.committed and self._commit_notifier.announce_large(work.committed):
@@ -426,7 +433,7 @@ class Replica:
         for listener in self.on_applied:
             listener(applied)
         self.snapshots.log_grew(len(payload) + (requests - 1) * REPLAY_BYTES)
-        if applied.type >= _TICK or applied.proposals[0].origin == 0:
+        if applied.type not in CLIENT_TYPES or applied.proposals[0].origin == 0:
             self._after_housekeeping(applied)
         self.statistics.apply_seconds.observe(self.runtime.monotonic() - began)
 

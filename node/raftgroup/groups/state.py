@@ -9,9 +9,9 @@ A committed entry changes the state in the same way on every member, and has no 
    state then.
 3. ``end`` advances ``index``.
 
-Log time (``now_ms``) is used for dates, such as the expiry of an order. It follows the voters' clocks and never
+Log time (``now_ms``) is used for dates, such as the end of a lease. It follows the voters' clocks and never
 decreases. If they were ahead, it stands still until they reach it, or until an administrator sets it back. Elapsed time
-(``elapsed_ms``) is used for durations. It advances only while there is a leader. See ``leadership.LeaderClocks``.
+(``elapsed_ms``) is used for durations. It advances only while there is a leader. See ``LeaderClocks``.
 """
 
 from __future__ import annotations
@@ -41,10 +41,11 @@ from raftgroup.sessions.state import (
 )
 from raftgroup.state_machine import ApplyContext, RawEvent, ByteStateMachine
 
-SNAPSHOT_FORMAT = 3
+SNAPSHOT_FORMAT = 1
 RECOVERY_SHIFT = 43  # session id = recovery number << 43 | log index of the OPEN_SESSION entry
 MAX_RECOVERY_NUMBER = (1 << 20) - 1
 MAX_MARKS = 256  # of present and former members; the lowest ones are dropped
+KEPT_CHECKS = 16
 _CHUNK_BYTES = 64 << 10
 _SET_MACHINE_VERSION = EntryType.SET_MACHINE_VERSION
 
@@ -78,7 +79,7 @@ class ReplicatedState:
         self._use(Settings())
         self.sessions = Sessions()
         self.keys = IdempotencyKeys()
-        self.checks: dict[int, int] = {}  # index of a consistency check -> own hash; the last 16, not replicated
+        self.checks: dict[int, int] = {}  # index of a consistency check -> own hash; not replicated
         self.check_result: CheckResult | None = None  # the newest one; not replicated
         self.marks: dict[int, int] = {}  # member id -> index that its log has reached, see ``log_verification``
         self._last_skipped = self._before_skipped = 0  # see ``last_change_index``
@@ -299,7 +300,7 @@ class ReplicatedState:
     def _consistency_check(self, request: Request) -> Result:
         self._skip_as_change()
         self.checks[self._context.index] = self.state_hash
-        while len(self.checks) > 16:
+        while len(self.checks) > KEPT_CHECKS:
             del self.checks[next(iter(self.checks))]
         return self._result()
 
@@ -443,17 +444,18 @@ class ReplicatedState:
         fields = unpack(chunk[1:])
         if fields[0] != SNAPSHOT_FORMAT:
             raise UnknownFormat(f"snapshot format {fields[0]}; this version supports {SNAPSHOT_FORMAT}")
-        if fields[1] != self.machine.signature:
+        _, signature, index, now_ms, elapsed_ms, version, settings, marks, recovery_number, contents_hash = fields
+        if signature != self.machine.signature:
             raise ValueError(
-                f"the snapshot is of the state machine {fields[1]!r}, but this group runs {self.machine.signature!r}"
+                f"the snapshot is of the state machine {signature!r}, but this group runs {self.machine.signature!r}"
             )
-        if fields[5] > self.machine.version:
-            raise UnknownFormat(f"state machine version {fields[5]}; this node supports up to {self.machine.version}")
-        self.index, self.now_ms, self.elapsed_ms, self.machine_version = fields[2:6]
-        self._use(restored(fields[6]))
-        self.marks = dict(fields[7])
-        self.recovery_number, contents_hash = fields[8:]
-        numbers = (*fields[2:6], *self.marks, *self.marks.values(), *fields[8:])
+        if version > self.machine.version:
+            raise UnknownFormat(f"state machine version {version}; this node supports up to {self.machine.version}")
+        self.index, self.now_ms, self.elapsed_ms, self.machine_version = index, now_ms, elapsed_ms, version
+        self._use(restored(settings))
+        self.marks = dict(marks)
+        self.recovery_number = recovery_number
+        numbers = (index, now_ms, elapsed_ms, version, recovery_number, contents_hash, *self.marks, *self.marks.values())
         if {type(value) for value in numbers} != {int}:
             raise ValueError(f"the first chunk of the snapshot has values that are not integers: {shown(fields)}")
         return int(contents_hash)

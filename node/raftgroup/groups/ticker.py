@@ -1,4 +1,4 @@
-"""Time-based parts of a replica: the tick of Raft, the detection of a lost leader, and the lag of the state."""
+"""The clock that drives Raft and the timeouts of a replica."""
 
 from __future__ import annotations
 
@@ -10,7 +10,6 @@ from raftgroup.network.channel import Channel
 from raftgroup.raft import RawNode
 from raftgroup.runtime import Runtime, Timer
 
-GRACE_TICKS = 2
 
 
 class Ticker:
@@ -49,60 +48,5 @@ class Ticker:
         self._on_tick()
 
 
-class FailureDetector:
-    """Reports a dead leader to Raft before the election timeout.
-
-    When a process ends, its machine closes its connections at once. A connection that broke for another reason is
-    restored within milliseconds. So a leader that isn't connected for ``GRACE_TICKS`` is probably dead. A wrong report
-    does no harm. A machine that loses power doesn't close connections; then the election timeout applies.
-
-    ``name_of`` returns the name of a member id, or None if it isn't known.
-    """
-
-    def __init__(self, node: RawNode, channel: Channel, name_of: Callable[[int], str | None]) -> None:
-        self._node = node
-        self._channel = channel
-        self._name_of = name_of
-        self._leader = 0
-        self._ticks = 0  # without a connection to this leader
-
-    def tick(self) -> None:
-        leader = self._node.leader
-        if leader != self._leader:
-            self._leader, self._ticks = leader, 0
-        if leader in (0, self._node.id) or self._name_of(leader) in (None, *self._channel.peers()):
-            self._ticks = 0
-            return
-        self._ticks += 1
-        if self._ticks == GRACE_TICKS:
-            self._node.report_leader_lost()
 
 
-class ApplyLag:
-    """Decides whether a member applies entries as fast as the group commits them.
-
-    Under load, the applied index always trails the commit index. A member keeps up if it has applied what was
-    committed ``ticks`` ticks ago. If it has followed a leader for fewer ticks, it must have applied everything
-    once since then.
-    """
-
-    def __init__(self, ticks: int) -> None:
-        self.is_starting = True  # no commit index is old enough to compare with
-        self._ticks = ticks
-        self._commits: deque[int] = deque(maxlen=ticks)  # commit index at each tick
-
-    def tick(self, commit: int, follows: bool) -> None:
-        """Store the highest known commit index. Earlier ones are discarded if the member doesn't follow a leader."""
-        if follows:
-            self._commits.append(commit)
-        else:
-            self._commits.clear()
-        self.is_starting = len(self._commits) < self._ticks
-
-    def caught_up(self, applied: int) -> None:
-        """End the start, because the member has applied everything. Otherwise each new commit would count as lag."""
-        self._commits.extend([applied] * self._ticks)
-        self.is_starting = False
-
-    def keeps_up(self, applied: int, commit: int) -> bool:
-        return applied >= commit or (not self.is_starting and applied >= self._commits[0])

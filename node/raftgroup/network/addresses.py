@@ -1,6 +1,6 @@
-"""Names and addresses of peers, and a book of those that this process knows.
+"""Names and addresses of peers, and a table of those that this process knows.
 
-The book has several addresses for each name, newest first, and addresses whose name isn't known yet. Each address keeps
+The table has several addresses for each name, newest first, and addresses whose name isn't known yet. Each address keeps
 the most trusted of its sources, which are, from least to most trusted:
 
 ========  ===========================================================================================================
@@ -48,7 +48,7 @@ class Source(IntEnum):
     STATIC = 3
 
 
-# A source may add a name only while the book has fewer names than this. Configured names are always added.
+# A source may add a name only while the table has fewer names than this. Configured names are always added.
 _NAMES_UP_TO = {Source.SHARED: MAX_NAMES, Source.ANSWERED: 2 * MAX_NAMES}
 
 
@@ -60,7 +60,7 @@ class _Known:
         self.seen = seen  # a sequence number: the newest address has the highest
 
 
-class AddressBook:
+class KnownAddresses:
     def __init__(self, own_name: str) -> None:
         self._own_name = own_name
         self._own: dict[str, None] = {}  # addresses that led back to this process

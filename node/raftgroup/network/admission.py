@@ -45,7 +45,7 @@ from raftgroup.runtime import Runtime, Timer
 
 REPORTED_SECONDS = 60.0
 _MAX_CONFLICTS = 64
-_logger = logging.getLogger("orderbook.network")
+_logger = logging.getLogger("raftgroup.network")
 
 
 class Claim(NamedTuple):

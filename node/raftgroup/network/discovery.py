@@ -20,14 +20,14 @@ from typing import NamedTuple
 
 from raftgroup.backoff import Backoff
 from raftgroup.network import service_records
-from raftgroup.network.addresses import AddressBook, Source, is_address
+from raftgroup.network.addresses import KnownAddresses, Source, is_address
 from raftgroup.network.messages import Reason
 from raftgroup.network.service_records import ServiceLookup, ServiceRecords
 from raftgroup.network.types import NetworkOptions
 from raftgroup.runtime import Conditions, Runtime
 
 _MAX_FAILURES = 1024
-_logger = logging.getLogger("orderbook.network")
+_logger = logging.getLogger("raftgroup.network")
 
 
 class PeerUnreachable(ConnectionError):
@@ -68,7 +68,7 @@ class Discovery:
         self._own_name = own_name
         self._dial = dial
         self._is_connected = is_connected
-        self._book = AddressBook(own_name)
+        self._known = KnownAddresses(own_name)
         self._synced: dict[str, None] = {}  # peers that have sent their addresses on the live connection
         self._conditions = Conditions()
         self._failures: dict[str, DialResult] = {}  # the last one of each address
@@ -82,7 +82,7 @@ class Discovery:
         """Connect to the peer at ``host:port``, however long it takes. Raises ValueError if it is not an address."""
         if not is_address(address):
             raise ValueError(f"an address must be host:port, not {address!r}")
-        self._book.add_unnamed(address, Source.STATIC)
+        self._known.add_unnamed(address, Source.STATIC)
         self._dial_missing()
 
     async def sync_with(self, address: str, timeout: float = 10.0) -> None:
@@ -105,14 +105,14 @@ class Discovery:
 
     def known(self) -> dict[str, tuple[str, ...]]:
         """Return the addresses of all known peers, newest first."""
-        return {name: self._book.addresses(name) for name in sorted(self._book.names())}
+        return {name: self._known.addresses(name) for name in sorted(self._known.names())}
 
     def _is_synced(self, address: str) -> bool:
-        name = self._book.name_of(address)
+        name = self._known.name_of(address)
         return name == self._own_name or name in self._synced
 
     def _found(self, records: ServiceRecords) -> None:
-        self._book.set_service(records.named, records.unnamed)
+        self._known.set_service(records.named, records.unnamed)
         self._dial_missing()
 
     # --- for Peers ----------------------------------------------------------------------------------------------------
@@ -135,22 +135,22 @@ class Discovery:
 
     def is_complete(self) -> bool:
         """Return whether all known peers are connected."""
-        return not self._book.unnamed() and all(map(self._is_connected, self._book.names()))
+        return not self._known.unnamed() and all(map(self._is_connected, self._known.names()))
 
     def entries(self) -> list[tuple[str, str]]:
         """Return the names and addresses to send to a new peer."""
-        return self._book.entries()
+        return self._known.entries()
 
     def connected(self, name: str, address: str) -> bool:
         """Record the address of a connected peer. Return True if it is new and should be sent to the other peers."""
-        is_new = self._book.learn(name, address, Source.ANSWERED)
+        is_new = self._known.learn(name, address, Source.ANSWERED)
         self._dial_missing()
         return is_new
 
     def received(self, sender: str, entries: list[tuple[str, str]]) -> None:
         """A connected peer has sent addresses."""
         for name, address in entries:
-            self._book.learn(name, address, Source.SHARED)
+            self._known.learn(name, address, Source.SHARED)
         self._synced[sender] = None
         self._dial_missing()
         self._conditions.check()
@@ -165,8 +165,8 @@ class Discovery:
         """Start a task for each peer that has neither a connection nor a task, and for each address without a name."""
         if not self._running:
             return
-        for name in self._book.names():
-            addresses = self._book.addresses(name)
+        for name in self._known.names():
+            addresses = self._known.addresses(name)
             if self._is_connected(name):
                 continue
             search = self._searches.get(name)
@@ -177,7 +177,7 @@ class Discovery:
                     search.task.cancel()
             search = self._searches[name] = _Search(addresses[0])
             search.task = self._runtime.spawn(self._connect(name, search), f"connect to {name}")
-        for address in self._book.unnamed():
+        for address in self._known.unnamed():
             if address not in self._probes:
                 self._probes[address] = self._runtime.spawn(self._probe(address), f"connect to {address}")
 
@@ -187,16 +187,16 @@ class Discovery:
         backoff = Backoff(self._runtime.random)
         await asyncio.sleep(backoff.next())  # so that the two sides of a lost connection don't dial at the same moment
         while True:
-            for address in self._book.addresses(name):
+            for address in self._known.addresses(name):
                 if self._is_connected(name):
                     break
                 search.tried[address] = None
                 await self._attempt(address)
-            if self._is_connected(name) or not self._book.addresses(name):
+            if self._is_connected(name) or not self._known.addresses(name):
                 break
             expired = self._runtime.monotonic() - began > self._options.forget_after
-            if expired and not self._book.is_configured(name):
-                self._book.forget(name)
+            if expired and not self._known.is_configured(name):
+                self._known.forget(name)
                 break
             await self._pause(backoff.next())
         if self._searches.get(name) is search:
@@ -208,7 +208,7 @@ class Discovery:
         backoff = Backoff(self._runtime.random)
         while True:
             await self._attempt(address)
-            if address not in self._book.unnamed():
+            if address not in self._known.unnamed():
                 break
             await self._pause(backoff.next())
         del self._probes[address]
@@ -222,9 +222,9 @@ class Discovery:
     async def _attempt(self, address: str) -> None:
         result = await self._dial(address)
         if result.reason is Reason.ITSELF:
-            self._book.answered(self._own_name, address)
+            self._known.answered(self._own_name, address)
         elif result.name is not None and result.reason in (None, Reason.DUPLICATE):
-            self._book.answered(result.name, address)
+            self._known.answered(result.name, address)
         previous = self._failures.pop(address, None)
         if result.reason not in (None, Reason.DUPLICATE):
             if previous is None or previous[:2] != result[:2]:

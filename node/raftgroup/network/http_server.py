@@ -49,10 +49,10 @@ UNAUTHENTICATED_BYTES = (1 << 20) + (64 << 10)  # the largest body and a head
 DIRECT_ROUTES: web.AppKey[Mapping[tuple[str, str], Handler]] = web.AppKey("DIRECT_ROUTES")
 """Handlers by method and URL, which are called without the router and the middlewares of their application.
 
-That saves several coroutines for each order. A direct handler must respond like the regular route, which still serves
+That saves several coroutines for each request. A direct handler must respond like the regular route, which still serves
 unusual requests. It can't use ``request.match_info``, and must return a ``JsonResponse``.
 """
-_logger = logging.getLogger("orderbook.network")
+_logger = logging.getLogger("raftgroup.network")
 
 
 class HttpServer:

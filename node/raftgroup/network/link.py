@@ -234,10 +234,8 @@ class Link:
             raise _Ended
 
     def _admit(self, last: bytes) -> None:
-        assert self.peer is not None
         self._end_if(self._owner.admit(self, last))
         self.admitted = True
-        self.settled = self.peer.newest < messages.SETTLED_SINCE
 
     def _announce(self) -> list[Opening]:
         openings = self._owner.own_openings(self)

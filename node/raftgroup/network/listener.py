@@ -35,7 +35,7 @@ _ACCEPTED_AT_ONCE = 32
 _ACCEPT_AGAIN_SECONDS = 0.5  # when no file descriptor is left
 _TLS_HANDSHAKE = 0x16
 _NO_SUCH_FAMILY = (errno.EAFNOSUPPORT, errno.EADDRNOTAVAIL)
-_logger = logging.getLogger("orderbook.network")
+_logger = logging.getLogger("raftgroup.network")
 
 OnFailure = Callable[[str, str], object]
 

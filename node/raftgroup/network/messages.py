@@ -41,8 +41,7 @@ PONG       either    the reply to PING
   can still relay their handshake; mutual TLS prevents that.
 - A connection uses the newest version that both sides support. A control message of an unknown kind is ignored if the
   sender supports a newer version than this process, and is malformed otherwise. New versions only append fields, which
-  older ones ignore. The fields of HELLO above never change. Version 1 has no ``machine`` and no SETTLED; its channels
-  are open at once.
+  older ones ignore. The fields of HELLO above never change.
 """
 
 from __future__ import annotations
@@ -60,8 +59,7 @@ from raftgroup.network.addresses import is_address, is_name
 from raftgroup.packing import shown
 
 OLDEST_VERSION = 1
-NEWEST_VERSION = 2
-SETTLED_SINCE = 2
+NEWEST_VERSION = 1
 
 CONTROL = 0
 MAX_CHANNEL = 0xFFFF
@@ -74,7 +72,7 @@ PROCESS_BYTES = 8
 MAX_CONTROL_BYTES = 256 << 10
 MAX_OPENINGS = 256
 MAX_NAME = 253
-_LABEL = "orderbook peers 1"
+_LABEL = "raftgroup peers 1"
 
 _HEADER = Struct(">IH")
 HEADER_BYTES = _HEADER.size
@@ -200,7 +198,7 @@ def unpack_control(body: bytes) -> tuple[int, list[Any]]:
 
 
 def hello_from(fields: Sequence[Any]) -> Hello:
-    _check("HELLO", fields, (int, int, str, str, bytes, bytes, str, int, str)[: max(len(fields), 8)])
+    _check("HELLO", fields, (int, int, str, str, bytes, bytes, str, int, str))
     hello = Hello(*fields[:9])
     if not 1 <= hello.oldest <= hello.newest:
         raise MalformedMessage(f"HELLO: versions {hello.oldest} to {hello.newest}")

@@ -42,7 +42,7 @@ from raftgroup.runtime import Runtime
 
 _MAX_REMEMBERED = 1024
 _TURNS_OF_AN_ACCEPT = 3
-_logger = logging.getLogger("orderbook.network")
+_logger = logging.getLogger("raftgroup.network")
 
 
 class _LastConnection(NamedTuple):

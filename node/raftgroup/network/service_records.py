@@ -21,7 +21,7 @@ import pycares
 from raftgroup.network.addresses import is_address, is_name, join_address
 from raftgroup.runtime import Runtime
 
-_logger = logging.getLogger("orderbook.network")
+_logger = logging.getLogger("raftgroup.network")
 _NO_RECORDS = (pycares.errno.ARES_ENOTFOUND, pycares.errno.ARES_ENODATA)
 
 

@@ -16,7 +16,7 @@ import ssl
 from collections.abc import Mapping
 from typing import Any, Self
 
-PEER_NAME = "peer.orderbook.internal"
+PEER_NAME = "peer.raftgroup.internal"
 _MAX_TURNS = 10
 
 

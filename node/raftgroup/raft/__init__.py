@@ -16,17 +16,8 @@ from raftgroup.raft.membership import encode as encode_configuration
 from raftgroup.raft.messages import AppendReply, InstallSnapshot, Message, Removed, check_message
 from raftgroup.raft.node import RawNode
 from raftgroup.raft.quorum import JointQuorum, VoteResult
-from raftgroup.raft.types import (
-    Configuration,
-    Entry,
-    EntryKind,
-    HardState,
-    Member,
-    Outgoing,
-    RaftRole,
-    Ready,
-    SnapshotMeta,
-)
+from raftgroup.raft.types import Configuration, Entry, EntryKind, HardState, Member, RaftRole, SnapshotMeta
+from raftgroup.raft.ready import Outgoing, Ready
 
 __all__ = [
     "AppendReply",

@@ -24,7 +24,8 @@ from raftgroup.raft.progress import Inflight, Progress, ProgressState, ProgressS
 from raftgroup.raft.quorum import VoteResult
 from raftgroup.raft.reads import LeaderReads
 from raftgroup.raft.state import State
-from raftgroup.raft.types import Configuration, Entry, EntryKind, Member, SnapshotSend
+from raftgroup.raft.types import Configuration, Entry, EntryKind, Member
+from raftgroup.raft.ready import SnapshotSend
 
 _NORMAL, _PROBE, _REPLICATE = EntryKind.NORMAL, ProgressState.PROBE, ProgressState.REPLICATE
 

@@ -51,7 +51,8 @@ from raftgroup.raft.progress import ProgressStatus
 from raftgroup.raft.quorum import JointQuorum
 from raftgroup.raft.roles import Roles
 from raftgroup.raft.state import Outbox, recovered_state
-from raftgroup.raft.types import Configuration, Entry, HardState, Member, RaftRole, Ready, SnapshotMeta, SoftState
+from raftgroup.raft.types import Configuration, Entry, HardState, Member, RaftRole, SnapshotMeta, SoftState
+from raftgroup.raft.ready import Ready
 
 __all__ = ["RaftConfig", "RawNode"]
 

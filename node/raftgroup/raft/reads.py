@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from raftgroup.raft.messages import ReadIndex, ReadIndexReply
 from raftgroup.raft.state import State
-from raftgroup.raft.types import ReadState
+from raftgroup.raft.ready import ReadState
 
 
 class _Read(NamedTuple):

@@ -1,6 +1,6 @@
 """Data types of the Raft node.
 
-All except ``Ready`` are tuples of integers, strings, bytes and tuples, so that any codec can pack them.
+The records are tuples of integers, strings, bytes and tuples, so that any codec can pack them.
 """
 
 from __future__ import annotations
@@ -10,8 +10,6 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from msgspec import Struct
 
-if TYPE_CHECKING:
-    from raftgroup.raft.messages import Message
 
 
 class Member(NamedTuple):
@@ -74,28 +72,10 @@ class SnapshotMeta(NamedTuple):
     configuration_index: int
 
 
-class ReadState(NamedTuple):
-    """A linearizable read. The read registered as ``context`` can be answered when ``index`` is applied."""
-
-    context: int
-    index: int
 
 
-class Outgoing(NamedTuple):
-    """A message to send now and in order. It may be lost."""
-
-    to: int
-    message: Message
 
 
-class SnapshotSend(NamedTuple):
-    """Request to send the newest snapshot to ``to``, because it needs compacted entries.
-
-    The snapshot must be at ``min_index`` or later. The caller then calls ``report_snapshot``.
-    """
-
-    to: int
-    min_index: int
 
 
 class SoftState(Protocol):
@@ -118,15 +98,3 @@ class RaftRole(IntEnum):
     LEARNER = 4  # a follower without a vote in the active configuration
 
 
-class Ready(Struct):
-    """The work that ``ready()`` returns once. See the duties in ``raftgroup.raft.node``."""
-
-    hard_state: HardState | None
-    entries: tuple[Entry, ...]
-    messages: tuple[Outgoing, ...]
-    committed: tuple[Entry, ...]
-    snapshot: SnapshotMeta | None
-    snapshots_to_send: tuple[SnapshotSend, ...]
-    read_states: tuple[ReadState, ...]
-    reads_failed: tuple[int, ...]
-    more: bool  # further committed entries are left for the next Ready

@@ -6,7 +6,7 @@ A client sends *requests*. The member that accepts them joins those of one princ
 =====  ==============================================================================================
 bytes  content
 =====  ==============================================================================================
-1      format version (3)
+1      format version (1)
 8      log time that the leader proposes, in milliseconds since 1970, big endian
 8      elapsed time of the group in milliseconds, big endian
 rest   msgpack array of ``Proposal``; proposals and requests are arrays of their fields
@@ -30,7 +30,7 @@ from msgspec import Meta, Struct
 
 from raftgroup.packing import Number
 
-FORMAT = 3
+FORMAT = 1
 MAX_COMMANDS = 4096
 MAX_BODY_BYTES = 1 << 20
 MAX_PRINCIPAL_BYTES = 256
@@ -51,7 +51,7 @@ class EntryType(IntEnum):
     OPEN_SESSION = 4  # body: msgpack [timeout_ms, cancel_on_close]
     CLOSE_SESSION = 5
     KEEP_ALIVE = 6
-    TICK = 7  # advances the clocks: orders and sessions expire; with a principal, a membership change follows
+    TICK = 7  # advances the clocks, so deadlines pass; with a principal, a membership change follows
     CONSISTENCY_CHECK = 8  # each member stores its state hash at this index
     CHECK_RESULT = 9  # body: msgpack [index of the check, hash of the majority or nil]
     CONFIGURE = 10  # body: msgpack map of settings
@@ -65,6 +65,7 @@ class EntryType(IntEnum):
 
 
 COMMAND_TYPES = frozenset((EntryType.COMMANDS, EntryType.PLAIN_COMMANDS, EntryType.KEYED_COMMANDS))
+CLIENT_TYPES = COMMAND_TYPES | {EntryType.OPEN_SESSION, EntryType.CLOSE_SESSION, EntryType.KEEP_ALIVE}
 
 
 class Request(Struct, array_like=True, gc=False):

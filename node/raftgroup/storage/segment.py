@@ -31,7 +31,7 @@ from raftgroup.storage.types import HardStateTuple, Identity, Position
 
 FORMAT_VERSION = 1
 SUFFIX = ".segment"
-_SIGNATURE = b"OBGLOG\r\n"
+_SIGNATURE = b"RFGLOG\r\n"
 _PROLOGUE = Struct("<8sII")
 PROLOGUE_BYTES = _PROLOGUE.size
 

@@ -25,7 +25,7 @@ from raftgroup.storage.filesystem import File
 from raftgroup.storage.types import SnapshotHeader, SnapshotInfo
 
 FORMAT_VERSION = 1
-_SIGNATURE = b"OBGSNP\r\n"
+_SIGNATURE = b"RFGSNP\r\n"
 _PROLOGUE = Struct("<8sII")
 _FRAME = Struct("<II")
 _CHAIN = Struct("<II")

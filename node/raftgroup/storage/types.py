@@ -84,7 +84,7 @@ class StoreOptions(NamedTuple):
     """Options of a store. Sizes are in bytes and times in seconds.
 
     A new store takes four times ``segment_bytes`` of the disk, plus ``ballast_snapshot_bytes``. The defaults suit a
-    laptop; ``orderbook node`` sets both to 64 MiB.
+    laptop; on a server, set both to 64 MiB.
     """
 
     segment_bytes: int = 2 * MIB

@@ -12,8 +12,6 @@ Delivery:
 3. A slow consumer is disconnected, and the others are not affected. It is slow when more than ``max_queued`` bytes wait
    to be read, or when the connection to its member is full. If it continues to read, it subscribes again.
 4. A consumer that can't decode a message unsubscribes from the producer with the reason ``malformed``.
-
-Clients are not members. A ``ClientRelay`` subscribes on behalf of a client and forwards the messages to it.
 """
 
 from __future__ import annotations
@@ -23,7 +21,6 @@ from collections.abc import Callable
 from hashlib import blake2b
 from typing import Any, Protocol, TypeVar
 
-from orderbook.server.connection import ClientConnection
 from raftgroup.network.channel import Channel
 from raftgroup.runtime import Runtime, Timer
 from raftgroup.streams.consumer import Consumer, ProducerId
@@ -40,28 +37,8 @@ from raftgroup.streams.producer import ConsumerId, Producer
 T = TypeVar("T")
 RETRY_SECONDS = 0.05
 MAX_PENDING = 10_000  # waiting control frames at which a congested connection may be replaced
-_RELAYED = 0  # the number of the consumer in frames to a client
 
 
-class Subscriber(Protocol):
-    """A ``Consumer`` or a ``ClientRelay``, as the broker uses them. See ``Consumer`` for the methods."""
-
-    number: int
-    name: str
-
-    def add_producer(self, producer: ProducerId) -> bool: ...
-
-    def on_subscribed(self, producer: ProducerId) -> None: ...
-
-    def remove_producer(self, producer: ProducerId) -> None: ...
-
-    def on_withdrawn(self, producer: ProducerId) -> None: ...
-
-    def on_ended(self, producer: ProducerId, reason: str) -> None: ...
-
-    def receive(self, producer: ProducerId, sequence: int, data: bytes) -> None: ...
-
-    def close(self) -> None: ...
 
 
 class TopicBroker:
@@ -74,7 +51,7 @@ class TopicBroker:
         self._name = name
         self._last_number = runtime.random.getrandbits(40) << 20  # random, so that a restart reuses no number
         self._producers: dict[int, Producer[Any]] = {}
-        self._subscribers: dict[int, Subscriber] = {}
+        self._consumers: dict[int, Consumer[Any]] = {}
         self._offers: dict[ProducerId, str] = {}  # all known producers, also those of this member, and their topics
         self._pending: dict[str, deque[bytes]] = {}  # by member: control frames that its full connection didn't take
         self._retry: Timer | None = None
@@ -101,28 +78,17 @@ class TopicBroker:
         codec = MessageCodec(message_type)
         name = _checked_name(name or message_type.__qualname__)
         consumer = Consumer(self, self._next_number(), name, codec, max_queued)
-        self._subscribers[consumer.number] = consumer
+        self._consumers[consumer.number] = consumer
         self.subscribe(consumer)
         return consumer
 
-    def relay(self, name: str, connection: ClientConnection) -> ClientRelay:
-        """Forward the messages of a topic to a client. Raises ValueError for a long name."""
-        relay = ClientRelay(self._next_number(), _checked_name(name), connection)
-        self._subscribers[relay.number] = relay
-        self.subscribe(relay)
-        return relay
 
-    def end_relay(self, relay: ClientRelay) -> None:
-        """Unsubscribe after the client has disconnected."""
-        self.remove(relay)
-        for producer in relay.producers():
-            self.unsubscribe(relay, producer, "closed")
 
     def close(self) -> None:
         for producer in list(self._producers.values()):
             producer.close()
-        for subscriber in list(self._subscribers.values()):
-            subscriber.close()
+        for consumer in list(self._consumers.values()):
+            consumer.close()
         if self._retry is not None:
             self._retry.cancel()
         self._channel.close()
@@ -132,10 +98,10 @@ class TopicBroker:
     def deliver(self, consumer: ConsumerId, producer: int, sequence: int, data: bytes) -> bool:
         """Send a message to one consumer. Return False if the connection to its member is full or closed."""
         if consumer.member == self._name:
-            subscriber = self._subscribers.get(consumer.number)
-            if subscriber is not None:
-                subscriber.receive(ProducerId(self._name, producer), sequence, data)
-            return subscriber is not None
+            found = self._consumers.get(consumer.number)
+            if found is not None:
+                found.receive(ProducerId(self._name, producer), sequence, data)
+            return found is not None
         frame = pack_topic_frame(TopicFrameKind.MESSAGE, producer, consumer.number, sequence, data)
         return self._channel.send(consumer.member, frame)
 
@@ -152,33 +118,33 @@ class TopicBroker:
                 self._control(member, TopicFrameKind.WITHDRAW, producer.number)
             self._on_withdraw(self._name, producer.number)
 
-    def subscribe(self, subscriber: Subscriber) -> None:
-        """Subscribe to all producers of the topic that the subscriber doesn't have yet."""
+    def subscribe(self, consumer: Consumer[Any]) -> None:
+        """Subscribe to all producers of the topic that the consumer doesn't have yet."""
         for producer, name in list(self._offers.items()):
-            if name == subscriber.name:
-                self._subscribe(subscriber, producer)
+            if name == consumer.name:
+                self._subscribe(consumer, producer)
 
-    def unsubscribe(self, subscriber: Subscriber, producer: ProducerId, reason: str) -> None:
+    def unsubscribe(self, consumer: Consumer[Any], producer: ProducerId, reason: str) -> None:
         if producer.member == self._name:
-            self._on_unsubscribe(self._name, producer.number, subscriber.number, reason)
+            self._on_unsubscribe(self._name, producer.number, consumer.number, reason)
         else:
-            self._control(producer.member, TopicFrameKind.UNSUBSCRIBE, producer.number, subscriber.number, reason)
+            self._control(producer.member, TopicFrameKind.UNSUBSCRIBE, producer.number, consumer.number, reason)
 
-    def remove(self, subscriber: Subscriber) -> None:
-        self._subscribers.pop(subscriber.number, None)
+    def remove(self, consumer: Consumer[Any]) -> None:
+        self._consumers.pop(consumer.number, None)
 
     def _next_number(self) -> int:
         self._last_number += 1
         return self._last_number
 
-    def _subscribe(self, subscriber: Subscriber, producer: ProducerId) -> None:
+    def _subscribe(self, consumer: Consumer[Any], producer: ProducerId) -> None:
         # An earlier subscription of the same loop may have disconnected the member and removed its offers.
-        if producer not in self._offers or not subscriber.add_producer(producer):
+        if producer not in self._offers or not consumer.add_producer(producer):
             return
         if producer.member == self._name:
-            self._on_subscribe(self._name, producer.number, subscriber.number)
+            self._on_subscribe(self._name, producer.number, consumer.number)
         else:
-            self._control(producer.member, TopicFrameKind.SUBSCRIBE, producer.number, subscriber.number)
+            self._control(producer.member, TopicFrameKind.SUBSCRIBE, producer.number, consumer.number)
 
     # --- frames -------------------------------------------------------------------------------------------------------
 
@@ -190,8 +156,8 @@ class TopicBroker:
         self._pending.pop(member, None)
         for offer in [offer for offer in self._offers if offer.member == member]:
             del self._offers[offer]
-            for subscriber in list(self._subscribers.values()):
-                subscriber.remove_producer(offer)
+            for consumer in list(self._consumers.values()):
+                consumer.remove_producer(offer)
         for producer in list(self._producers.values()):
             producer.remove_member(member)
 
@@ -207,15 +173,15 @@ class TopicBroker:
     def _on_offer(self, member: str, number: int, name: str) -> None:
         producer = ProducerId(member, number)
         self._offers[producer] = name
-        for subscriber in list(self._subscribers.values()):
-            if subscriber.name == name:
-                self._subscribe(subscriber, producer)
+        for consumer in list(self._consumers.values()):
+            if consumer.name == name:
+                self._subscribe(consumer, producer)
 
     def _on_withdraw(self, member: str, number: int) -> None:
         producer = ProducerId(member, number)
         self._offers.pop(producer, None)
-        for subscriber in list(self._subscribers.values()):
-            subscriber.on_withdrawn(producer)
+        for consumer in list(self._consumers.values()):
+            consumer.on_withdrawn(producer)
 
     def _on_subscribe(self, member: str, producer: int, consumer: int) -> None:
         found = self._producers.get(producer)
@@ -228,7 +194,7 @@ class TopicBroker:
             self._control(member, TopicFrameKind.SUBSCRIBED, producer, consumer)
 
     def _on_subscribed(self, member: str, producer: int, consumer: int) -> None:
-        found = self._subscribers.get(consumer)
+        found = self._consumers.get(consumer)
         if found is not None:
             found.on_subscribed(ProducerId(member, producer))
 
@@ -238,12 +204,12 @@ class TopicBroker:
             found.remove_consumer(ConsumerId(member, consumer), reason)
 
     def _on_message(self, member: str, producer: int, consumer: int, sequence: int, data: bytes) -> None:
-        found = self._subscribers.get(consumer)
+        found = self._consumers.get(consumer)
         if found is not None:
             found.receive(ProducerId(member, producer), sequence, data)
 
     def _on_end(self, member: str, producer: int, consumer: int, reason: str) -> None:
-        found = self._subscribers.get(consumer)
+        found = self._consumers.get(consumer)
         if found is not None:
             found.on_ended(ProducerId(member, producer), reason)
 
@@ -269,7 +235,7 @@ class TopicBroker:
     def _frames_of_new_connection(self, member: str) -> int:
         """Return the maximum number of offers and subscriptions for a new connection."""
         offers = sum(producer.member == member for producer in self._offers)
-        return len(self._producers) + len(self._subscribers) * offers
+        return len(self._producers) + len(self._consumers) * offers
 
     def _send_pending(self) -> None:
         self._retry = None
@@ -282,51 +248,6 @@ class TopicBroker:
             self._retry = self._runtime.call_later(RETRY_SECONDS, self._send_pending)
 
 
-class ClientRelay:
-    """Forwards the messages of a topic to a client, without decoding them.
-
-    The client gets the frames SUBSCRIBED and WITHDRAW for each producer, and MESSAGE. A client that reads too slowly is
-    disconnected with the reason ``slow_consumer``.
-    """
-
-    def __init__(self, number: int, name: str, connection: ClientConnection) -> None:
-        self.number = number
-        self.name = name
-        self._connection = connection
-        self._producers: dict[ProducerId, None] = {}
-
-    def add_producer(self, producer: ProducerId) -> bool:
-        if producer in self._producers:
-            return False
-        self._producers[producer] = None
-        return True
-
-    def on_subscribed(self, producer: ProducerId) -> None:
-        self._send(TopicFrameKind.SUBSCRIBED, producer.number, _RELAYED)
-
-    def remove_producer(self, producer: ProducerId) -> None:
-        if producer in self._producers:
-            del self._producers[producer]
-            self._send(TopicFrameKind.WITHDRAW, producer.number)
-
-    def on_withdrawn(self, producer: ProducerId) -> None:
-        self.remove_producer(producer)
-
-    def on_ended(self, producer: ProducerId, reason: str) -> None:
-        """Disconnect the client. It connects again, to this node or another one."""
-        self._connection.close(reason)
-
-    def receive(self, producer: ProducerId, sequence: int, data: bytes) -> None:
-        self._send(TopicFrameKind.MESSAGE, producer.number, _RELAYED, sequence, data)
-
-    def producers(self) -> list[ProducerId]:
-        return list(self._producers)
-
-    def close(self) -> None:
-        self._connection.close("going_away")
-
-    def _send(self, kind: TopicFrameKind, *fields: Any) -> None:
-        self._connection.send(pack_topic_frame(kind, *fields))
 
 
 def stream_channel_id(network: str) -> bytes:

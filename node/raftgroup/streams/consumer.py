@@ -51,7 +51,7 @@ class ConsumerStatistics:
 
 
 class ConsumerOwner(Protocol):
-    """What a consumer needs of the ``TopicBroker``, or of the connection to a remote one."""
+    """What a consumer needs of the ``TopicBroker``."""
 
     def subscribe(self, consumer: Consumer[Any]) -> None: ...
 

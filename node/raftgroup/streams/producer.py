@@ -82,9 +82,6 @@ class Producer(Generic[T]):
                 self._owner.end(consumer, self.number, "slow_consumer")
         return sent
 
-    def skip(self, messages: int) -> None:
-        """Count messages that are not sent. Consumers see them as lost."""
-        self.sequence += messages
 
     @property
     def consumers(self) -> int:

@@ -41,7 +41,7 @@ ADMINISTRATION: list[Command] = [
 
 
 def test_roles_are_those_of_the_envelope() -> None:
-    assert {role.name: int(role) for role in Role} == {role.name: int(role) for role in WireRole}
+    assert [Role.OBSERVER, Role.TRADER, Role.ADMIN] == [WireRole.OBSERVER, WireRole.WRITER, WireRole.ADMIN]
 
 
 @pytest.mark.parametrize("command", ADMINISTRATION)

@@ -14,7 +14,7 @@ from aiohttp import web
 from orderbook.book import Order, Side
 from orderbook.client.api import ApiClient, ApiRejected
 from orderbook.client.credentials import ClientCredentials, NotAuthorized
-from orderbook.embed.network import Network
+from orderbook.client.network import connect
 from orderbook.protocol.tokens import TokenKeys
 from orderbook.server.api.application import client_application
 from orderbook.server.api.websockets import ClientSockets
@@ -66,7 +66,7 @@ def bid(id: int) -> Order:
 
 
 async def test_orders_fail_at_once_if_all_nodes_reject_the_token(guarded: Guarded) -> None:
-    client = await Network.connect([guarded.url], MINTER.token("trader", "alice", now=time.time() - 7200))
+    client = await connect([guarded.url], MINTER.token("trader", "alice", now=time.time() - 7200))
     orders = client.streams.produce(Order)
     with pytest.raises(NotAuthorized, match="the token has expired"):
         await orders.when(SECONDS).subscribed()
@@ -78,7 +78,7 @@ async def test_orders_fail_at_once_if_all_nodes_reject_the_token(guarded: Guarde
 async def test_a_session_continues_with_a_renewed_token(guarded: Guarded, tmp_path: Path) -> None:
     file = tmp_path / "token"
     file.write_text(MINTER.token("trader", "alice"))
-    client = await Network.connect([guarded.url], token_file=file)
+    client = await connect([guarded.url], token_file=file)
     orders = client.streams.produce(Order, cancel_on_disconnect=True)
     await orders.send(bid(1))
     newer = Minter()

@@ -210,7 +210,7 @@ async def test_invalid_arguments_for_joining_a_group_are_rejected(tmp_path):
 
 
 async def test_types_that_clients_can_not_use_are_rejected():
-    client = await Network.connect(["http://127.0.0.1:1"])
+    client = await connect(["http://127.0.0.1:1"])
     with pytest.raises(TypeError, match="a client can produce only Order"):
         client.streams.produce(Quote)
     with pytest.raises(TypeError, match="neither"):

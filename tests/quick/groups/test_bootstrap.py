@@ -210,5 +210,5 @@ def test_each_field_of_a_view_is_checked(position, value, message):
 
 
 def test_a_view_with_missing_fields_is_rejected():
-    with pytest.raises(ValueError, match="seven fields"):
-        view_from_wire(GOOD[:6])
+    with pytest.raises(ValueError, match="nine fields"):
+        view_from_wire(GOOD[:8])

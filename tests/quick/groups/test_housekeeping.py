@@ -3,7 +3,7 @@
 import msgpack
 import pytest
 
-from raftgroup.groups.leadership import Housekeeping
+from raftgroup.groups.housekeeping import Housekeeping
 from raftgroup.groups.state import CheckResult, ReplicatedState
 from raftgroup.sessions.envelope import (
     EntryType,

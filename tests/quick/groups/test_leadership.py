@@ -13,6 +13,7 @@ from raftgroup.sessions.envelope import (
 )
 from support.groups.leader_scene import ENTRY, Scene
 from support.groups.log_writer import LogWriter
+from raftgroup.sessions.errors import Unavailable
 
 
 @pytest.fixture
@@ -22,7 +23,8 @@ def scene() -> Scene:
 
 def test_requests_are_rejected_before_log_time_starts(scene: Scene) -> None:
     """Otherwise the next entry would advance log time from 0 to now, and let keys and sessions expire."""
-    assert scene.leadership.propose([ENTRY]) == "no_leader"
+    with pytest.raises(Unavailable, match="no_leader"):
+        scene.leadership.propose([ENTRY])
     scene.receive_report(2)
     scene.tick()
     term, index = scene.leadership.propose([ENTRY])[0]

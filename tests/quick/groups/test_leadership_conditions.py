@@ -5,11 +5,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from raftgroup.groups.leadership import CommitNotifier, MemberReports
+from raftgroup.groups.commit_notifier import CommitNotifier
+from raftgroup.groups.member_reports import MemberReports
 from raftgroup.raft import Entry, JointQuorum, Member
 from raftgroup.sessions.envelope import EntryType
 from support.groups.leader_scene import ENTRY, Scene
 from support.groups.virtual_runtime import VirtualRuntime
+from raftgroup.sessions.errors import Unavailable
 
 
 @pytest.fixture
@@ -32,7 +34,8 @@ def elect_again(scene):
 
 def test_a_leader_starts_each_term_before_it_accepts_requests(scene, monkeypatch):
     elect_again(scene)
-    assert scene.leadership.propose([ENTRY]) == "no_leader"
+    with pytest.raises(Unavailable, match="no_leader"):
+        scene.leadership.propose([ENTRY])
     assert scene.leadership.log_time_ahead_ms() is None
     with monkeypatch.context() as patch:
         patch.setattr("raftgroup.raft.RawNode.has_committed_in_term", False)
@@ -67,7 +70,8 @@ def test_housekeeping_that_a_failed_leader_transfer_blocked_is_repeated_before_r
     while scene.cluster[1].transferee:
         scene.cluster.tick(1)
         scene.cluster.stabilize()
-    assert scene.leadership.propose([ENTRY]) == "no_leader"
+    with pytest.raises(Unavailable, match="no_leader"):
+        scene.leadership.propose([ENTRY])
     scene.tick()
     assert EntryType.TICK in scene.proposed()
 
@@ -80,7 +84,8 @@ def test_the_disk_is_checked_once_a_second(scene, health, reason):
     scene.leadership.tick(0.99)
     assert isinstance(scene.leadership.propose([ENTRY]), list)
     scene.leadership.tick(1.0)
-    assert scene.leadership.propose([ENTRY]) == reason
+    with pytest.raises(Unavailable, match=reason):
+        scene.leadership.propose([ENTRY])
 
 
 @pytest.mark.parametrize(("starts", "longest"), [(True, 60), (False, 1)])

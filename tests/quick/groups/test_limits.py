@@ -51,7 +51,7 @@ def test_a_consistency_check_is_two_integers(check):
     ],
 )
 def test_each_field_of_a_view_has_a_range(position, valid, invalid):
-    fields = ["a", 1, 3, b"", [], [], None]  # older versions send only these seven
+    fields = ["a", 1, 3, b"", [], [], None, [], None]
     fields[position] = valid
     assert view_from_wire(fields)
     fields[position] = invalid

@@ -4,7 +4,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftgroup.groups.leadership import KEPT_CHECKS, MemberReports
+from raftgroup.groups.member_reports import MemberReports
+from raftgroup.groups.state import KEPT_CHECKS
 from raftgroup.groups.state import CheckResult
 from raftgroup.raft import JointQuorum
 

@@ -212,5 +212,5 @@ def test_only_answers_to_commands_are_timed(scene, entry_type, times):
     scene.now = 5.75
     scene.apply(request)
     scene.report(unanswered, "no_leader")
-    histogram = scene.proposals.order_seconds
+    histogram = scene.proposals.request_seconds
     assert (sum(histogram.counts), histogram.total) == (times, 0.75 * times)

@@ -126,7 +126,7 @@ def test_waiting_batches_share_a_proposal_and_each_is_answered_and_counted(scene
     assert scene.log == [[requests]]
     scene.apply(1)
     assert scene.ended == {request: Result(request) for request in requests}
-    assert scene.proposals.answered == sum(scene.proposals.order_seconds.counts) == 3
+    assert scene.proposals.answered == sum(scene.proposals.request_seconds.counts) == 3
 
 
 def test_principals_roles_and_members_share_an_entry_but_no_proposal(unlimited: ProposingMember) -> None:

@@ -1,11 +1,11 @@
 import pytest
 
-from raftgroup.network.addresses import MAX_ADDRESSES, MAX_NAMES, MAX_SHARED_BYTES, AddressBook, Source
+from raftgroup.network.addresses import MAX_ADDRESSES, MAX_NAMES, MAX_SHARED_BYTES, KnownAddresses, Source
 
 
 @pytest.fixture
 def book():
-    return AddressBook("me")
+    return KnownAddresses("me")
 
 
 def test_addresses_come_newest_first(book):

@@ -132,6 +132,6 @@ async def test_the_failures_of_up_to_1024_addresses_are_logged_once(world, caplo
     for port in range(1, addresses + 1):
         await world.discovery._attempt(f"x:{port}")
     caplog.clear()
-    with caplog.at_level("INFO", "orderbook.network"):
+    with caplog.at_level("INFO", "raftgroup.network"):
         await world.discovery._attempt("x:1")
     assert bool(caplog.records) is logged_again

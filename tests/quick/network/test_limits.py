@@ -13,7 +13,7 @@ from aiohttp import WSMsgType, web
 from cryptography import x509
 
 from raftgroup.network import http_server, messages
-from raftgroup.network.addresses import AddressBook, Source
+from raftgroup.network.addresses import KnownAddresses, Source
 from raftgroup.network.admission import NameConflict, NameOwnership, Place
 from raftgroup.network.certificates import new_authority
 from raftgroup.network.connection import Connection, Connector, DialFailed
@@ -68,13 +68,13 @@ def test_a_shared_address_must_be_a_pair(value):
     ],
 )
 def test_a_ninth_address_replaces_one_unless_it_is_less_trusted_or_shared(old, new, stored):
-    book = AddressBook("a")
+    book = KnownAddresses("a")
     assert all(book.learn("b", f"x:{port}", old) for port in range(1, 9))
     assert book.learn("b", "x:9", new) is stored
 
 
 def test_new_service_records_do_not_affect_configured_addresses():
-    book = AddressBook("a")
+    book = KnownAddresses("a")
     book.learn("static", "x:1", Source.STATIC)
     book.add_unnamed("x:2", Source.STATIC)
     book.set_service({"stays": ["x:3"], "leaves": ["x:4"]}, ["x:5", "x:6"])
@@ -283,7 +283,7 @@ def test_the_64_newest_conflicts_are_reported_for_a_minute():
 
 @pytest.mark.parametrize(("last", "shared"), [("x:1", 512), ("x:10", 511)])
 def test_addresses_are_shared_up_to_128_kibibytes(last, shared):
-    book = AddressBook("a")
+    book = KnownAddresses("a")
     for number, address in enumerate(["x:1"] * 511 + [last]):
         book.learn(f"{number:0245}", address, Source.STATIC)  # 256 bytes with the address and the framing
     assert len(book.entries()) == shared

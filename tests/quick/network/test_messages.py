@@ -54,8 +54,9 @@ def test_later_versions_may_append_fields_to_hello():
     assert messages.hello_from([*HELLO, "news"]) == HELLO
 
 
-def test_a_hello_of_version_1_has_no_machine():
-    assert messages.hello_from([*HELLO][:8]) == HELLO._replace(machine="")
+def test_a_hello_needs_all_its_fields():
+    with pytest.raises(MalformedMessage, match="9 fields, not 8"):
+        messages.hello_from([*HELLO][:8])
 
 
 @pytest.mark.parametrize(

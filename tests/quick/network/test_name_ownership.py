@@ -133,12 +133,11 @@ def test_a_conflict_is_logged_when_it_changes_and_listed_for_a_minute(runtime, p
     assert [len(peers.names.conflicts()) for runtime.now in (60, 60.1)] == [1, 0]
 
 
-@pytest.mark.parametrize(("version", "settled"), [(1, True), (2, False)])
-def test_only_a_peer_of_version_1_owns_its_name_without_saying_so(peers, version, settled):
+def test_an_admitted_peer_does_not_own_its_name_before_it_sends_settled(peers):
     link = link_to(peers)
-    link.peer, link.connection.reason = link.peer._replace(newest=version), None
+    link.connection.reason = None
     link._admit(b"")
-    assert link.settled is settled
+    assert link.admitted and not link.settled
 
 
 def test_a_connection_is_identified_by_the_nonce_of_its_dialler(peers):

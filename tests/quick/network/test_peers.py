@@ -51,7 +51,7 @@ async def test_a_peer_that_is_reached_at_two_addresses_at_once_gets_one_connecti
         relay = await Relay(other.peers.port).start()
         one.peers.discovery.add(other.address)
         one.peers.discovery.add(f"127.0.0.1:{relay.port}")
-        await until(lambda one=one: one.channel.peers() and not one.peers.discovery._book.unnamed(), f"try {attempt}")
+        await until(lambda one=one: one.channel.peers() and not one.peers.discovery._known.unnamed(), f"try {attempt}")
         await until(lambda other=other: other.channel.peers())
         await until(lambda one=one, other=other: len(one.peers._links) == len(other.peers._links) == 1)
         assert one.events == [("connected", "other")]

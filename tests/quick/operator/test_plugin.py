@@ -18,6 +18,7 @@ from raftgroup.roles import Role
 from support.operator.api_server import Faults
 from support.operator.plugin_cluster import PluginCluster, plugin_cluster
 from support.operator.resources import NAMESPACE
+from orderbook.protocol.tokens import ROLES
 
 COMMANDS = sorted(typer.main.get_command(application()).commands)  # type: ignore[attr-defined]
 
@@ -118,7 +119,7 @@ def test_nodes_accept_the_token(role: str, cluster: PluginCluster) -> None:
     minted = cluster.run("token", "eth", "--subject", "alice", "--role", role, "--ttl", "2h").stdout.strip()
     keys = TokenKeys.parse(store.credentials.data[names.TOKEN_KEYS].decode())
     claims = keys.verify(minted, names.audience("eth", NAMESPACE), time.time())
-    assert (claims.subject, claims.role) == ("alice", Role[role.upper()])
+    assert (claims.subject, claims.role) == ("alice", ROLES[role])
     assert 7100 < claims.expires - time.time() <= 7200
 
 

@@ -275,13 +275,12 @@ def test_addresses_and_configured_names_are_accepted(host: str) -> None:
 # --- limits ----------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("path", ["orders", "fills", "members"])
+@pytest.mark.parametrize("path", ["orders", "fills"])
 async def test_the_number_of_streams_is_limited(alone: Members, path: str) -> None:
     node = ClientApi(alone, MINTER.access())
     node.sockets = ClientSockets(alone.runtime, node.access, limit=3, limit_per_principal=2)
-    streams = TopicBroker(alone.runtime, LocalChannel({}, "a"), "a")
     application = client_application(
-        alone.runtime, alone.groups["a"], node.feeds, access=node.access, sockets=node.sockets, streams=streams
+        alone.runtime, alone.groups["a"], node.feeds, access=node.access, sockets=node.sockets
     )
     client = await CheckedClient.open(application)
 

@@ -7,13 +7,14 @@ import pytest
 
 from orderbook.server import node as module
 from orderbook.server.configuration import load
-from orderbook.server.probes import NodeHealth, why_not_alive, why_not_ready
+from orderbook.server.probes import why_not_alive, why_not_ready
+from orderbook.server.health import NodeHealth
 from support.groups.virtual_runtime import VirtualRuntime
 
 MIB = 1 << 20
 PARTS = (
-    "ClientSockets", "CredentialWatcher", "DropCopy", "Feeds", "GroupMember", "HttpServer", "LoopLag", "OpenAccess", "Peers",
-    "StateLogger", "TokenAccess", "TopicBroker", "client_application", "probe_application", "write_endpoints",
+    "ClientSockets", "CredentialWatcher", "Feeds", "GroupMember", "HttpServer", "LoopLag", "OpenAccess", "Peers",
+    "StateLogger", "TokenAccess", "client_application", "probe_application", "write_endpoints",
     "start_archiver",
 )  # fmt: skip
 SETTINGS = {
@@ -71,7 +72,7 @@ async def test_the_network_gets_its_addresses_and_certificates(parts):
     peers.start.assert_awaited_once_with("listening.example", 7400, "advertised.example:1")
     lookup = module.ServiceLookup("peers.example", 7400)
     assert peers.discovery.mock_calls == [call.add("b:1"), call.add("c:1"), call.watch_service(lookup, 7.0)]
-    assert peers.channel.call_args_list == [call(ANY, b"a secret key")] * 2
+    assert peers.channel.call_args_list == [call(ANY, b"a secret key")]
 
 
 @pytest.mark.parametrize(("wanted", "slots", "warned"), [(101, (51, 50), False), (1001, (500, 500), True)])

@@ -46,8 +46,7 @@ def references(node: Any) -> Iterator[str]:
 async def test_the_document_contains_exactly_the_served_routes(alone: Members) -> None:
     group = alone.groups["a"]
     feeds = Feeds(alone.runtime, group)
-    channel = FaultyNetwork(alone.runtime, alone.runtime.random).attach("a", alone.runtime)
-    application = client_application(alone.runtime, group, feeds, streams=TopicBroker(alone.runtime, channel, "a"))
+    application = client_application(alone.runtime, group, feeds)
     served = {  # {pair} is {base}/{quote} with an encoded slash
         (route.method, route.resource.canonical)
         for route in application.router.routes()

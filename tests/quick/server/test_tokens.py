@@ -19,6 +19,7 @@ from orderbook.book import FEE_ACCOUNT
 from orderbook.protocol import tokens
 from orderbook.protocol.tokens import Refusal, TokenKeys, TokenRefused, key_id, mint, public_jwks
 from raftgroup.roles import Role
+from orderbook.protocol.tokens import ROLES
 
 NOW = 1_800_000_000.0
 KEY, OTHER = (Ed25519PrivateKey.from_private_bytes(bytes([n]) * 32) for n in (1, 2))
@@ -40,7 +41,7 @@ def refused(token: str, keys: TokenKeys = KEYS) -> Refusal:
 @pytest.mark.parametrize("role", ["trader", "observer", "admin"])
 def test_a_minted_token_is_accepted(role: str) -> None:
     claims = KEYS.verify(mint(KEY, "alice", role, "g", 60, NOW), "g", NOW)
-    assert claims == ("alice", Role[role.upper()], NOW + 60, key_id(KEY.public_key()))
+    assert claims == ("alice", ROLES[role], NOW + 60, key_id(KEY.public_key()))
 
 
 def test_a_key_with_roles_signs_only_for_them() -> None:

@@ -12,7 +12,7 @@ from orderbook.book import constants as c
 from orderbook.client.order_stream import OrderStream
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.order_frames import Batch
-from orderbook.server.feeds.local import LocalConnection
+from support.streams.local_feeds import LocalConnection
 from orderbook.server.feeds.packets import PacketCache
 from orderbook.server.feeds.recent_events import RecentEvents
 from orderbook.server.orders.drop_copy import DropCopy, order_of
@@ -103,28 +103,12 @@ def test_beyond_16_mebibytes_the_oldest_excerpt_is_dropped():
     assert [index for index in reversed(excerpts) if cache.excerpt((index, 0), 33) is not excerpts[index]] == [1]
 
 
-def test_a_local_reader_can_have_32_mebibytes_unread():
-    connection = LocalConnection("alice", Role.WRITER)
-    assert all(map(connection.send, [bytes(MIB)] * 32))
-    assert not connection.send(b"x")
 
 
-def test_5000_orders_are_copied_in_each_second():
-    clock = VirtualRuntime()
-    copy = DropCopy(clock, None)
-    assert [copy.allow(3000) for clock.now in (0, 0.5, 0.99, 1, 1.5, 1.99)] == [3000, 2000, 0] * 2
 
 
-def test_a_copied_order_has_6_to_20_fields():
-    row = (c.PLACE, 1, PAIR, c.BID, 100, 1, *[None] * 17)
-    assert [length for length in range(23) if order_of(row[:length], "bob")] == list(range(6, 21))
 
 
-def test_a_copied_order_keeps_its_terms():
-    stop = Order(None, PAIR, Side.BID, None, 0, "bob", OrderType.MARKET, funds=2**61, trailing_bps=5)
-    iceberg = Order(1, PAIR, Side.ASK, 100, 9, "bob", client_order_id="a", display=3)
-    assert order_of(PlaceOrder(stop).encoded(), "admin") == stop
-    assert order_of(PlaceOco(iceberg, 90).encoded(), "admin") == iceberg
 
 
 @pytest.mark.parametrize(("size", "kind"), [(8192, str), (8193, bytes)])

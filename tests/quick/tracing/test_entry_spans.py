@@ -57,8 +57,8 @@ def test_a_request_is_traced_until_its_response_and_its_entry_contains_the_whole
     assert not member.tracer.finished
     done(Result(9), None)
     [span] = member.tracer.finished
-    assert span.name == "orderbook.propose" and span.parent is not None and not span.error
-    assert span.attributes == {"orderbook.commands": 2, "orderbook.index": 9, "orderbook.outcome": "ok"}
+    assert span.name == "raftgroup.propose" and span.parent is not None and not span.error
+    assert span.attributes == {"raftgroup.commands": 2, "raftgroup.index": 9, "raftgroup.outcome": "ok"}
     assert member.answers == [(Result(9), None)]
 
 
@@ -99,7 +99,7 @@ def test_a_leader_reports_append_and_commit_and_a_follower_only_append() -> None
         member.spans.durable([entry(1), entry(2, metadata=None)])
         member.spans.committed(2, lambda index: 1)
         assert member.tracer.names() == (["raft.append", "raft.commit"] if leads else ["raft.append"])
-        assert {finished.attributes["orderbook.index"] for finished in member.tracer.finished} == {1}
+        assert {finished.attributes["raftgroup.index"] for finished in member.tracer.finished} == {1}
 
 
 def test_a_commit_may_precede_the_write_of_the_leader() -> None:
@@ -124,7 +124,7 @@ def test_recovered_entries_are_applied_without_a_span() -> None:
     for index in (5, 6):
         assert next(member.spans.applying(entry(index), SAMPLED, iter([Result(index)]), began=0.5)) == Result(index)
     [span] = member.tracer.finished
-    assert (span.name, span.began, span.attributes["orderbook.index"]) == ("orderbook.apply", 0.5, 6)
+    assert (span.name, span.began, span.attributes["raftgroup.index"]) == ("raftgroup.apply", 0.5, 6)
 
 
 def test_other_metadata_is_not_changed() -> None:

@@ -37,7 +37,7 @@ def test_a_fill_is_traced_until_its_frames_are_passed_to_the_subscribers() -> No
     node.runtime.advance(0)
     [span] = tracer.finished
     assert span.parent == SAMPLED
-    assert span.attributes == {"orderbook.index": 3, "orderbook.fills": 1, "orderbook.frames": len(readers)}
+    assert span.attributes == {"raftgroup.index": 3, "orderbook.fills": 1, "orderbook.frames": len(readers)}
 
 
 def test_fills_without_subscribers_are_not_traced() -> None:

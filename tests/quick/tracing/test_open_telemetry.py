@@ -126,7 +126,7 @@ def test_dropped_spans_are_counted(stuck: StuckExporter) -> None:
 
 def test_opentelemetry_is_not_imported_without_tracing() -> None:
     program = (
-        "import sys, orderbook, orderbook.cli, orderbook.server.node, orderbook.embed.network\n"
+        "import sys, orderbook, orderbook.cli, orderbook.server.node, raftgroup.api\n"
         "sys.exit(any(name.split('.')[0] in ('opentelemetry', 'google', 'requests') for name in sys.modules))"
     )
     assert subprocess.run([sys.executable, "-c", program], timeout=SECONDS, check=False).returncode == 0

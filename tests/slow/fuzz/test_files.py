@@ -20,6 +20,7 @@ from orderbook.protocol.tokens import TokenKeys, TokenRefused, mint, private_pem
 from orderbook.server.configuration import ConfigurationError, NodeConfiguration, load
 from support.book.market import Market
 from support.mutation import ANYTHING, mutated, with_memory_limit
+from orderbook.protocol.tokens import ROLE_NAMES
 
 NOW = 1_700_000_000.0
 KEY = Ed25519PrivateKey.from_private_bytes(bytes(range(32)))
@@ -37,7 +38,7 @@ def test_a_mutated_token_is_rejected_or_has_the_signed_claims(data: bytes) -> No
     except TokenRefused:
         return
     assert claims is not None, "an invalid token must raise TokenRefused"
-    assert (claims.subject, claims.role.name.lower()) in (("bob", "trader"), ("x", "admin"))
+    assert (claims.subject, ROLE_NAMES[claims.role]) in (("bob", "trader"), ("x", "admin"))
 
 
 @settings(max_examples=100, deadline=None)

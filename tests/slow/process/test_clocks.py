@@ -11,7 +11,7 @@ import pytest
 
 from orderbook.book import Order, Side
 from orderbook.client.api import ApiRejected
-from orderbook.embed.network import Network
+from orderbook.client.network import connect
 from support.process.processes import ENVIRONMENT, SECONDS, STABLE_LEADER, Running, command, running_group, until
 
 PAIR = "ETH/USDC"
@@ -30,7 +30,7 @@ async def resting(running: Running, trader: str) -> list[int]:
 
 async def test_a_suspended_group_keeps_the_sessions_of_live_clients(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path, pairs=[PAIR]) as running:
-        client = await Network.connect(running.group.addresses())
+        client = await connect(running.group.addresses())
         orders = client.streams.produce(Order, cancel_on_disconnect=True, session_timeout_ms=SESSION_MS)
         await orders.send(Order(1, PAIR, Side.BID, 100, 1, "alice"))
         processes = [node.process for node in running.group.nodes if node.process is not None]
@@ -58,7 +58,7 @@ async def test_sessions_and_expiry_work_after_the_clocks_were_ahead(tmp_path: Pa
 
 
 async def a_session_ends(running: Running) -> None:
-    client = await Network.connect(running.group.addresses())
+    client = await connect(running.group.addresses())
     orders = client.streams.produce(Order, cancel_on_disconnect=True, session_timeout_ms=5_000)
     await orders.send(Order(2, PAIR, Side.BID, 100, 1, "bob"))
     await orders._on_close()  # disconnect without closing the session

@@ -17,7 +17,7 @@ import pytest
 from orderbook.book import Order, Side
 from orderbook.client.api import ApiClient, ApiRejected
 from orderbook.client.credentials import ClientCredentials
-from orderbook.embed.network import Network
+from orderbook.client.network import connect
 from orderbook.protocol.tokens import public_jwks
 from orderbook.server.local_group import LocalGroup, last_lines
 from raftgroup.asyncio_runtime import AsyncioRuntime
@@ -122,7 +122,7 @@ async def test_orders_are_accepted_and_roles_are_enforced(tmp_path: Path) -> Non
 
 async def test_all_credentials_are_rotated_under_load(tmp_path: Path) -> None:
     async with secured(tmp_path) as (made, http):
-        client = await Network.connect(made.group.addresses(), token_file=made.token, ca=made.trust)
+        client = await connect(made.group.addresses(), token_file=made.token, ca=made.trust)
         orders = client.streams.produce(Order)
         await orders.when(SECONDS).subscribed()
         ended = asyncio.Event()

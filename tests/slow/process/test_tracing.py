@@ -18,7 +18,7 @@ from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 
 from orderbook.book import Fill, Order, Side
-from orderbook.embed.network import Network
+from orderbook.client.network import connect
 from orderbook.server.endpoints import Endpoints
 from orderbook.server.open_telemetry import OpenTelemetryTracer
 from support.process.collectors import CollectedSpan, collecting
@@ -69,7 +69,7 @@ async def test_one_trace_covers_an_order_from_the_client_to_the_fill(
             edge = next(node for node in running.group.nodes if node.name != leader)
             address = running.group.addresses()[running.group.nodes.index(edge)]
             program = TracedProgram()
-            client = await Network.connect([address], tracer=program.tracer)
+            client = await connect([address], tracer=program.tracer)
             fills, orders = client.streams.consume(Fill), client.streams.produce(Order)
             await fills.when().subscribed()
             await orders.send(Order(1, PAIR, Side.ASK, 100, 5, "alice"))
@@ -81,11 +81,11 @@ async def test_one_trace_covers_an_order_from_the_client_to_the_fill(
             await client.close()
     spans = collector.of(execute.trace)
     assert execute.parent == f"{trade.get_span_context().span_id:016x}"
-    propose = one(spans, "orderbook.propose", edge.name)
+    propose = one(spans, "raftgroup.propose", edge.name)
     append, commit = one(spans, "raft.append", leader), one(spans, "raft.commit", leader)
-    applied, fill = one(spans, "orderbook.apply", edge.name), one(spans, "orderbook.fill", edge.name)
+    applied, fill = one(spans, "raftgroup.apply", edge.name), one(spans, "orderbook.fill", edge.name)
     for node in running.group.nodes:
-        assert {one(spans, name, node.name).parent for name in ("raft.append", "orderbook.apply")} == {propose.id}
+        assert {one(spans, name, node.name).parent for name in ("raft.append", "raftgroup.apply")} == {propose.id}
     assert propose.parent == execute.id
     assert {span.parent for span in (commit, fill)} == {propose.id}
     stages = [execute, propose, append, commit, applied, fill]
@@ -93,9 +93,9 @@ async def test_one_trace_covers_an_order_from_the_client_to_the_fill(
     assert commit.ended <= applied.began and applied.ended <= fill.began
     assert applied.ended <= propose.ended <= execute.ended
     index = outcome.sequence[0]
-    assert {span.attributes["orderbook.index"] for span in spans} == {index}
+    assert {span.attributes["raftgroup.index"] for span in spans} == {index}
     assert fill.attributes["orderbook.fills"] == 1
-    assert propose.attributes == {"orderbook.commands": 1, "orderbook.index": index, "orderbook.outcome": "ok"}
+    assert propose.attributes == {"raftgroup.commands": 1, "raftgroup.index": index, "raftgroup.outcome": "ok"}
     values = {str(value) for span in spans for value in span.attributes.values()}
     assert values.isdisjoint({"alice", "bob", PAIR, "100"})
 
@@ -118,7 +118,7 @@ async def test_the_traceparent_header_sets_sampling_and_the_parent_span(
             await until(lambda: len(collector.of(TRACE)) == 4, "all spans of the last order arrived")
             metrics = await scraped(running.http, running.group.nodes[0].endpoints())
     assert {span.trace for span in collector.spans} == {TRACE}
-    [propose] = [span for span in collector.spans if span.name == "orderbook.propose"]
+    [propose] = [span for span in collector.spans if span.name == "raftgroup.propose"]
     assert propose.parent == CALLER
     assert "orderbook_trace_contexts_ignored_total 1.0" in metrics
     assert "orderbook_trace_spans_dropped_total 0.0" in metrics

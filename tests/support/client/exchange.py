@@ -69,7 +69,7 @@ class Exchange:
         del self.groups[name]
 
     async def client(self, *names: str) -> ClientNetwork:
-        client = await Network.connect([self.urls[name] for name in names or NAMES])
+        client = await connect([self.urls[name] for name in names or NAMES])
         self._clients.append(client)
         return client
 

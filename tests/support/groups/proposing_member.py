@@ -15,6 +15,7 @@ from raftgroup.sessions.envelope import EntryType, Proposal, Request, decode_pro
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
 from raftgroup.sessions.state import Result
 from support.groups.virtual_runtime import VirtualRuntime
+from raftgroup.sessions.errors import Unavailable
 
 ME, TERM, TIMEOUT = 1, 7, 10.0
 
@@ -35,9 +36,9 @@ class ProposingMember(VirtualRuntime):
         )
         self._numbers = count(1)
 
-    def propose(self, entries: list[list[bytes]]) -> Places | str:
+    def propose(self, entries: list[list[bytes]]) -> Places:
         if self.refusal:
-            return self.refusal
+            raise Unavailable(self.refusal)
         self.log += map(self._record, entries)
         return [(TERM, index + 1) for index in range(len(self.log) - len(entries), len(self.log))]
 

@@ -1,4 +1,4 @@
-"""A client that sends the messages of version 1 of the protocol one by one, valid or not."""
+"""A client that sends the messages of the protocol one by one, valid or not."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class RawPeer:
     def __init__(self, address: str, name: str = "stranger", **changed: Any) -> None:
         self._address = address
         hello = Hello(1, 1, NETWORK, name, b"\1" * 8, b"\2" * 32, ":1", 1)
-        self.hello = pack_control(ControlKind.HELLO, *hello._replace(**changed)[:8])
+        self.hello = pack_control(ControlKind.HELLO, *hello._replace(**changed))
         self.member_hello = b""
         self.unread: list[tuple[int, bytes]] = []
 
@@ -70,6 +70,7 @@ class RawPeer:
         kind, fields = await self.receive_control()
         assert kind == ControlKind.ACCEPT, fields
         await self.control(ControlKind.ADDRESSES, [])
+        await self.control(ControlKind.SETTLED)
         return fields
 
     # --- receiving ----------------------------------------------------------------------------------------------------

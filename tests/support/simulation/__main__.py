@@ -179,8 +179,8 @@ def main() -> int:
     parser.add_argument("--lines", type=int, default=SHOWN_LINES, help="number of trace lines to print")
     parser.add_argument("--processes", type=int, default=os.cpu_count() or 1)
     options = parser.parse_args()
-    logging.getLogger("orderbook.network").setLevel(logging.ERROR)  # the faults cause many warnings
-    logging.getLogger("orderbook.archive").setLevel(logging.CRITICAL)
+    logging.getLogger("raftgroup.network").setLevel(logging.ERROR)  # the faults cause many warnings
+    logging.getLogger("raftgroup.archive").setLevel(logging.CRITICAL)
     if options.seeds is not None and options.coverage:
         return cover(*options.seeds, options.processes)
     if options.seeds is not None:

@@ -23,7 +23,8 @@ from orderbook.protocol.feed_frames import FeedRequest
 from orderbook.server.feeds.publisher import Feeds, Subscription
 from raftgroup.groups import log_verification, state
 from raftgroup.groups import membership as group_membership
-from raftgroup.groups.leadership import LeaderClocks, MemberReports
+from raftgroup.groups.leader_clocks import LeaderClocks
+from raftgroup.groups.member_reports import MemberReports
 from raftgroup.groups.proposals import Proposals
 from raftgroup.groups.reads import Reads
 from raftgroup.groups.replica import Replica

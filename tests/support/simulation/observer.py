@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from orderbook.client.feed import Feed
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import Gap, Reset
-from orderbook.server.feeds.local import LocalFeedSource
+from support.streams.local_feeds import LocalFeedSource
 from orderbook.server.feeds.publisher import FeedOptions, Feeds
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.state import Applied

@@ -37,7 +37,7 @@ from orderbook.server.api.calls import (
     check_keys,
 )
 from orderbook.server.api.errors import ApiError, error_response, invalid, invalid_by
-from orderbook.server.api.feeds import add_relay_route, add_stream_routes
+from orderbook.server.api.feeds import add_stream_routes
 from orderbook.server.api.history_link import HistoryLink
 from orderbook.server.api.order_stream import ORDER_STREAM_STATISTICS, order_stream
 from orderbook.server.api.request_turns import RequestTurns
@@ -46,7 +46,6 @@ from orderbook.server.api.web_page import add_page_routes
 from orderbook.server.api.websockets import MAX_QUEUED_BYTES, ClientSockets
 from orderbook.server.credentials import NOTHING_LOADED, CredentialReport
 from orderbook.server.feeds.publisher import Feeds
-from orderbook.server.orders.drop_copy import DropCopy
 from orderbook.server.orders.entry import OrderStreamStatistics
 from raftgroup.archive.writer import Archiver
 from raftgroup.groups.member import GroupMember
@@ -55,8 +54,8 @@ from raftgroup.network.admission import NameOwnership
 from raftgroup.network.http_server import DIRECT_ROUTES, JsonResponse
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.idempotency_keys import MAX_KEY_BYTES, is_key
-from raftgroup.streams.broker import TopicBroker
 from raftgroup.tracing import TRACEPARENT, TRACESTATE, Context
+from orderbook.protocol.tokens import ROLE_NAMES
 
 MAX_BODY_BYTES = 1 << 20
 BODY_SECONDS = 30.0
@@ -93,8 +92,6 @@ def client_application(
     feeds: Feeds | None = None,
     access: Access | None = None,
     max_queued_bytes: int = MAX_QUEUED_BYTES,
-    drop_copy: DropCopy | None = None,
-    streams: TopicBroker | None = None,
     sockets: ClientSockets | None = None,
     credentials: Callable[[], CredentialReport] = lambda: NOTHING_LOADED,
     names: NameOwnership | None = None,
@@ -107,8 +104,7 @@ def client_application(
 
     To close the WebSockets later, pass ``sockets``; it must use the same ``access``. ``credentials`` and ``names``
     appear in the status of this node. ``max_queued_bytes`` limits the data that waits for one client of a stream.
-    ``drop_copy`` sends incoming orders to members, and ``streams`` lets admins subscribe to the topics of members. The
-    body of a request must arrive within ``body_seconds``. Pages from the origins ``page_nodes`` may use the API.
+    The body of a request must arrive within ``body_seconds``. Pages from the origins ``page_nodes`` may use the API.
     """
     access = access if access is not None else OpenAccess()
     sockets = sockets if sockets is not None else ClientSockets(runtime, access)
@@ -127,12 +123,10 @@ def client_application(
             application.router.add_route(route.method, path, serve)
         if route.path_model is NoParameters:
             direct[route.method, route.path] = partial(respond, handler=serve, route=route.path)
-    stream = order_stream(runtime, group, sockets, max_queued_bytes, drop_copy, order_streams, turns)
+    stream = order_stream(runtime, group, sockets, max_queued_bytes, order_streams, turns)
     application.router.add_get("/v1/streams/orders", stream, allow_head=False)
     if feeds is not None:
         add_stream_routes(application, runtime, feeds, sockets)
-    if streams is not None:
-        add_relay_route(application, runtime, streams, sockets)
     served = tuple(route.canonical for route in application.router.resources() if route.canonical in openapi.STREAMS)
 
     async def describe(_request: web.Request) -> JsonResponse:
@@ -193,7 +187,7 @@ def _dispatch(route: Route, group: GroupMember, node: NodeParts, body_seconds: f
     async def serve(request: web.Request) -> JsonResponse:
         grant = access.grant(request)
         if grant.role < route.role:
-            raise access.forbidden(f"this requires the role {route.role.name.lower()}, not {grant.role.name.lower()}")
+            raise access.forbidden(f"this requires the role {ROLE_NAMES[route.role]}, not {ROLE_NAMES[grant.role]}")
         turns.enter(grant.name)
         try:
             data = await _read_body(request, body_seconds)

@@ -12,8 +12,6 @@ trader         for admins: send what this trader would get
 The subprotocol ``orderbook.v1.msgpack`` selects binary frames. The subprotocol ``orderbook.v1.json``, or none, selects
 text. If a client offers both, the first one applies. Errors are returned before the WebSocket is opened: 400 for
 invalid parameters, 404 for an unknown pair, and 503 if the client must try another node.
-
-/v1/streams/members shows admins the topics that members send to each other (``streams.topics``).
 """
 
 from __future__ import annotations
@@ -47,41 +45,6 @@ def add_stream_routes(application: web.Application, runtime: Runtime, feeds: Fee
         application.router.add_get(f"/v1/streams/{kind}", _route(kind, runtime, feeds, sockets))
 
 
-def add_relay_route(
-    application: web.Application, runtime: Runtime, streams: TopicBroker, sockets: ClientSockets
-) -> None:
-    """Let admins subscribe to a topic of the members. The default is the drop copy of clients' orders."""
-
-    async def serve(request: web.Request) -> web.StreamResponse:
-        grant = sockets.grant(request)
-        if grant.role != Role.ADMIN:
-            raise sockets.access.forbidden(f"this requires the role admin, not {grant.role.name.lower()}")
-        try:
-            name = _query(request, "type").get("type", Order.__qualname__)
-        except ValueError as error:
-            return _problem(400, "invalid_query", str(error))
-        if not 1 <= len(name.encode()) <= MAX_NAME_BYTES:
-            return _problem(400, "invalid_query", f"type must have 1 to {MAX_NAME_BYTES} bytes, not {name!r:.80}")
-        socket = web.WebSocketResponse(
-            protocols=(MSGPACK_SUBPROTOCOL,), max_msg_size=1024, heartbeat=5.0, compress=False
-        )
-        if not socket.can_prepare(request):
-            return _problem(426, "upgrade_required", "this route requires a WebSocket")
-        await socket.prepare(request)
-        connection = WebSocketConnection(request, socket, grant.name, grant.role)
-        writing = runtime.spawn(connection.write(), f"write stream of {name}")
-        relay = streams.relay(name, connection)
-        try:
-            with sockets.opened(connection, grant):
-                async for _message in socket:
-                    connection.close("this stream accepts no messages")
-        finally:
-            streams.end_relay(relay)
-            connection.close("closed")
-            writing.cancel()
-        return socket
-
-    application.router.add_get("/v1/streams/members", serve, allow_head=False)
 
 
 def _route(

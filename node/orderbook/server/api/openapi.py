@@ -15,6 +15,7 @@ from orderbook.protocol.fields import Parameters
 from orderbook.protocol.responses import ErrorResponse, StreamErrorResponse
 from orderbook.server.api import feed_messages, order_stream_json
 from orderbook.server.api.calls import INDEX_HEADER, REPLAYED_HEADER, Route
+from orderbook.protocol.tokens import ROLE_NAMES
 
 Document = dict[str, Any]
 
@@ -52,7 +53,6 @@ STREAMS: Mapping[str, str] = {
     "/v1/streams/fills": "Receive fills, starting at any recent sequence (WebSocket, msgpack or JSON)",
     "/v1/streams/events": "Receive events, starting at any recent sequence (WebSocket, msgpack or JSON)",
     "/v1/streams/book": "Receive a snapshot of the book and then its changes (WebSocket, msgpack or JSON)",
-    "/v1/streams/members": "Receive the messages that members send to each other, as an admin (WebSocket, msgpack)",
 }
 _FEED_QUERY = {
     "from": (
@@ -65,7 +65,6 @@ _FEED_QUERY = {
 }
 _STREAM_QUERY = {
     "/v1/streams/orders": {},
-    "/v1/streams/members": {"type": ("^.{1,256}$", "name of the topic; by default `Order`, the orders of clients")},
 }
 _MESSAGES: Mapping[str, Mapping[str, Any]] = {  # clients of a feed send no messages
     "/v1/streams/orders": {"client": order_stream_json.Request, "node": order_stream_json.Reply},
@@ -73,7 +72,6 @@ _MESSAGES: Mapping[str, Mapping[str, Any]] = {  # clients of a feed send no mess
     "/v1/streams/events": {"node": feed_messages.EventsMessage},
     "/v1/streams/book": {"node": feed_messages.BookMessage},
 }
-_SUBPROTOCOLS = {"/v1/streams/members": [MSGPACK_SUBPROTOCOL]}
 
 
 def document(routes: Iterable[Route], streams: Iterable[str] = STREAMS) -> Document:
@@ -107,7 +105,7 @@ def _operation(route: Route) -> Document:
     operation: Document = {
         "operationId": route.handler.__name__,
         "summary": route.summary,
-        "description": f"Requires at least the role `{route.role.name.lower()}`.",
+        "description": f"Requires at least the role `{ROLE_NAMES[route.role]}`.",
         "parameters": parameters,
         "responses": {str(status): _response(route, status) for status in route.statuses},
     }
@@ -201,8 +199,8 @@ def _stream(path: str) -> Document:
 
 def _websocket(path: str) -> Document:
     """Describe the subprotocols and the JSON messages of client and node. OpenAPI itself can't express them."""
-    described: Document = {"subprotocols": _SUBPROTOCOLS.get(path, [MSGPACK_SUBPROTOCOL, JSON_SUBPROTOCOL])}
-    for side, messages in _MESSAGES.get(path, {}).items():
+    described: Document = {"subprotocols": [MSGPACK_SUBPROTOCOL, JSON_SUBPROTOCOL]}
+    for side, messages in _MESSAGES[path].items():
         schema = TypeAdapter(messages).json_schema(ref_template=_REFERENCE)
         del schema["$defs"]
         described[side] = schema

@@ -1,6 +1,6 @@
 """The WebSocket route of the order stream, /v1/streams/orders. Each request gets exactly one reply.
 
-The subprotocols ``orderbook.v1.msgpack`` and ``orderbook.v2.msgpack`` select the binary frames of ``streams.orders``.
+The subprotocol ``orderbook.v1.msgpack`` selects the binary frames of ``protocol.order_frames``.
 The subprotocol ``orderbook.v1.json``, or none, selects the JSON messages of ``order_stream_json``. If a client offers
 several, the first one applies.
 """
@@ -15,12 +15,11 @@ from typing import Any
 from aiohttp import WSMsgType, web
 
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL
-from orderbook.protocol.order_frames import JOINING_SUBPROTOCOL, MAX_REQUEST_BYTES, SUBPROTOCOL
+from orderbook.protocol.order_frames import MAX_REQUEST_BYTES, SUBPROTOCOL
 from orderbook.server.api.errors import ApiError
 from orderbook.server.api.order_stream_json import JsonOrders
 from orderbook.server.api.request_turns import RequestTurns
 from orderbook.server.api.websockets import ClientSockets, WebSocketConnection
-from orderbook.server.orders.drop_copy import DropCopy
 from orderbook.server.orders.entry import OrderEntry, OrderStreamStatistics
 from raftgroup.groups.member import GroupMember
 from raftgroup.network.sockets import CLOSED_TYPES, AcceptedSocket
@@ -38,14 +37,13 @@ def order_stream(
     group: GroupMember,
     sockets: ClientSockets,
     max_queued_bytes: int,
-    drop_copy: DropCopy | None,
     statistics: OrderStreamStatistics,
     turns: RequestTurns,
 ) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
     async def serve(request: web.Request) -> web.StreamResponse:
         grant = sockets.grant(request)
         socket = AcceptedSocket(
-            protocols=(JOINING_SUBPROTOCOL, SUBPROTOCOL, JSON_SUBPROTOCOL),
+            protocols=(SUBPROTOCOL, JSON_SUBPROTOCOL),
             max_msg_size=MAX_REQUEST_BYTES,
             heartbeat=5.0,
             compress=False,
@@ -53,15 +51,11 @@ def order_stream(
         if not socket.can_prepare(request):
             raise ApiError(426, "upgrade_required", "this route requires a WebSocket", {"Upgrade": "websocket"})
         await socket.prepare(request)
-        joins_replies = socket.ws_protocol == JOINING_SUBPROTOCOL
-        is_text = not joins_replies and socket.ws_protocol != SUBPROTOCOL
+        is_text = socket.ws_protocol != SUBPROTOCOL
         connection = WebSocketConnection(request, socket, grant.name, grant.role, max_queued_bytes, text=is_text)
         as_json = JsonOrders(connection) if is_text else None
         client = as_json if as_json is not None else connection
-        on_frame = OrderEntry(group, client, statistics, joins_replies=joins_replies).on_message
-        copied = drop_copy.attach(client, on_frame) if drop_copy is not None else None
-        if copied is not None:
-            on_frame = copied.on_message
+        on_frame = OrderEntry(group, client, statistics).on_message
         on_text = as_json.taking(on_frame) if as_json is not None else None
         writing = runtime.spawn(connection.write(), "write order stream")
         statistics.open += 1
@@ -72,8 +66,6 @@ def order_stream(
                 await asyncio.create_task(_read(socket, on_text or on_frame, connection, turn, text=is_text))
         finally:
             statistics.open -= 1
-            if copied is not None:
-                copied.close()
             connection.close("closed")
             writing.cancel()
         return socket

@@ -464,5 +464,5 @@ class _FillSpans:
         """End all open spans, after ``frames`` were sent."""
         opened, self._open = self._open, []
         for span, index, fills in opened:
-            attributes = {"orderbook.index": index, "orderbook.fills": fills, "orderbook.frames": frames}
+            attributes = {"raftgroup.index": index, "orderbook.fills": fills, "orderbook.frames": frames}
             span.end(self._now(), attributes)

@@ -22,9 +22,7 @@ from orderbook.server.metrics.group import group_metrics, member_metrics
 from orderbook.server.metrics.network import feed_metrics, http_metrics, order_stream_metrics, peer_metrics
 from orderbook.server.metrics.process import process_metrics
 from raftgroup.runtime import Runtime, Worker, run_on
-
-if TYPE_CHECKING:
-    from orderbook.server.probes import NodeHealth
+from orderbook.server.health import NodeHealth
 
 FAMILIES = (*process.FAMILIES, *group.FAMILIES, *book.FAMILIES, *network.FAMILIES, *archive.FAMILIES)
 """All metrics of a node, except ``process_*`` and ``python_*`` from Prometheus' client library."""

@@ -209,7 +209,7 @@ def _followers(replica: Replica) -> Iterator[Metric]:
 
 def _requests(replica: Replica) -> Iterator[Metric]:
     statistics, proposals = replica.statistics, replica.proposals
-    yield _of(ORDER, proposals.order_seconds)
+    yield _of(ORDER, proposals.request_seconds)
     yield PROPOSALS.of(statistics.proposals)
     outcomes = ("answered", "unavailable", "outcome_unknown")
     yield PROPOSALS_ENDED.by(([outcome], getattr(proposals, outcome)) for outcome in outcomes)

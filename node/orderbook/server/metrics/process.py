@@ -12,9 +12,7 @@ from orderbook.book import FORM
 from orderbook.installation import program_version
 from orderbook.server.api.access import TokenAccess
 from orderbook.server.metrics.families import Family
-
-if TYPE_CHECKING:
-    from orderbook.server.probes import NodeHealth
+from orderbook.server.health import NodeHealth
 
 BUILD = Family.gauge(
     "orderbook_build_info",

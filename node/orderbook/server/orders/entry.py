@@ -3,7 +3,7 @@
 A client may send many requests without waiting for replies. Requests beyond the budget of its principal get the reply
 Unavailable (``over_budget``), and don't enter the log. A malformed message closes the connection.
 
-Replies that are ready in the same iteration of the event loop are sent in one frame, if the client accepts that.
+Replies that are ready in the same iteration of the event loop are sent in one frame.
 """
 
 from __future__ import annotations
@@ -54,11 +54,8 @@ class OrderEntry:
         self,
         group: GroupMember,
         connection: ClientConnection,
-        statistics: OrderStreamStatistics | None = None,
-        *,
-        joins_replies: bool = True,
+        statistics: OrderStreamStatistics | None = None
     ) -> None:
-        self._joins_replies = joins_replies
         self._statistics = statistics if statistics is not None else OrderStreamStatistics()
         self._group = group
         self.connection = connection
@@ -112,7 +109,7 @@ class OrderEntry:
         self._unanswered -= 1
         self._replies.append(reply)
         self._reply_bytes += len(reply)
-        if not (self._unanswered and self._joins_replies) or self._reply_bytes >= JOINED_REPLY_BYTES:
+        if not self._unanswered or self._reply_bytes >= JOINED_REPLY_BYTES:
             self._flush()
         elif len(self._replies) == 1:
             self._group.setup.runtime.call_soon(self._flush)

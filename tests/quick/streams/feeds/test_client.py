@@ -21,7 +21,7 @@ from orderbook.protocol.market_data import (
     ResumeToken,
     SubscriptionRejected,
 )
-from orderbook.server.feeds.local import LocalFeedSource
+from support.streams.local_feeds import LocalFeedSource
 from orderbook.server.feeds.publisher import FeedOptions
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.roles import Role

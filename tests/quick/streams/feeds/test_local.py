@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orderbook.server.feeds.local import LocalConnection
+from support.streams.local_feeds import LocalConnection
 from raftgroup.roles import Role
 
 

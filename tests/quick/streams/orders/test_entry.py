@@ -180,11 +180,3 @@ def test_waiting_replies_are_sent_before_a_malformed_message_closes_the_connecti
     assert client.replies and client.reason
 
 
-def test_a_client_that_does_not_accept_joined_replies_gets_one_frame_for_each() -> None:
-    client = Client()
-    client.entry = OrderEntry(cast("GroupMember", client.group), client, joins_replies=False)
-    for number in range(2):
-        client.batch(number)
-    for asked in client.asked:
-        asked[3](Result(40), None)
-    assert client.replies == [[ReplyKind.ANSWER, number, 40, 0, []] for number in range(2)]

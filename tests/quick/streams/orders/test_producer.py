@@ -54,9 +54,8 @@ class Producing:
     def __init__(self) -> None:
         self.runtime = VirtualRuntime()
         self.session = SessionDouble()
-        self.announced: list[Order] = []
         self.orders = OrderProducer(
-            self.runtime, self.session, lambda answer: answer, lambda: True, self.announced.append
+            self.runtime, self.session, lambda answer: answer, lambda: True
         )
 
     def turn(self) -> None:
@@ -74,7 +73,6 @@ async def test_orders_of_one_loop_iteration_are_one_batch():
     outcomes = await asyncio.gather(*futures)
     assert [outcome.order_id for outcome in outcomes] == [1, 2, 3, 4, 5]
     assert [outcome.sequence for outcome in outcomes] == [(2, n) for n in range(5)]
-    assert producing.announced == [bid(number) for number in range(1, 6)]
 
 
 async def test_a_batch_is_limited_in_commands_and_bytes():
@@ -207,7 +205,6 @@ async def test_a_command_that_cannot_be_encoded_does_not_affect_the_others():
     producing.orders.send(bid(1))
     producing.turn()
     assert [count for count, *_ in producing.session.batches] == [1]
-    assert producing.announced == [bid(1)]
 
 
 async def test_close_sends_pending_orders_and_ends_the_session():

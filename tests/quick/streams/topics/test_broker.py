@@ -150,7 +150,7 @@ async def test_sequences_of_former_producers_are_forgotten_first(monkeypatch):
         members.network.detach("c")
         members.run()
     assert [datum.number for datum in await taken(consumer)] == [0, 1, 2, 3, 4]
-    kept.skip(2)
+    kept.sequence += 2
     await send(kept, Ping(9))
     members.run()
     assert consumer.statistics["a"].lost == 2
