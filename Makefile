@@ -79,13 +79,14 @@ simulate-coverage: build $(VENV)/dev.installed
 
 ## Check formatting, lint and types.
 check: $(VENV)/dev.installed
-	$(BIN)/ruff format --check node operator dashboards tests hatch_build.py
-	$(BIN)/ruff check node operator dashboards tests hatch_build.py
+	$(BIN)/ruff format --check node operator dashboards examples tests hatch_build.py
+	$(BIN)/ruff check node operator dashboards examples tests hatch_build.py
 	$(BIN)/mypy
+	$(BIN)/mypy examples/*.py
 
 format: $(VENV)/dev.installed
-	$(BIN)/ruff format node operator dashboards tests hatch_build.py
-	$(BIN)/ruff check --fix node operator dashboards tests hatch_build.py
+	$(BIN)/ruff format node operator dashboards examples tests hatch_build.py
+	$(BIN)/ruff check --fix node operator dashboards examples tests hatch_build.py
 
 ## Generate the CRD from the models, the tables of docs/observability.md from the metrics and alerts, and the plain
 ## manifests from the chart (needs helm).

@@ -1,4 +1,4 @@
-"""The interface of a replicated state machine, such as the order book or a user's own.
+"""The interface of bytes between a group and its state machine. ``StateMachine`` is a simpler one on top of it.
 
 A machine must be deterministic: equal state and equal arguments give equal results and equal new state, on every member
 and every supported version. It has no clock, randomness or I/O. To compare dates, use ``context.now_ms``, the log time
@@ -7,8 +7,8 @@ never decreases. ``apply`` must return a result for every possible body. If it r
 before the entry counts as applied.
 
 A result is an event, a tuple. Its second element is the offset of its command in the batch, from 0. The offset is -1
-for events that no command in the batch requested, such as the expiry of an order. The events of a batch are in order.
-Return them as a list. (The order book returns ``packing.PackedEvents`` instead, which saves creating the tuples.)
+for events that no command in the batch requested, such as the end of a lease. The events of a batch are in order.
+Return them as a list, or as ``packing.PackedEvents``, which saves creating the tuples.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ class ByteStateMachine(Protocol):
     """
 
     signature: str
-    version: int
+    version: int = 1
 
     @property
     def state_hash(self) -> int:
@@ -59,7 +59,10 @@ class ByteStateMachine(Protocol):
         return 0
 
     def fresh(self) -> Self:
-        """Create an empty machine of this kind. Snapshots are restored into it while this one stays in use."""
+        """Create an empty machine of this kind. Snapshots are restored into it while this one stays in use.
+
+        Override it if the constructor has arguments.
+        """
         return type(self)()
 
     def encode(self, commands: Sequence[Any]) -> bytes:
@@ -83,8 +86,16 @@ class ByteStateMachine(Protocol):
         """Apply a batch of ``count`` commands. Return at least one event for each of them."""
         ...
 
+    def result(self, events: Sequence[tuple[tuple[int, int], RawEvent]]) -> Any:
+        """Return the value of ``Group.execute`` for the events of one command. By default it is a list of them.
+
+        Each event comes with its sequence: the log index, and its position among the events of the entry. Only the
+        member that sent the command calls this method. It must not use the state.
+        """
+        return [event for _sequence, event in events]
+
     def tick(self, context: ApplyContext) -> Sequence[RawEvent]:
-        """Do a bounded amount of due work, such as expiring orders. The leader proposes further ticks for the rest."""
+        """Do a bounded amount of due work, such as ending leases. The leader proposes further ticks for the rest."""
         return []
 
     def next_deadline(self) -> int | None:

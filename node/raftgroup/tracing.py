@@ -4,8 +4,8 @@ A span is one stage in the processing of a batch, with start and end time. The s
 trace context, a small map of strings that includes ``traceparent`` and ``tracestate``. It is sent in client frames and
 HTTP headers, and stored with the entry in the log. Unknown keys are kept.
 
-Components without a tracer get None, so that disabled tracing costs one comparison per stage. The real tracer is
-the application.
+Components without a tracer get None, so that disabled tracing costs one comparison per stage. The application
+implements the tracer, for example with OpenTelemetry.
 """
 
 from __future__ import annotations

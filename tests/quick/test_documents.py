@@ -12,7 +12,7 @@ from support.paths import ROOT
 DOCUMENTS = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted((ROOT / "docs").glob("*.md"))]
 MODULES = [
     "/" + file.relative_to(ROOT).as_posix()
-    for folder in ("node", "operator", "dashboards", "tests")
+    for folder in ("node", "operator", "dashboards", "examples", "tests")
     for file in (ROOT / folder).rglob("*.py")
 ]
 

@@ -21,29 +21,28 @@ and no fill is missing or repeated.
 from __future__ import annotations
 
 import logging
+import ssl
 from collections.abc import Sequence
-from typing import Any, TypeVar, overload
+from pathlib import Path
+from typing import Any, overload
 
 import aiohttp
 
 from orderbook.book import Fill, Order
+from orderbook.client.addresses import node_urls
 from orderbook.client.credentials import ClientCredentials
 from orderbook.client.feed import FEEDS, Feed, open_feed
 from orderbook.client.order_stream import OrderStream
 from orderbook.client.producer import SESSION_TIMEOUT_MS, OrderProducer
-from orderbook.client.websockets import WebSocketConnector, WebSocketFeedSource
-from orderbook.protocol.market_data import BookDelta, BookSnapshot, EventSequence, LoggedEvent, ResumeToken
+from orderbook.client.websockets import WebSocketFeedSource
+from orderbook.protocol.market_data import BookDelta, BookSnapshot, LoggedEvent, EventSequence, ResumeToken
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.network.sockets import DialledSocket
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.client import SessionClient
 from raftgroup.tracing import Tracer
-import ssl
-from pathlib import Path
-from orderbook.client.addresses import node_urls
 
 logger = logging.getLogger("orderbook.client")
-
 
 
 async def connect(
@@ -72,7 +71,6 @@ async def connect(
     authorities = Path(ca) if ca is not None else None
     credentials = ClientCredentials(token, file, tls, server_name, authorities)
     return ClientNetwork(node_urls(addresses, credentials), credentials, tracer)
-
 
 
 class ClientNetwork:
@@ -195,7 +193,7 @@ class ClientStreams:
         patience: the time in seconds to wait for unreachable nodes before events are given up as lost.
         """
         if item_type not in FEEDS:
-            raise TypeError(f"a client can consume only Fill, Event and BookDelta, not {item_type.__qualname__}")
+            raise TypeError(f"a client can consume only Fill, LoggedEvent and BookDelta, not {item_type.__qualname__}")
         source = WebSocketFeedSource(self._http, self._addresses, self._credentials)
         stream = open_feed(self._runtime, source, item_type, **options)
         self._add(stream)

@@ -1,23 +1,19 @@
 """The parts of a running node, as its probes and metrics see them."""
 
 from __future__ import annotations
-from collections.abc import AsyncIterator, Awaitable, Callable
+
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
-from aiohttp import hdrs, web
-from aiohttp.typedefs import Handler
-from orderbook.server.api.access import Access, HostNames
+
+from orderbook.server.api.access import Access
 from orderbook.server.api.application import HttpStatistics
 from orderbook.server.credentials import CredentialWatcher
 from orderbook.server.feeds.publisher import Feeds
 from orderbook.server.loop_lag import LoopLag
-from orderbook.server.metrics.exposition import Metrics, Scraper
 from orderbook.server.orders.entry import OrderStreamStatistics
 from raftgroup.archive.writer import Archiver
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.replica import Phase
 from raftgroup.network.peers import Peers
-from raftgroup.runtime import Runtime
 
 if TYPE_CHECKING:  # it needs the extra "tracing"
     from orderbook.server.open_telemetry import NodeTracing
@@ -43,5 +39,3 @@ class NodeHealth:
     loop: LoopLag | None = None
     archiver: Archiver | None = None
     draining: bool = False
-
-

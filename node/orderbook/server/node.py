@@ -33,15 +33,16 @@ from orderbook.server.credentials import CredentialError, CredentialFiles, Crede
 from orderbook.server.endpoints import Endpoints, write_endpoints
 from orderbook.server.feeds.publisher import FeedOptions, Feeds
 from orderbook.server.gc_control import GcControl
+from orderbook.server.health import NodeHealth
 from orderbook.server.initial_market import order_book
 from orderbook.server.loop_lag import LoopLag
 from orderbook.server.memory import memory_limit
 from orderbook.server.probes import probe_application
-from orderbook.server.health import NodeHealth
 from orderbook.server.state_logger import StateLogger
 from raftgroup.asyncio_runtime import AsyncioRuntime
-from raftgroup.groups.member import GroupMember, GroupSetup
 from raftgroup.groups.identity import group_id
+from raftgroup.groups.member import GroupMember
+from raftgroup.groups.membership import GroupSetup
 from raftgroup.groups.options import ReplicaOptions
 from raftgroup.groups.snapshots import ContradictoryData
 from raftgroup.network.addresses import join_address

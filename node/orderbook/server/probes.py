@@ -16,30 +16,17 @@ This port has no authentication. ``Scraper`` therefore limits the time that the 
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Awaitable, Callable
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
-from orderbook.server.api.access import Access, HostNames
-from orderbook.server.api.application import HttpStatistics
-from orderbook.server.credentials import CredentialWatcher
-from orderbook.server.feeds.publisher import Feeds
-from orderbook.server.loop_lag import LoopLag
-from orderbook.server.metrics.exposition import Metrics, Scraper
-from orderbook.server.orders.entry import OrderStreamStatistics
-from raftgroup.archive.writer import Archiver
-from raftgroup.groups.member import GroupMember
-from raftgroup.groups.replica import Phase
-from raftgroup.network.peers import Peers
-from raftgroup.runtime import Runtime
+from orderbook.server.api.access import HostNames
 from orderbook.server.health import NodeHealth
-
+from orderbook.server.metrics.exposition import Metrics, Scraper
+from raftgroup.groups.replica import Phase
+from raftgroup.runtime import Runtime
 
 STALLED_SECONDS = 5.0
-
-
 
 
 def probe_application(runtime: Runtime, health: NodeHealth, names: HostNames | None = None) -> web.Application:

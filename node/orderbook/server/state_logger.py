@@ -12,8 +12,8 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from orderbook.book import Assets, OrderBook, Pairs
-from raftgroup.groups.member import GroupMember
 from raftgroup.groups.leadership import VersionRaise
+from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica import Phase
 from raftgroup.runtime import Runtime, Timer
 from raftgroup.storage import OBSTACLES, Health

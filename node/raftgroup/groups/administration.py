@@ -12,8 +12,8 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from raftgroup.groups.archive_state import Origin, Promotion
-from raftgroup.groups.member import GroupMember
 from raftgroup.groups.leadership import VersionRaise
+from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica import Phase, Replica
 from raftgroup.raft import Configuration, Member, NotLeader, RaftRole, RawNode
 from raftgroup.raft.progress import ProgressState, ProgressStatus

@@ -1,13 +1,8 @@
 """Whether the state of a member is recent enough to serve clients."""
 
 from __future__ import annotations
-from collections import deque
-from collections.abc import Callable
-from raftgroup.groups.statistics import Histogram
-from raftgroup.network.channel import Channel
-from raftgroup.raft import RawNode
-from raftgroup.runtime import Runtime, Timer
 
+from collections import deque
 
 
 class ApplyLag:
@@ -38,5 +33,3 @@ class ApplyLag:
 
     def keeps_up(self, applied: int, commit: int) -> bool:
         return applied >= commit or (not self.is_starting and applied >= self._commits[0])
-
-

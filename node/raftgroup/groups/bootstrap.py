@@ -68,7 +68,7 @@ class View(NamedTuple):
             [list(member) for member in self.sees],
             list(self.known_log) if self.known_log is not None else None,
             [[id, *known] for id, known in self.logs_by_id],
-            *([encode_record(self.origin)] if self.origin is not None else []),
+            encode_record(self.origin) if self.origin is not None else None,
         ]
 
 

@@ -1,30 +1,14 @@
 """When the followers get a new commit index."""
 
 from __future__ import annotations
-from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
-from typing import NamedTuple
-import msgpack
-from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.settings import encode_changes
-from raftgroup.groups.state import MAX_RECOVERY_NUMBER, Applied, CheckResult, ReplicatedState
+
+from collections.abc import Callable, Sequence
+
 from raftgroup.raft import (
     Entry,
-    EntryKind,
-    JointQuorum,
-    Member,
-    MembershipRejected,
-    NotLeader,
-    ProposalsPaused,
     RawNode,
-    TooManyUncommitted,
-    TransferRejected,
-    VoteResult,
 )
-from raftgroup.roles import Role
 from raftgroup.runtime import Runtime, Timer
-from raftgroup.sessions.envelope import EntryType, Proposal, Request, encode_entry, encode_proposal
-from raftgroup.storage import OBSTACLES, Store
 
 LARGE_BYTES = 10_000
 
@@ -33,8 +17,8 @@ class CommitNotifier:
     """Decides when the leader sends a new commit index to the followers.
 
     Normally the next append carries it. A separate message costs each member a frame and a wake-up, as much as an
-    entry, and would delay the next request. So the commit index waits for an append, for at most ``hold`` seconds. It is
-    sent at once if
+    entry, and would delay the next request. So the commit index waits for an append, for at most ``hold`` seconds. It
+    is sent at once if
 
     - no append is likely, because the last commit was longer than ``hold`` ago;
     - another member needs it: the entry came from that member's client, or is a housekeeping entry;
@@ -99,5 +83,3 @@ class CommitNotifier:
         self._awaited = False
         self._node.announce_commit()
         self._wake()
-
-

@@ -1,12 +1,11 @@
 """Detection of a lost leader by its closed connection."""
 
 from __future__ import annotations
-from collections import deque
+
 from collections.abc import Callable
-from raftgroup.groups.statistics import Histogram
+
 from raftgroup.network.channel import Channel
 from raftgroup.raft import RawNode
-from raftgroup.runtime import Runtime, Timer
 
 GRACE_TICKS = 2
 
@@ -38,5 +37,3 @@ class FailureDetector:
         self._ticks += 1
         if self._ticks == GRACE_TICKS:
             self._node.report_leader_lost()
-
-

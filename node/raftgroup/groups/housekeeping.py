@@ -1,31 +1,12 @@
 """The entries that a leader proposes for the group itself."""
 
 from __future__ import annotations
-from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
-from typing import NamedTuple
-import msgpack
-from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.settings import encode_changes
-from raftgroup.groups.state import MAX_RECOVERY_NUMBER, Applied, CheckResult, ReplicatedState
-from raftgroup.raft import (
-    Entry,
-    EntryKind,
-    JointQuorum,
-    Member,
-    MembershipRejected,
-    NotLeader,
-    ProposalsPaused,
-    RawNode,
-    TooManyUncommitted,
-    TransferRejected,
-    VoteResult,
-)
-from raftgroup.roles import Role
-from raftgroup.runtime import Runtime, Timer
-from raftgroup.sessions.envelope import EntryType, Proposal, Request, encode_entry, encode_proposal
-from raftgroup.storage import OBSTACLES, Store
 
+import msgpack
+
+from raftgroup.groups.settings import encode_changes
+from raftgroup.groups.state import MAX_RECOVERY_NUMBER, CheckResult, ReplicatedState
+from raftgroup.sessions.envelope import EntryType, Request
 
 
 class Housekeeping:
@@ -99,5 +80,3 @@ class Housekeeping:
         if type not in self._proposed:
             self._proposed.add(type)
             entries.append(Request(type, body))
-
-

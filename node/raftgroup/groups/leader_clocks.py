@@ -1,31 +1,8 @@
 """The times that a leader writes into each entry."""
 
 from __future__ import annotations
-from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
-from typing import NamedTuple
-import msgpack
-from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.settings import encode_changes
-from raftgroup.groups.state import MAX_RECOVERY_NUMBER, Applied, CheckResult, ReplicatedState
-from raftgroup.raft import (
-    Entry,
-    EntryKind,
-    JointQuorum,
-    Member,
-    MembershipRejected,
-    NotLeader,
-    ProposalsPaused,
-    RawNode,
-    TooManyUncommitted,
-    TransferRejected,
-    VoteResult,
-)
-from raftgroup.roles import Role
-from raftgroup.runtime import Runtime, Timer
-from raftgroup.sessions.envelope import EntryType, Proposal, Request, encode_entry, encode_proposal
-from raftgroup.storage import OBSTACLES, Store
 
+from collections.abc import Callable
 
 
 class LeaderClocks:
@@ -74,5 +51,3 @@ class LeaderClocks:
 
     def _elapsed_at(self, now: float) -> float:
         return self._elapsed_ms + min((now - self._ticked_at) * 1000, self._longest_tick_ms)
-
-

@@ -9,19 +9,17 @@ If the disk of the leader is full or stalled, it transfers the leadership to ano
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 from typing import NamedTuple
 
-import msgpack
-
+from raftgroup.groups.housekeeping import Housekeeping
+from raftgroup.groups.leader_clocks import LeaderClocks
+from raftgroup.groups.member_reports import MemberReports
 from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.settings import encode_changes
-from raftgroup.groups.state import MAX_RECOVERY_NUMBER, Applied, CheckResult, ReplicatedState
+from raftgroup.groups.state import Applied, ReplicatedState
 from raftgroup.raft import (
-    Entry,
     EntryKind,
-    JointQuorum,
     Member,
     MembershipRejected,
     NotLeader,
@@ -29,16 +27,12 @@ from raftgroup.raft import (
     RawNode,
     TooManyUncommitted,
     TransferRejected,
-    VoteResult,
 )
 from raftgroup.roles import Role
-from raftgroup.runtime import Runtime, Timer
+from raftgroup.runtime import Runtime
 from raftgroup.sessions.envelope import EntryType, Proposal, Request, encode_entry, encode_proposal
-from raftgroup.storage import OBSTACLES, Store
-from raftgroup.groups.housekeeping import Housekeeping
-from raftgroup.groups.member_reports import MemberReports
-from raftgroup.groups.leader_clocks import LeaderClocks
 from raftgroup.sessions.errors import Unavailable
+from raftgroup.storage import OBSTACLES, Store
 
 Places = list[tuple[int, int]]  # (term, index) of each entry
 
@@ -242,11 +236,3 @@ class Leadership:
                 self._append([[proposal]], stamp_ms, self._elapsed_ms)
             except Unavailable:
                 self._housekeeping.retry()
-
-
-
-
-
-
-
-

@@ -1,7 +1,6 @@
-"""The API of a group, from the view of one member.
+"""One member of a group, with all that a server needs: commands, queries, recovery, and the state of its parts.
 
-``GroupMember.open`` starts a member. Then ``execute`` runs commands on the replicated state machine, and ``query`` reads it.
-The order book is one such machine; any ``ByteStateMachine`` can be replicated.
+Programs that only replicate a state machine use ``api.group.Group``, which wraps it.
 """
 
 from __future__ import annotations
@@ -31,15 +30,15 @@ from raftgroup.raft import Configuration, HardState, Member, encode_configuratio
 from raftgroup.runtime import Conditions, run_on
 from raftgroup.sessions.client import SessionClient
 from raftgroup.sessions.envelope import MAX_BODY_BYTES
-from raftgroup.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, Unavailable
+from raftgroup.sessions.errors import GroupError, MemberStopped, NotBootstrapped, OutcomeUnknown, Unavailable
 from raftgroup.sessions.state import Result
-from raftgroup.state_machine import RawEvent, ByteStateMachine
+from raftgroup.state_machine import ByteStateMachine, RawEvent
 from raftgroup.storage import Health, Identity, StorageStatistics, Store, add_ancestor, ancestors, set_aside
 from raftgroup.tracing import Tracer
 
-__all__ = ["Committed", "Consistency", "GroupMember", "GroupSetup", "QueryResult", "When", "by_command"]
-
 BATCH_COMMANDS = 1000
+
+Sequenced = list[tuple[tuple[int, int], RawEvent]]  # the events of one command, each with its sequence
 
 
 class Consistency(Enum):
@@ -69,6 +68,7 @@ class GroupMember:
         self._recovering: tuple[Member, int, int] | None = None  # the request in progress
         self._recovery_lock = asyncio.Lock()
         self._closed = False
+        self._failure: BaseException | None = None
 
     # --- opening and closing ------------------------------------------------------------------------------------------
 
@@ -84,15 +84,31 @@ class GroupMember:
 
     async def close(self) -> None:
         """Stop sending and answering. Requests in progress raise an error. The directory can be opened again."""
-        if self._closed:
-            return
-        self._closed = True
-        if self._session is not None:
-            self._session.close()
-        self._conditions.fail(Unavailable("stopped"))
+        self._end_requests()
         async with self._reentering:
             if self._membership is not None:
                 await self._membership.close()
+
+    def fail(self, error: BaseException) -> None:
+        """Stop after an unexpected error. Waiting and later calls raise MemberStopped. ``close`` is still needed."""
+        self._failure = error
+        if self.replica is not None:
+            self.replica.stop()
+        self._end_requests()
+
+    def _end_requests(self) -> None:
+        if not self._closed:
+            self._closed = True
+            if self._session is not None:
+                self._session.close()
+            self._conditions.fail(self._why_stopped())
+
+    def _why_stopped(self) -> GroupError:
+        return Unavailable("stopped") if self._failure is None else MemberStopped(self._failure)
+
+    def _with_cause(self, error: BaseException) -> BaseException:
+        """Return the error for a request that has ended with ``error``, perhaps because this member has failed."""
+        return error if self._failure is None else MemberStopped(self._failure)
 
     async def resign(self, timeout: float) -> None:
         """If this member is the leader, transfer the leadership, and wait for at most ``timeout`` seconds."""
@@ -306,6 +322,18 @@ class GroupMember:
         """Whether this member follows a leader and has caught up with the log."""
         return self.replica is not None and self.replica.is_online
 
+    @property
+    def leader(self) -> str | None:
+        """The name of the known leader."""
+        replica = self.replica
+        if replica is None or not replica.leader or self._closed:
+            return None
+        return replica.transport.name_of(replica.leader)
+
+    @property
+    def applied_index(self) -> int:
+        return self.replica.state.index if self.replica is not None else 0
+
     def _present_membership(self) -> Membership:
         if self._membership is None:
             raise NotBootstrapped("the group is being opened")
@@ -322,17 +350,19 @@ class GroupMember:
 
     # --- commands and queries -----------------------------------------------------------------------------------------
 
-    async def execute(self, command: Any, *, timeout: float = 30.0) -> list[RawEvent]:
-        """Execute one command and return its events. Raises the same errors as ``execute_many``."""
+    async def execute(self, command: Any, *, timeout: float = 30.0) -> Any:
+        """Execute one command and return its result. Raises the same errors as ``execute_many``."""
         return (await self.execute_many([command], timeout=timeout))[0]
 
-    async def execute_many(self, commands: Sequence[Any], *, timeout: float = 30.0) -> list[list[RawEvent]]:
-        """Execute commands in order, each exactly once. Return the events of each command.
+    async def execute_many(self, commands: Sequence[Any], *, timeout: float = 30.0) -> list[Any]:
+        """Execute commands in order, each exactly once. Return the machine's ``result`` for each.
 
         The commands are sent in batches. If several batches fail, the first error is raised when all have ended. Raises
         RequestRejected, Unavailable, and OutcomeUnknown after ``timeout`` seconds without an answer. If a command is
         too large for a log entry, it raises ValueError and executes nothing.
         """
+        if self._closed:
+            raise self._why_stopped()
         machine = self._member().state.machine
         if self._session is None:
             self._session = SessionClient(self._runtime, LocalTransport(self._member()))
@@ -343,15 +373,15 @@ class GroupMember:
                 answers = await asyncio.gather(*futures, return_exceptions=True)
         except TimeoutError as error:
             raise OutcomeUnknown(f"no answer within {timeout} s") from error
-        results: list[list[RawEvent]] = []
+        results: list[Any] = []
         for answer in answers:
             if isinstance(answer, BaseException):
-                raise answer
-            results += answer
+                raise self._with_cause(answer)
+            results += map(machine.result, answer)
         return results
 
-    def _submit(self, session: SessionClient, count: int, body: bytes) -> asyncio.Future[list[list[RawEvent]]]:
-        future: asyncio.Future[list[list[RawEvent]]] = asyncio.get_running_loop().create_future()
+    def _submit(self, session: SessionClient, count: int, body: bytes) -> asyncio.Future[list[Sequenced]]:
+        future: asyncio.Future[list[Sequenced]] = asyncio.get_running_loop().create_future()
 
         def done(answer: Result | None, error: GroupError | None) -> None:
             if future.done():
@@ -359,7 +389,7 @@ class GroupMember:
             if error is not None:
                 future.set_exception(error)
             elif answer is not None:
-                future.set_result(by_command(answer, count))
+                future.set_result(_by_command(answer, count))
 
         session.submit(count, body, done)
         return future
@@ -375,6 +405,8 @@ class GroupMember:
 
         A standby answers every query like a weak one, but doesn't wait for ``min_index``.
         """
+        if self._closed:
+            raise self._why_stopped()
         if self.setup.source is not None and (state := self.standby_state) is not None and state.index >= min_index:
             return QueryResult(state.machine.query(query), state.index)
         replica = self._member()
@@ -389,7 +421,7 @@ class GroupMember:
                 raise Unavailable("deadline") from error
         await replica.between_entries()
         if replica.phase is Phase.RESTORING or replica.state.is_within_entry:
-            raise Unavailable(replica.phase.value)
+            raise self._with_cause(Unavailable(replica.phase.value))
         return QueryResult(replica.state.machine.query(query), replica.state.index)
 
     async def between_entries(self) -> None:
@@ -398,28 +430,30 @@ class GroupMember:
             await self.replica.between_entries()
 
     async def _strong_read(self, replica: Replica, timeout: float) -> None:
-        future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        future: asyncio.Future[GroupError | None] = asyncio.get_running_loop().create_future()
 
         def done(error: GroupError | None) -> None:
-            if future.done():
-                return
-            if error is not None:
-                future.set_exception(error)
-            else:
-                future.set_result(None)
+            if not future.done():
+                future.set_result(error)
 
         replica.read(done, timeout)
-        await future
+        if (error := await future) is not None:
+            raise self._with_cause(error)
 
     # --- waiting ------------------------------------------------------------------------------------------------------
 
     async def until(self, predicate: Callable[[], bool], timeout: float | None, what: str) -> None:
-        """Wait until ``predicate`` is true. Raises TimeoutError, which names ``what``."""
+        """Wait until ``predicate`` is true. Raises TimeoutError, which names ``what``.
+
+        Raises MemberStopped after a failure, and Unavailable if the member is closed before.
+        """
+        if self._failure is not None or (self._closed and not predicate()):
+            raise self._why_stopped()
         await self._conditions.until(predicate, timeout, what)
 
     def when(self, timeout: float | None = None) -> When:
         """Wait for a condition, for example ``await group.when(10).online()``. Raises TimeoutError."""
-        return When(self, self._conditions, timeout)
+        return When(self, timeout)
 
     def _applied(self, applied: Applied) -> None:
         for listener in self.on_applied:
@@ -434,40 +468,40 @@ class GroupMember:
 class When:
     """Conditions of a group to wait for."""
 
-    def __init__(self, group: GroupMember, conditions: Conditions, timeout: float | None) -> None:
-        self._group = group
-        self._conditions = conditions
+    def __init__(self, member: GroupMember, timeout: float | None) -> None:
+        self._member = member
         self._timeout = timeout
 
     async def online(self) -> None:
         """Wait until this member follows a leader and has caught up with the log."""
-        group = self._group
-        await self._conditions.until(lambda: group.is_online, self._timeout, "the group to be online")
+        member = self._member
+        try:
+            await member.until(lambda: member.is_online, self._timeout, "the group to be online")
+        except TimeoutError as error:
+            if member.waits_for:
+                raise TimeoutError(f"{error}: {member.waits_for}") from None
+            raise
 
     async def leader(self) -> str:
         """Wait until there is a leader, and return its name."""
-        group = self._group
-        await self._conditions.until(lambda: _leader_name(group) is not None, self._timeout, "a leader")
-        return _leader_name(group) or ""
+        while True:
+            await self._member.until(lambda: self._member.leader is not None, self._timeout, "a leader")
+            if (leader := self._member.leader) is not None:  # it may have changed before this task continued
+                return leader
 
     def committed(self) -> Committed:
-        return Committed(self._group, self._conditions, self._timeout)
+        return Committed(self._member, self._timeout)
 
 
 class Committed:
-    def __init__(self, group: GroupMember, conditions: Conditions, timeout: float | None) -> None:
-        self._group = group
-        self._conditions = conditions
+    def __init__(self, member: GroupMember, timeout: float | None) -> None:
+        self._member = member
         self._timeout = timeout
 
     async def reaches(self, index: int) -> None:
         """Wait until this member has applied the entry at ``index``."""
-        group = self._group
-        await self._conditions.until(
-            lambda: group.replica is not None and group.replica.state.index >= index,
-            self._timeout,
-            f"index {index} to be applied",
-        )
+        member = self._member
+        await member.until(lambda: member.applied_index >= index, self._timeout, f"index {index} to be applied")
 
 
 def _batches(machine: ByteStateMachine, commands: Sequence[Any], most: int) -> Iterator[tuple[int, bytes]]:
@@ -483,15 +517,10 @@ def _batches(machine: ByteStateMachine, commands: Sequence[Any], most: int) -> I
             raise ValueError(f"a command can have at most {MAX_BODY_BYTES} bytes, not {len(body)}")
 
 
-def by_command(result: Result, count: int) -> list[list[RawEvent]]:
+def _by_command(result: Result, count: int) -> list[Sequenced]:
     """Return the events of each command of a batch."""
-    results: list[list[RawEvent]] = [[] for _ in range(count)]
-    for event in result.events[result.start :]:
+    results: list[Sequenced] = [[] for _ in range(count)]
+    for ordinal, event in enumerate(result.events[result.start :], result.ordinal + result.start):
         if event[1] >= 0:
-            results[event[1]].append(event)
+            results[event[1]].append(((result.log_index, ordinal), event))
     return results
-
-
-def _leader_name(group: GroupMember) -> str | None:
-    replica = group.replica
-    return replica.transport.name_of(replica.leader) if replica is not None and replica.leader else None

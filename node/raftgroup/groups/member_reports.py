@@ -1,32 +1,14 @@
 """What the leader concludes from the reports of the members: time, version, memory and state hashes."""
 
 from __future__ import annotations
-from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
-from typing import NamedTuple
-import msgpack
-from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.settings import encode_changes
-from raftgroup.groups.state import MAX_RECOVERY_NUMBER, Applied, CheckResult, ReplicatedState
+
+from collections.abc import Iterable
+
+from raftgroup.groups.state import KEPT_CHECKS, CheckResult
 from raftgroup.raft import (
-    Entry,
-    EntryKind,
     JointQuorum,
-    Member,
-    MembershipRejected,
-    NotLeader,
-    ProposalsPaused,
-    RawNode,
-    TooManyUncommitted,
-    TransferRejected,
     VoteResult,
 )
-from raftgroup.roles import Role
-from raftgroup.runtime import Runtime, Timer
-from raftgroup.sessions.envelope import EntryType, Proposal, Request, encode_entry, encode_proposal
-from raftgroup.storage import OBSTACLES, Store
-from raftgroup.groups.state import KEPT_CHECKS
-
 
 
 class MemberReports:
@@ -132,5 +114,3 @@ class MemberReports:
         self._versions.clear()
         self._memory.clear()
         self._checks.clear()
-
-

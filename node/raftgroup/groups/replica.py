@@ -18,8 +18,11 @@ from collections.abc import Callable, Iterator
 from enum import StrEnum
 from typing import Final
 
+from raftgroup.groups.apply_lag import ApplyLag
 from raftgroup.groups.apply_queue import ApplyQueue
+from raftgroup.groups.commit_notifier import CommitNotifier
 from raftgroup.groups.entry_spans import EntrySpans
+from raftgroup.groups.failure_detector import FailureDetector
 from raftgroup.groups.frames import (
     Frame,
     FrameKind,
@@ -33,7 +36,6 @@ from raftgroup.groups.frames import (
 )
 from raftgroup.groups.group_commit import GroupCommit
 from raftgroup.groups.leadership import Leadership
-from raftgroup.groups.commit_notifier import CommitNotifier
 from raftgroup.groups.log_queue import Done
 from raftgroup.groups.log_verification import KnownLogs
 from raftgroup.groups.options import ReplicaOptions
@@ -43,8 +45,6 @@ from raftgroup.groups.snapshots import Snapshots
 from raftgroup.groups.state import Applied, ReplicatedState
 from raftgroup.groups.statistics import Histogram, Statistics
 from raftgroup.groups.ticker import Ticker
-from raftgroup.groups.apply_lag import ApplyLag
-from raftgroup.groups.failure_detector import FailureDetector
 from raftgroup.network.channel import Channel
 from raftgroup.raft import Entry, EntryKind, Member, Outgoing, RawNode, Ready
 from raftgroup.runtime import Runtime

@@ -70,7 +70,9 @@ def meta_of(info: SnapshotInfo) -> SnapshotMeta:
     return SnapshotMeta(info.index, info.term, decode_configuration(info.configuration), info.configuration_index)
 
 
-async def restored_state(worker: Worker, store: Store, info: SnapshotInfo, machine: ByteStateMachine) -> ReplicatedState:
+async def restored_state(
+    worker: Worker, store: Store, info: SnapshotInfo, machine: ByteStateMachine
+) -> ReplicatedState:
     """Read a snapshot into a new state.
 
     Raises ContradictoryData, UnknownFormat, and what ``Store.read_snapshot`` raises.

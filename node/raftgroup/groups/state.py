@@ -39,7 +39,7 @@ from raftgroup.sessions.state import (
     Sessions,
     mix,
 )
-from raftgroup.state_machine import ApplyContext, RawEvent, ByteStateMachine
+from raftgroup.state_machine import ApplyContext, ByteStateMachine, RawEvent
 
 SNAPSHOT_FORMAT = 1
 RECOVERY_SHIFT = 43  # session id = recovery number << 43 | log index of the OPEN_SESSION entry
@@ -455,7 +455,16 @@ class ReplicatedState:
         self._use(restored(settings))
         self.marks = dict(marks)
         self.recovery_number = recovery_number
-        numbers = (index, now_ms, elapsed_ms, version, recovery_number, contents_hash, *self.marks, *self.marks.values())
+        numbers = (
+            index,
+            now_ms,
+            elapsed_ms,
+            version,
+            recovery_number,
+            contents_hash,
+            *self.marks,
+            *self.marks.values(),
+        )
         if {type(value) for value in numbers} != {int}:
             raise ValueError(f"the first chunk of the snapshot has values that are not integers: {shown(fields)}")
         return int(contents_hash)

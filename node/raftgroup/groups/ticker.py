@@ -2,14 +2,10 @@
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable
 
 from raftgroup.groups.statistics import Histogram
-from raftgroup.network.channel import Channel
-from raftgroup.raft import RawNode
 from raftgroup.runtime import Runtime, Timer
-
 
 
 class Ticker:
@@ -46,7 +42,3 @@ class Ticker:
             return
         self.start()
         self._on_tick()
-
-
-
-

@@ -1,7 +1,7 @@
 """Names and addresses of peers, and a table of those that this process knows.
 
-The table has several addresses for each name, newest first, and addresses whose name isn't known yet. Each address keeps
-the most trusted of its sources, which are, from least to most trusted:
+The table has several addresses for each name, newest first, and addresses whose name isn't known yet. Each address
+keeps the most trusted of its sources, which are, from least to most trusted:
 
 ========  ===========================================================================================================
 SHARED    another peer passed it on

@@ -21,7 +21,7 @@ HEARTBEAT_PRECISION = 0.1  # seconds
 class _CoarseHeartbeat:
     """Restarts the timer of the heartbeat at most once in ``HEARTBEAT_PRECISION``, so a ping can be that much early.
 
-    aiohttp restarts it for each read, with a callback of the event loop. That is a tenth of the cost of a small request.
+    aiohttp restarts it for each read, with a callback of the event loop. That is a tenth of the cost of one request.
     It has no option for this. If it renames the method, only this saving is lost.
     """
 

@@ -16,8 +16,8 @@ from raftgroup.raft.membership import encode as encode_configuration
 from raftgroup.raft.messages import AppendReply, InstallSnapshot, Message, Removed, check_message
 from raftgroup.raft.node import RawNode
 from raftgroup.raft.quorum import JointQuorum, VoteResult
-from raftgroup.raft.types import Configuration, Entry, EntryKind, HardState, Member, RaftRole, SnapshotMeta
 from raftgroup.raft.ready import Outgoing, Ready
+from raftgroup.raft.types import Configuration, Entry, EntryKind, HardState, Member, RaftRole, SnapshotMeta
 
 __all__ = [
     "AppendReply",

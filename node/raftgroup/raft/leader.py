@@ -23,9 +23,9 @@ from raftgroup.raft.messages import Append, AppendReply, Heartbeat, HeartbeatRep
 from raftgroup.raft.progress import Inflight, Progress, ProgressState, ProgressStatus
 from raftgroup.raft.quorum import VoteResult
 from raftgroup.raft.reads import LeaderReads
+from raftgroup.raft.ready import SnapshotSend
 from raftgroup.raft.state import State
 from raftgroup.raft.types import Configuration, Entry, EntryKind, Member
-from raftgroup.raft.ready import SnapshotSend
 
 _NORMAL, _PROBE, _REPLICATE = EntryKind.NORMAL, ProgressState.PROBE, ProgressState.REPLICATE
 

@@ -49,10 +49,10 @@ from raftgroup.raft.leader import Leader
 from raftgroup.raft.messages import Message, Removed
 from raftgroup.raft.progress import ProgressStatus
 from raftgroup.raft.quorum import JointQuorum
+from raftgroup.raft.ready import Ready
 from raftgroup.raft.roles import Roles
 from raftgroup.raft.state import Outbox, recovered_state
 from raftgroup.raft.types import Configuration, Entry, HardState, Member, RaftRole, SnapshotMeta, SoftState
-from raftgroup.raft.ready import Ready
 
 __all__ = ["RaftConfig", "RawNode"]
 

@@ -16,8 +16,8 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from raftgroup.raft.messages import ReadIndex, ReadIndexReply
-from raftgroup.raft.state import State
 from raftgroup.raft.ready import ReadState
+from raftgroup.raft.state import State
 
 
 class _Read(NamedTuple):

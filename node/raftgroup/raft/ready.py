@@ -1,12 +1,13 @@
 """The work that the Raft node returns to its caller."""
 
 from __future__ import annotations
-from enum import IntEnum
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+
+from typing import NamedTuple
+
 from msgspec import Struct
+
 from raftgroup.raft.messages import Message
 from raftgroup.raft.types import Entry, HardState, SnapshotMeta
-
 
 
 class ReadState(NamedTuple):
@@ -45,5 +46,3 @@ class Ready(Struct):
     read_states: tuple[ReadState, ...]
     reads_failed: tuple[int, ...]
     more: bool  # further committed entries are left for the next Ready
-
-

@@ -14,8 +14,8 @@ from raftgroup.raft.durability import Durability
 from raftgroup.raft.log import Log
 from raftgroup.raft.membership import ActiveConfiguration, History
 from raftgroup.raft.messages import Message, Removed
-from raftgroup.raft.types import Configuration, Entry, HardState, RaftRole, SnapshotMeta
 from raftgroup.raft.ready import Outgoing, ReadState, SnapshotSend
+from raftgroup.raft.types import Configuration, Entry, HardState, RaftRole, SnapshotMeta
 
 
 class Outbox(Struct):

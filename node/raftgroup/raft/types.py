@@ -6,10 +6,7 @@ The records are tuples of integers, strings, bytes and tuples, so that any codec
 from __future__ import annotations
 
 from enum import IntEnum
-from typing import TYPE_CHECKING, NamedTuple, Protocol
-
-from msgspec import Struct
-
+from typing import NamedTuple, Protocol
 
 
 class Member(NamedTuple):
@@ -72,12 +69,6 @@ class SnapshotMeta(NamedTuple):
     configuration_index: int
 
 
-
-
-
-
-
-
 class SoftState(Protocol):
     """Volatile state of a node, in a form that is cheap to read for each entry."""
 
@@ -96,5 +87,3 @@ class RaftRole(IntEnum):
     CANDIDATE = 2
     LEADER = 3
     LEARNER = 4  # a follower without a vote in the active configuration
-
-

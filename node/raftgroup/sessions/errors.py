@@ -4,6 +4,8 @@ GroupError
  ├── RequestRejected    not executed; repeating it has the same result
  ├── Unavailable        not executed; safe to repeat
  ├── OutcomeUnknown     may have been executed; repeat it only in the same session or with the same idempotency key
+ ├── CommandFailed      the state machine raised an exception for the command
+ ├── MemberStopped      this member stopped after an error; a command in progress may have been executed
  ├── NotBootstrapped    this node has no group yet
  └── MalformedPeer      a member sent a malformed message
 """
@@ -62,6 +64,18 @@ class Unavailable(GroupError):
 
 class OutcomeUnknown(GroupError):
     """No answer arrived. The request may have been executed, or may be executed later."""
+
+
+class CommandFailed(GroupError):
+    """``StateMachine.apply`` raised an exception, or returned an invalid result. Its changes of the state remain."""
+
+
+class MemberStopped(GroupError):
+    """This member stopped after the error ``__cause__``. A command in progress may have been executed."""
+
+    def __init__(self, cause: BaseException) -> None:
+        super().__init__(f"this member has stopped: {type(cause).__name__}: {cause}")
+        self.__cause__ = cause
 
 
 class NotBootstrapped(GroupError):

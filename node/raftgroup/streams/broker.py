@@ -11,7 +11,8 @@ Delivery:
 2. Messages are not stored. A consumer gets those that are sent while it is subscribed.
 3. A slow consumer is disconnected, and the others are not affected. It is slow when more than ``max_queued`` bytes wait
    to be read, or when the connection to its member is full. If it continues to read, it subscribes again.
-4. A consumer that can't decode a message unsubscribes from the producer with the reason ``malformed``.
+4. A consumer that can't decode a message unsubscribes from the producer with the reason ``malformed``, and
+   logs a warning.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from hashlib import blake2b
-from typing import Any, Protocol, TypeVar
+from typing import Any, TypeVar
 
 from raftgroup.network.channel import Channel
 from raftgroup.runtime import Runtime, Timer
@@ -35,10 +36,9 @@ from raftgroup.streams.frames import (
 from raftgroup.streams.producer import ConsumerId, Producer
 
 T = TypeVar("T")
+MAX_QUEUED_BYTES = 16 << 20
 RETRY_SECONDS = 0.05
 MAX_PENDING = 10_000  # waiting control frames at which a congested connection may be replaced
-
-
 
 
 class TopicBroker:
@@ -64,25 +64,32 @@ class TopicBroker:
     # --- for applications ---------------------------------------------------------------------------------------------
 
     def produce(self, message_type: type[T], name: str | None = None) -> Producer[T]:
-        """Raises TypeError if the type is neither a dataclass nor a NamedTuple, and ValueError for a long name."""
+        """Raises TypeError if the type can't be encoded, and ValueError for a long name."""
         codec = MessageCodec(message_type)
-        producer = Producer(self, self._next_number(), _checked_name(name or message_type.__qualname__), codec)
+        producer = Producer(self, self._next_number(), _checked_name(name or codec.name), codec)
         self._producers[producer.number] = producer
         for member in self._channel.peers():
             self._control(member, TopicFrameKind.OFFER, producer.number, producer.name)
         self._on_offer(self._name, producer.number, producer.name)
         return producer
 
-    def consume(self, message_type: type[T], name: str | None = None, max_queued: int = 16 << 20) -> Consumer[T]:
+    def consume(
+        self, message_type: type[T], name: str | None = None, max_queued: int = MAX_QUEUED_BYTES
+    ) -> Consumer[T]:
         """Raises the same errors as ``produce``."""
         codec = MessageCodec(message_type)
-        name = _checked_name(name or message_type.__qualname__)
+        name = _checked_name(name or codec.name)
         consumer = Consumer(self, self._next_number(), name, codec, max_queued)
         self._consumers[consumer.number] = consumer
         self.subscribe(consumer)
         return consumer
 
-
+    def fail(self, error: BaseException) -> None:
+        """Close all producers and consumers, because their member has stopped. They raise MemberStopped."""
+        for producer in list(self._producers.values()):
+            producer.fail(error)
+        for consumer in list(self._consumers.values()):
+            consumer.fail(error)
 
     def close(self) -> None:
         for producer in list(self._producers.values()):
@@ -246,8 +253,6 @@ class TopicBroker:
                 del self._pending[member]
         if self._pending:
             self._retry = self._runtime.call_later(RETRY_SECONDS, self._send_pending)
-
-
 
 
 def stream_channel_id(network: str) -> bytes:

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import logging
 from collections import deque
 from collections.abc import AsyncIterator
 from typing import Any, Generic, NamedTuple, Protocol, Self, TypeVar
 
 from raftgroup.runtime import Conditions
-from raftgroup.streams.frames import MalformedTopicMessage, MessageCodec
+from raftgroup.sessions.errors import MemberStopped
+from raftgroup.streams.frames import MessageCodec
 from raftgroup.streams.when import StreamWhen
 
 T = TypeVar("T")
 MAX_SEQUENCES = 1024  # how many producers, including former ones, have their last sequence stored
+
+_logger = logging.getLogger("raftgroup.streams")
 
 
 class ProducerId(NamedTuple):
@@ -90,12 +94,13 @@ class Consumer(Generic[T]):
         self._queue: deque[tuple[Delivery[T] | Disconnected, int]] = deque()
         self._disconnected = False  # until the iteration has raised Disconnected
         self._closed = False
+        self._failure: BaseException | None = None
 
     def __aiter__(self) -> Self:
         return self
 
     async def __anext__(self) -> T:
-        """Return the next message. Raises Disconnected, and StopAsyncIteration after ``close``."""
+        """Return the next message. Raises Disconnected, MemberStopped, and StopAsyncIteration after ``close``."""
         return (await self._next()).message
 
     async def deliveries(self) -> AsyncIterator[Delivery[T]]:
@@ -110,7 +115,7 @@ class Consumer(Generic[T]):
         if not self._queue:
             await self.conditions.until(lambda: bool(self._queue) or self._closed, None, "a message")
         if not self._queue:
-            raise StopAsyncIteration
+            raise StopAsyncIteration if self._failure is None else MemberStopped(self._failure)
         item, size = self._queue.popleft()
         self.queued_bytes -= size
         if isinstance(item, Disconnected):
@@ -131,7 +136,7 @@ class Consumer(Generic[T]):
 
     def when(self, timeout: float | None = None) -> StreamWhen:
         """Wait for producers: ``await consumer.when().subscribed().minimum_of(2)``."""
-        return StreamWhen(self.conditions, lambda: self.producers, timeout, f"producers of {self.name}")
+        return StreamWhen(self.conditions, lambda: self.producers, timeout, f"producers of {self.name}", self._error)
 
     def close(self) -> None:
         """Unsubscribe. The iteration still returns the messages that were received."""
@@ -141,7 +146,16 @@ class Consumer(Generic[T]):
             self._owner.remove(self)
             self.conditions.check()
 
+    def _error(self) -> Exception | None:
+        if self._failure is not None:
+            return MemberStopped(self._failure)
+        return ConnectionError("this consumer is closed") if self._closed else None
+
     # --- for the owner ------------------------------------------------------------------------------------------------
+
+    def fail(self, error: BaseException) -> None:
+        self._failure = error
+        self.close()
 
     def add_producer(self, producer: ProducerId) -> bool:
         """Add a producer of the topic. Return whether the owner should subscribe to it."""
@@ -181,7 +195,8 @@ class Consumer(Generic[T]):
             return
         try:
             message = self._codec.decode(data)
-        except MalformedTopicMessage:
+        except ValueError as error:
+            _logger.warning("unsubscribed from %s of %s: %s", self.name, producer.member, error)
             statistics.malformed += 1
             del self._producers[producer]
             self._owner.unsubscribe(self, producer, "malformed")

@@ -22,14 +22,12 @@ Compatibility: a later version may append fields and add kinds. Receivers ignore
 
 from __future__ import annotations
 
-from dataclasses import is_dataclass
-from enum import Enum, IntEnum
-from typing import Any, Generic, TypeVar
+from enum import IntEnum
+from typing import Any, TypeVar
 
 import msgpack
-from pydantic import TypeAdapter, ValidationError
-from pydantic.errors import PydanticUndefinedAnnotation, PydanticUserError
 
+from raftgroup.codec import Codec
 from raftgroup.packing import shown
 
 MAX_MESSAGE_BYTES = 1 << 20
@@ -104,55 +102,16 @@ def _is_valid(value: Any, allowed: type) -> bool:
     return type(value) is allowed
 
 
-class MalformedTopicMessage(ValueError):
-    """The bytes are not a message of the topic's type. The error names the field."""
-
-
-class MessageCodec(Generic[T]):
-    """Encodes messages of one type as msgpack, and checks the types of all fields when it decodes them.
-
-    The type must be a dataclass or a NamedTuple. Its fields can be values that msgpack supports, enums, other such
-    types, and lists, tuples and dicts of these. Raises TypeError for other types.
-    """
+class MessageCodec(Codec[T]):
+    """Encodes the messages of one type, and limits their size."""
 
     def __init__(self, message_type: type[T]) -> None:
-        name = message_type.__qualname__
-        if not is_dataclass(message_type) and not (
-            issubclass(message_type, tuple) and hasattr(message_type, "_fields")
-        ):
-            raise TypeError(f"a message must be a dataclass or a NamedTuple; {name} is neither")
-        self._type = message_type
-        try:
-            self._adapter: TypeAdapter[T] = TypeAdapter(message_type)
-        except (PydanticUserError, PydanticUndefinedAnnotation) as error:
-            raise TypeError(f"{name} has a field that can't be decoded: {error}") from error
+        self.name: str = getattr(message_type, "__qualname__", None) or str(message_type)
+        super().__init__(message_type, self.name)
 
-    def encode(self, message: T) -> bytes:
-        """Raises TypeError for another type, and ValueError for a value that can't be encoded or is too large."""
-        if type(message) is not self._type:
-            raise TypeError(f"this producer sends {self._type.__qualname__}, not {type(message).__qualname__}")
-        fields = self._adapter.dump_python(message, warnings="error")
-        packed: bytes = msgpack.packb(fields, default=_encode_enum)
+    def encode(self, value: T) -> bytes:
+        """Raises TypeError for a message or field of another type, and ValueError if the message is too large."""
+        packed = super().encode(value)
         if len(packed) > MAX_MESSAGE_BYTES:
             raise ValueError(f"a message can have at most {MAX_MESSAGE_BYTES} bytes, not {len(packed)}")
         return packed
-
-    def decode(self, data: bytes) -> T:
-        """Raises MalformedTopicMessage."""
-        try:
-            return self._adapter.validate_python(msgpack.unpackb(data, strict_map_key=False))
-        except ValidationError as error:
-            problem = error.errors(include_url=False, include_input=False)[0]
-            path = ".".join(str(part) for part in problem["loc"])
-            raise MalformedTopicMessage(f"{self._type.__qualname__}.{path}: {problem['msg']}") from error
-        except Exception as error:
-            raise MalformedTopicMessage(f"not a {self._type.__qualname__}: {error}") from error
-
-
-def _encode_enum(value: Any) -> Any:
-    """Encode a value that msgpack does not support: a member of an enum as its value."""
-    if isinstance(value, Enum):
-        return value.value
-    raise ValueError(
-        f"{value!r:.80} can't be encoded: integers must fit into 64 bits, other values into msgpack's types"
-    )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Generic, NamedTuple, Protocol, TypeVar
 
 from raftgroup.runtime import Conditions
+from raftgroup.sessions.errors import MemberStopped
 from raftgroup.streams.frames import MessageCodec
 from raftgroup.streams.when import StreamWhen
 
@@ -54,19 +55,20 @@ class Producer(Generic[T]):
         self._consumers: dict[ConsumerId, None] = {}
         self._conditions = Conditions()
         self._closed = False
+        self._failure: BaseException | None = None
 
     async def send(self, message: T) -> int:
         """Send a message to all subscribed consumers, and return their number.
 
         This method never waits: a consumer that is too slow is disconnected. Raises TypeError or ValueError for a
-        message that can't be encoded, and ConnectionError after ``close``.
+        message that can't be encoded, MemberStopped, and ConnectionError after ``close``.
         """
         return self.send_now(message)
 
     def send_now(self, message: T) -> int:
         """Do the same as ``send`` in code that is not a coroutine."""
-        if self._closed:
-            raise ConnectionError("this producer is closed")
+        if (error := self._error()) is not None:
+            raise error
         data = self._codec.encode(message)
         self.sequence += 1
         sent = 0
@@ -82,7 +84,6 @@ class Producer(Generic[T]):
                 self._owner.end(consumer, self.number, "slow_consumer")
         return sent
 
-
     @property
     def consumers(self) -> int:
         """The number of subscribed consumers."""
@@ -90,15 +91,25 @@ class Producer(Generic[T]):
 
     def when(self, timeout: float | None = None) -> StreamWhen:
         """Wait for consumers: ``await producer.when().subscribed().minimum_of(2)``."""
-        return StreamWhen(self._conditions, lambda: len(self._consumers), timeout, f"consumers of {self.name}")
+        return StreamWhen(self._conditions, lambda: self.consumers, timeout, f"consumers of {self.name}", self._error)
 
     def close(self) -> None:
         if not self._closed:
             self._closed = True
             self._owner.withdraw(self)
             self._consumers.clear()
+            self._conditions.check()
+
+    def _error(self) -> Exception | None:
+        if self._failure is not None:
+            return MemberStopped(self._failure)
+        return ConnectionError("this producer is closed") if self._closed else None
 
     # --- for the owner ------------------------------------------------------------------------------------------------
+
+    def fail(self, error: BaseException) -> None:
+        self._failure = error
+        self.close()
 
     def add_consumer(self, consumer: ConsumerId) -> None:
         self._consumers[consumer] = None

@@ -8,8 +8,8 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 
 from orderbook.cli.connection import Connection, connect, exit_code_of, parse_nodes
+from orderbook.client import network
 from orderbook.client.api import ApiRejected, Unreachable
-from orderbook.client.network import connect
 from raftgroup.sessions.client import SessionLost
 from raftgroup.sessions.errors import OutcomeUnknown, RequestRejected, Unavailable
 from raftgroup.sessions.state import Outcome
@@ -30,10 +30,10 @@ def test_invalid_nodes(text: str) -> None:
 
 
 async def test_programs_may_give_a_single_node_as_text() -> None:
-    client = await connect("http://127.0.0.1:1")
+    client = await network.connect("http://127.0.0.1:1")
     await client.close()
     with pytest.raises(ValueError, match="must be http://host:port or https://host:port, not 'http://a/v1'"):
-        await connect(["http://a/v1"])
+        await network.connect(["http://a/v1"])
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""``Network``: members and clients with real sockets."""
+"""Clients of three members with real sockets."""
 
 from __future__ import annotations
 
@@ -12,13 +12,10 @@ from orderbook import (
     BookDelta,
     BookSnapshot,
     CancelOrder,
-    Consistency,
     Depth,
     Fill,
     Fills,
     LoggedEvent,
-    Network,
-    NotBootstrapped,
     Order,
     OrderCount,
     PlaceOrder,
@@ -26,8 +23,9 @@ from orderbook import (
     ResumeToken,
     Side,
 )
+from orderbook.client.network import connect
+from raftgroup import Consistency
 from support.client.exchange import NAMES, PAIR, SECONDS, Exchange, take
-from support.groups.counter_machine import Counter
 
 
 def ask(id: int, price: int, quantity: int = 10, trader: str = "alice") -> Order:
@@ -48,7 +46,7 @@ async def test_any_node_accepts_orders_and_every_node_publishes_their_fills(tmp_
             orders = clients[name].streams.produce(Order)
             outcome = await orders.send(ask(2 * number + 1, 300 + number))
             assert (outcome.rejected, outcome.order_id, outcome.fills) == (None, 2 * number + 1, [])
-        orders = exchange.networks["ada"].streams.produce(Order)
+        orders = (await exchange.client("ada")).streams.produce(Order)
         outcome = await orders.send(bid(100, 302, 25))
         assert [(fill.ask_order_id, fill.price, fill.quantity) for fill in outcome.fills] == [
             (1, 300, 10), (3, 301, 10), (5, 302, 5),
@@ -137,25 +135,11 @@ async def test_cancel_on_disconnect_applies_when_a_connection_breaks(tmp_path):
             await orders.when(0.01).subscribed()
 
 
-async def test_members_can_watch_the_orders_of_clients_and_members(tmp_path):
-    async with Exchange(tmp_path) as exchange:
-        watching = exchange.networks["cyd"].streams.consume(Order)
-        client = (await exchange.client("ada")).streams.produce(Order)
-        member = exchange.networks["bea"].streams.produce(Order)
-        await watching.when(SECONDS).subscribed().minimum_of(2)
-        await client.send(ask(1, 300))
-        await client.send(Order(None, PAIR, Side.BID, 290, 3, post_only=True))
-        assert await take(watching, 2) == [ask(1, 300), Order(None, PAIR, Side.BID, 290, 3, "admin", post_only=True)]
-        await member.send(bid(7, 295))
-        assert await take(watching, 1) == [bid(7, 295)]
-        assert (await exchange.groups["cyd"].query(OrderCount())).value == 3
-
-
 async def test_a_strong_read_at_any_member_sees_all_earlier_commands(tmp_path):
     async with Exchange(tmp_path) as exchange:
         for number, name in enumerate(NAMES * 3):
-            events = await exchange.groups[name].execute(PlaceOrder(ask(number + 1, 300)))
-            assert events[0][:3] == (1, 0, number + 1)
+            result = await exchange.groups[name].execute(PlaceOrder(ask(number + 1, 300)))
+            assert (result.order_id, result.rejected) == (number + 1, None)
             other = exchange.groups[NAMES[(number + 1) % 3]]
             answer = await other.query(OrderCount(), Consistency.STRONG)
             assert answer.value == number + 1
@@ -171,81 +155,20 @@ class Quote:
     price: int
 
 
-async def test_custom_state_machines_and_custom_stream_types(tmp_path):
-    async with Exchange(tmp_path, Counter) as exchange:
-        results = await exchange.groups["bea"].execute_many([["add", n] for n in range(1, 5)])
-        assert len(results) == 4
-        ada, cyd = exchange.networks["ada"], exchange.networks["cyd"]
-        with pytest.raises(ValueError, match="0 groups with an order book"):
-            ada.streams.produce(Order)
-        assert cyd.streams.consume(Order).producers == 0
-        quotes, consumer = ada.streams.produce(Quote), cyd.streams.consume(Quote)
-        await consumer.when(SECONDS).subscribed().minimum_of(1)
-        assert await quotes.send(Quote("ETH", 3)) == 1
-        assert await take(consumer, 1) == [Quote("ETH", 3)]
-        assert consumer.statistics["ada"].received == 1
-
-
-async def test_a_member_without_a_quorum_is_not_bootstrapped(tmp_path):
-    network = await Network.start("exchange", tmp_path / "ada")
-    group = await network.groups.with_key("secret").with_state_machine(Counter()).with_initial_size(3).join()
-    assert network.local.name == "ada"
-    assert network.local.address.startswith("127.0.0.1:")
-    with pytest.raises(TimeoutError, match="online"):
-        await group.when(0.2).online()
-    with pytest.raises(NotBootstrapped):
-        await group.execute(["add", 1])
-    await network.close()
-
-
-async def test_invalid_arguments_for_joining_a_group_are_rejected(tmp_path):
-    network = await Network.start("exchange", tmp_path / "ada")
-    with pytest.raises(ValueError, match="must not be empty"):
-        network.groups.with_key("")
-    with pytest.raises(ValueError, match="at least one member"):
-        network.groups.with_initial_size(0)
-    with pytest.raises(ValueError, match="with_key"):
-        await network.groups.with_state_machine(Counter()).join()
-    await network.close()
-
-
 async def test_types_that_clients_can_not_use_are_rejected():
     client = await connect(["http://127.0.0.1:1"])
     with pytest.raises(TypeError, match="a client can produce only Order"):
         client.streams.produce(Quote)
-    with pytest.raises(TypeError, match="neither"):
+    with pytest.raises(TypeError, match="a client can consume only"):
         client.streams.consume(int)
     await client.close()
-
-
-async def test_a_client_watches_orders_of_all_nodes_and_continues_at_the_next_one(tmp_path):
-    async with Exchange(tmp_path) as exchange:
-        watching = (await exchange.client("ada", "bea")).streams.consume(Order)
-        alice = (await exchange.client("bea")).streams.produce(Order)
-        bob = (await exchange.client("cyd")).streams.produce(Order)
-        quotes = exchange.networks["cyd"].streams.produce(Quote)
-        ticker = (await exchange.client("bea")).streams.consume(Quote)
-        await watching.when(SECONDS).subscribed().minimum_of(2)
-        await ticker.when(SECONDS).subscribed()
-        await alice.send(ask(1, 300))
-        await bob.send(bid(2, 300))
-        await quotes.send(Quote("ETH", 3))
-        assert await take(watching, 2) == [ask(1, 300), bid(2, 300)]
-        assert await take(ticker, 1) == [Quote("ETH", 3)]
-        assert watching.address == exchange.urls["ada"]
-        await exchange.stop("ada")
-        async with asyncio.timeout(SECONDS):
-            while watching.address != exchange.urls["bea"] or watching.producers < 2:  # noqa: ASYNC110
-                await asyncio.sleep(0.005)
-        await bob.send(bid(3, 299))
-        assert await take(watching, 1) == [bid(3, 299)]
 
 
 async def test_another_client_can_resume_from_a_token(tmp_path: Path):
     async with Exchange(tmp_path) as exchange:
         first = await exchange.client()
         feed = first.streams.consume(LoggedEvent, start=(0, 0))
-        orders = exchange.networks["ada"].streams.produce(Order)
+        orders = (await exchange.client("ada")).streams.produce(Order)
         await orders.send(ask(1, 300))
         await take(feed, 2)
         token = feed.token

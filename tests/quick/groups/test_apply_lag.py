@@ -12,8 +12,8 @@ import pytest
 
 from orderbook.book import Order, PlaceOrder, Side
 from raftgroup.groups.administration import NotTransferred, transfer_leadership
-from raftgroup.groups.replica import Phase
 from raftgroup.groups.apply_lag import ApplyLag
+from raftgroup.groups.replica import Phase
 from raftgroup.raft import RawNode
 from raftgroup.storage.disk import Disk, DiskFile
 from raftgroup.storage.filesystem import File

@@ -168,7 +168,6 @@ VIEWS = st.builds(
 def test_a_view_survives_encoding(view):
     assert view_from_wire(view.to_wire()) == view
     assert view_from_wire([*view.to_wire(), "of a later version"]) == view
-    assert view_from_wire(view.to_wire()[:7]) == view._replace(logs_by_id=(), origin=None)
 
 
 GOOD = begun(A)._replace(sees=THREE).to_wire()

@@ -2,7 +2,6 @@
 
 import pytest
 
-from orderbook.book import typed
 from support.groups.real_members import RealMembers
 from support.streams.log_node import bid
 
@@ -19,7 +18,7 @@ async def group(tmp_path):
 async def test_a_thousand_orders_with_the_longest_names_are_executed_in_order(group):
     ids = range(2**40, 2**40 + 1001)
     results = await group.execute_many([bid(id, 2**40, trader="\U0001f600" * 256) for id in ids])
-    assert [(typed(event, (0, 0)).order_id, typed(event, (0, 0)).resting) for (event,) in results] == [
+    assert [(event.order_id, event.resting) for result in results for event in result.events] == [
         (id, 10) for id in ids
     ]
 
@@ -27,5 +26,5 @@ async def test_a_thousand_orders_with_the_longest_names_are_executed_in_order(gr
 async def test_nothing_is_executed_if_one_command_is_too_large_for_an_entry(group):
     with pytest.raises(ValueError, match="at most 1048576 bytes"):
         await group.execute_many([*[bid(1, 100)] * 1000, bid(2, 100, trader="x" * 2**20)])
-    (event,) = await group.execute(bid(1, 100))
-    assert typed(event, (0, 0)).resting == 10
+    (event,) = (await group.execute(bid(1, 100))).events
+    assert event.resting == 10

@@ -11,9 +11,9 @@ from raftgroup.sessions.envelope import (
     EntryType,
     decode_entry,
 )
+from raftgroup.sessions.errors import Unavailable
 from support.groups.leader_scene import ENTRY, Scene
 from support.groups.log_writer import LogWriter
-from raftgroup.sessions.errors import Unavailable
 
 
 @pytest.fixture

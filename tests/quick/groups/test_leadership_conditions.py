@@ -9,9 +9,9 @@ from raftgroup.groups.commit_notifier import CommitNotifier
 from raftgroup.groups.member_reports import MemberReports
 from raftgroup.raft import Entry, JointQuorum, Member
 from raftgroup.sessions.envelope import EntryType
+from raftgroup.sessions.errors import Unavailable
 from support.groups.leader_scene import ENTRY, Scene
 from support.groups.virtual_runtime import VirtualRuntime
-from raftgroup.sessions.errors import Unavailable
 
 
 @pytest.fixture

@@ -33,8 +33,8 @@ async def test_the_leader_continues_until_all_orders_are_cancelled(members):
     await leader.execute_many(
         [PlaceOrder(Order(id, "ETH/USDC", Side.BID, 100, 1, "alice")) for id in range(1, count + 1)]
     )
-    done = (await leader.execute(CancelAll("alice")))[-1]
-    assert done == (EventKind.CANCELLED_ALL, 0, "alice", "", CANCELS_PER_BATCH, True)
+    done = (await leader.execute(CancelAll("alice"))).events[-1]
+    assert (done.trader, done.pair, done.orders, done.more) == ("alice", "", CANCELS_PER_BATCH, True)
     await until(lambda: count in cancelled, "the last order is cancelled")
     assert follower.machine.query(OrderCount()) == 0
     assert cancelled == list(range(1, count + 1))

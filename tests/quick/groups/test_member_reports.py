@@ -5,8 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from raftgroup.groups.member_reports import MemberReports
-from raftgroup.groups.state import KEPT_CHECKS
-from raftgroup.groups.state import CheckResult
+from raftgroup.groups.state import KEPT_CHECKS, CheckResult
 from raftgroup.raft import JointQuorum
 
 VOTERS = JointQuorum((1, 2, 3))

@@ -11,8 +11,8 @@ import pytest
 from orderbook.book import Fills, Order, OrderBook, OrderCount, Pairs, PlaceOrder, Side
 from raftgroup.groups.administration import change_members
 from raftgroup.groups.frames import FrameKind
-from raftgroup.groups.member import Consistency
 from raftgroup.groups.local import LocalTransport
+from raftgroup.groups.member import Consistency
 from raftgroup.groups.membership import Membership
 from raftgroup.groups.recovery import RecoveryRefused
 from raftgroup.groups.replica import Phase
@@ -144,7 +144,7 @@ async def test_a_snapshot_with_a_wrong_index_is_not_restored(members, monkeypatc
 async def test_a_group_of_one_needs_no_peers(members):
     await members.start("a", size=1)
     await members.online()
-    assert (await members.groups["a"].execute(order(1)))[0][2] == 1
+    assert (await members.groups["a"].execute(order(1))).order_id == 1
 
 
 async def test_a_follower_restarts_in_an_idle_group(members):

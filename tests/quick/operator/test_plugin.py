@@ -11,14 +11,12 @@ from pathlib import Path
 import pytest
 import typer
 
-from orderbook.protocol.tokens import TokenKeys
+from orderbook.protocol.tokens import ROLES, TokenKeys
 from orderbook_operator.api import names
 from orderbook_operator.plugin import application
-from raftgroup.roles import Role
 from support.operator.api_server import Faults
 from support.operator.plugin_cluster import PluginCluster, plugin_cluster
 from support.operator.resources import NAMESPACE
-from orderbook.protocol.tokens import ROLES
 
 COMMANDS = sorted(typer.main.get_command(application()).commands)  # type: ignore[attr-defined]
 

@@ -23,10 +23,9 @@ from orderbook.server.api.websockets import ClientSockets
 from orderbook.server.feeds.publisher import Feeds
 from raftgroup.roles import Role
 from raftgroup.runtime import Runtime
-from raftgroup.streams.broker import TopicBroker
 from support.groups.virtual_runtime import VirtualRuntime
 from support.server.http_client import CheckedClient, closed
-from support.server.members import PAIR, LocalChannel, Members, until
+from support.server.members import PAIR, Members, until
 from support.server.tokens import Minter
 
 MINTER = Minter()

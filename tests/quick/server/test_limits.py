@@ -12,10 +12,10 @@ from orderbook.server.api.errors import invalid, invalid_by
 from orderbook.server.api.group import MemberIdentity
 from orderbook.server.api.request_turns import RequestTurns
 from orderbook.server.api.websockets import ClientSockets, WebSocketConnection
-from support.streams.local_feeds import LocalConnection
 from raftgroup.roles import Role
 from raftgroup.sessions.errors import Unavailable
 from support.groups.virtual_runtime import VirtualRuntime
+from support.streams.local_feeds import LocalConnection
 
 MIB = 1 << 20
 

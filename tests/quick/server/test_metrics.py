@@ -16,9 +16,9 @@ from orderbook.protocol.order_frames import SUBPROTOCOL, RequestKind, pack
 from orderbook.server.api.application import HTTP_STATISTICS, client_application
 from orderbook.server.api.order_stream import ORDER_STREAM_STATISTICS
 from orderbook.server.feeds.publisher import Feeds
+from orderbook.server.health import NodeHealth
 from orderbook.server.metrics.exposition import FAMILIES, Metrics, Scraper
 from orderbook.server.probes import probe_application
-from orderbook.server.health import NodeHealth
 from raftgroup.groups.statistics import SECONDS_BUCKETS, Histogram
 from raftgroup.network.peers import Peers
 from raftgroup.storage import OBSTACLES

@@ -7,8 +7,8 @@ import pytest
 
 from orderbook.server import node as module
 from orderbook.server.configuration import load
-from orderbook.server.probes import why_not_alive, why_not_ready
 from orderbook.server.health import NodeHealth
+from orderbook.server.probes import why_not_alive, why_not_ready
 from support.groups.virtual_runtime import VirtualRuntime
 
 MIB = 1 << 20

@@ -17,8 +17,6 @@ from orderbook.server.api.openapi import STREAMS, document
 from orderbook.server.api.routes import ROUTES
 from orderbook.server.feeds.publisher import Feeds
 from raftgroup.sessions.errors import Unavailable
-from raftgroup.streams.broker import TopicBroker
-from support.faults.network import FaultyNetwork
 from support.server.http_client import CheckedClient
 from support.server.json_schema import Schema
 from support.server.members import Members

@@ -9,8 +9,8 @@ import pytest
 import pytest_asyncio
 from aiohttp.test_utils import TestClient, TestServer
 
-from orderbook.server.probes import STALLED_SECONDS, probe_application, why_not_ready
 from orderbook.server.health import NodeHealth
+from orderbook.server.probes import STALLED_SECONDS, probe_application, why_not_ready
 from raftgroup.groups.replica import Phase
 from support.server.members import Members, until
 

@@ -17,9 +17,8 @@ from hypothesis import strategies as st
 
 from orderbook.book import FEE_ACCOUNT
 from orderbook.protocol import tokens
-from orderbook.protocol.tokens import Refusal, TokenKeys, TokenRefused, key_id, mint, public_jwks
+from orderbook.protocol.tokens import ROLES, Refusal, TokenKeys, TokenRefused, key_id, mint, public_jwks
 from raftgroup.roles import Role
-from orderbook.protocol.tokens import ROLES
 
 NOW = 1_800_000_000.0
 KEY, OTHER = (Ed25519PrivateKey.from_private_bytes(bytes([n]) * 32) for n in (1, 2))

@@ -41,9 +41,9 @@ def test_missing_metadata_costs_one_byte():
     assert decode_proposal(encode_proposal(replace(PROPOSAL, metadata=TRACE))).metadata == TRACE
 
 
-@pytest.mark.parametrize("other", [2, 4])
+@pytest.mark.parametrize("other", [0, 2])
 def test_another_format_is_distinguished_from_damage(other):
-    with pytest.raises(UnknownFormat, match=f"format {other}; this version supports 3"):
+    with pytest.raises(UnknownFormat, match=f"format {other}; this version supports 1"):
         decode_entry(bytes([other]) + entry_of(PROPOSAL)[1:])
 
 

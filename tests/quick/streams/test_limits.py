@@ -7,19 +7,13 @@ import msgpack
 import pytest
 from msgspec import Raw
 
-from orderbook.book import Order, OrderType, PlaceOco, PlaceOrder, Side
-from orderbook.book import constants as c
 from orderbook.client.order_stream import OrderStream
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.order_frames import Batch
-from support.streams.local_feeds import LocalConnection
 from orderbook.server.feeds.packets import PacketCache
 from orderbook.server.feeds.recent_events import RecentEvents
-from orderbook.server.orders.drop_copy import DropCopy, order_of
-from raftgroup.roles import Role
 from raftgroup.streams.frames import MessageCodec
-from support.groups.virtual_runtime import VirtualRuntime
-from support.streams.log_node import PAIR, LogNode, ask
+from support.streams.log_node import LogNode, ask
 
 MIB = 1 << 20
 
@@ -101,14 +95,6 @@ def test_beyond_16_mebibytes_the_oldest_excerpt_is_dropped():
     cache = PacketCache(recent_events([2000] * 33), MIB, False)
     excerpts = {index: cache.excerpt((index, 0), 33) for index in range(1, 34)}
     assert [index for index in reversed(excerpts) if cache.excerpt((index, 0), 33) is not excerpts[index]] == [1]
-
-
-
-
-
-
-
-
 
 
 @pytest.mark.parametrize(("size", "kind"), [(8192, str), (8193, bytes)])

@@ -16,11 +16,18 @@ from orderbook.book.codec import pack
 from orderbook.cli.match.files import read_instruments, read_json_lines
 from orderbook.cli.match.lobster import read_lobster
 from orderbook.cli.match.matcher import InvalidLine, Line
-from orderbook.protocol.tokens import TokenKeys, TokenRefused, mint, private_pem, public_jwks, read_private_key
+from orderbook.protocol.tokens import (
+    ROLE_NAMES,
+    TokenKeys,
+    TokenRefused,
+    mint,
+    private_pem,
+    public_jwks,
+    read_private_key,
+)
 from orderbook.server.configuration import ConfigurationError, NodeConfiguration, load
 from support.book.market import Market
 from support.mutation import ANYTHING, mutated, with_memory_limit
-from orderbook.protocol.tokens import ROLE_NAMES
 
 NOW = 1_700_000_000.0
 KEY = Ed25519PrivateKey.from_private_bytes(bytes(range(32)))

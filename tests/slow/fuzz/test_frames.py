@@ -38,7 +38,6 @@ from raftgroup.sessions.envelope import (
 from raftgroup.streams import frames as topic_frames
 from raftgroup.streams.frames import (
     MalformedTopicFrame,
-    MalformedTopicMessage,
     MessageCodec,
     TopicFrameKind,
     pack_topic_frame,
@@ -141,7 +140,7 @@ DECODERS = {
             pack_topic_frame(TopicFrameKind.END, 1, 2, "slow_consumer"),
         ],
     ),
-    "topic message": Decoder(CODEC.decode, (MalformedTopicMessage,), [CODEC.encode(ORDER)]),
+    "topic message": Decoder(CODEC.decode, (ValueError,), [CODEC.encode(ORDER)]),
     "feeds": Decoder(
         feed_frames.unpack_feed_frame,
         (MalformedFeedFrame,),

@@ -8,15 +8,11 @@ import io
 import types
 from typing import Any
 
-from support.paths import ROOT
-
-PAGE = ROOT / "docs" / "tutorial.md"
-
 
 async def run(code: str, line: int, names: dict[str, Any]) -> str:
     """Run a block, which may contain ``await``. Return its output."""
     padded = "\n" * (line - 1) + code
-    compiled = compile(padded, str(PAGE), "exec", flags=ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
+    compiled = compile(padded, "<example>", "exec", flags=ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
     printed = io.StringIO()
     with contextlib.redirect_stdout(printed):
         running = types.FunctionType(compiled, names)()

@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import AsyncExitStack
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
 
-from orderbook import Group, Network, OrderBook, ReplicaOptions
-from orderbook.client.network import ClientNetwork
+from orderbook import OrderBook
+from orderbook.client.network import ClientNetwork, connect
+from orderbook.server.api.application import client_application
+from orderbook.server.feeds.publisher import Feeds
+from raftgroup import Group, Network, ReplicaOptions
+from raftgroup.network.http_server import HttpServer
 from raftgroup.state_machine import ByteStateMachine
 from raftgroup.storage import StoreOptions
 from support.network.members import NETWORK
@@ -34,6 +39,7 @@ class Exchange:
         self.groups: dict[str, Group] = {}
         self.urls: dict[str, str] = {}
         self._root = root
+        self._running: dict[str, AsyncExitStack] = {}
         self._machine = machine
         self._clients: list[ClientNetwork] = []
 
@@ -48,25 +54,34 @@ class Exchange:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         everyone = [*self._clients, *self.networks.values()]
-        for network in everyone:
-            await network.close()
+        for client in self._clients:
+            await client.close()
+        for name in list(self._running):
+            await self.stop(name)
         assert error is not None or [network.failure for network in everyone] == [None] * len(everyone)
 
     async def start(self, name: str) -> None:
-        network = await Network.start(NETWORK, self._root / name)
+        stack = self._running[name] = AsyncExitStack()
+        network = await stack.enter_async_context(Network(NETWORK, self._root / name))
         for other in self.networks.values():
             await network.discovery.sync_with(other.local.address, SECONDS)
             break
         machine = self._machine() if self._machine is not None else OrderBook([PAIR])
-        joining = network.groups.with_key(KEY).with_state_machine(machine).with_options(OPTIONS).with_storage(STORE)
         self.networks[name] = network
-        self.groups[name] = await joining.join()
+        self.groups[name] = await network.join(machine, key=KEY, options=OPTIONS, storage=STORE)
         if self._machine is None:
-            self.urls[name] = await network.serve_clients(self.groups[name])
+            member = self.groups[name]._member
+            runtime = member.setup.runtime
+            feeds = Feeds(runtime, member)
+            server = HttpServer(runtime, client_application(runtime, member, feeds))
+            stack.push_async_callback(server.close)
+            stack.callback(feeds.close)
+            await server.start("127.0.0.1", 0)
+            self.urls[name] = server.url
 
     async def stop(self, name: str) -> None:
-        await self.networks.pop(name).close()
-        del self.groups[name]
+        del self.networks[name], self.groups[name]
+        await self._running.pop(name).aclose()
 
     async def client(self, *names: str) -> ClientNetwork:
         client = await connect([self.urls[name] for name in names or NAMES])
@@ -78,7 +93,7 @@ class Exchange:
 
     async def caught_up(self) -> None:
         """Wait until all members have applied the same entries."""
-        last = max(group.replica.state.index for group in self.groups.values() if group.replica is not None)
+        last = max(group.committed for group in self.groups.values())
         for group in self.groups.values():
             await group.when(SECONDS).committed().reaches(last)
 

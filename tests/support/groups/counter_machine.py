@@ -8,7 +8,7 @@ from typing import Any, Self
 
 import msgpack
 
-from raftgroup.state_machine import ApplyContext, RawEvent, ByteStateMachine
+from raftgroup.state_machine import ApplyContext, ByteStateMachine, RawEvent
 
 RINGS_PER_ENTRY = 2
 

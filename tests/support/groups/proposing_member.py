@@ -15,7 +15,6 @@ from raftgroup.sessions.envelope import EntryType, Proposal, Request, decode_pro
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
 from raftgroup.sessions.state import Result
 from support.groups.virtual_runtime import VirtualRuntime
-from raftgroup.sessions.errors import Unavailable
 
 ME, TERM, TIMEOUT = 1, 7, 10.0
 

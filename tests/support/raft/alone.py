@@ -9,8 +9,8 @@ from raftgroup.raft.messages import (
     VoteReply,
 )
 from raftgroup.raft.node import RaftConfig, RawNode
-from raftgroup.raft.types import Configuration, Entry, EntryKind, HardState, RaftRole
 from raftgroup.raft.ready import Ready
+from raftgroup.raft.types import Configuration, Entry, EntryKind, HardState, RaftRole
 from support.raft.cluster import configuration
 
 THREE = configuration([1, 2, 3])

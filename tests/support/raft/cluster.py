@@ -16,8 +16,8 @@ from msgspec import structs
 
 from raftgroup.raft.messages import Append, AppendReply, InstallSnapshot, Message, Vote, VoteReply
 from raftgroup.raft.node import RaftConfig, RawNode
-from raftgroup.raft.types import Configuration, Entry, HardState, Member, RaftRole, SnapshotMeta
 from raftgroup.raft.ready import Outgoing, Ready
+from raftgroup.raft.types import Configuration, Entry, HardState, Member, RaftRole, SnapshotMeta
 from support.raft.wire import from_wire
 
 

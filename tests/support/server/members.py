@@ -9,8 +9,9 @@ from typing import Any
 
 from orderbook.book import OrderBook, TopOfBook
 from raftgroup.asyncio_runtime import AsyncioRuntime
-from raftgroup.groups.member import GroupMember, GroupSetup
 from raftgroup.groups.identity import group_id
+from raftgroup.groups.member import GroupMember
+from raftgroup.groups.membership import GroupSetup
 from raftgroup.groups.options import ReplicaOptions
 from raftgroup.groups.source import Source
 from raftgroup.storage import Disk, StoreOptions

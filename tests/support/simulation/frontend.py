@@ -16,8 +16,8 @@ from typing import Any
 
 import msgpack
 
-from raftgroup.groups.member import Consistency, GroupMember
 from raftgroup.groups.local import LocalTransport
+from raftgroup.groups.member import Consistency, GroupMember
 from raftgroup.groups.replica import Replica
 from raftgroup.roles import Role
 from raftgroup.runtime import Runtime
@@ -40,7 +40,11 @@ class Frontend:
     """Serves the requests of simulated clients on a node."""
 
     def __init__(
-        self, runtime: Runtime, channel: FaultyChannel, group: Callable[[], GroupMember | None], is_busy: Callable[[], bool]
+        self,
+        runtime: Runtime,
+        channel: FaultyChannel,
+        group: Callable[[], GroupMember | None],
+        is_busy: Callable[[], bool],
     ) -> None:
         self._is_busy = is_busy
         self._runtime = runtime

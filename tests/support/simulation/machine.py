@@ -17,7 +17,7 @@ import msgpack
 from orderbook.book import Balances, Fills, FinishedOrders, Limits, OrderBook, OrderCount, Orders, Pairs, TopOfBook
 from raftgroup.roles import Role
 from raftgroup.sessions.state import HASH_MASK, digest_of, mix
-from raftgroup.state_machine import ApplyContext, RawEvent, ByteStateMachine
+from raftgroup.state_machine import ApplyContext, ByteStateMachine, RawEvent
 from support.book.market import short
 from support.linearizability.models import BookModel, RegisterModel
 from support.simulation.trading import PAIR, PAIRS, TRADERS, SteppingBook, Trading

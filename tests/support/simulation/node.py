@@ -8,7 +8,8 @@ from enum import Enum
 from random import Random
 from typing import NamedTuple
 
-from raftgroup.groups.member import GroupMember, GroupSetup
+from raftgroup.groups.member import GroupMember
+from raftgroup.groups.membership import GroupSetup
 from raftgroup.groups.options import ReplicaOptions
 from raftgroup.groups.replica import Phase, Replica
 from raftgroup.raft import Member

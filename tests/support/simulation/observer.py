@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any
 from orderbook.client.feed import Feed
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import Gap, Reset
-from support.streams.local_feeds import LocalFeedSource
 from orderbook.server.feeds.publisher import FeedOptions, Feeds
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.state import Applied
@@ -19,6 +18,7 @@ from raftgroup.runtime import Conditions
 from support.simulation.laws import LawBroken
 from support.simulation.node import Node
 from support.simulation.runtime import SimulatedRuntime
+from support.streams.local_feeds import LocalFeedSource
 
 if TYPE_CHECKING:
     from support.simulation.world import World

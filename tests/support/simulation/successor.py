@@ -18,7 +18,8 @@ from raftgroup.archive.source import ArchiveSource
 from raftgroup.archive.target import END
 from raftgroup.archive.writer import Archiver
 from raftgroup.groups.archive_state import Promotion
-from raftgroup.groups.member import GroupMember, GroupSetup
+from raftgroup.groups.member import GroupMember
+from raftgroup.groups.membership import GroupSetup
 from raftgroup.groups.state import Applied
 from support.faults.disk import FaultyDisk
 from support.faults.network import FaultyNetwork

@@ -25,6 +25,7 @@ from pydantic import BaseModel, TypeAdapter, ValidationError
 
 from orderbook.protocol.fields import NoParameters, Parameters
 from orderbook.protocol.strict import RepeatedKey
+from orderbook.protocol.tokens import ROLE_NAMES
 from orderbook.server.api import openapi
 from orderbook.server.api.access import Access, OpenAccess
 from orderbook.server.api.archive import marked_on_standby
@@ -55,7 +56,6 @@ from raftgroup.network.http_server import DIRECT_ROUTES, JsonResponse
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.idempotency_keys import MAX_KEY_BYTES, is_key
 from raftgroup.tracing import TRACEPARENT, TRACESTATE, Context
-from orderbook.protocol.tokens import ROLE_NAMES
 
 MAX_BODY_BYTES = 1 << 20
 BODY_SECONDS = 30.0

@@ -21,7 +21,6 @@ from collections.abc import Awaitable, Callable
 
 from aiohttp import web
 
-from orderbook.book import Order
 from orderbook.book.constants import MAX_TRADER
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL, OLDEST, FeedKind, FeedRequest
 from orderbook.server.api.access import Grant
@@ -33,8 +32,6 @@ from raftgroup.network.listener import limit_unsent
 from raftgroup.roles import Role
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.errors import Unavailable
-from raftgroup.streams.broker import TopicBroker
-from raftgroup.streams.frames import MAX_NAME_BYTES
 
 _SEQUENCE = re.compile(r"([0-9]{1,18}),([0-9]{1,18})")
 _PAIR = re.compile(r"[^/\s]{1,64}/[^/\s]{1,64}")
@@ -43,8 +40,6 @@ _PAIR = re.compile(r"[^/\s]{1,64}/[^/\s]{1,64}")
 def add_stream_routes(application: web.Application, runtime: Runtime, feeds: Feeds, sockets: ClientSockets) -> None:
     for kind in FeedKind:
         application.router.add_get(f"/v1/streams/{kind}", _route(kind, runtime, feeds, sockets))
-
-
 
 
 def _route(

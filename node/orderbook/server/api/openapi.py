@@ -13,9 +13,9 @@ from orderbook.installation import program_version
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL
 from orderbook.protocol.fields import Parameters
 from orderbook.protocol.responses import ErrorResponse, StreamErrorResponse
+from orderbook.protocol.tokens import ROLE_NAMES
 from orderbook.server.api import feed_messages, order_stream_json
 from orderbook.server.api.calls import INDEX_HEADER, REPLAYED_HEADER, Route
-from orderbook.protocol.tokens import ROLE_NAMES
 
 Document = dict[str, Any]
 
@@ -63,9 +63,7 @@ _FEED_QUERY = {
     "pair": ("^[^/]+/[^/]+$", "by default all pairs"),
     "trader": ("^.{1,256}$", "for admins: send what this trader would get"),
 }
-_STREAM_QUERY = {
-    "/v1/streams/orders": {},
-}
+_STREAM_QUERY: Mapping[str, Mapping[str, tuple[str, str]]] = {"/v1/streams/orders": {}}
 _MESSAGES: Mapping[str, Mapping[str, Any]] = {  # clients of a feed send no messages
     "/v1/streams/orders": {"client": order_stream_json.Request, "node": order_stream_json.Reply},
     "/v1/streams/fills": {"node": feed_messages.FillsMessage},

@@ -1,4 +1,4 @@
-"""The JSON messages of the order stream. They correspond to the binary frames of ``streams.orders.frames``.
+"""The JSON messages of the order stream. They correspond to the binary frames of ``protocol.order_frames``.
 
 Each request has a ``type`` and a number, which its reply repeats. The docstrings of the models appear in /openapi.json.
 An invalid message closes the connection, with a reason that names the field and what is allowed.

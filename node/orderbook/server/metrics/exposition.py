@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterable, Iterator
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from prometheus_client import GC_COLLECTOR, PLATFORM_COLLECTOR, PROCESS_COLLECTOR, CollectorRegistry
 from prometheus_client.core import Metric
 from prometheus_client.exposition import choose_encoder
 
 from orderbook.book import OrderBook
+from orderbook.server.health import NodeHealth
 from orderbook.server.metrics import archive, book, group, network, process
 from orderbook.server.metrics.archive import archive_metrics
 from orderbook.server.metrics.book import book_metrics
@@ -22,7 +23,6 @@ from orderbook.server.metrics.group import group_metrics, member_metrics
 from orderbook.server.metrics.network import feed_metrics, http_metrics, order_stream_metrics, peer_metrics
 from orderbook.server.metrics.process import process_metrics
 from raftgroup.runtime import Runtime, Worker, run_on
-from orderbook.server.health import NodeHealth
 
 FAMILIES = (*process.FAMILIES, *group.FAMILIES, *book.FAMILIES, *network.FAMILIES, *archive.FAMILIES)
 """All metrics of a node, except ``process_*`` and ``python_*`` from Prometheus' client library."""

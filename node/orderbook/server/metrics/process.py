@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import platform
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from prometheus_client.core import Metric
 
 from orderbook.book import FORM
 from orderbook.installation import program_version
 from orderbook.server.api.access import TokenAccess
-from orderbook.server.metrics.families import Family
 from orderbook.server.health import NodeHealth
+from orderbook.server.metrics.families import Family
 
 BUILD = Family.gauge(
     "orderbook_build_info",

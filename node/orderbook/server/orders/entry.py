@@ -51,10 +51,7 @@ class OrderEntry:
     """The order stream of one client."""
 
     def __init__(
-        self,
-        group: GroupMember,
-        connection: ClientConnection,
-        statistics: OrderStreamStatistics | None = None
+        self, group: GroupMember, connection: ClientConnection, statistics: OrderStreamStatistics | None = None
     ) -> None:
         self._statistics = statistics if statistics is not None else OrderStreamStatistics()
         self._group = group

@@ -21,11 +21,11 @@ from orderbook.protocol.market_data import (
     ResumeToken,
     SubscriptionRejected,
 )
-from support.streams.local_feeds import LocalFeedSource
 from orderbook.server.feeds.publisher import FeedOptions
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.roles import Role
 from raftgroup.storage import Identity
+from support.streams.local_feeds import LocalFeedSource
 from support.streams.log_node import INCARNATION, OTHER, PAIR, Log, LogNode, ask, bid
 from support.streams.waiting import take, until
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from support.streams.local_feeds import LocalConnection
 from raftgroup.roles import Role
+from support.streams.local_feeds import LocalConnection
 
 
 async def test_messages_are_received_in_order_until_the_end() -> None:

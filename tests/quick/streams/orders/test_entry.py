@@ -178,5 +178,3 @@ def test_waiting_replies_are_sent_before_a_malformed_message_closes_the_connecti
     done[0](Result(40), None)
     client.entry.on_message(b"")
     assert client.replies and client.reason
-
-

@@ -54,9 +54,7 @@ class Producing:
     def __init__(self) -> None:
         self.runtime = VirtualRuntime()
         self.session = SessionDouble()
-        self.orders = OrderProducer(
-            self.runtime, self.session, lambda answer: answer, lambda: True
-        )
+        self.orders = OrderProducer(self.runtime, self.session, lambda answer: answer, lambda: True)
 
     def turn(self) -> None:
         self.runtime.advance(0)

@@ -309,14 +309,14 @@ async def test_invalid_frames_are_ignored(data):
 async def test_send_raises_an_error_for_invalid_messages():
     members = Members("a")
     producer = members["a"].produce(Quote)
-    with pytest.raises(TypeError, match="sends Quote, not Ping"):
+    with pytest.raises(TypeError, match="expected Quote, not Ping"):
         await producer.send(Ping(1))
-    with pytest.raises(ValueError, match="64 bits"):
-        await producer.send(Quote("ETH", 1 << 70))
+    with pytest.raises(TypeError, match=r"Quote\.price: expected int, not str"):
+        await producer.send(Quote("ETH", "1"))
     with pytest.raises(ValueError, match="1048576 bytes"):
         await producer.send(Quote("x" * (1 << 20), 1))
-    with pytest.raises(TypeError, match="neither"):
-        members["a"].produce(int)
+    with pytest.raises(TypeError, match="not supported"):
+        members["a"].produce(object)
     with pytest.raises(ValueError, match="256 bytes"):
         members["a"].consume(Quote, name="x" * 257)
     producer.close()

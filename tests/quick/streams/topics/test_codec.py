@@ -10,11 +10,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from orderbook.book import Order, OrderType, SelfTrade, Side, TimeInForce
-from raftgroup.streams.frames import MalformedTopicMessage, MessageCodec
+from raftgroup.streams.frames import MessageCodec
 
 
 class Socket:
-    """Pydantic can't validate this type."""
+    """The codec doesn't support this type."""
 
 
 @dataclass
@@ -72,14 +72,14 @@ def test_every_order_is_decoded(order):
 @pytest.mark.parametrize(
     ("value", "message"),
     [
-        ({"name": 5, "points": []}, "Drawing.name: .*string"),
-        ({"name": "x"}, "Drawing.points: .*required"),
-        ({"name": "x", "points": [["one"]]}, "Drawing.points.0.0: .*integer"),
+        ({"name": 5, "points": []}, "Drawing.name: expected str"),
+        ({"name": "x"}, "Drawing: the field points is missing"),
+        ({"name": "x", "points": [["one"]]}, r"Drawing.points\[0\].x: expected int"),
         (5, "Drawing"),
     ],
 )
 def test_the_error_names_the_field(value, message):
-    with pytest.raises(MalformedTopicMessage, match=message):
+    with pytest.raises(ValueError, match=message):
         MessageCodec(Drawing).decode(msgpack.packb(value))
 
 
@@ -87,7 +87,7 @@ def test_the_error_names_the_field(value, message):
 def test_arbitrary_bytes_are_decoded_or_malformed(data):
     try:
         point = MessageCodec(Point).decode(data)
-    except MalformedTopicMessage:
+    except ValueError:
         return
     assert isinstance(point, Point)
 
@@ -98,5 +98,5 @@ def test_a_type_that_cannot_be_decoded_is_rejected():
 
 
 def test_encode_rejects_a_field_of_the_wrong_type():
-    with pytest.raises(ValueError, match="int"):
+    with pytest.raises(TypeError, match=r"Point\.x: expected int"):
         MessageCodec(Point).encode(Point("one"))

@@ -1,0 +1,292 @@
+"""A process in a network: it connects to the other processes, joins groups, and exchanges streams with them."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Sequence
+from contextlib import AsyncExitStack
+from functools import partial
+from pathlib import Path
+from typing import Any, NamedTuple, Protocol, Self, TypeVar, overload
+
+from raftgroup.api.group import Group
+from raftgroup.api.typed_machine import StateMachine, TypedMachine
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.groups.identity import group_id
+from raftgroup.groups.member import GroupMember
+from raftgroup.groups.membership import GroupSetup
+from raftgroup.groups.options import ReplicaOptions
+from raftgroup.groups.replica import Phase
+from raftgroup.network.discovery import Discovery
+from raftgroup.network.peers import Peers
+from raftgroup.network.types import NetworkOptions
+from raftgroup.sessions.errors import GroupError, MemberStopped
+from raftgroup.state_machine import ApplyContext, ByteStateMachine, RawEvent
+from raftgroup.storage import Disk, StoreOptions
+from raftgroup.streams.broker import MAX_QUEUED_BYTES, TopicBroker, stream_channel_id
+from raftgroup.streams.consumer import Consumer
+from raftgroup.streams.producer import Producer
+from raftgroup.tracing import Tracer
+
+T = TypeVar("T")
+C = TypeVar("C")
+C_contra = TypeVar("C_contra", contravariant=True)
+R_co = TypeVar("R_co", covariant=True)
+
+_logger = logging.getLogger("raftgroup.network")
+
+
+# With these protocols, a type checker derives the types of a Group from the methods of its machine.
+class _Typed(Protocol[C_contra, R_co]):
+    def apply(self, command: C_contra, context: ApplyContext, /) -> R_co: ...
+
+
+class _OfBytes(Protocol[R_co]):
+    def result(self, events: Sequence[tuple[tuple[int, int], RawEvent]], /) -> R_co: ...
+
+
+class LocalPeer(NamedTuple):
+    """The name of a member, and the host:port at which other members can reach it."""
+
+    name: str
+    address: str
+
+
+class Streams:
+    """Carries messages between the members of a network, whether or not they are in a group.
+
+    The topic of a message is the name of its class, unless ``name`` is given. Both methods raise TypeError if the type
+    can't be encoded.
+    """
+
+    def __init__(self, broker: TopicBroker) -> None:
+        self._broker = broker
+
+    def produce(self, message_type: type[T], name: str | None = None) -> Producer[T]:
+        """Return a producer that sends to all consumers of the topic, on this member and on the connected ones."""
+        return self._broker.produce(message_type, name)
+
+    def consume(
+        self, message_type: type[T], name: str | None = None, max_queued: int = MAX_QUEUED_BYTES
+    ) -> Consumer[T]:
+        """Return a consumer of all producers of the topic. It is disconnected if ``max_queued`` bytes are unread."""
+        return self._broker.consume(message_type, name, max_queued)
+
+
+class _Running(NamedTuple):
+    runtime: AsyncioRuntime
+    peers: Peers
+    broker: TopicBroker
+
+
+class Network:
+    """A member of a network. It runs within ``async with Network("id", "data/alpha") as network``.
+
+    Args:
+        network_id: the name of the network. Only members with the same one connect.
+        data_dir: the directory for the logs and snapshots of this member's groups. The first ``join`` creates it.
+        name: identifies the member, and must stay the same after a restart; by default the last part of ``data_dir``.
+        host, port: where it listens for other members. Port 0 selects a free one.
+        advertise: the host:port at which other members can reach it, if that differs.
+        key: a secret that members need to exchange streams; by default the network's id.
+        options: timeouts, limits and TLS of the connections.
+        tracer: receives the spans of log entries.
+
+    After an unexpected error, such as a failed disk, all groups and streams of the member stop and raise MemberStopped.
+    ``failure`` is then this error. Acknowledged commands are in the log, so it is safe to start the member again.
+    """
+
+    def __init__(
+        self,
+        network_id: str,
+        data_dir: str | Path,
+        *,
+        name: str | None = None,
+        host: str = "127.0.0.1",
+        port: int = 0,
+        advertise: str | None = None,
+        key: bytes | str | None = None,
+        options: NetworkOptions | None = None,
+        tracer: Tracer | None = None,
+    ) -> None:
+        self.failure: BaseException | None = None
+        self._id = network_id
+        self._data_dir = Path(data_dir).absolute()
+        self._name = name or self._data_dir.name
+        self._host, self._port, self._advertise = host, port, advertise
+        self._key = _secret(network_id if key is None else key)
+        self._options = options
+        self._tracer = tracer
+        self._parts: _Running | None = None
+        self._members: dict[bytes, GroupMember] = {}  # by group id
+        self._closing = AsyncExitStack()
+
+    async def __aenter__(self) -> Self:
+        """Listen for other members. Raises OSError if the port is in use."""
+        if self._parts is not None:
+            raise RuntimeError("this Network is already running")
+        runtime = AsyncioRuntime(self._fail)
+        peers = Peers(runtime, self._name, self._id, self._options)
+        async with AsyncExitStack() as stack:
+            stack.push_async_callback(peers.close)
+            broker = TopicBroker(runtime, peers.channel(stream_channel_id(self._id), self._key), self._name)
+            stack.callback(broker.close)
+            await peers.start(self._host, self._port, self._advertise)
+            self._closing = stack.pop_all()
+        self.failure, self._parts = None, _Running(runtime, peers, broker)
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        """Close all groups, streams and connections."""
+        self._parts = None
+        await self._closing.aclose()
+
+    @property
+    def local(self) -> LocalPeer:
+        peers = self._running().peers
+        return LocalPeer(peers.name, self._advertise or peers.address)
+
+    @property
+    def peers(self) -> tuple[str, ...]:
+        """The names of the connected members."""
+        return self._running().peers.connected()
+
+    @property
+    def discovery(self) -> Discovery:
+        """Finds the other members. Give it the address of one with ``add`` or ``sync_with``."""
+        return self._running().peers.discovery
+
+    @property
+    def streams(self) -> Streams:
+        return Streams(self._running().broker)
+
+    @overload
+    async def join(
+        self,
+        machine: _Typed[C, T],
+        *,
+        key: bytes | str,
+        initial_size: int | None = None,
+        options: ReplicaOptions | None = None,
+        storage: StoreOptions | None = None,
+    ) -> Group[C, T]: ...
+
+    @overload
+    async def join(
+        self,
+        machine: _OfBytes[T],
+        *,
+        key: bytes | str,
+        initial_size: int | None = None,
+        options: ReplicaOptions | None = None,
+        storage: StoreOptions | None = None,
+    ) -> Group[Any, T]: ...
+
+    async def join(
+        self,
+        machine: Any,
+        *,
+        key: bytes | str,
+        initial_size: int | None = None,
+        options: ReplicaOptions | None = None,
+        storage: StoreOptions | None = None,
+    ) -> Group[Any, Any]:
+        """Join the group of the members with the same key and the same signature of their machine.
+
+        The group isn't online yet when this returns; see ``Group.when``.
+
+        Args:
+            machine: a ``StateMachine`` or ``ByteStateMachine`` in its initial state. The group works on a copy.
+            key: the secret that the members share.
+            initial_size: the number of members that bootstrap the group, 1 to 99; by default that of ``options``, 3.
+            options, storage: times, limits and sizes of this member.
+
+        Raises TypeError for a mistake in the machine's class, ValueError for an invalid argument, and StorageError if
+        the data directory is in use or damaged.
+        """
+        runtime, peers, _ = self._running()
+        replicated, secret, options = _byte_machine(machine), _secret(key), options or ReplicaOptions()
+        if initial_size is not None:
+            options = options._replace(initial_size=initial_size)
+        if not 1 <= options.initial_size <= 99:
+            raise ValueError(f"initial_size must be 1 to 99, not {options.initial_size}")
+        id = group_id(secret, replicated.signature)
+        if id in self._members:
+            raise ValueError(f"{self._name} has already joined the group of {replicated.signature!r} with this key")
+        setup = GroupSetup(
+            runtime=runtime,
+            filesystem=Disk(),
+            directory=str(self._data_dir / "groups" / id.hex()),
+            channel=peers.channel(id, secret),
+            machine=replicated,
+            group_id=id,
+            name=self._name,
+            options=options,
+            store_options=storage or StoreOptions(),
+            on_failure=self._fail,
+            tracer=self._tracer,
+        )
+        member = await self._open(setup)
+        return Group(member, partial(self._leave, member))
+
+    async def _open(self, setup: GroupSetup) -> GroupMember:
+        try:
+            member = self._members[setup.group_id] = await GroupMember.open(setup)
+        except BaseException:
+            setup.channel.close()
+            raise
+        self._closing.push_async_callback(self._leave, member)
+        member.on_change.append(partial(self._check_state, member))
+        if self.failure is not None:
+            raise MemberStopped(self.failure)
+        return member
+
+    async def _leave(self, member: GroupMember) -> None:
+        await member.close()
+        if self._members.get(member.setup.group_id) is member:
+            del self._members[member.setup.group_id]
+            member.setup.channel.close()
+
+    def _running(self) -> _Running:
+        if self._parts is None:
+            raise RuntimeError("this Network is not running; use it within `async with Network(...) as network`")
+        if self.failure is not None:
+            raise MemberStopped(self.failure)
+        return self._parts
+
+    def _check_state(self, member: GroupMember) -> None:
+        """Stop after a failed consistency check. The member would never answer again."""
+        if member.replica is not None and member.replica.phase in (Phase.QUARANTINED, Phase.HALTED):
+            signature = member.machine.signature
+            self._fail(GroupError(f"the state of {signature!r} differs between members; apply must be deterministic"))
+
+    def _fail(self, error: BaseException) -> None:
+        if error is self.failure:  # a replica reports its error, and raises it again
+            return
+        _logger.critical("%s has stopped: %s", self._name, error, exc_info=error)
+        if self.failure is not None or self._parts is None:
+            return
+        self.failure = error
+        self._parts.broker.fail(error)
+        for member in list(self._members.values()):
+            member.fail(error)
+            self._parts.runtime.spawn(self._leave(member), "close a stopped member")
+
+
+def _secret(key: bytes | str) -> bytes:
+    if not key:
+        raise ValueError("a key must not be empty")
+    return key.encode() if isinstance(key, str) else key
+
+
+def _byte_machine(machine: Any) -> ByteStateMachine:
+    """Return what the group replicates. Raises TypeError for mistakes that would otherwise stop the member later."""
+    if isinstance(machine, type):
+        raise TypeError(f"join needs an instance, not a class: pass {machine.__name__}(...)")
+    name = type(machine).__qualname__
+    if not isinstance(machine, StateMachine) and not hasattr(machine, "fresh"):
+        raise TypeError(f"{name} must be a subclass of StateMachine or ByteStateMachine")
+    if not isinstance(getattr(machine, "signature", None), str) or not machine.signature:
+        raise TypeError(f'{name} needs a signature that identifies its kind, for example: signature = "{name.lower()}"')
+    replicated: ByteStateMachine = TypedMachine(machine) if isinstance(machine, StateMachine) else machine
+    return replicated.fresh()

@@ -1,0 +1,98 @@
+"""The programs of docs/tutorial.md and of examples/ run, and print the documented output."""
+
+import re
+import socket
+import subprocess
+import sys
+from contextlib import ExitStack
+
+import pytest
+
+import raftgroup
+from support.paths import ROOT
+
+PAGE = (ROOT / "docs" / "tutorial.md").read_text()
+BLOCKS = re.findall(r"^```python\n# (\w+\.py)\n(.*?)^```\n(?:\n```text\n(.*?)^```)?", PAGE, re.MULTILINE | re.DOTALL)
+ENVIRONMENT = {"PYTHONPATH": str(ROOT / "node"), "PYTHONUNBUFFERED": "1"}
+TUTORIAL = """waiting for matching engine group to come online...
+matching engine online, leader: matcher-N
+matcher subscribed to both trader order streams
+submitting orders...
+received order: alice ASK ETH/USDC@300000 qty=10
+received order: alice ASK ETH/USDC@301000 qty=5
+received order: bob BID ETH/USDC@299000 qty=8
+received order: bob BID ETH/USDC@300500 qty=15
+1 fills produced:
+  Fill(bid=4, ask=1, ETH/USDC@300000, qty=10)
+follower matcher-N sees 1 fills (consistent with leader)
+orderbook example complete
+"""
+
+
+@pytest.fixture
+def folder(tmp_path):
+    """A directory with the files of the guide."""
+    assert len(BLOCKS) == PAGE.count("```python")
+    for name, code, _ in BLOCKS:
+        (tmp_path / name).write_text(code)
+    return tmp_path
+
+
+def output_of(program, folder) -> str:
+    command = [sys.executable, program]
+    done = subprocess.run(command, cwd=folder, env=ENVIRONMENT, capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode == 0 and "Traceback" not in done.stderr, done.stderr
+    return done.stdout
+
+
+@pytest.mark.parametrize(
+    ("name", "output"),
+    [
+        ("counter.py", "alpha adds 5: 5\nbeta adds 10: 15\ngamma reads: 15\n"),
+        ("tutorial.py", TUTORIAL),
+        ("own_book.py", TUTORIAL),
+    ],
+    ids=["counter", "tutorial", "own_book"],
+)
+def test_an_example_prints_its_output(tmp_path, name, output):
+    assert re.sub(r"matcher-\d", "matcher-N", output_of(ROOT / "examples" / name, tmp_path)) == output
+
+
+@pytest.mark.parametrize("name", [name for name, _, output in BLOCKS if output])
+def test_a_program_of_the_guide_prints_its_output(folder, name):
+    assert [output_of(name, folder)] == [output for file, _, output in BLOCKS if file == name]
+
+
+def test_the_program_in_the_docstring_continues_with_its_data(tmp_path):
+    code = re.findall(r"^    (.*)$", raftgroup.__doc__, re.MULTILINE)
+    (tmp_path / "program.py").write_text("\n".join(code))
+    assert [output_of("program.py", tmp_path) for _ in range(2)] == ["5\n", "10\n"]
+
+
+def test_the_store_of_the_guide_survives_the_restart_of_one_of_three_processes(folder):
+    with ExitStack() as stack:
+        ports = [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(3)]
+    program = folder / "member.py"
+    program.write_text(re.sub(r"740(\d)", lambda match: str(ports[int(match[1]) - 1]), program.read_text()))
+
+    def start(name):
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+        process = subprocess.Popen([sys.executable, program, name], cwd=folder, env=ENVIRONMENT, **pipes)
+        stack.enter_context(process)
+        stack.callback(process.kill)
+        return process
+
+    def answer(process, line):
+        print(line, file=process.stdin, flush=True)
+        return process.stdout.readline()
+
+    with ExitStack() as stack:
+        one, two, three = map(start, ("one", "two", "three"))
+        assert [process.stdout.readline() for process in (one, two, three)] == ["online\n"] * 3
+        assert answer(one, "colour red") == "was None\n"
+        one.kill()
+        one.wait()
+        assert answer(two, "colour blue") == "was red\n"
+        one = start("one")
+        assert one.stdout.readline() == "online\n"
+        assert answer(one, "colour") == "blue\n"
