@@ -35,7 +35,7 @@ from orderbook.client.feed import FEEDS, Feed, open_feed
 from orderbook.client.order_stream import OrderStream
 from orderbook.client.producer import SESSION_TIMEOUT_MS, OrderProducer
 from orderbook.client.websockets import WebSocketFeedSource
-from orderbook.protocol.market_data import BookDelta, BookSnapshot, LoggedEvent, EventSequence, ResumeToken
+from orderbook.protocol.market_data import BookDelta, BookSnapshot, EventSequence, LoggedEvent, ResumeToken
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.network.sockets import DialledSocket
 from raftgroup.runtime import Runtime
