@@ -133,7 +133,7 @@ async def test_a_weak_read_waits_for_min_index(http: CheckedClient, alone: Membe
 
 
 async def test_a_min_index_in_the_future_is_unavailable(http: CheckedClient, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("raftgroup.groups.member.Group.query.__kwdefaults__", {"min_index": 0, "timeout": 0.05})
+    monkeypatch.setattr("raftgroup.groups.member.GroupMember.query.__kwdefaults__", {"min_index": 0, "timeout": 0.05})
     refused = await http.call("GET", "/v1/pairs?consistency=weak&min_index=1000000", expect=503)
     assert (refused.error["code"], refused.error["reason"]) == ("unavailable", "deadline")
 

@@ -270,7 +270,7 @@ async def test_an_internal_error_is_500_and_the_next_request_works(
     http: CheckedClient, alone: Members, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     with monkeypatch.context() as patch:
-        patch.setattr("raftgroup.groups.member.Group.query", None)
+        patch.setattr("raftgroup.groups.member.GroupMember.query", None)
         refused = await http.call("GET", "/v1/pairs", expect=500)
     assert refused.error["code"] == "internal"
     assert "TypeError" not in str(refused.document)
