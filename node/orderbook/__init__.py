@@ -1,90 +1,54 @@
-"""A replicated limit order book: typed streams, groups that agree through Raft, price-time priority matching.
+"""A replicated limit order book. This module exports its client, which docs/python.md describes::
 
-This module exports the public API. Each name is imported on first use.
+    from orderbook import Client
+
+    with Client("http://127.0.0.1:8443") as client:
+        print(client.place("ask", "ETH/USDC", quantity="2", price="3005.00"))
+
+``orderbook.book`` has the matching engine with its commands and events, and ``raftgroup`` the library that replicates
+it. The names here are imported on first use, so that the other packages of ``orderbook`` start without them.
 """
 
-from __future__ import annotations
-
 from importlib import import_module
-from typing import TYPE_CHECKING, Any
-
-if TYPE_CHECKING:
-    from orderbook.book import (
-        AmendOrder,
-        Balances,
-        CancelAll,
-        CancelAllAfter,
-        CancelOrder,
-        CommandResult,
-        DefinePair,
-        Deposit,
-        Fill,
-        Fills,
-        FindOrder,
-        FinishedOrders,
-        Order,
-        OrderBook,
-        OrderById,
-        OrderCount,
-        Orders,
-        OrderStatus,
-        OrderType,
-        PairSpec,
-        PlaceOco,
-        PlaceOrder,
-        RejectReason,
-        Report,
-        SelfTrade,
-        Side,
-        TimeInForce,
-        TopOfBook,
-        Withdraw,
-    )
-    from orderbook.client.network import ClientNetwork
-    from orderbook.protocol.market_data import (
-        BookDelta,
-        BookSnapshot,
-        Depth,
-        Gap,
-        LoggedEvent,
-        Reset,
-        ResumeToken,
-        SubscriptionRejected,
-    )
-    from raftgroup.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, RequestRejected, Unavailable
-
-_MODULES = {
-    "orderbook.book": (
-        "AmendOrder", "Balances", "CancelAll", "CancelAllAfter", "CancelOrder", "CommandResult", "DefinePair",
-        "Deposit", "Fill",
-        "Fills", "FindOrder", "FinishedOrders", "Order", "OrderBook", "OrderById", "OrderCount", "OrderStatus",
-        "OrderType", "Orders", "PairSpec", "PlaceOco", "PlaceOrder", "RejectReason", "Report", "SelfTrade", "Side",
-        "TimeInForce", "TopOfBook", "Withdraw",
-    ),
-    "orderbook.client.network": ("ClientNetwork",),
-    "raftgroup.sessions.errors": ("GroupError", "NotBootstrapped", "OutcomeUnknown", "RequestRejected", "Unavailable"),
-    "orderbook.protocol.market_data": (
-        "BookDelta", "BookSnapshot", "Depth", "LoggedEvent", "Gap", "Reset", "ResumeToken", "SubscriptionRejected",
-    ),
-}  # fmt: skip
-_HOME = {name: module for module, names in _MODULES.items() for name in names}
+from typing import TYPE_CHECKING
 
 __all__ = [
-    "AmendOrder", "Balances", "BookDelta", "BookSnapshot", "CancelAll", "CancelAllAfter", "CancelOrder",
-    "ClientNetwork", "DefinePair", "Deposit", "Depth", "Fill", "Fills",
-    "FindOrder", "FinishedOrders", "Gap", "GroupError", "NotBootstrapped", "Order", "OrderBook",
-    "OrderById", "OrderCount", "OrderStatus", "OrderType", "Orders", "OutcomeUnknown", "PairSpec",
-    "PlaceOco", "PlaceOrder", "RejectReason", "Report", "RequestRejected", "Reset",
-    "ResumeToken", "SelfTrade", "Side", "SubscriptionRejected", "TimeInForce", "TopOfBook",
-    "Unavailable", "Withdraw", "CommandResult", "LoggedEvent",
+    "Client", "AsyncClient", "Exchange", "Trading", "Stream", "AsyncStream", "ResumeToken", "ClientCredentials",
+    "Balance", "Book", "Candle", "CommandResult", "Fill", "Level", "OrderState", "Pair", "Trade", "Transfer",
+    "GroupError", "RequestRejected", "CommandRejected", "ApiRejected", "NotAuthorized", "Unavailable", "OutcomeUnknown",
+    "Gap", "Reset", "SubscriptionRejected",
 ]  # fmt: skip
 
+if TYPE_CHECKING:
+    from orderbook.book import CommandResult, Fill, OrderState
+    from orderbook.client.async_client import AsyncClient
+    from orderbook.client.blocking import Client, Stream, Trading
+    from orderbook.client.credentials import ClientCredentials
+    from orderbook.client.errors import (
+        ApiRejected,
+        CommandRejected,
+        GroupError,
+        NotAuthorized,
+        OutcomeUnknown,
+        RequestRejected,
+        Unavailable,
+    )
+    from orderbook.client.pairs import Pair
+    from orderbook.client.records import Balance, Book, Candle, Level, Trade, Transfer
+    from orderbook.client.streams import AsyncStream
+    from orderbook.exchange import Exchange
+    from orderbook.protocol.market_data import Gap, Reset, ResumeToken, SubscriptionRejected
+else:
+    _MODULES = (
+        "client.errors", "client.records", "client.streams", "protocol.market_data", "book", "client.async_client",
+        "client.blocking", "exchange",
+    )  # fmt: skip
 
-def __getattr__(name: str) -> Any:
-    if name not in _HOME:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module(_HOME[name]), name)
+    def __getattr__(name: str) -> object:
+        if name not in __all__:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        modules = (import_module(f"orderbook.{module}") for module in _MODULES)
+        return next(getattr(module, name) for module in modules if hasattr(module, name))
 
-
-def __dir__() -> list[str]:
-    return sorted(__all__)
+    def __dir__() -> list[str]:
+        return sorted(__all__)

@@ -1,6 +1,16 @@
-"""The client of a group.
+"""The client of a group. ``orderbook`` exports its public names, and docs/python.md describes them.
 
-network    streams of orders and market data, for programs that trade
-api        the JSON API, for the command line and the operator
-addresses  the addresses of nodes
+=====================  ===============================================================================
+trading, backend       the methods that all clients share; they convert decimals, and call a backend
+async_client           ``AsyncClient``, with the methods that concern nodes
+blocking               ``Client``
+pairs, records         decimals and ticks; the results
+streams, errors        the iterators; the exceptions
+
+remote                 the backend that is a group; ``orderbook.exchange`` has the other one
+routes, http           commands and queries as requests; retries at other nodes
+batches, order_stream  commands in a session; its WebSocket
+feed, websockets       feeds that resume at other nodes; their WebSockets
+addresses, credentials
+=====================  ===============================================================================
 """

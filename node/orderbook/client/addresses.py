@@ -8,6 +8,8 @@ from urllib.parse import SplitResult, urlsplit
 
 from orderbook.client.credentials import ClientCredentials
 
+LOCAL_NODES = "127.0.0.1:8443,127.0.0.1:8444,127.0.0.1:8445"  # the first three of ``orderbook local``
+
 
 def node_urls(addresses: str | Sequence[str], credentials: ClientCredentials) -> list[str]:
     """Return the URLs of nodes, given as a list or separated by commas.

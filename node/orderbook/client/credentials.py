@@ -15,19 +15,7 @@ from copy import copy
 from pathlib import Path
 from typing import Any
 
-from raftgroup.sessions.errors import RequestRejected
-from raftgroup.sessions.state import Outcome
-
 MAX_TOKEN_BYTES = 16 << 10
-UNAUTHORIZED = (401, 403)
-
-
-class NotAuthorized(RequestRejected):
-    """The nodes reject the client's token. The request was not executed."""
-
-    def __init__(self, message: str) -> None:
-        super().__init__(Outcome.NOT_PERMITTED)
-        self.args = (message,)
 
 
 class ClientCredentials:

@@ -105,6 +105,7 @@ class Feed(Generic[T]):
     ) -> None:
         self.statistics = FeedReaderStatistics()
         self.address = ""  # of the node that it reads from
+        self.problems: dict[str, str] = {}  # why each node could last not be reached
         self._runtime = runtime
         self._source = source
         self._kind = kind
@@ -145,7 +146,7 @@ class Feed(Generic[T]):
         no node accepts the subscription, and StopAsyncIteration after ``close``.
         """
         if not self._items:
-            await self._conditions.until(lambda: bool(self._items) or self._closed, None, "an item")
+            await self.wait(None)
         if not self._items:
             raise StopAsyncIteration
         item, after, incarnation = self._items.popleft()
@@ -157,6 +158,10 @@ class Feed(Generic[T]):
         self.statistics.items += 1
         received: T = item
         return received
+
+    async def wait(self, timeout: float | None) -> None:
+        """Wait until the iteration can continue at once. Raises TimeoutError after ``timeout`` seconds."""
+        await self._conditions.until(lambda: bool(self._items) or self._closed, timeout, "an item")
 
     @property
     def closed(self) -> bool:
@@ -207,9 +212,10 @@ class Feed(Generic[T]):
             resets, before = self.statistics.resets, self._next
             try:
                 connection = await self._source.open(address, self._request())
-            except ConnectionError:
-                pass
+            except ConnectionError as error:
+                self.problems[address] = str(error)
             except SubscriptionRejected as rejection:
+                self.problems[address] = str(rejection)
                 self._on_rejected(address, rejection)
             else:
                 await self._read(address, connection)

@@ -18,7 +18,9 @@ from typing import Any
 import aiohttp
 from msgspec import Struct
 
-from orderbook.client.credentials import ANONYMOUS, UNAUTHORIZED, ClientCredentials, NotAuthorized
+from orderbook.client.credentials import ANONYMOUS, ClientCredentials
+from orderbook.client.errors import UNAUTHORIZED, NotAuthorized
+from orderbook.client.http import connection_problem
 from orderbook.client.websockets import HANDSHAKE_SECONDS
 from orderbook.protocol.order_frames import (
     SUBPROTOCOL,
@@ -59,7 +61,7 @@ class BatchAnswer(Struct, gc=False):
 
     log_index: int
     first_ordinal: int
-    events: list[list[Any] | None]
+    events: list[Any]
 
 
 class OrderStream:
@@ -83,6 +85,8 @@ class OrderStream:
         self.on_connected: Callable[[], None] = lambda: None
         self.on_refused: Callable[[], None] = lambda: None
         self.refusal: NotAuthorized | None = None
+        self.problems: dict[str, str] = {}  # the last one of each node, since the last answer
+        self.reason = ""  # of the last Unavailable
         self._runtime = runtime
         self._http = http
         self._addresses = list(addresses)
@@ -172,9 +176,11 @@ class OrderStream:
                     self.refusal = None
                     await self._use(socket)
             except aiohttp.WSServerHandshakeError as error:
+                self.problems[address] = f"the node rejects the order stream with status {error.status}"
                 if error.status in UNAUTHORIZED:
                     self._on_unauthorized(error)
             except (aiohttp.ClientError, OSError) as error:
+                self.problems[address] = connection_problem(error, address) or "no answer"
                 failure = tls_failure(error)
                 if failure is not None:
                     self._warn(f"TLS connection to {address} failed: {describe_tls_error(failure)}")
@@ -193,7 +199,7 @@ class OrderStream:
         message = description[1] if description else f"status {error.status}: {challenge or error.message}"
         self._warn(f"a node rejects the token of this client: {message}")
         if not self._credentials.renewable:
-            self._refused_by_node = NotAuthorized(message)
+            self._refused_by_node = NotAuthorized(error.status, {"code": "unauthorized", "message": message})
 
     def _warn(self, message: str) -> None:
         if message != self._warning:
@@ -248,6 +254,7 @@ class OrderStream:
             return
         if type(reply) is not UnavailableReply:
             self._unavailable_since = None
+            self.problems.clear()
         if isinstance(reply, AnswerReply):
             done(BatchAnswer(reply.log_index, reply.first_ordinal, reply.events), None)
         elif isinstance(reply, OpenedReply):
@@ -257,6 +264,7 @@ class OrderStream:
         elif isinstance(reply, RejectedReply):
             done(None, RequestRejected(Outcome(reply.outcome), reply.detail))
         elif isinstance(reply, UnavailableReply):
+            self.problems[self.address], self.reason = f"not executed ({reply.reason})", reply.reason
             if reply.reason not in GROUP_REASONS and self._unavailable_since is None:
                 self._unavailable_since = self._runtime.monotonic()
             done(None, Unavailable(reply.reason if reply.reason in Unavailable.REASONS else "not_online"))

@@ -10,6 +10,7 @@ from contextlib import suppress
 import aiohttp
 
 from orderbook.client.credentials import ANONYMOUS, ClientCredentials
+from orderbook.client.http import connection_problem
 from orderbook.protocol.feed_frames import MSGPACK_SUBPROTOCOL, OLDEST, FeedRequest
 from orderbook.protocol.market_data import SubscriptionRejected
 
@@ -56,7 +57,7 @@ class WebSocketConnector:
                 raise SubscriptionRejected(code, message) from error
             raise ConnectionError(str(error)) from error
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
-            raise ConnectionError(str(error)) from error
+            raise ConnectionError(connection_problem(error, address) or "no answer") from error
         return WebSocketFeedConnection(socket)
 
     async def _reason(self, address: str, path: str, query: dict[str, str], status: int) -> tuple[str, str]:

@@ -4,17 +4,15 @@ from __future__ import annotations
 
 import time
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from pathlib import Path
 
-import aiohttp
 import pytest
 import pytest_asyncio
 from aiohttp import web
 
-from orderbook.book import Order, Side
-from orderbook.client.api import ApiClient, ApiRejected
-from orderbook.client.credentials import ClientCredentials, NotAuthorized
-from orderbook.client.network import connect
+from orderbook import AsyncClient, CommandRejected, NotAuthorized
+from orderbook.client.credentials import ClientCredentials
 from orderbook.protocol.tokens import TokenKeys
 from orderbook.server.api.application import client_application
 from orderbook.server.api.websockets import ClientSockets
@@ -61,56 +59,52 @@ async def guarded(tmp_path: Path) -> AsyncIterator[Guarded]:
     await members.close()
 
 
-def bid(id: int) -> Order:
-    return Order(id, PAIR, Side.BID, 5, 1, "alice")
+async def test_commands_fail_at_once_if_all_nodes_reject_the_token(guarded: Guarded) -> None:
+    expired = MINTER.token("trader", "alice", now=time.time() - 7200)
+    async with AsyncClient(guarded.url, expired, patience=SECONDS) as client:
+        for call in (client.cancel_all(), client.pairs(), client.cancel_all()):
+            with pytest.raises(NotAuthorized, match="the token has expired"):
+                await call
 
 
-async def test_orders_fail_at_once_if_all_nodes_reject_the_token(guarded: Guarded) -> None:
-    client = await connect([guarded.url], MINTER.token("trader", "alice", now=time.time() - 7200))
-    orders = client.streams.produce(Order)
-    with pytest.raises(NotAuthorized, match="the token has expired"):
-        await orders.when(SECONDS).subscribed()
-    with pytest.raises(NotAuthorized, match="the token has expired"):
-        await orders.send(bid(1))
-    await client.close()
+async def test_a_trader_gets_its_own_name_and_no_other_rights(guarded: Guarded) -> None:
+    alice, bob = (AsyncClient(guarded.url, MINTER.token("trader", name), patience=SECONDS) for name in ("alice", "bob"))
+    async with alice, bob:
+        fills = await alice.fills()
+        await alice.place("ask", PAIR, 1, 5)
+        [fill] = (await bob.place("bid", PAIR, 1, 5)).fills
+        assert (fill.bid_trader, fill.ask_trader) == ("bob", "")
+        assert await fills.next(SECONDS) == replace(fill, bid_trader="", ask_trader="alice")
+        with pytest.raises(CommandRejected, match="not owner"):
+            await bob.place("bid", PAIR, 1, 5, trader="alice")
+        with pytest.raises(NotAuthorized, match="admin"):
+            await bob.halt()
 
 
 async def test_a_session_continues_with_a_renewed_token(guarded: Guarded, tmp_path: Path) -> None:
     file = tmp_path / "token"
     file.write_text(MINTER.token("trader", "alice"))
-    client = await connect([guarded.url], token_file=file)
-    orders = client.streams.produce(Order, cancel_on_disconnect=True)
-    await orders.send(bid(1))
-    newer = Minter()
-    guarded.access.keys = TokenKeys.parse(newer.jwks)
-    guarded.sockets.check_grants()
-    await until(lambda: len(guarded.sockets) == 0, "the socket of the dropped key ended")
-    waiting = orders.send(bid(2))
-    file.write_text(newer.token("trader", "alice"))
-    assert (await waiting).rejected is None
-    document = await ApiClient(
-        guarded.members.runtime, client._http, [guarded.url], ClientCredentials(token_file=file)
-    ).orders()
-    assert [order["id"] for order in document["orders"]] == [1, 2], "the session continued, so no order was cancelled"
-    await client.close()
+    async with AsyncClient(guarded.url, token_file=file, cancel_on_disconnect=True, patience=SECONDS) as client:
+        await client.place("bid", PAIR, 1, 5, id=1)
+        newer = Minter()
+        guarded.access.keys = TokenKeys.parse(newer.jwks)
+        guarded.sockets.check_grants()
+        await until(lambda: len(guarded.sockets) == 0, "the socket of the dropped key ended")
+        guarded.members.runtime.call_soon(file.write_text, newer.token("trader", "alice"))
+        await client.place("bid", PAIR, 1, 5, id=2)
+        assert [order.id for order in await client.orders()] == [1, 2], "the session continued, so both are open"
 
 
-async def test_requests_are_retried_only_if_the_token_can_be_renewed(guarded: Guarded, tmp_path: Path) -> None:
+async def test_requests_are_retried_while_the_token_can_be_renewed(guarded: Guarded, tmp_path: Path) -> None:
     file = tmp_path / "token"
     expired = MINTER.token("trader", "alice", now=time.time() - 7200)
     file.write_text(expired)
-    runtime = guarded.members.runtime
-    async with aiohttp.ClientSession() as http:
-        fixed = ApiClient(runtime, http, [guarded.url], ClientCredentials(expired), patience=SECONDS)
-        with pytest.raises(ApiRejected, match="the token has expired"):
-            await fixed.pairs()
-        renewed = ApiClient(runtime, http, [guarded.url], ClientCredentials(token_file=file), patience=SECONDS)
-        runtime.call_later(0.2, file.write_text, MINTER.token("trader", "alice"))
-        assert (await renewed.pairs())["pairs"]
-        file.write_text(expired)
-        impatient = ApiClient(runtime, http, [guarded.url], ClientCredentials(token_file=file), patience=0.0)
-        with pytest.raises(ApiRejected, match="the token has expired"):
+    async with AsyncClient(guarded.url, token_file=file, patience=0.1) as impatient:
+        with pytest.raises(NotAuthorized, match="the token has expired"):
             await impatient.pairs()
+    async with AsyncClient(guarded.url, token_file=file, patience=SECONDS) as client:
+        guarded.members.runtime.call_later(0.2, file.write_text, MINTER.token("trader", "alice"))
+        assert await client.pairs()
 
 
 def test_the_last_token_is_used_while_its_file_is_missing(tmp_path: Path) -> None:

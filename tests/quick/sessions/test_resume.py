@@ -8,7 +8,7 @@ from typing import Any
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orderbook.client.credentials import NotAuthorized
+from orderbook.client.errors import NotAuthorized
 from raftgroup.sessions.client import SessionClient, SessionLost
 from raftgroup.sessions.errors import OutcomeUnknown, RequestRejected, Unavailable
 from raftgroup.sessions.state import KeepBounds, KeptResult, Outcome, Result, Session, Sessions
@@ -158,7 +158,7 @@ def test_a_batch_that_may_have_been_executed_is_not_reported_as_rejected() -> No
     replies[1](None, Unavailable("no_leader"))
     runtime.advance(10)
     for reply in replies[2:]:
-        reply(None, NotAuthorized("the token has expired"))
+        reply(None, NotAuthorized(401, {"message": "the token has expired"}))
     assert isinstance(process.outcomes[b"a"], SessionLost)
     assert "from 1 on may have been executed" in str(process.outcomes[b"a"])
     assert isinstance(process.outcomes[b"b"], NotAuthorized)

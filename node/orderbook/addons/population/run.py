@@ -1,18 +1,17 @@
-"""Runs simulated traders as a client of a group: it reads the book, sends their commands, and funds their accounts."""
+"""Runs simulated traders as a client: it reads the book, sends their commands, and funds their accounts."""
 
 from __future__ import annotations
 
-import asyncio
 from collections import Counter
 from collections.abc import Callable, Sequence
 from decimal import Decimal
+from typing import Self
 
-from orderbook.addons.population.traders import Population, Quote, Terms
-from orderbook.book import PlaceOrder, RejectReason
-from orderbook.client.api import ApiClient, Document
-from orderbook.client.credentials import NotAuthorized
-from orderbook.client.producer import OrderProducer
-from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
+from orderbook.addons.population.traders import MAX_TRADERS, MIN_TRADERS, Population, Quote, Terms
+from orderbook.book import Assets, Balances, Deposit, Pairs, PlaceOrder, RejectReason, TopOfBook
+from orderbook.book.queries import PairView
+from orderbook.client.errors import NotAuthorized, OutcomeUnknown, Unavailable
+from orderbook.client.trading import AsyncTrading
 
 FIRST_PRICE = 3000  # in the quote asset, for a pair without a trade or a reference price
 TYPICAL_VALUE = 600  # of an order, in the quote asset
@@ -21,91 +20,104 @@ FUNDED_ORDERS = 1000  # an account is filled up to this many typical orders
 MAX_DEPOSIT = 1 << 52  # units; a thousand accounts stay below the limit of an asset's supply
 
 
-def terms_of(pair: Document) -> Terms:
-    """Choose a price and an order size that suit a pair of /v1/pairs."""
-    tick, lot = Decimal(pair["tick"]), Decimal(pair["lot"])
-    price = pair["last_price"] or pair["reference_price"] or min(max(int(FIRST_PRICE / tick), MIN_TICKS), MAX_TICKS)
-    price = min(max(price, pair["min_price"]), pair["max_price"])
-    largest = pair["max_quantity"]
-    if max_value := int(pair["max_value"]):
-        largest = min(largest, max(1, max_value // (2 * price * int(pair["quote_units"]))))
+def terms_of(pair: PairView) -> Terms:
+    """Choose a price and an order size that suit a pair."""
+    tick, lot = Decimal(pair.tick), Decimal(pair.lot)
+    price = pair.last_price or pair.reference_price or min(max(int(FIRST_PRICE / tick), MIN_TICKS), MAX_TICKS)
+    price = min(max(price, pair.min_price), pair.max_price)
+    largest = pair.max_quantity
+    if pair.max_value:
+        largest = min(largest, max(1, pair.max_value // (2 * price * pair.quote_units)))
     quantity = min(max(int(TYPICAL_VALUE / (price * tick * lot)), MIN_LOTS), largest)
-    return Terms(pair["pair"], price, quantity, pair["min_price"], pair["max_price"], largest)
+    return Terms(pair.pair, price, quantity, pair.min_price, pair.max_price, largest)
 
 
 class PopulationRun:
-    """``size`` traders in each of ``pairs``, the documents of /v1/pairs. ``warn`` is called once for each problem."""
+    """``size`` traders in each of ``pairs``. ``warn`` is called once for each kind of problem.
 
-    def __init__(
-        self,
-        api: ApiClient,
-        orders: OrderProducer,
-        pairs: Sequence[Document],
-        seed: int,
-        size: int,
-        warn: Callable[[str], None],
-    ) -> None:
+    The methods get the client as an argument, so that a run can be copied.
+    """
+
+    def __init__(self, pairs: Sequence[PairView], seed: int, size: int, warn: Callable[[str], None]) -> None:
+        self.pairs = [pair.pair for pair in pairs]
         self.accepted = 0
         self.fills = 0
         self.problems: Counter[str] = Counter()
-        self._api = api
-        self._orders = orders
         self._warn = warn
         self._populations = [Population(seed, size, terms_of(pair)) for pair in pairs]
         self._funds: Counter[str] = Counter()
         for pair in pairs:
-            terms, (base, quote) = terms_of(pair), pair["pair"].split("/")
-            self._funds[base] += FUNDED_ORDERS * terms.quantity * int(pair["base_units"])
-            self._funds[quote] += FUNDED_ORDERS * terms.quantity * terms.price * int(pair["quote_units"])
+            terms, (base, quote) = terms_of(pair), pair.pair.split("/")
+            self._funds[base] += FUNDED_ORDERS * terms.quantity * pair.base_units
+            self._funds[quote] += FUNDED_ORDERS * terms.quantity * terms.price * pair.quote_units
 
-    async def open_accounts(self, guests: Sequence[str]) -> None:
-        """Fund the simulated traders, and the ``guests`` that never had a transfer. Raises GroupError."""
-        for guest in guests:
-            if (await self._api.balances(guest))["next_transfer"] == 1:
-                await self._fund(guest)
-        for trader in self._populations[0].traders:
-            await self._fund(trader.name)
+    @classmethod
+    async def start(
+        cls,
+        client: AsyncTrading,
+        pairs: Sequence[str],
+        seed: int,
+        size: int,
+        warn: Callable[[str], None],
+        guests: Sequence[str] = (),
+    ) -> Self:
+        """Create a run in ``pairs``, or in all. With accounts, fund its traders, and the ``guests`` that are new.
 
-    async def step(self) -> None:
+        Raises ValueError if a pair is unknown or there is none, and GroupError.
+        """
+        if not MIN_TRADERS <= size <= MAX_TRADERS:
+            raise ValueError(f"the number of simulated traders must be {MIN_TRADERS} to {MAX_TRADERS}, not {size}")
+        names = [(await client.pair(name)).name for name in pairs]
+        chosen = [view for view in await client.query(Pairs()) if view.pair in names or not names]
+        if not chosen:
+            raise ValueError("simulated traders need a pair, and none is defined")
+        run = cls(chosen, seed, size, warn)
+        if await client.query(Assets()) is not None:
+            new_guests = [guest for guest in guests if (await client.query(Balances(guest))).next_transfer == 1]
+            for trader in (*new_guests, *(each.name for each in run._populations[0].traders)):
+                await run._fund(client, trader)
+        return run
+
+    async def step(self, client: AsyncTrading) -> None:
         """Let each trader decide once. A step is skipped while the group is unavailable. Raises other GroupErrors."""
         try:
             for population in self._populations:
-                await self._step(population)
+                await self._step(client, population)
         except Unavailable as error:
             self._note("unavailable", f"skipping steps while the group is unavailable: {error}")
         except OutcomeUnknown as error:
             self._note("outcome_unknown", f"continuing after a step with an unknown outcome: {error}")
 
-    async def _step(self, population: Population) -> None:
-        book = await self._api.book(population.terms.pair, 1, consistency="weak")
-        quote = Quote(*(levels[0][0] if levels else None for levels in (book["bids"], book["asks"])))
-        commands = list(population.step(quote))
-        outcomes = await asyncio.gather(*map(self._orders.execute, commands))
+    async def _step(self, client: AsyncTrading, population: Population) -> None:
+        top = await client.query(TopOfBook(population.terms.pair), consistency="weak")
+        if top is None:  # this node has not applied the definition of the pair yet
+            return
+        commands = population.step(Quote(*(levels[0][0] if levels else None for levels in (top.bids, top.asks))))
         short_of_funds = set()
-        for command, outcome in zip(commands, outcomes, strict=True):
-            is_order = isinstance(command, PlaceOrder)
-            if outcome.rejected is None:
-                self.accepted += is_order
-                self.fills += len(outcome.fills)
-            elif outcome.rejected.reason is RejectReason.NOT_OWNER:
-                raise NotAuthorized("simulated traders need a token with the role admin")
+        for command, result in zip(commands, await client.execute_many(commands), strict=True):
+            if (rejected := result.rejected) is None:
+                self.accepted += isinstance(command, PlaceOrder)
+                self.fills += len(result.fills)
+            elif rejected.reason is RejectReason.NOT_OWNER:
+                raise NotAuthorized(403, {"code": "forbidden", "message": "simulated traders need the role admin"})
             else:
-                reason = outcome.rejected.reason.value
-                self._note(reason, f"{population.terms.pair} rejects commands: {reason}")
-                if outcome.rejected.reason is RejectReason.INSUFFICIENT_FUNDS:
-                    short_of_funds.add(outcome.rejected.trader)
+                self._note(rejected.reason, f"{population.terms.pair} rejects commands: {rejected.reason}")
+                if rejected.reason is RejectReason.INSUFFICIENT_FUNDS:
+                    short_of_funds.add(rejected.trader)
         for trader in sorted(short_of_funds):
-            await self._fund(trader)
+            await self._fund(client, trader)
 
-    async def _fund(self, trader: str) -> None:
+    async def _fund(self, client: AsyncTrading, trader: str) -> None:
         """Fill up each balance that has fallen below half."""
-        account = await self._api.balances(trader)
-        owned = {balance["asset"]: int(balance["free"]) + int(balance["held"]) for balance in account["balances"]}
-        number = account["next_transfer"]
+        account = await client.query(Balances(trader))
+        owned = {balance.asset: balance.free + balance.held for balance in account.balances}
+        number = account.next_transfer
         for asset, wanted in self._funds.items():
             missing = min(wanted, MAX_DEPOSIT) - owned.get(asset, 0)
             if missing > owned.get(asset, 0):
-                await self._api.deposit(trader, asset, missing, number)
+                if rejected := (await client.execute(Deposit(trader, asset, missing, number))).rejected:
+                    self._note("deposit", f"a deposit for {trader} was rejected: {rejected.explanation}")
+                    return
                 number += 1
 
     def _note(self, problem: str, message: str) -> None:

@@ -1,18 +1,19 @@
-"""Batches, outcomes and errors of ``produce(Order)``, with a double of the session."""
+"""Batches, outcomes and errors of a client, with a double of the session."""
 
 from __future__ import annotations
 
 import asyncio
 from typing import Any
+from unittest.mock import AsyncMock
 
 import msgpack
 import pytest
 
 from orderbook.book import CancelOrder, Order, PlaceOrder, RejectReason, Side, encode_commands
+from orderbook.client.batches import BATCH_COMMANDS, Batches
 from orderbook.client.order_stream import BatchAnswer
-from orderbook.client.producer import BATCH_COMMANDS, OrderProducer
 from raftgroup.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
-from raftgroup.sessions.errors import OutcomeUnknown
+from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
 from support.book.market import Market
 from support.groups.virtual_runtime import VirtualRuntime
 
@@ -54,7 +55,16 @@ class Producing:
     def __init__(self) -> None:
         self.runtime = VirtualRuntime()
         self.session = SessionDouble()
-        self.orders = OrderProducer(self.runtime, self.session, lambda answer: answer, lambda: True)
+        self.batches = Batches(self.runtime, AsyncMock(), lambda: self.session, 15.0, None)
+
+    def execute(self, command: Any) -> asyncio.Task[Any]:
+        async def only(results: asyncio.Future[list[Any]]) -> Any:
+            return (await results)[0]
+
+        return asyncio.ensure_future(only(self.batches.submit([command])))
+
+    def send(self, order: Order) -> asyncio.Task[Any]:
+        return self.execute(PlaceOrder(order))
 
     def turn(self) -> None:
         self.runtime.advance(0)
@@ -62,7 +72,7 @@ class Producing:
 
 async def test_orders_of_one_loop_iteration_are_one_batch():
     producing = Producing()
-    futures = [producing.orders.send(bid(number)) for number in range(1, 6)]
+    futures = [producing.send(bid(number)) for number in range(1, 6)]
     assert producing.session.batches == []
     producing.turn()
     ((count, body, _),) = producing.session.batches
@@ -76,12 +86,12 @@ async def test_orders_of_one_loop_iteration_are_one_batch():
 async def test_a_batch_is_limited_in_commands_and_bytes():
     producing = Producing()
     for number in range(BATCH_COMMANDS + 1):
-        producing.orders.send(bid(number + 1))
+        producing.send(bid(number + 1))
     producing.turn()
     assert [count for count, *_ in producing.session.batches] == [BATCH_COMMANDS, 1]
     producing.session.batches.clear()
     for _ in range(2 * 256 + 1):
-        producing.orders.send(bid_of_size(2048))
+        producing.send(bid_of_size(2048))
     producing.turn()
     assert [count for count, *_ in producing.session.batches] == [256, 256, 1]
 
@@ -92,13 +102,13 @@ async def test_a_batch_is_limited_in_commands_and_bytes():
 )
 async def test_a_command_for_which_a_node_would_reject_the_batch_fails_alone(order: Order, error: type[Exception]):
     producing = Producing()
-    producing.orders.send(bid_of_size(2048))
+    producing.send(bid_of_size(2048))
     with pytest.raises(error, match="a command"):
-        producing.orders.send(order)
-    producing.orders.send(bid(2, trader="\u0440" * 256))
+        producing.send(order)
+    producing.send(bid(2, trader="\u0440" * 256))
     producing.turn()
     ((count, body, _),) = producing.session.batches
-    assert count == producing.orders.unanswered == 2
+    assert count == 2
     assert producing.session.market.machine.holds(body, count)
 
 
@@ -106,7 +116,7 @@ async def test_a_command_for_which_a_node_would_reject_the_batch_fails_alone(ord
 async def test_a_burst_is_divided_into_batches_that_a_session_accepts(orders: int, name_bytes: int):
     producing = Producing()
     for number in range(orders):
-        producing.orders.send(bid(number + 1, trader="x" * name_bytes))
+        producing.send(bid(number + 1, trader="x" * name_bytes))
     producing.turn()
     counts, bodies, _ = zip(*producing.session.batches, strict=True)
     assert max(counts) <= MAX_COMMANDS
@@ -118,9 +128,9 @@ async def test_a_burst_is_divided_into_batches_that_a_session_accepts(orders: in
 
 async def test_an_outcome_contains_the_events_of_its_own_command():
     producing = Producing()
-    first = producing.orders.send(Order(1, PAIR, Side.ASK, 300, 10, "alice"))
-    second, third, fourth = (producing.orders.send(bid(n, quantity=4)) for n in (2, 3, 3))
-    last = producing.orders.execute(CancelOrder(3))
+    first = producing.send(Order(1, PAIR, Side.ASK, 300, 10, "alice"))
+    second, third, fourth = (producing.send(bid(n, quantity=4)) for n in (2, 3, 3))
+    last = producing.execute(CancelOrder(3))
     producing.turn()
     producing.session.answer(before=2)
     outcomes = [await future for future in (first, second, third, fourth, last)]
@@ -133,7 +143,7 @@ async def test_an_outcome_contains_the_events_of_its_own_command():
 
 async def test_events_without_a_command_are_in_no_outcome():
     producing = Producing()
-    future = producing.orders.send(bid(1))
+    future = producing.send(bid(1))
     producing.turn()
     ((_, _, done),) = producing.session.batches
     accepted, expired = [1, 0, 1, PAIR, 1, 300, 10, 10, "bob", 1, 1], [6, -1, 9, PAIR, 1, 300, 10, "eve"]
@@ -144,7 +154,7 @@ async def test_events_without_a_command_are_in_no_outcome():
 
 async def test_a_rejection_by_the_book_is_an_outcome():
     producing = Producing()
-    refused = producing.orders.send(bid(1, price=0))
+    refused = producing.send(bid(1, price=0))
     producing.turn()
     producing.session.answer()
     outcome = await refused
@@ -153,7 +163,7 @@ async def test_a_rejection_by_the_book_is_an_outcome():
 
 async def test_the_book_assigns_missing_ids():
     producing = Producing()
-    future = producing.orders.send(bid(None))
+    future = producing.send(bid(None))
     producing.turn()
     producing.session.answer()
     assert (await future).order_id == 900_000_000_000_000
@@ -161,9 +171,9 @@ async def test_the_book_assigns_missing_ids():
 
 async def test_an_outcome_has_no_fills_or_reports_of_the_stops_that_it_triggered():
     producing = Producing()
-    producing.orders.send(Order(1, PAIR, Side.ASK, 300, 50))
-    producing.orders.send(Order(2, PAIR, Side.BID, 300, 5, trigger_price=300))
-    future = producing.orders.send(Order(3, PAIR, Side.BID, 300, 7, client_order_id="mine"))
+    producing.send(Order(1, PAIR, Side.ASK, 300, 50))
+    producing.send(Order(2, PAIR, Side.BID, 300, 5, trigger_price=300))
+    future = producing.send(Order(3, PAIR, Side.BID, 300, 7, client_order_id="mine"))
     producing.turn()
     producing.session.answer()
     outcome = await future
@@ -174,18 +184,17 @@ async def test_an_outcome_has_no_fills_or_reports_of_the_stops_that_it_triggered
 
 async def test_the_error_of_a_batch_is_raised_for_each_command():
     producing = Producing()
-    futures = [producing.orders.send(bid(number)) for number in (1, 2)]
+    futures = [producing.send(bid(number)) for number in (1, 2)]
     producing.turn()
     producing.session.batches[0][2](None, OutcomeUnknown("the session ended"))
     for future in futures:
         with pytest.raises(OutcomeUnknown):
             await future
-    assert (producing.orders.statistics.failed, producing.orders.unanswered) == (2, 0)
 
 
 async def test_a_cancelled_future_does_not_affect_the_others():
     producing = Producing()
-    first, second = (producing.orders.send(bid(number)) for number in (1, 2))
+    first, second = (producing.send(bid(number)) for number in (1, 2))
     first.cancel()
     producing.turn()
     producing.session.answer()
@@ -195,20 +204,31 @@ async def test_a_cancelled_future_does_not_affect_the_others():
 async def test_a_command_that_cannot_be_encoded_does_not_affect_the_others():
     producing = Producing()
     with pytest.raises(OverflowError):
-        producing.orders.send(bid(1 << 70))
+        producing.send(bid(1 << 70))
     with pytest.raises(TypeError):
-        producing.orders.send(bid(object()))
+        producing.send(bid(object()))
     with pytest.raises(ValueError, match="2048"):
-        producing.orders.send(bid(1, trader="x" * 20_000))
-    producing.orders.send(bid(1))
+        producing.send(bid(1, trader="x" * 20_000))
+    producing.send(bid(1))
     producing.turn()
     assert [count for count, *_ in producing.session.batches] == [1]
 
 
 async def test_close_sends_pending_orders_and_ends_the_session():
     producing = Producing()
-    producing.orders.send(bid(1))
-    await producing.orders.close()
+    producing.send(bid(1))
+    await producing.batches.close()
     assert [count for count, *_ in producing.session.batches] == [1]
     assert producing.session.closed
     assert msgpack.unpackb(producing.session.batches[0][1])[0][1] == 1
+
+
+async def test_a_call_whose_batches_end_differently_has_an_unknown_outcome():
+    producing = Producing()
+    results = producing.batches.submit([PlaceOrder(bid(None))] * (BATCH_COMMANDS + 1))
+    producing.turn()
+    producing.session.batches.pop()[2](None, Unavailable("overloaded"))
+    assert not results.done()
+    producing.session.answer()
+    with pytest.raises(OutcomeUnknown, match="only 1000 of 1001 commands were answered: overloaded"):
+        await results

@@ -8,13 +8,12 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
 
-from orderbook import OrderBook
-from orderbook.client.network import ClientNetwork, connect
+from orderbook import AsyncClient
+from orderbook.book import OrderBook
 from orderbook.server.api.application import client_application
 from orderbook.server.feeds.publisher import Feeds
 from raftgroup import Group, Network, ReplicaOptions
 from raftgroup.network.http_server import HttpServer
-from raftgroup.state_machine import ByteStateMachine
 from raftgroup.storage import StoreOptions
 from support.network.members import NETWORK
 
@@ -31,17 +30,16 @@ STORE = StoreOptions(
 SECONDS = 30.0
 
 
-class Exchange:
-    """Use it as ``async with Exchange(tmp_path) as exchange``. At the end, it checks that no member has failed."""
+class Nodes:
+    """Use it as ``async with Nodes(tmp_path) as nodes``. At the end, it checks that no member has failed."""
 
-    def __init__(self, root: Path, machine: type[ByteStateMachine] | None = None) -> None:
+    def __init__(self, root: Path) -> None:
         self.networks: dict[str, Network] = {}
         self.groups: dict[str, Group] = {}
         self.urls: dict[str, str] = {}
         self._root = root
         self._running: dict[str, AsyncExitStack] = {}
-        self._machine = machine
-        self._clients: list[ClientNetwork] = []
+        self._clients: list[AsyncClient] = []
 
     async def __aenter__(self) -> Self:
         for name in NAMES:
@@ -53,7 +51,7 @@ class Exchange:
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        everyone = [*self._clients, *self.networks.values()]
+        everyone = list(self.networks.values())
         for client in self._clients:
             await client.close()
         for name in list(self._running):
@@ -66,36 +64,29 @@ class Exchange:
         for other in self.networks.values():
             await network.discovery.sync_with(other.local.address, SECONDS)
             break
-        machine = self._machine() if self._machine is not None else OrderBook([PAIR])
         self.networks[name] = network
-        self.groups[name] = await network.join(machine, key=KEY, options=OPTIONS, storage=STORE)
-        if self._machine is None:
-            member = self.groups[name]._member
-            runtime = member.setup.runtime
-            feeds = Feeds(runtime, member)
-            server = HttpServer(runtime, client_application(runtime, member, feeds))
-            stack.push_async_callback(server.close)
-            stack.callback(feeds.close)
-            await server.start("127.0.0.1", 0)
-            self.urls[name] = server.url
+        self.groups[name] = await network.join(OrderBook([PAIR]), key=KEY, options=OPTIONS, storage=STORE)
+        member = self.groups[name]._member
+        runtime = member.setup.runtime
+        feeds = Feeds(runtime, member)
+        server = HttpServer(runtime, client_application(runtime, member, feeds))
+        stack.push_async_callback(server.close)
+        stack.callback(feeds.close)
+        await server.start("127.0.0.1", int(self.urls.get(name, ":0").rpartition(":")[2]))  # the same after a restart
+        self.urls[name] = server.url
 
     async def stop(self, name: str) -> None:
         del self.networks[name], self.groups[name]
         await self._running.pop(name).aclose()
 
-    async def client(self, *names: str) -> ClientNetwork:
-        client = await connect([self.urls[name] for name in names or NAMES])
-        self._clients.append(client)
-        return client
+    def client(self, *names: str, **options: Any) -> AsyncClient:
+        self._clients.append(
+            AsyncClient([self.urls[name] for name in names or NAMES], **{"patience": SECONDS} | options)
+        )
+        return self._clients[-1]
 
     async def leader(self) -> str:
         return await next(iter(self.groups.values())).when(SECONDS).leader()
-
-    async def caught_up(self) -> None:
-        """Wait until all members have applied the same entries."""
-        last = max(group.committed for group in self.groups.values())
-        for group in self.groups.values():
-            await group.when(SECONDS).committed().reaches(last)
 
 
 async def take(stream: Any, count: int) -> list[Any]:

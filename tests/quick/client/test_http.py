@@ -1,8 +1,9 @@
-"""The client of the JSON API: choice of the node, retries, and errors."""
+"""Requests to the JSON API: choice of the node, retries, and errors."""
 
 from __future__ import annotations
 
 import asyncio
+import secrets
 import ssl
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
@@ -12,8 +13,9 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestServer, unused_port
 
-from orderbook.client.api import KEY_HEADER, ApiClient, ApiRejected, Unreachable
 from orderbook.client.credentials import ClientCredentials
+from orderbook.client.errors import ApiRejected, Unreachable
+from orderbook.client.http import KEY_HEADER, HttpConnection
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
 
@@ -68,7 +70,17 @@ def error(code: str, **more: object) -> dict[str, object]:
 OK = (200, {"index": 7})
 NOT_READY = (503, error("unavailable", reason="no_leader"))
 
-Connect = Callable[..., ApiClient]
+
+async def read(client: HttpConnection) -> object:
+    return await client.call("GET", "/v1/pairs")
+
+
+async def with_key(client: HttpConnection) -> object:
+    return await client.call("POST", "/v1/orders", body={"pair": "A/B"}, key=secrets.token_hex(16))
+
+
+async def without_key(client: HttpConnection) -> object:
+    return await client.call("POST", "/v1/leadership", body={"to": "b"})
 
 
 @pytest.fixture
@@ -76,13 +88,15 @@ async def nodes() -> AsyncIterator[Callable[..., object]]:
     started: list[FakeNode] = []
     session = aiohttp.ClientSession()
 
-    async def start(*nodes: FakeNode, down: int = 0, patience: float = 5.0, attempt_timeout: float = 5.0) -> ApiClient:
+    async def start(
+        *nodes: FakeNode, down: int = 0, patience: float = 5.0, attempt_timeout: float = 5.0
+    ) -> HttpConnection:
         for node in nodes:
             await node.start()
             started.append(node)
         addresses = [f"http://127.0.0.1:{unused_port()}" for _ in range(down)] + [node.url for node in nodes]
         runtime = AsyncioRuntime(failed)
-        return ApiClient(runtime, session, addresses, patience=patience, attempt_timeout=attempt_timeout)
+        return HttpConnection(runtime, session, addresses, patience=patience, attempt_timeout=attempt_timeout)
 
     yield start
     await session.close()
@@ -93,20 +107,20 @@ async def nodes() -> AsyncIterator[Callable[..., object]]:
 async def test_the_next_node_is_used_if_one_is_down(nodes) -> None:
     node = FakeNode("a", OK)
     client = await nodes(node, down=2)
-    assert await client.place({"pair": "A/B"}) == {"index": 7}
+    assert await with_key(client) == {"index": 7}
     assert client.address == node.url  # the next request goes there first
 
 
 async def test_without_patience_each_node_gets_one_request(nodes) -> None:
     node = FakeNode("a", OK)
     client = await nodes(node, down=3, patience=0.0)
-    assert await client.pairs() == {"index": 7}
+    assert await read(client) == {"index": 7}
 
 
 async def test_the_next_node_is_used_if_one_is_not_ready(nodes) -> None:
     first, second = FakeNode("a", NOT_READY), FakeNode("b", OK)
     client = await nodes(first, second)
-    assert await client.transfer("b") == {"index": 7}
+    assert await without_key(client) == {"index": 7}
     assert len(first.got) == len(second.got) == 1
 
 
@@ -121,7 +135,7 @@ async def test_after_status_429_the_client_waits_and_uses_no_other_node(nodes, m
     over = (429, error("too_many_requests", reason="over_budget"), {"Retry-After": "3"})
     first, second = FakeNode("a", over, (429, "<html>a proxy</html>"), OK), FakeNode("b", OK)
     client = await nodes(first, second)
-    monkeypatch.setattr("orderbook.client.api.asyncio.sleep", note)
+    monkeypatch.setattr("orderbook.client.http.asyncio.sleep", note)
     assert await client.call("POST", "/v1/log_time") == {"index": 7}
     assert (len(first.got), second.got) == (3, [])
     assert 3.0 <= pauses[0] <= 3.75
@@ -132,7 +146,7 @@ async def test_a_rejection_by_the_group_is_final(nodes) -> None:
     first, second = FakeNode("a", (422, error("rejected", reason="unknown_pair"))), FakeNode("b", OK)
     client = await nodes(first, second)
     with pytest.raises(ApiRejected) as raised:
-        await client.place({"pair": "A/B"})
+        await with_key(client)
     assert (raised.value.status, raised.value.code, raised.value.reason) == (422, "rejected", "unknown_pair")
     assert second.got == []
 
@@ -140,7 +154,7 @@ async def test_a_rejection_by_the_group_is_final(nodes) -> None:
 async def test_a_request_with_a_key_is_repeated_after_a_lost_answer(nodes) -> None:
     first, second = FakeNode("a", "breaks"), FakeNode("b", (504, error("uncertain")), OK)
     client = await nodes(first, second)
-    assert await client.place({"pair": "A/B"}) == {"index": 7}
+    assert await with_key(client) == {"index": 7}
     keys = [key for _, _, key in first.got + second.got]
     assert len(first.got) == len(second.got) == 2
     assert keys[0] is not None and len(set(keys)) == 1
@@ -150,21 +164,21 @@ async def test_a_request_without_a_key_is_not_repeated_after_a_lost_answer(nodes
     first, second = FakeNode("a", "breaks"), FakeNode("b", OK)
     client = await nodes(first, second)
     with pytest.raises(OutcomeUnknown):
-        await client.transfer("b")
+        await without_key(client)
     assert len(first.got) == 1 and second.got == []
 
 
 async def test_a_read_is_repeated_after_a_lost_answer(nodes) -> None:
     first, second = FakeNode("a", "hangs"), FakeNode("b", OK)
     client = await nodes(first, second, attempt_timeout=0.05)
-    assert await client.pairs() == {"index": 7}
+    assert await read(client) == {"index": 7}
 
 
 async def test_the_leader_is_found_by_its_name(nodes) -> None:
     other = (421, error("not_leader", leader="c"))
     first, second, leader = FakeNode("a", other), FakeNode("b", other), FakeNode("c", OK)
     client = await nodes(first, second, leader)
-    assert await client.transfer("b") == {"index": 7}
+    assert await without_key(client) == {"index": 7}
     assert len(first.got) == 1 and second.got == [] and len(leader.got) == 1
 
 
@@ -172,7 +186,7 @@ async def test_the_error_names_a_leader_without_a_known_address(nodes) -> None:
     first = FakeNode("a", (421, error("not_leader", leader="elsewhere")))
     client = await nodes(first, patience=0.1)
     with pytest.raises(Unavailable) as raised:
-        await client.transfer("b")
+        await without_key(client)
     assert raised.value.reason == "no_leader"
     assert "not_leader" in str(raised.value)
 
@@ -180,7 +194,7 @@ async def test_the_error_names_a_leader_without_a_known_address(nodes) -> None:
 async def test_the_error_names_all_unreachable_addresses(nodes) -> None:
     client = await nodes(down=2, patience=0.1)
     with pytest.raises(Unreachable) as raised:
-        await client.place({"pair": "A/B"})
+        await with_key(client)
     assert all(address in str(raised.value) for address in client.addresses)
 
 
@@ -189,9 +203,9 @@ async def test_the_error_of_unreachable_nodes_is_the_same_in_all_processes() -> 
     async with aiohttp.ClientSession() as session:
         credentials = ClientCredentials(tls=ssl.create_default_context())
         address = f"https://127.0.0.1:{unused_port()}"
-        client = ApiClient(AsyncioRuntime(failed), session, [address], credentials, patience=0.0)
+        client = HttpConnection(AsyncioRuntime(failed), session, [address], credentials, patience=0.0)
         with pytest.raises(Unreachable) as raised:
-            await client.group()
+            await read(client)
     assert "Cannot connect" in str(raised.value)
     assert "0x" not in str(raised.value)
 
@@ -205,9 +219,9 @@ async def test_the_error_names_the_right_scheme(given: str, right: str) -> None:
     server = await asyncio.start_server(end, "127.0.0.1")
     async with server, aiohttp.ClientSession() as session:
         address = f"{given}://127.0.0.1:{server.sockets[0].getsockname()[1]}"
-        client = ApiClient(AsyncioRuntime(failed), session, [address], patience=0.0)
+        client = HttpConnection(AsyncioRuntime(failed), session, [address], patience=0.0)
         with pytest.raises(Unreachable, match=f"TLS has an address that begins with {right}://"):
-            await client.pairs()
+            await read(client)
 
 
 @pytest.mark.parametrize("key", ["", " a", "a\n", "\u00e9", "k" * 257])
@@ -215,7 +229,7 @@ async def test_an_invalid_key_is_rejected(nodes, key: str) -> None:
     node = FakeNode("a", OK)
     client = await nodes(node)
     with pytest.raises(ValueError, match="an idempotency key must"):
-        await client.place({"pair": "A/B"}, key)
+        await client.call("POST", "/v1/orders", key=key)
     assert node.got == []
 
 
@@ -223,7 +237,7 @@ async def test_the_outcome_stays_unknown_if_the_retries_fail(nodes) -> None:
     first = FakeNode("a", "breaks", NOT_READY)
     client = await nodes(first, patience=0.2)
     with pytest.raises(OutcomeUnknown):
-        await client.place({"pair": "A/B"})
+        await with_key(client)
 
 
 @pytest.mark.parametrize("status", [400, 401, 403, 404])
@@ -231,46 +245,46 @@ async def test_a_later_rejection_by_a_node_leaves_the_outcome_unknown(nodes, sta
     """Regression: the client reported that nothing was changed, but the order was in the book."""
     client = await nodes(FakeNode("a", "breaks"), FakeNode("b", (status, error("refused"))))
     with pytest.raises(OutcomeUnknown, match="said refused"):
-        await client.place({"pair": "A/B"})
+        await with_key(client)
 
 
 async def test_a_later_rejection_by_the_group_is_the_outcome(nodes) -> None:
     client = await nodes(FakeNode("a", "breaks"), FakeNode("b", (422, error("rejected", reason="unknown_pair"))))
     with pytest.raises(ApiRejected, match="said rejected"):
-        await client.place({"pair": "A/B"})
+        await with_key(client)
 
 
 @pytest.mark.parametrize("answer", [(500, error("internal")), (502, "a proxy"), (200, "a proxy")])
 async def test_the_outcome_of_a_write_is_unknown_after_a_server_error(nodes, answer: tuple[int, object]) -> None:
     first, second = FakeNode("a", answer), FakeNode("b", OK)
     client = await nodes(first, second)
-    assert await client.place({"pair": "A/B"}) == {"index": 7}
+    assert await with_key(client) == {"index": 7}
     assert first.got[0] == second.got[0], "repeated with the same key"
     client = await nodes(FakeNode("a", answer), patience=0.1)
     with pytest.raises(OutcomeUnknown):
-        await client.place({"pair": "A/B"})
+        await with_key(client)
     with pytest.raises(OutcomeUnknown):
-        await client.transfer("b")
+        await without_key(client)
     with pytest.raises(ApiRejected):
-        await client.pairs()
+        await read(client)
 
 
 async def test_aiohttp_does_not_repeat_writes(nodes) -> None:
     """aiohttp repeats DELETE and PUT by default. The client would mistake the second answer for the first."""
     client = await nodes(FakeNode("a", "breaks", NOT_READY), patience=0.1)
     with pytest.raises(OutcomeUnknown):
-        await client.cancel(1)
+        await client.call("DELETE", "/v1/orders/1", key="k")
     node = FakeNode("a", "breaks", (409, error("membership_rejected")))
     client = await nodes(node)
     with pytest.raises(OutcomeUnknown):
-        await client.change_members([], [], 7)
+        await client.call("PUT", "/v1/members", body={})
     assert len(node.got) == 1
 
 
 async def test_a_failed_snapshot_is_not_retried(nodes) -> None:
     client = await nodes(FakeNode("a", (500, error("snapshot_failed"))))
     with pytest.raises(ApiRejected, match="snapshot_failed"):
-        await client.snapshot()
+        await client.call("POST", "/v1/snapshot")
 
 
 async def test_an_expired_token_leaves_the_outcome_of_an_earlier_attempt_unknown(nodes, tmp_path: Path) -> None:
@@ -281,24 +295,24 @@ async def test_an_expired_token_leaves_the_outcome_of_an_earlier_attempt_unknown
     async with aiohttp.ClientSession() as http:
         credentials = ClientCredentials(token_file=file)
         addresses = [node.url] * 2  # each gets an attempt, even if the first one takes all the patience
-        client = ApiClient(AsyncioRuntime(failed), http, addresses, credentials, patience=0.1)
+        client = HttpConnection(AsyncioRuntime(failed), http, addresses, credentials, patience=0.1)
         with pytest.raises(OutcomeUnknown):
-            await client.place({"pair": "A/B"})
+            await with_key(client)
         assert len(node.got) > 1
         with pytest.raises(ApiRejected, match="said unauthorized"):
-            await client.place({"pair": "A/B"})
+            await with_key(client)
 
 
 async def test_a_read_without_an_answer_is_unavailable(nodes) -> None:
     client = await nodes(FakeNode("a", "breaks"), patience=0.1)
     with pytest.raises(Unavailable):
-        await client.pairs()
+        await read(client)
 
 
 async def test_a_request_with_an_address_uses_no_other_node(nodes) -> None:
     first, second = FakeNode("a", NOT_READY, OK), FakeNode("b", OK)
     client = await nodes(first, second)
-    assert await client.snapshot(first.url) == {"index": 7}
+    assert await client.call("POST", "/v1/snapshot", address=first.url) == {"index": 7}
     assert len(first.got) == 2 and second.got == []
 
 
@@ -306,7 +320,7 @@ async def test_a_request_with_an_address_uses_no_other_node(nodes) -> None:
 async def test_other_web_servers_are_not_nodes(nodes, answer) -> None:
     client = await nodes(FakeNode("a", answer))
     with pytest.raises(ApiRejected) as raised:
-        await client.pairs()
+        await read(client)
     assert raised.value.code == "no_api"
 
 
@@ -315,25 +329,19 @@ async def test_the_size_of_an_answer_is_limited(nodes) -> None:
     node = FakeNode("a", large, large, OK)
     await nodes(node)
     async with aiohttp.ClientSession() as http:
-        client = ApiClient(AsyncioRuntime(failed), http, [node.url], answer_bytes=1000)
+        client = HttpConnection(AsyncioRuntime(failed), http, [node.url], answer_bytes=1000)
         with pytest.raises(ApiRejected, match="larger than 1000 bytes; request less") as raised:
-            await client.pairs()
+            await read(client)
         assert raised.value.code == "answer_too_large"
         with pytest.raises(OutcomeUnknown, match="larger than 1000 bytes"):
-            await client.transfer("b")
-        await client.pairs()
+            await without_key(client)
+        await read(client)
 
 
-async def test_methods_use_the_documented_paths(nodes) -> None:
-    node = FakeNode("a", OK)
-    client = await nodes(node)
-    await client.book("ETH/USDC", depth=3, consistency="weak")
-    await client.fills(since=(5, 1))
-    await client.halt("ETH/USDC", cancel=True)
-    await client.cancel_all(trader="bob")
-    assert [(method, path) for method, path, _ in node.got] == [
-        ("GET", "/v1/book/ETH/USDC?depth=3&consistency=weak"),
-        ("GET", "/v1/fills?since=5,1"),
-        ("POST", "/v1/pairs/ETH/USDC/halt"),
-        ("DELETE", "/v1/orders?trader=bob"),
-    ]
+async def test_a_list_of_nodes_is_used_only_if_it_contains_its_source(nodes) -> None:
+    client = await nodes(FakeNode("a", OK))
+    [own] = client.addresses
+    client.learn_nodes(own, {"nodes": ["http://b:1", "http://c:1"]})
+    assert client.addresses == [own]
+    client.learn_nodes(own, {"nodes": ["http://b:1", own]})
+    assert client.addresses == ["http://b:1", own]

@@ -1,0 +1,229 @@
+"""``AsyncClient``: the methods of ``trading``, and those that concern the nodes of a group."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Self
+
+import aiohttp
+
+from orderbook.client.addresses import LOCAL_NODES, node_urls
+from orderbook.client.backend import Consistency, Document, Start
+from orderbook.client.credentials import ClientCredentials
+from orderbook.client.errors import GroupError
+from orderbook.client.feed import Feed
+from orderbook.client.remote import Remote, Settings
+from orderbook.client.trading import AsyncTrading
+from orderbook.protocol.feed_frames import FeedKind
+from raftgroup.sessions.client import SessionClient
+from raftgroup.tracing import Tracer
+
+if TYPE_CHECKING:
+    from orderbook.protocol.responses import ConfigurationResponse, GroupResponse, LogTimeResponse, PromotionResponse
+
+PROMOTION_SECONDS = 15.0
+SNAPSHOT_SECONDS = 60.0
+
+
+class AsyncClient(AsyncTrading):
+    """A client of a group, for asyncio. ``Client`` has the same arguments and methods, and blocks.
+
+        async with AsyncClient("https://node-1:8443,https://node-2:8443", token_file="token") as client:
+            print(await client.place("ask", "ETH/USDC", "2", "3005.00"))
+
+    Each command is executed once, in the order of the calls, even if nodes fail. Those in flight travel together.
+
+    nodes: URLs, as a list or separated by commas. Without them, the client reads the variables ORDERBOOK_NODES,
+        ORDERBOOK_TOKEN, ORDERBOOK_TOKEN_FILE, ORDERBOOK_CA and ORDERBOOK_SERVER_NAME, as the commands do. The last
+        resort is the group of ``orderbook local``.
+    token: a JWT, or a function that returns one; it is called for each request and each connection.
+    token_file: a file with a JWT. It is read again each time, so that the token can be renewed.
+    ca: a PEM file with the authorities to trust instead of the system's.
+    server_name: the name in the nodes' certificates, if it differs from the host of the URL.
+    credentials: replaces these four arguments, for example to use an SSL context.
+    trader: the default of all methods; by default the subject of the token.
+    patience: the time in seconds without an answer after which a call fails, with Unavailable or OutcomeUnknown.
+    attempt_timeout: the time in seconds to wait for one node before trying the next.
+    cancel_on_disconnect: cancel the orders of this client when it is closed, when it gives up after ``patience``, or
+        when the group has had no contact with it for ``session_timeout_ms``. Orders with a ``key`` stay.
+    tracer: receives a span for each batch of commands. The spans of the nodes are its children.
+    http: a connection pool that several clients share. The client does not close it.
+
+    It connects with its first call. Raises ValueError if a URL is invalid or a file can't be read.
+    """
+
+    def __init__(
+        self,
+        nodes: str | Sequence[str] | None = None,
+        token: str | Callable[[], str] | None = None,
+        *,
+        token_file: str | Path | None = None,
+        ca: str | Path | None = None,
+        server_name: str | None = None,
+        credentials: ClientCredentials | None = None,
+        trader: str = "",
+        patience: float = 15.0,
+        attempt_timeout: float = 5.0,
+        cancel_on_disconnect: bool = False,
+        session_timeout_ms: int = 30_000,
+        tracer: Tracer | None = None,
+        http: aiohttp.ClientSession | None = None,
+    ) -> None:
+        if credentials is not None and (token, token_file, ca, server_name) != (None,) * 4:
+            raise ValueError("credentials excludes token, token_file, ca and server_name")
+        if nodes is None:
+            nodes = _variable("NODES") or LOCAL_NODES
+            if token is None and token_file is None:
+                token, token_file = _variable("TOKEN"), _variable("TOKEN_FILE")
+            ca, server_name = ca or _variable("CA"), server_name or _variable("SERVER_NAME")
+        credentials = credentials or ClientCredentials(token, _path(token_file), server_name=server_name, ca=_path(ca))
+        times = patience, attempt_timeout
+        session = cancel_on_disconnect, session_timeout_ms
+        self._remote = Remote(Settings(node_urls(nodes, credentials), credentials, *times, *session, tracer, http))
+        super().__init__(self._remote, trader)
+
+    async def close(self) -> None:
+        """Close all streams and connections. Commands without an answer fail with Unavailable or OutcomeUnknown."""
+        await self._remote.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *error: object) -> None:
+        await self.close()
+
+    # --- the group; results are the models of /openapi.json -----------------------------------------------------------
+
+    async def status(self, node: str | None = None, *, consistency: Consistency = "weak") -> GroupResponse:
+        """Return the status of the group as one node sees it: the one with the URL ``node``, or any."""
+        answer = await self.request("GET", "/v1/group", {"consistency": consistency}, node=node)
+        self._remote.connection.learn_nodes(node or self._remote.connection.address, answer)
+        return _read("GroupResponse", answer)  # type: ignore[no-any-return]
+
+    async def statuses(self) -> dict[str, GroupResponse | GroupError]:
+        """Ask each node once, and return its status or the error by URL. This finds all nodes of a local group."""
+        connection, found = self._remote.connection, dict[str, Any]()
+
+        async def ask(node: str) -> None:
+            try:
+                answer = await connection.call("GET", "/v1/group", address=node, patience=0)
+            except GroupError as error:
+                found[node] = error
+            else:
+                connection.learn_nodes(node, answer)
+                found[node] = _read("GroupResponse", answer)
+
+        while missing := [node for node in connection.addresses if node not in found]:
+            await asyncio.gather(*map(ask, missing))
+        return {node: found[node] for node in connection.addresses}
+
+    async def configuration(self, trader: str | None = None) -> ConfigurationResponse:
+        """Return the settings of the group, and the limits of a trader or the default ones."""
+        answer = await self.request("GET", "/v1/configuration", {"trader": trader})
+        return _read("ConfigurationResponse", answer)  # type: ignore[no-any-return]
+
+    async def configure(
+        self, *, settings: Mapping[str, int] | None = None, limits: Mapping[str, int | str] | None = None
+    ) -> ConfigurationResponse:
+        """Change either ``settings`` of the group, or ``limits``: the default ones, or those of their key "trader".
+
+        This and all methods below need the role admin. They have no idempotency key, but are safe to repeat.
+        """
+        changes = {name: dict(values) for name, values in (("settings", settings), ("limits", limits)) if values}
+        answer = await self.request("PUT", "/v1/configuration", body=changes)
+        return _read("ConfigurationResponse", answer)  # type: ignore[no-any-return]
+
+    async def check_laws(self, node: str | None = None, *, consistency: Consistency = "strong") -> list[str]:
+        """Check the laws of accounts on one node, and return a sentence for each violation."""
+        return list((await self.request("GET", "/v1/laws", {"consistency": consistency}, node=node))["violations"])
+
+    async def transfer_leadership(self, to: str) -> str:
+        """Make the voter with the name ``to`` the leader, and return the name of the new leader."""
+        return str((await self.request("POST", "/v1/leadership", body={"to": to}))["leader"])
+
+    async def change_members(
+        self, voters: Iterable[tuple[str, str]], learners: Iterable[tuple[str, str]], configuration_index: int
+    ) -> int:
+        """Set the members, each as (name, id), if the configuration still has this index. Return its new index."""
+        body = {
+            "voters": [{"name": name, "id": id} for name, id in voters],
+            "learners": [{"name": name, "id": id} for name, id in learners],
+            "expected_configuration_index": configuration_index,
+        }
+        return int((await self.request("PUT", "/v1/members", body=body))["configuration_index"])
+
+    async def snapshot(self, node: str | None = None) -> int:
+        """Write a snapshot on the node with this URL, or on any, and return its log index."""
+        return int((await self.request("POST", "/v1/snapshot", node=node, attempt_timeout=SNAPSHOT_SECONDS))["index"])
+
+    async def set_log_time_back(self) -> LogTimeResponse:
+        """Set log time to the voters' clocks, after they were ahead."""
+        return _read("LogTimeResponse", await self.request("POST", "/v1/log_time"))  # type: ignore[no-any-return]
+
+    async def recover(self, node: str, name: str, id: str, last_term: int, last_index: int) -> str:
+        """Recover a group that has lost its majority from one member, and return the new incarnation.
+
+        ``node`` is the member's URL, and the other arguments are from its status. Entries that it lacks are lost.
+        """
+        body = {"name": name, "id": id, "last_term": last_term, "last_index": last_index}
+        settings = self._remote.settings
+        seconds = max(settings.attempt_timeout, settings.patience)  # the one attempt gets all the time
+        answer = await self.request("POST", "/v1/recovery", body=body, node=node, attempt_timeout=seconds)
+        return str(answer["incarnation"])
+
+    async def promote(self, source_index: int | None = None) -> PromotionResponse:
+        """Make a standby a group. ``source_index`` is the last known log index of the group that it follows."""
+        body = {"source_index": source_index}
+        answer = await self.request("POST", "/v1/group/promote", body=body, attempt_timeout=PROMOTION_SECONDS)
+        return _read("PromotionResponse", answer)  # type: ignore[no-any-return]
+
+    # --- the protocols without conversions ----------------------------------------------------------------------------
+
+    async def request(
+        self,
+        method: str,
+        path: str,
+        parameters: Mapping[str, Any] | None = None,
+        *,
+        body: Any = None,
+        key: str | None = None,
+        node: str | None = None,
+        attempt_timeout: float | None = None,
+    ) -> Document:
+        """Call any route of /openapi.json with this client's retries, and return the JSON of the answer.
+
+        Parameters with the value None are left out. ``key`` is an idempotency key; a change without one is retried only
+        if it was not executed. ``node`` is the URL of the only node to ask.
+        """
+        return await self._remote.connection.call(
+            method, path, query=parameters, body=body, key=key, address=node, attempt_timeout=attempt_timeout
+        )
+
+    def open_feed(self, kind: FeedKind, pair: str | None = None, *, start: Start = None) -> Feed[Any]:
+        """Return a feed in ticks and lots. It connects in the background, and never gives up."""
+        return self._remote.open_feed(kind, pair, start)
+
+    def open_session(self, **options: Any) -> SessionClient:
+        """Return a session with its own connection, for encoded batches. ``options`` are those of ``SessionClient``.
+
+        It never gives up. Closing the client leaves the session open in the group, so that it can be resumed.
+        """
+        return self._remote.open_session(**options)
+
+
+def _read(model: str, answer: Document) -> Any:
+    """Read an answer. The models are imported here, because pydantic doubles the start time of a program."""
+    from orderbook.protocol import responses
+
+    return getattr(responses, model).model_validate(answer, extra="ignore")
+
+
+def _variable(name: str) -> str | None:
+    return os.environ.get(f"ORDERBOOK_{name}") or None
+
+
+def _path(file: str | Path | None) -> Path | None:
+    return None if file is None else Path(file)

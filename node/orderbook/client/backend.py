@@ -1,0 +1,138 @@
+"""What is below the methods of a client: a backend in ticks and lots, and the listing that converts them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from decimal import Decimal
+from typing import Any, Literal, Protocol
+
+from orderbook.book import (
+    Command,
+    CommandResult,
+    FindOrder,
+    Rejected,
+    RejectReason,
+)
+from orderbook.client.errors import CommandRejected, GroupError, OutcomeUnknown
+from orderbook.client.pairs import Listing, Pair, Step
+from orderbook.client.streams import Items
+from orderbook.protocol.feed_frames import FeedKind
+from orderbook.protocol.market_data import EventSequence, ResumeToken
+
+Consistency = Literal["strong", "weak"]
+Start = ResumeToken | EventSequence | None
+Result = CommandResult[Decimal]
+Document = dict[str, Any]
+
+
+class Backend(Protocol):
+    """A group, or a book in this process. All numbers are ticks, lots and units."""
+
+    def submit(self, commands: Sequence[Command], key: str | None) -> Awaitable[list[CommandResult[int]]]:
+        """Execute commands. Those without a key are executed in the order of the calls. A key needs a single one."""
+        ...
+
+    async def settle(self) -> None:
+        """Wait until the commands that were submitted without a key have ended."""
+        ...
+
+    async def query(self, query: Any, consistency: Consistency) -> tuple[Any, int]:
+        """Answer a query of the book, and return the log index of the answer too. An empty trader is the principal."""
+        ...
+
+    async def listing(self, consistency: Consistency) -> Listing: ...
+
+    async def history(self, table: str, parameters: Mapping[str, Any], limit: int | None) -> list[Document]:
+        """Return rows of /v1/history/``table``, oldest first: the last ``limit``, or the first from ``start_ms``."""
+        ...
+
+    async def subscribe(self, kind: FeedKind, pair: str | None, start: Start) -> Items: ...
+
+    async def sleep(self, seconds: float) -> None: ...
+
+    def time_ms(self) -> int: ...
+
+
+class Converting:
+    """Calls a backend, and converts its answers to decimals. It reads the pairs again when it meets an unknown one."""
+
+    def __init__(self, backend: Backend, trader: str) -> None:
+        self.trader = trader
+        self._backend = backend
+        self._listing = Listing()
+        self._turn = asyncio.Lock()  # it is fair, so commands keep their order while one of them waits for a read
+
+    async def pairs(self, *, consistency: Consistency = "strong") -> dict[str, Pair]:
+        """Return all pairs by name, in the order of their definition."""
+        self._listing = await self._backend.listing(_checked(consistency))
+        return dict(self._listing.pairs)
+
+    async def _run(self, command: Command | Callable[[], Awaitable[Command]], key: str | None) -> Result:
+        """Execute a command, or the one that a function creates in its turn. Raises CommandRejected."""
+        async with self._turn:
+            results = self._backend.submit([await command() if callable(command) else command], key)
+        result: Any = (await results)[0]
+        for event in result.events:
+            if not self._listing.convert(event):
+                await self._convert_after_change(event)
+        if result.rejected is not None:
+            raise CommandRejected(result)
+        return result  # type: ignore[no-any-return]
+
+    async def _convert_after_change(self, event: Any) -> None:
+        """A failed read must not report an executed command as unavailable."""
+        try:
+            await self._in_decimals(event)
+        except GroupError as error:
+            raise OutcomeUnknown(f"the command was executed, but its pair could not be read: {error}") from error
+
+    async def _ask(self, query: Any, consistency: Consistency) -> tuple[Any, int]:
+        return await self._backend.query(query, _checked(consistency))
+
+    async def _rows(self, query: Any, consistency: Consistency) -> list[Any]:
+        rows, _ = await self._ask(query, consistency)
+        return [await self._in_decimals(row) for row in rows]
+
+    async def _in_decimals(self, record: Any) -> Any:
+        if not self._listing.convert(record) and not await self._reload_until(lambda: self._listing.convert(record)):
+            raise GroupError(f"the group no longer has the pair or the asset of {record}")
+        return record
+
+    async def _reload_until(self, is_listed: Callable[[], bool]) -> bool:
+        """Read the listing again for a name that is new to this client. A node that lags may not know it either."""
+        await self.pairs(consistency="weak")
+        if is_listed():
+            return True
+        await self.pairs()
+        return is_listed()
+
+    async def _pair(self, name: str) -> Pair:
+        """Return a pair whose steps are right; its limits may be outdated."""
+        if name not in self._listing.pairs and not await self._reload_until(lambda: name in self._listing.pairs):
+            raise ValueError(f"unknown pair {name}; the group has: {', '.join(self._listing.pairs) or 'none'}")
+        return self._listing.pairs[name]
+
+    async def _known(self, pair: str | None) -> str | None:
+        return None if pair is None else (await self._pair(pair)).name
+
+    async def _asset(self, name: str) -> Step:
+        if name not in self._listing.assets and not await self._reload_until(lambda: name in self._listing.assets):
+            known = ", ".join(self._listing.assets) or "none; only a group with accounts has assets"
+            raise ValueError(f"unknown asset {name}; the group has: {known}")
+        return self._listing.assets[name]
+
+    async def _pair_of(self, id: int | str, trader: str) -> Pair:
+        await self._backend.settle()  # the order may be in flight
+        order, index = await self._ask(FindOrder(id, trader or self.trader), "strong")
+        if order is None:
+            number, reason = id if isinstance(id, int) else 0, RejectReason.UNKNOWN_ORDER
+            rejected = Rejected(number, reason, trader or self.trader, "", self.time_ms(), sequence=(index, 0))
+            raise CommandRejected(CommandResult([rejected]))
+        return await self._pair(order.pair)
+
+
+def _checked(consistency: Consistency) -> Consistency:
+    if consistency not in ("strong", "weak"):
+        raise ValueError(f'consistency must be "strong" or "weak", not {consistency!r}')
+    return consistency

@@ -1,0 +1,224 @@
+"""``Client``: the methods of ``AsyncClient`` for programs without asyncio. A background thread runs its event loop."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import weakref
+from collections.abc import Callable, Coroutine
+from functools import wraps
+from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
+
+from orderbook.client.async_client import AsyncClient
+from orderbook.client.streams import AsyncStream
+from orderbook.client.trading import AsyncTrading
+from orderbook.protocol.market_data import ResumeToken
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+
+def _blocking(method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Callable[Concatenate[Any, P], T]:
+    @wraps(method)
+    def call(self: Trading, /, *arguments: P.args, **options: P.kwargs) -> T:
+        return self._wait(method(self._async, *arguments, **options))
+
+    return call
+
+
+def _streaming(
+    method: Callable[Concatenate[Any, P], Coroutine[Any, Any, AsyncStream[T]]],
+) -> Callable[Concatenate[Any, P], Stream[T]]:
+    @wraps(method)
+    def call(self: Trading, /, *arguments: P.args, **options: P.kwargs) -> Stream[T]:
+        return Stream(self, self._wait(method(self._async, *arguments, **options)))
+
+    return call
+
+
+def _with_arguments_of(
+    model: Callable[Concatenate[Any, P], None],
+) -> Callable[[Any], Callable[Concatenate[Any, P], None]]:
+    return wraps(model)  # type: ignore[return-value]
+
+
+class Trading:
+    """The methods of ``Client`` and ``Exchange``. Use it as the type of an argument that can be either."""
+
+    _async: AsyncTrading
+
+    place = _blocking(AsyncTrading.place)
+    place_oco = _blocking(AsyncTrading.place_oco)
+    cancel = _blocking(AsyncTrading.cancel)
+    amend = _blocking(AsyncTrading.amend)
+    cancel_all = _blocking(AsyncTrading.cancel_all)
+    cancel_all_after = _blocking(AsyncTrading.cancel_all_after)
+    order = _blocking(AsyncTrading.order)
+    orders = _blocking(AsyncTrading.orders)
+    finished_orders = _blocking(AsyncTrading.finished_orders)
+    execute = _blocking(AsyncTrading.execute)
+    execute_many = _blocking(AsyncTrading.execute_many)
+    query = _blocking(AsyncTrading.query)
+    pairs = _blocking(AsyncTrading.pairs)
+    pair = _blocking(AsyncTrading.pair)
+    book = _blocking(AsyncTrading.book)
+    recent_fills = _blocking(AsyncTrading.recent_fills)
+    fills = _streaming(AsyncTrading.fills)
+    events = _streaming(AsyncTrading.events)
+    live_book = _streaming(AsyncTrading.live_book)
+    trades = _blocking(AsyncTrading.trades)
+    past_orders = _blocking(AsyncTrading.past_orders)
+    candles = _blocking(AsyncTrading.candles)
+    balances = _blocking(AsyncTrading.balances)
+    transfers = _blocking(AsyncTrading.transfers)
+    deposit = _blocking(AsyncTrading.deposit)
+    withdraw = _blocking(AsyncTrading.withdraw)
+    define_asset = _blocking(AsyncTrading.define_asset)
+    define_pair = _blocking(AsyncTrading.define_pair)
+    change_pair = _blocking(AsyncTrading.change_pair)
+    halt = _blocking(AsyncTrading.halt)
+    resume = _blocking(AsyncTrading.resume)
+    suspend = _blocking(AsyncTrading.suspend)
+    reinstate = _blocking(AsyncTrading.reinstate)
+    sleep = _blocking(AsyncTrading.sleep)
+
+    @property
+    def trader(self) -> str:
+        """The default trader of all methods, or "" for the principal."""
+        return self._async.trader
+
+    def time_ms(self) -> int:
+        """Return the time of this machine, or of the clock of an ``Exchange``."""
+        return self._async.time_ms()
+
+    def close(self) -> None:
+        """Close all streams and connections."""
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.close()
+
+    def _wait(self, coroutine: Coroutine[Any, Any, T]) -> T:
+        raise NotImplementedError
+
+
+class Stream(Generic[T]):
+    """The blocking form of ``AsyncStream``. That of an ``Exchange`` stops iterating when it has no further item."""
+
+    def __init__(self, client: Trading, stream: AsyncStream[T]) -> None:
+        self._client = client
+        self._async = stream
+
+    @property
+    def token(self) -> ResumeToken | None:
+        """The position after the last item that was returned. To continue there later, pass it as ``start``."""
+
+        async def read() -> ResumeToken | None:
+            return self._async.token
+
+        return self._client._wait(read())
+
+    def next(self, timeout: float) -> T:
+        """Return the next item, or raise TimeoutError after ``timeout`` seconds. An ``Exchange`` advances its clock."""
+        return self._client._wait(self._async.next(timeout))
+
+    def available(self) -> list[T]:
+        """Return the items that have arrived, without waiting for more."""
+        return self._client._wait(self._async.available())
+
+    def close(self) -> None:
+        self._client._wait(self._async.close())
+
+    def __next__(self) -> T:
+        try:
+            return self._client._wait(self._async.__anext__())
+        except StopAsyncIteration:
+            raise StopIteration from None
+
+    def __iter__(self) -> Self:
+        return self
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.close()
+
+
+class Client(Trading):
+    """A client of a group. It has the arguments and methods of ``AsyncClient``; see there.
+
+        with Client("https://node-1:8443,https://node-2:8443", token_file="token") as client:
+            print(client.place("ask", "ETH/USDC", "2", "3005.00"))
+
+    Several threads may use it, and then their orders travel together. It also works in a notebook.
+    """
+
+    _async: AsyncClient
+
+    @_with_arguments_of(AsyncClient.__init__)
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        self._async = AsyncClient(*arguments, **options)
+        self._background = _Background(self._async)
+        self._close = weakref.finalize(self, self._background.stop)  # also runs when the program exits
+
+    status = _blocking(AsyncClient.status)
+    statuses = _blocking(AsyncClient.statuses)
+    configuration = _blocking(AsyncClient.configuration)
+    configure = _blocking(AsyncClient.configure)
+    check_laws = _blocking(AsyncClient.check_laws)
+    transfer_leadership = _blocking(AsyncClient.transfer_leadership)
+    change_members = _blocking(AsyncClient.change_members)
+    snapshot = _blocking(AsyncClient.snapshot)
+    set_log_time_back = _blocking(AsyncClient.set_log_time_back)
+    recover = _blocking(AsyncClient.recover)
+    promote = _blocking(AsyncClient.promote)
+    request = _blocking(AsyncClient.request)
+
+    def close(self) -> None:
+        """Close all streams and connections. Commands without an answer fail with Unavailable or OutcomeUnknown."""
+        self._close()
+
+    def _wait(self, coroutine: Coroutine[Any, Any, T]) -> T:
+        return self._background.run(coroutine)
+
+
+class _Background:
+    """A thread with the event loop of a client. It holds no reference to the ``Client``, so that one can be freed."""
+
+    def __init__(self, client: AsyncClient) -> None:
+        self._loop = asyncio.new_event_loop()
+        self._stopping = asyncio.Event()
+        self._lock = threading.RLock()  # no call may be scheduled after the stop
+        self._is_stopped = False
+        self._thread = threading.Thread(target=self._serve, args=(client,), name="orderbook client", daemon=True)
+        self._thread.start()
+
+    def run(self, coroutine: Coroutine[Any, Any, T]) -> T:
+        with self._lock:
+            if self._is_stopped:
+                coroutine.close()
+                raise RuntimeError("this client is closed")
+            future = asyncio.run_coroutine_threadsafe(coroutine, self._loop)
+        try:
+            return future.result()
+        except KeyboardInterrupt:
+            future.cancel()
+            raise
+
+    def stop(self) -> None:
+        with self._lock:
+            self._is_stopped = True
+            self._loop.call_soon_threadsafe(self._stopping.set)
+        if threading.current_thread() is not self._thread:  # the garbage collector can call this on any thread
+            self._thread.join()
+
+    def _serve(self, client: AsyncClient) -> None:
+        async def until_stopped() -> None:
+            async with client:
+                await self._stopping.wait()
+
+        with asyncio.Runner(loop_factory=lambda: self._loop) as runner:
+            runner.run(until_stopped())

@@ -1,0 +1,78 @@
+"""The errors of a client. The second level says what happened to the request, and so what a program can do.
+
+GroupError
+ ├── RequestRejected       not executed; a repeat has the same result
+ │    ├── CommandRejected  by the book, for example for insufficient funds
+ │    └── ApiRejected      by a node, for example because a parameter is invalid
+ │         └── NotAuthorized
+ ├── Unavailable           not executed; safe to repeat
+ │    └── Unreachable
+ └── OutcomeUnknown        may have been executed; repeat it only with the same key or client order id
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from raftgroup.sessions.errors import GroupError, OutcomeUnknown, RequestRejected, Unavailable
+from raftgroup.sessions.state import Outcome
+
+if TYPE_CHECKING:
+    from decimal import Decimal
+
+    from orderbook.book import CommandResult, RejectReason
+
+__all__ = [
+    "ApiRejected", "CommandRejected", "GroupError", "NotAuthorized", "OutcomeUnknown", "RequestRejected", "Unavailable",
+    "Unreachable",
+]  # fmt: skip
+
+UNAUTHORIZED = (401, 403)
+
+
+class CommandRejected(RequestRejected):
+    """The book rejected a command.
+
+    reason: a ``RejectReason``, such as ``"insufficient_funds"``.
+    result: the events of the command. If its client order id was used before, ``result.reports`` has the first order.
+    """
+
+    def __init__(self, result: CommandResult[Decimal]) -> None:
+        assert result.rejected is not None
+        super().__init__(Outcome.OK)
+        self.args = (result.rejected.explanation,)
+        self.reason: RejectReason = result.rejected.reason
+        self.result = result
+
+
+class ApiRejected(RequestRejected):
+    """A node rejected a request.
+
+    status: the HTTP status.
+    code, reason: the error code of the API and its details, for programs.
+    document: the whole error.
+    """
+
+    def __init__(self, status: int, document: dict[str, Any]) -> None:
+        super().__init__(Outcome.NOT_PERMITTED if status in UNAUTHORIZED else Outcome.MALFORMED)
+        self.args = (str(document.get("message") or f"rejected with status {status}"),)
+        self.status = status
+        self.code = str(document.get("code", ""))
+        self.reason = str(document.get("reason", ""))
+        self.document = document
+
+
+class NotAuthorized(ApiRejected):
+    """The client's token is missing or invalid (status 401), or its role does not permit the request (403)."""
+
+
+class Unreachable(Unavailable):
+    """No node executed the request. ``problems`` and the message contain the reason for each address."""
+
+    def __init__(self, problems: Mapping[str, str], reason: str) -> None:
+        super().__init__(reason if reason in Unavailable.REASONS else "not_online")
+        self.problems = dict(problems)
+
+    def __str__(self) -> str:
+        return "; ".join(f"{address}: {problem}" for address, problem in self.problems.items())

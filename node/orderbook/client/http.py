@@ -1,0 +1,349 @@
+"""Requests to the JSON API of a group, at any of its nodes.
+
+A request goes to the node that answered last. If this node is down, not ready, or not the leader where one is needed,
+the request goes to another one.
+
+A request is retried for up to ``patience`` seconds if that is safe. Retrying a read is always safe. Orders and other
+changes have an idempotency key, so the group executes them once, however often they arrive. The few changes without a
+key are retried only if they were not executed.
+
+If a node limits the rate of this client (status 429), the client waits as long as the node requests, and doesn't try
+another node in the meantime.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+import ssl
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import aiohttp
+
+from orderbook.client.credentials import ANONYMOUS, ClientCredentials
+from orderbook.client.errors import UNAUTHORIZED, ApiRejected, NotAuthorized, Unreachable
+from raftgroup.backoff import Backoff
+from raftgroup.runtime import Runtime
+from raftgroup.sessions.errors import OutcomeUnknown
+from raftgroup.sessions.idempotency_keys import MAX_KEY_BYTES, is_key
+
+Document = dict[str, Any]
+
+KEY_HEADER = "Idempotency-Key"
+RETRY_AFTER_BOUNDS = (0.05, 10.0)  # seconds; the Retry-After header is clamped to this range
+ANSWER_BYTES = 64 << 20  # far more than the largest answer of a node
+_CHUNK_BYTES = 1 << 16
+_REJECTED_BY_GROUP = 422  # final for all attempts with the same key; other rejections come from a single node
+_NOT_EXECUTED_CODES = ("snapshot_failed",)  # for any other code, status 500 means outcome unknown
+_NOT_SENT = (aiohttp.ClientConnectorError, aiohttp.InvalidURL)
+_TLS_CONTEXT = re.compile(r" ssl:(<[^>]*>|\w+)")  # in messages of aiohttp; it contains a memory address
+
+
+class AnswerTooLarge(aiohttp.ClientError):
+    """The answer exceeds the client's limit."""
+
+
+class _MaybeExecuted(Exception):
+    """A node received the request, but its answer is missing or doesn't tell the outcome."""
+
+
+class _NotExecuted(Exception):
+    """A node did not execute the request.
+
+    leader: the name of the member that could do it, if the node knows it.
+    pause: the time in seconds to wait before the next attempt, if the node requests it.
+    """
+
+    def __init__(self, problem: str, reason: str = "", leader: str | None = None, pause: float = 0.0) -> None:
+        super().__init__(problem)
+        self.reason = reason
+        self.leader = leader
+        self.pause = pause
+
+
+class HttpConnection:
+    """Sends requests to the nodes at ``addresses``, which are URLs.
+
+    patience: the time in seconds after which a request is not retried any more.
+    attempt_timeout: the time in seconds to wait for the answer of one node.
+    answer_bytes: the maximum size of an answer. A read with a larger one raises ApiRejected.
+
+    ``address`` is the node that gets the next request.
+    """
+
+    def __init__(
+        self,
+        runtime: Runtime,
+        http: aiohttp.ClientSession,
+        addresses: Sequence[str],
+        credentials: ClientCredentials = ANONYMOUS,
+        *,
+        attempt_timeout: float = 5.0,
+        patience: float = 15.0,
+        answer_bytes: int = ANSWER_BYTES,
+    ) -> None:
+        if not addresses:
+            raise ValueError("an API client needs the address of at least one node")
+        self.addresses = [address.rstrip("/") for address in addresses]
+        self.address = self.addresses[0]
+        self.patience = patience
+        self._runtime = runtime
+        self._http = http
+        self._credentials = credentials
+        self._attempt_timeout = attempt_timeout
+        self._answer_bytes = answer_bytes
+
+    async def call(
+        self,
+        method: str,
+        path: str,
+        *,
+        query: Mapping[str, Any] | None = None,
+        body: Any = None,
+        key: str | None = None,
+        address: str | None = None,
+        attempt_timeout: float | None = None,
+        patience: float | None = None,
+    ) -> Document:
+        """Send a request and return the JSON document of the answer.
+
+        query: parameters of the URL. Those with the value None are left out.
+        key: the idempotency key.
+        address: send the request to this node only.
+
+        Raises ApiRejected, Unavailable and OutcomeUnknown.
+        """
+        checked = None if key is None else checked_key(key)
+        request = _Request(method, path, query or {}, body, checked, attempt_timeout or self._attempt_timeout)
+        return await self._send_with_retries(request, address, self.patience if patience is None else patience)
+
+    async def _send_with_retries(self, request: _Request, address: str | None, patience: float) -> Document:
+        """Try the nodes in turn, or only ``address``, while that is safe and ``patience`` lasts."""
+        until = self._runtime.monotonic() + patience
+        backoff = Backoff(self._runtime.random)
+        node = address or self.address
+        nodes = 1 if address is not None else len(self.addresses)
+        problems: dict[str, str] = {}  # the last one of each node
+        reason = ""  # of the last Unavailable
+        maybe_executed = ""  # why an attempt may have executed the request
+        unauthorized: ApiRejected | None = None
+        attempts = 0
+        while True:
+            leader, pause = None, 0.0
+            try:
+                document = await self._send(node, request)
+            except _MaybeExecuted as error:
+                problems[node] = str(error)
+                maybe_executed = str(error) if request.writes else ""
+                if not request.repeatable:
+                    raise OutcomeUnknown(f"{node}: {error}") from error
+            except _NotExecuted as error:
+                problems[node] = str(error)
+                reason, leader, pause = error.reason or reason, error.leader, error.pause
+            except ApiRejected as error:
+                problems[node] = str(error)
+                if error.status != 401 or not self._credentials.renewable:
+                    if maybe_executed and error.status != _REJECTED_BY_GROUP:
+                        why = f"{node}: {error}; an earlier attempt: {maybe_executed}"
+                        raise _outcome_unknown(why, request) from error
+                    raise
+                unauthorized = error  # the token may be renewed soon, or this node doesn't have the new key yet
+            else:
+                self.address = self.address if address else node
+                return document
+            attempts += 1
+            if address is None and not pause:
+                found = await self._address_of(leader) if leader is not None else None
+                node = found or self._after(node)
+            if attempts >= nodes and self._runtime.monotonic() >= until:
+                if maybe_executed:
+                    raise _outcome_unknown(maybe_executed, request)
+                raise unauthorized or Unreachable(problems, reason)
+            if pause:
+                await asyncio.sleep(pause * (1.0 + self._runtime.random.random() / 4))
+            elif attempts % nodes == 0:
+                await asyncio.sleep(backoff.next())
+
+    async def _send(self, address: str, request: _Request) -> Document:
+        """Send a request to one node. Raises ApiRejected, _NotExecuted and _MaybeExecuted."""
+        options = self._credentials.request_options({KEY_HEADER: request.key} if request.key is not None else None)
+        try:
+            async with self._http.request(
+                request.method,
+                address + request.path,
+                params=request.parameters(),
+                json=request.body,
+                **options,
+                timeout=aiohttp.ClientTimeout(total=request.timeout),
+                allow_redirects=False,
+                middlewares=(_send_once,) if request.writes else None,
+            ) as response:
+                text = await self._text_of(response, request)
+                if response.status == 429:
+                    raise _NotExecuted(_message_of(text), "over_budget", pause=_pause_of(response.headers))
+                return _document_of(response.status, text, request.writes)
+        except _NOT_SENT as error:
+            raise _NotExecuted(connection_problem(error, address)) from error
+        except TimeoutError as error:
+            raise _MaybeExecuted(f"no answer within {request.timeout:g} s") from error
+        except (aiohttp.ClientError, OSError) as error:
+            raise _MaybeExecuted(_lost_answer(error, address.partition(":")[0])) from error
+
+    async def _text_of(self, response: aiohttp.ClientResponse, request: _Request) -> str:
+        try:
+            return await read_text(response, self._answer_bytes)
+        except AnswerTooLarge as error:
+            if request.writes:
+                raise _MaybeExecuted(str(error)) from error
+            document = {"code": "answer_too_large", "message": f"{error}; request less"}
+            raise ApiRejected(response.status, document) from error
+
+    async def _address_of(self, name: str) -> str | None:
+        """Return the address of the member with this name, or None if no known node has it."""
+        request = _Request("GET", "/v1/group", {"consistency": "weak"}, None, None, self._attempt_timeout)
+        asked: set[str] = set()
+        while (address := next((each for each in self.addresses if each not in asked), None)) is not None:
+            asked.add(address)
+            try:
+                status = await self._send(address, request)
+            except (ApiRejected, _MaybeExecuted, _NotExecuted):
+                continue
+            self.learn_nodes(address, status)
+            if status.get("name") == name:
+                return address
+        return None
+
+    def learn_nodes(self, address: str, status: Document) -> None:
+        """Use the nodes that the answer of /v1/group lists, if the address that it came from is one of them.
+
+        Otherwise this client reaches the group in another way than the list assumes, such as through a port-forward.
+        """
+        nodes = status.get("nodes")
+        if isinstance(nodes, list) and address in nodes and all(isinstance(node, str) for node in nodes):
+            self.addresses[:] = nodes
+
+    def _after(self, address: str) -> str:
+        if address not in self.addresses:
+            return self.addresses[0]
+        return self.addresses[(self.addresses.index(address) + 1) % len(self.addresses)]
+
+
+def checked_key(key: str) -> str:
+    """Return ``key``, or raise ValueError if it is not a valid idempotency key."""
+    if not is_key(key):
+        allowed = f"1 to {MAX_KEY_BYTES} printable ASCII characters, and no space at its ends"
+        raise ValueError(f"an idempotency key must have {allowed}, not {key!r:.50}")
+    return key
+
+
+async def read_text(response: aiohttp.ClientResponse, limit: int) -> str:
+    """Return the body of a response. Raises AnswerTooLarge if it has more than ``limit`` bytes."""
+    chunks, size = [], 0
+    async for chunk in response.content.iter_chunked(_CHUNK_BYTES):
+        chunks.append(chunk)
+        size += len(chunk)
+        if size > limit:
+            raise AnswerTooLarge(f"the answer is larger than {limit} bytes")
+    return b"".join(chunks).decode("utf-8", "replace")
+
+
+class _Request:
+    __slots__ = ("body", "key", "method", "path", "query", "timeout")
+
+    def __init__(
+        self, method: str, path: str, query: Mapping[str, Any], body: Any, key: str | None, timeout: float
+    ) -> None:
+        self.method = method
+        self.path = path
+        self.query = query
+        self.body = body
+        self.key = key
+        self.timeout = timeout
+
+    def parameters(self) -> dict[str, str]:
+        """Return the query. Raises UnicodeEncodeError for invalid characters, which yarl would drop silently."""
+        parameters = {name: str(value) for name, value in self.query.items() if value is not None}
+        for text in parameters.values():
+            text.encode()
+        return parameters
+
+    @property
+    def writes(self) -> bool:
+        return self.method != "GET"
+
+    @property
+    def repeatable(self) -> bool:
+        """Whether the request may be sent again although it may have been executed."""
+        return not self.writes or self.key is not None
+
+
+def _outcome_unknown(why: str, request: _Request) -> OutcomeUnknown:
+    """Return an error that includes the idempotency key, which the caller needs for a safe retry."""
+    return OutcomeUnknown(f"{why}; the request may have been executed. Repeat it only with the key {request.key}")
+
+
+async def _send_once(request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType) -> aiohttp.ClientResponse:
+    """Prevent aiohttp from repeating a PUT or DELETE when the connection breaks.
+
+    aiohttp would return the answer to the repeat, for example "no such order" for an order that the first attempt has
+    cancelled.
+    """
+    try:
+        return await send(request)
+    except _NOT_SENT:
+        raise
+    except (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError) as error:
+        raise _MaybeExecuted(_lost_answer(error, request.url.scheme)) from error
+
+
+def connection_problem(error: Exception, address: str) -> str:
+    """Describe why no connection was made. aiohttp has no message if the node closes it during the TLS handshake."""
+    cause = getattr(error, "os_error", None)
+    is_handshake = isinstance(cause, ConnectionResetError | ssl.SSLError) and address.startswith("https:")
+    if is_handshake and not isinstance(cause, ssl.SSLCertVerificationError):
+        return "the TLS handshake failed; a node without TLS has an address that begins with http://"
+    return _TLS_CONTEXT.sub("", str(error))
+
+
+def _lost_answer(error: Exception, scheme: str) -> str:
+    if scheme == "http" and isinstance(error, aiohttp.ServerDisconnectedError):
+        return "the node closed the connection; a node with TLS has an address that begins with https://"
+    return str(error) or type(error).__name__
+
+
+def _document_of(status: int, text: str, writes: bool) -> Document:
+    """Return the document of a successful answer. Raises ApiRejected, _NotExecuted and _MaybeExecuted."""
+    try:
+        document = json.loads(text)
+    except (ValueError, RecursionError):
+        document = None
+    if 200 <= status < 300 and isinstance(document, dict):
+        return document
+    error = document.get("error") if isinstance(document, dict) else None
+    if not isinstance(error, dict):
+        error = {"code": "no_api", "message": f"status {status}, but not the answer of a node: {text[:80]!r}"}
+    message = str(error.get("message") or f"status {status}")
+    if status == 503:
+        raise _NotExecuted(message, str(error.get("reason", "")))
+    if status == 421:
+        raise _NotExecuted(message, "no_leader", error.get("leader") or None)
+    is_fault = status < 300 or (status >= 500 and error.get("code") not in _NOT_EXECUTED_CODES)
+    if status == 504 or (writes and is_fault):
+        raise _MaybeExecuted(message)
+    raise (NotAuthorized if status in UNAUTHORIZED else ApiRejected)(status, error)
+
+
+def _message_of(text: str) -> str:
+    try:
+        return str(json.loads(text)["error"]["message"])
+    except (ValueError, RecursionError, TypeError, LookupError):
+        return "too many requests"
+
+
+def _pause_of(headers: Mapping[str, str]) -> float:
+    """Return the seconds of ``Retry-After``. A date is ignored, since it depends on the clocks of both sides."""
+    value = headers.get("Retry-After", "")
+    shortest, longest = RETRY_AFTER_BOUNDS
+    return min(max(float(value), shortest), longest) if value.isdecimal() else 1.0

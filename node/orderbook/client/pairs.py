@@ -1,0 +1,243 @@
+"""Pairs, and the conversion between a user's decimals and the book's integers. No I/O, and no silent rounding."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, fields
+from decimal import MIN_EMIN, Context, Decimal
+from functools import cache
+from numbers import Integral
+from typing import Any
+
+from orderbook.book import Rejected, RejectReason, Side
+from orderbook.book.constants import MAX_AMOUNT, MAX_INTEGER
+from orderbook.book.queries import PairView
+from orderbook.protocol import strict
+
+Amount = Decimal | str | int
+"""A price, a quantity or an amount of an asset, in the units that people use. A float is not allowed."""
+
+# Exact for any product of two steps and an integer. The context of the thread belongs to the user's program.
+_EXACT = Context(prec=150, Emin=MIN_EMIN)
+_AVERAGE_PLACES = 6  # an average price has so many more than the tick
+
+
+class Step:
+    """The smallest difference of prices (a tick), of quantities (a lot), or of amounts of an asset (a unit)."""
+
+    __slots__ = ("_largest", "_name", "size")
+
+    def __init__(self, size: Decimal, name: str, most: int = MAX_INTEGER) -> None:
+        self.size = size
+        self._name = name
+        self._largest = self.times(most)
+
+    @classmethod
+    def of_asset(cls, asset: str, size: Decimal) -> Step:
+        return cls(size, f"the unit of {asset}", MAX_AMOUNT)
+
+    def times(self, steps: int) -> Decimal:
+        """Return so many steps as a decimal."""
+        return _EXACT.multiply(self.size, steps)
+
+    def count(self, value: Amount, what: str, *, may_be_zero: bool = False) -> int:
+        """Return ``value`` in steps. ``what`` names it in errors.
+
+        Raises TypeError for a float, and ValueError unless it is a positive multiple of the step within the range.
+        """
+        number = self._within_range(value, what)
+        steps, rest = _EXACT.divmod(number, self.size)
+        if rest:
+            nearest = ", ".join(f"{self.times(near):f}" for near in (int(steps), int(steps) + 1) if near)
+            raise ValueError(f"{what} {value} is not a multiple of {self._name}, {self.size:f}; nearest: {nearest}")
+        if not steps and not may_be_zero:
+            raise ValueError(f"{what} must be above 0, not {value}")
+        return int(steps)
+
+    def floor(self, value: Amount | float) -> Decimal:
+        """Round down to a multiple of the step. A float counts as the decimal that it prints as."""
+        return self.times(int(_EXACT.divide_int(self._within_range(_printed(value), "the value"), self.size)))
+
+    def ceil(self, value: Amount | float) -> Decimal:
+        """Round up to a multiple of the step."""
+        below = self.floor(value)
+        return below if below == Decimal(_printed(value)) else _EXACT.add(below, self.size)
+
+    def _within_range(self, value: Amount, what: str) -> Decimal:
+        number = decimal_of(value, what)
+        if number < 0:
+            raise ValueError(f"{what} must be above 0, not {value}")
+        if number > self._largest:
+            raise ValueError(f"{what} must be at most {self._largest:f}, not {value}")
+        return number
+
+    def __repr__(self) -> str:
+        return f"{self.size:f}"
+
+
+MILLIONTH = Step(Decimal("0.000001"), "a millionth", 1_000_000)  # of fee rates
+
+
+def decimal_of(value: Amount, what: str) -> Decimal:
+    """Return a finite decimal. Raises TypeError or ValueError, which name ``what``."""
+    if isinstance(value, Decimal) and value.is_finite():
+        return value
+    if isinstance(value, Integral) and not isinstance(value, bool):
+        return Decimal(int(value))
+    if not isinstance(value, str | Decimal):
+        advice = "; a float is not exact, so write it as a string or round it" if isinstance(value, float) else ""
+        raise TypeError(f"{what} must be a Decimal, a string or an int, not {value!r:.50}{advice}")
+    try:
+        return Decimal(strict.decimal(str(value)))
+    except ValueError as error:
+        raise ValueError(f"invalid {what}: {error}") from None
+
+
+def _printed(value: Amount | float) -> Amount:
+    return str(value) if isinstance(value, float) else value
+
+
+@dataclass(frozen=True, slots=True)
+class Pair:
+    """A market, such as ETH/USDC. Quantities are in the base asset (ETH), prices and values in the quote asset (USDC).
+
+    Prices are multiples of ``tick``, and quantities of ``lot``: ``pair.tick.floor(price)`` and ``pair.lot.floor(…)``
+    round, and ``pair.tick.size`` is the decimal. These never change; all fields after them can.
+
+    Fees are fractions of what an order receives. None stands for no limit, or for no trade so far. ``halted`` is also
+    True while the kill switch is on.
+    """
+
+    name: str
+    tick: Step
+    lot: Step
+    base_unit: Step = field(repr=False)
+    quote_unit: Step = field(repr=False)
+    halted: bool
+    last_price: Decimal | None
+    min_price: Decimal
+    max_price: Decimal
+    max_quantity: Decimal
+    max_value: Decimal | None
+    collar_bps: int | None
+    reference_price: Decimal | None
+    maker_fee: Decimal
+    taker_fee: Decimal
+
+    @classmethod
+    def of(cls, view: PairView, all_halted: bool = False) -> Pair:
+        base, _, quote = view.pair.partition("/")
+        tick, lot = steps_of(view.pair, view.tick, view.lot)
+        quote_size = _EXACT.divide(_EXACT.multiply(tick.size, lot.size), view.quote_units)
+        quote_unit = Step.of_asset(quote, quote_size)
+        return cls(
+            name=view.pair,
+            tick=tick,
+            lot=lot,
+            base_unit=Step.of_asset(base, _EXACT.divide(lot.size, view.base_units)),
+            quote_unit=quote_unit,
+            halted=view.halted or all_halted,
+            last_price=tick.times(view.last_price) or None,
+            min_price=tick.times(view.min_price),
+            max_price=tick.times(view.max_price),
+            max_quantity=lot.times(view.max_quantity),
+            max_value=quote_unit.times(view.max_value) or None,
+            collar_bps=view.collar_bps or None,
+            reference_price=tick.times(view.reference_price) or None,
+            maker_fee=MILLIONTH.times(view.maker_fee),
+            taker_fee=MILLIONTH.times(view.taker_fee),
+        )
+
+    @property
+    def base(self) -> str:
+        return self.name.partition("/")[0]
+
+    @property
+    def quote(self) -> str:
+        return self.name.partition("/")[2]
+
+    def value(self, ticks_times_lots: int) -> Decimal:
+        """Return a sum of prices times quantities in the quote asset."""
+        return _EXACT.multiply(self.tick.times(ticks_times_lots), self.lot.size)
+
+
+def steps_of(pair: str, tick: Amount, lot: Amount) -> tuple[Step, Step]:
+    """Return the tick and the lot of a pair."""
+    return Step(decimal_of(tick, "tick"), f"the tick of {pair}"), Step(decimal_of(lot, "lot"), f"the lot of {pair}")
+
+
+# The unit of each field that the records of the book declare as ``Number``
+_UNITS = {
+    **dict.fromkeys(("price", "old_price", "last_price", "worst_price", "trigger_price"), "tick"),
+    **dict.fromkeys(("min_price", "max_price", "reference_price"), "tick"),
+    **dict.fromkeys(("quantity", "old_quantity", "last_quantity", "max_quantity", "display", "filled"), "lot"),
+    **dict.fromkeys(("open", "old_open", "bid_open", "ask_open", "resting"), "lot"),
+    **dict.fromkeys(("value", "max_value", "funds", "ask_fee"), "quote_unit"),
+    "bid_fee": "base_unit",
+    **dict.fromkeys(("fee", "last_fee"), "received"),
+    **dict.fromkeys(("amount", "free", "held"), "asset"),
+    "average_price": "average",
+}
+_TICKS_OR_UNITS = re.compile(r"\d+| ticks| units")
+
+
+class Listing:
+    """The pairs and the assets of a group at one time."""
+
+    def __init__(self, pairs: Iterable[PairView] = (), decimals: Mapping[str, int] = {}, halted: bool = False) -> None:
+        self.pairs = {view.pair: Pair.of(view, halted) for view in pairs}
+        self.assets = {name: Step.of_asset(name, Decimal(f"1E-{places}")) for name, places in decimals.items()}
+
+    def convert(self, record: Any) -> bool:
+        """Replace the ticks, lots and units in an event, an order or a trade by decimals.
+
+        Return False, and change nothing, if its pair or its asset is not listed.
+        """
+        units = _units_of(type(record))
+        if type(record) is Rejected:
+            return self._convert_message(record)
+        if not units:
+            return True
+        if hasattr(record, "asset"):
+            if record.asset not in self.assets:
+                return False
+            for name, _ in units:
+                setattr(record, name, self.assets[record.asset].times(getattr(record, name)))
+            return True
+        pair = self.pairs.get(record.pair)
+        if pair is None:
+            return False
+        for name, unit in units:
+            if (number := getattr(record, name)) is None:
+                continue
+            if unit == "average":
+                setattr(record, name, _EXACT.multiply(Decimal(f"{number:.{_AVERAGE_PLACES}f}"), pair.tick.size))
+                continue
+            if unit == "received":
+                unit = "base_unit" if record.side == Side.BID else "quote_unit"
+            setattr(record, name, getattr(pair, unit).times(number))
+        return True
+
+    def _convert_message(self, rejected: Rejected) -> bool:
+        """Two messages of the book name a limit of the pair."""
+        if rejected.reason not in (RejectReason.PRICE_OUTSIDE_COLLAR, RejectReason.VALUE_ABOVE_LIMIT):
+            return True
+        pair = self.pairs.get(rejected.pair)
+        if pair is None:
+            return False
+        step = pair.tick if rejected.reason == RejectReason.PRICE_OUTSIDE_COLLAR else pair.quote_unit
+        rejected.message = _TICKS_OR_UNITS.sub(
+            lambda found: plain(step.times(int(found[0]))) if found[0].isdigit() else f" {pair.quote}", rejected.message
+        )
+        return True
+
+
+@cache
+def _units_of(kind: type[Any]) -> tuple[tuple[str, str], ...]:
+    return tuple((each.name, _UNITS[each.name]) for each in fields(kind) if each.name in _UNITS)
+
+
+def plain(number: Decimal) -> str:
+    """Write a decimal without an exponent and without trailing zeros."""
+    return f"{number.normalize(_EXACT):f}"

@@ -1,0 +1,160 @@
+"""What a client returns besides the events and orders of the book. All numbers are decimals.
+
+A list of these is a table: a ``DataFrame`` of pandas or polars has a column for each field.
+Times are milliseconds since 1970 in UTC. The fields are declared as ``Number``, like those of events, because polars
+rejects a field of the type ``Decimal``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from decimal import Decimal
+from html import escape
+from typing import Any, Generic, NamedTuple
+
+from orderbook.book import Number, Side
+from orderbook.client.pairs import Pair, plain
+
+
+class Level(NamedTuple, Generic[Number]):
+    """The resting orders of one side at one price."""
+
+    price: Number
+    quantity: Number
+    orders: int
+
+
+@dataclass(frozen=True, slots=True)
+class Book:
+    """The best price levels of a pair, the best one first, after the log entry ``index``.
+
+    It prints as a ladder, and a notebook draws it with bars.
+    """
+
+    pair: str
+    bids: list[Level[Decimal]]
+    asks: list[Level[Decimal]]
+    index: int
+
+    @classmethod
+    def of(cls, pair: Pair, bids: Iterable[Sequence[int]], asks: Iterable[Sequence[int]], index: int) -> Book:
+        def levels(rows: Iterable[Sequence[int]]) -> list[Level[Decimal]]:
+            return [Level(pair.tick.times(price), pair.lot.times(quantity), orders) for price, quantity, orders in rows]
+
+        return cls(pair.name, levels(bids), levels(asks), index)
+
+    @property
+    def best_bid(self) -> Decimal | None:
+        return self.bids[0].price if self.bids else None
+
+    @property
+    def best_ask(self) -> Decimal | None:
+        return self.asks[0].price if self.asks else None
+
+    @property
+    def mid(self) -> Decimal | None:
+        """The mean of the best prices, or None if a side is empty."""
+        return (self.bids[0].price + self.asks[0].price) / 2 if self.bids and self.asks else None
+
+    def __str__(self) -> str:
+        rows = [(self.pair, "price", "quantity", "orders")]
+        rows += [(side, f"{level.price:f}", f"{level.quantity:f}", str(level.orders)) for side, level in self._ladder()]
+        widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+        return "\n".join("  ".join(map(str.rjust, row, widths)) for row in rows)
+
+    def _repr_html_(self) -> str:
+        largest = max((level.quantity for _, level in self._ladder()), default=Decimal(1))
+        rows = [f"<tr><th>{escape(self.pair)}</th><th>price</th><th>quantity</th><th>orders</th></tr>"]
+        for side, (price, quantity, orders) in self._ladder():
+            color, share = "#26a69a66" if side == Side.BID else "#ef535066", f"{quantity / largest:.1%}"
+            bar = f"min-width:12em;background:linear-gradient(to left,{color} {share},transparent {share})"
+            rows.append(
+                f'<tr><td>{side}</td><td>{price:f}</td><td style="{bar}">{quantity:f}</td><td>{orders}</td></tr>'
+            )
+        return f"<table>{''.join(rows)}</table>"
+
+    def _ladder(self) -> list[tuple[Side, Level[Decimal]]]:
+        return [*((Side.ASK, level) for level in reversed(self.asks)), *((Side.BID, level) for level in self.bids)]
+
+
+@dataclass(slots=True)
+class Balance(Generic[Number]):
+    """``held`` is reserved for open orders; ``free`` can be spent or withdrawn."""
+
+    asset: str
+    free: Number
+    held: Number
+
+    @property
+    def total(self) -> Number:
+        return self.free + self.held
+
+    def __str__(self) -> str:
+        return f"{plain(Decimal(self.free))} {self.asset} free, {plain(Decimal(self.held))} held"
+
+
+@dataclass(slots=True)
+class Transfer(Generic[Number]):
+    """A deposit or a withdrawal. ``free`` and ``held`` are the balance after it."""
+
+    number: int
+    asset: str
+    amount: Number
+    is_deposit: bool
+    free: Number
+    held: Number
+    time_ms: int
+
+
+@dataclass(slots=True)
+class Trade(Generic[Number]):
+    """A fill in the history. The name of another trader is empty, and its fee is None.
+
+    The buyer pays its fee in the base asset, and the seller in the quote asset.
+    """
+
+    time_ms: int
+    pair: str
+    price: Number
+    quantity: Number
+    taker_side: Side
+    trade_id: int
+    bid_order_id: int
+    ask_order_id: int
+    bid_trader: str
+    ask_trader: str
+    bid_fee: Number | None
+    ask_fee: Number | None
+
+
+@dataclass(slots=True)
+class Candle(Generic[Number]):
+    """The trades from ``start_ms`` through ``end_ms``. Without trades, all four prices are the last one before.
+
+    ``value`` is in the quote asset. The fields that begin with ``taker_bid`` count the trades that a buyer started.
+    """
+
+    start_ms: int
+    end_ms: int
+    open: Number
+    high: Number
+    low: Number
+    close: Number
+    quantity: Number
+    value: Number
+    taker_bid_quantity: Number
+    taker_bid_value: Number
+    trades: int
+
+    @staticmethod
+    def of(pair: Pair, period: Mapping[str, Any]) -> Candle[Decimal]:
+        """Read a period of the history, which is in ticks and lots."""
+        return Candle(
+            start_ms=period["start_ms"],
+            end_ms=period["end_ms"],
+            **{name: pair.tick.times(period[name]) for name in ("open", "high", "low", "close")},
+            **{name: pair.lot.times(period[name]) for name in ("quantity", "taker_bid_quantity")},
+            **{name: pair.value(period[name]) for name in ("value", "taker_bid_value")},
+            trades=period["trades"],
+        )

@@ -1,0 +1,159 @@
+"""The requests of the JSON API for the commands and queries of the book, and how their answers are read. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import MISSING, fields, is_dataclass
+from typing import Any, NamedTuple
+from urllib.parse import quote
+
+import msgspec
+
+from orderbook import book
+from orderbook.book.ledger import Transfer
+from orderbook.book.queries import AccountView, AssetView, BalanceView, BookView, PairView
+from orderbook.book.raw_events import AMOUNT_FIELDS
+
+Document = dict[str, Any]
+MAX_ROWS = 10_000  # in an answer
+
+
+class Request(NamedTuple):
+    """Parameters with the value None are left out."""
+
+    method: str
+    path: str
+    parameters: Document | None = None
+    body: Document | None = None
+
+
+def request_of_command(command: book.Command) -> Request:
+    """Raises ValueError for a command whose route accepts no idempotency key."""
+    command.encoded()  # raises the same errors as for a command without a key
+    match command:
+        case book.CancelOrder():
+            path, id = _order_at(command.id)
+            return Request("DELETE", path, id | _body(command, "id"))
+        case book.AmendOrder():
+            return Request("PATCH", *_order_at(command.id), _body(command, "id"))
+        case book.CancelAll():
+            return Request("DELETE", "/v1/orders", _body(command))
+        case book.PlaceOrder():
+            return Request("POST", "/v1/orders", body=_body(command.order))
+        case book.DefinePair():
+            return Request("POST", "/v1/pairs", body=_body(command.spec))
+        case book.ChangePair():
+            return Request("PATCH", f"/v1/pairs/{_path_of(command.pair)}", body=_body(command, "pair"))
+        case book.HaltPair():
+            return Request("POST", f"/v1/pairs/{_path_of(command.pair)}/halt", body=_body(command, "pair"))
+        case book.ResumePair():
+            return Request("POST", f"/v1/pairs/{_path_of(command.pair)}/resume")
+        case book.Resume():
+            return Request("POST", "/v1/resume")
+    if type(command) not in _POSTED:
+        raise ValueError(f"{type(command).__name__} can't have a key")
+    return Request("POST", _POSTED[type(command)], body=_body(command))
+
+
+_POSTED: dict[type, str] = {  # commands whose fields are the body
+    book.PlaceOco: "/v1/oco_orders",
+    book.CancelAllAfter: "/v1/cancel_all_after",
+    book.Halt: "/v1/halt",
+    book.Suspend: "/v1/suspend",
+    book.Reinstate: "/v1/reinstate",
+    book.DefineAsset: "/v1/assets",
+    book.Deposit: "/v1/deposits",
+    book.Withdraw: "/v1/withdrawals",
+}
+
+
+def result_of(answer: Document) -> book.CommandResult[int]:
+    """Read the answer to a command, or the error for a rejected one."""
+    return book.CommandResult([*map(book.from_json, answer["events"])])
+
+
+def request_of_query(query: Any) -> tuple[Request, Callable[[Document], Any]]:
+    """Return the request for a query, and the function that reads its answer. Raises ValueError if it has no route."""
+
+    def get(path: str, **parameters: Any) -> Request:
+        return Request("GET", path, {"trader": getattr(query, "trader", "") or None, **parameters})
+
+    match query:
+        case book.TopOfBook():
+            return get(f"/v1/book/{_path_of(query.pair)}", depth=query.depth), _book
+        case book.Fills():
+            return get("/v1/fills", pair=query.pair, since=joined(query.since), limit=MAX_ROWS), _fills
+        case book.FindOrder():
+            path, id = _order_at(query.id)
+            return get(path, **id), lambda answer: order_of(answer["order"])
+        case book.Orders():
+            limit = min(query.limit or MAX_ROWS, MAX_ROWS)
+            return get("/v1/orders", pair=query.pair, limit=limit, after=joined(query.after)), _orders
+        case book.FinishedOrders():
+            return get("/v1/finished_orders", pair=query.pair, limit=min(query.limit or MAX_ROWS, MAX_ROWS)), _orders
+        case book.Pairs():
+            return get("/v1/pairs"), pairs_of
+        case book.Assets():
+            return get("/v1/assets"), lambda answer: _views(AssetView, answer["assets"])
+        case book.Balances():
+            return get("/v1/balances"), _account
+        case book.Transfers():
+            return get("/v1/transfers"), lambda answer: _views(Transfer, answer["transfers"])
+    raise ValueError(f"a client can't send the query {query!r}")
+
+
+def order_of(document: Document) -> book.OrderState[int]:
+    """Read an order of the API or of the history. Lax mode accepts amounts as strings."""
+    return msgspec.convert(document, book.OrderState[int], strict=False)
+
+
+def pairs_of(answer: Document) -> list[PairView]:
+    return _views(PairView, answer["pairs"])
+
+
+def joined(numbers: tuple[int, int] | list[int] | None) -> str | None:
+    """Write a sequence or a cursor as a parameter."""
+    return None if numbers is None else f"{numbers[0]},{numbers[1]}"
+
+
+def _body(command: Any, *in_path: str) -> Document:
+    """Return the fields that differ from their defaults. Amounts are strings in JSON."""
+    body = {}
+    for field in fields(command):
+        value = getattr(command, field.name)
+        if value is None or field.name in in_path or (field.default is not MISSING and value == field.default):
+            continue
+        body[field.name] = _body(value) if is_dataclass(value) else str(value) if field.name in AMOUNT_FIELDS else value
+    if "funds" in body and not body["quantity"]:
+        del body["quantity"]
+    return body
+
+
+def _order_at(id: int | str) -> tuple[str, Document]:
+    """Return the path and the parameters of an order."""
+    return ("/v1/client_order", {"id": id}) if isinstance(id, str) else (f"/v1/orders/{id}", {})
+
+
+def _path_of(pair: str) -> str:
+    base, _, quoted = pair.partition("/")
+    return f"{quote(base, safe='')}/{quote(quoted, safe='')}"
+
+
+def _views(kind: Any, documents: list[Document]) -> list[Any]:
+    return [msgspec.convert([document[name] for name in kind._fields], kind, strict=False) for document in documents]
+
+
+def _book(answer: Document) -> BookView:
+    return BookView(answer["pair"], [*map(tuple, answer["bids"])], [*map(tuple, answer["asks"])])
+
+
+def _fills(answer: Document) -> list[Any]:
+    return [book.from_json({"event": "fill", **fill}) for fill in answer["fills"]]
+
+
+def _orders(answer: Document) -> list[Any]:
+    return [*map(order_of, answer["orders"])]
+
+
+def _account(answer: Document) -> AccountView:
+    return AccountView(answer["trader"], _views(BalanceView, answer["balances"]), answer["next_transfer"])

@@ -1,0 +1,537 @@
+"""The methods that ``AsyncClient``, ``Client`` and ``Exchange`` share. They convert decimals, and call a backend."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Iterable
+from dataclasses import fields
+from decimal import Decimal
+from typing import Any, Literal
+
+from orderbook.book import (
+    AmendOrder,
+    Balances,
+    CancelAll,
+    CancelAllAfter,
+    CancelOrder,
+    ChangePair,
+    Command,
+    CommandResult,
+    DefineAsset,
+    DefinePair,
+    Deposit,
+    Event,
+    Fill,
+    Fills,
+    FindOrder,
+    FinishedOrders,
+    Halt,
+    HaltPair,
+    Order,
+    Orders,
+    OrderState,
+    OrderType,
+    PairSpec,
+    PlaceOco,
+    PlaceOrder,
+    Reinstate,
+    RejectReason,
+    Resume,
+    ResumePair,
+    SelfTrade,
+    Side,
+    Suspend,
+    TimeInForce,
+    TopOfBook,
+    Transferred,
+    Transfers,
+    Withdraw,
+)
+from orderbook.book.constants import DEFAULT_DECIMALS
+from orderbook.client.backend import Consistency, Converting, Document, Result, Start
+from orderbook.client.errors import CommandRejected
+from orderbook.client.pairs import MILLIONTH, Amount, Pair, Step, decimal_of
+from orderbook.client.records import Balance, Book, Candle, Trade, Transfer
+from orderbook.client.routes import order_of
+from orderbook.client.streams import AsyncStream, LiveBook
+from orderbook.protocol.candles import INTERVALS
+from orderbook.protocol.feed_frames import FeedKind
+from orderbook.protocol.market_data import LoggedEvent
+
+SideName = Side | Literal["bid", "ask"]
+TimeInForceName = TimeInForce | Literal["gtc", "ioc", "fok", "gtd"]
+SelfTradeName = SelfTrade | Literal["allow", "cancel_newest", "cancel_oldest", "cancel_both", "decrement"]
+
+MAX_DEPTH = 1000
+
+
+class AsyncTrading(Converting):
+    """Orders, market data, accounts and the administration of a market.
+
+    Prices, quantities and amounts are a ``Decimal``, a string or an int, in the units that people use. One that is not
+    a multiple of its step raises ValueError, and a float raises TypeError; nothing is sent then. Times are milliseconds
+    since 1970. ``trader`` defaults to the client's; only admins can name others. All methods raise the errors of
+    ``orderbook.client.errors``.
+
+    Reads are linearizable. With ``consistency="weak"`` a node answers alone, which is faster and may be outdated.
+    """
+
+    # --- orders -------------------------------------------------------------------------------------------------------
+
+    async def place(
+        self,
+        side: SideName,
+        pair: str,
+        quantity: Amount | None = None,
+        price: Amount | None = None,
+        *,
+        time_in_force: TimeInForceName = "gtc",
+        expires: int | None = None,
+        post_only: bool = False,
+        self_trade: SelfTradeName = "allow",
+        display: Amount | None = None,
+        funds: Amount | None = None,
+        worst_price: Amount | None = None,
+        trigger_price: Amount | None = None,
+        take_profit: bool = False,
+        trailing_ticks: int | None = None,
+        trailing_bps: int | None = None,
+        client_order_id: str = "",
+        id: int | None = None,
+        trader: str = "",
+        key: str | None = None,
+    ) -> Result:
+        """Place an order: ``place("ask", "ETH/USDC", "2", "3005.00")``. Without a price it is a market order.
+
+        expires: the time at which an order with the time in force "gtd" ends.
+        display: the visible quantity of an iceberg.
+        funds: the amount of the quote asset that a market bid spends, instead of ``quantity``.
+        worst_price: the limit of a market order.
+        trigger_price, trailing_ticks, trailing_bps: one of them makes the order a stop.
+        take_profit: reverses the direction of ``trigger_price``.
+        client_order_id: your name for the order. A second order with it is rejected.
+        id: the number of the order; by default the book assigns one.
+        key: an idempotency key. A repeat with it, even by another process, returns the first result. A command with a
+            key travels alone, and is not ordered with those in flight.
+
+        docs/orders.md has the rules. The result has the ``order_id`` and the immediate ``fills``. Raises
+        CommandRejected.
+        """
+        if (quantity is None) == (funds is None):
+            raise ValueError("an order needs either quantity or funds")
+
+        async def command() -> Command:
+            found = await self._pair(pair)
+            order = Order(
+                id=id,
+                pair=pair,
+                side=side,
+                price=_count(found.tick, price, "price"),
+                quantity=_count(found.lot, quantity, "quantity") or 0,
+                trader=trader or self.trader,
+                type=OrderType.MARKET if price is None else OrderType.LIMIT,
+                time_in_force=time_in_force,
+                expires=expires,
+                post_only=post_only,
+                self_trade=self_trade,
+                client_order_id=client_order_id,
+                display=_count(found.lot, display, "display"),
+                funds=_count(found.quote_unit, funds, "funds"),
+                worst_price=_count(found.tick, worst_price, "worst_price"),
+                trigger_price=_count(found.tick, trigger_price, "trigger_price"),
+                take_profit=take_profit,
+                trailing_ticks=trailing_ticks,
+                trailing_bps=trailing_bps,
+            )
+            return PlaceOrder(order)
+
+        return await self._run(command, key)
+
+    async def place_oco(
+        self,
+        side: SideName,
+        pair: str,
+        quantity: Amount,
+        price: Amount,
+        *,
+        trigger_price: Amount,
+        stop_limit_price: Amount | None = None,
+        stop_worst_price: Amount | None = None,
+        time_in_force: TimeInForceName = "gtc",
+        expires: int | None = None,
+        post_only: bool = False,
+        self_trade: SelfTradeName = "allow",
+        display: Amount | None = None,
+        client_order_id: str = "",
+        stop_client_order_id: str = "",
+        id: int | None = None,
+        stop_id: int | None = None,
+        trader: str = "",
+        key: str | None = None,
+    ) -> Result:
+        """Place a limit order and a stop of the same side and quantity, of which one cancels the other.
+
+        Without ``stop_limit_price`` the stop is a market order. ``order_id`` of the result is the limit order, and its
+        reports name the stop as ``linked_order_id``. The other arguments are those of ``place``.
+        """
+
+        async def command() -> Command:
+            found = await self._pair(pair)
+            ticks, lots = found.tick.count(price, "price"), found.lot.count(quantity, "quantity")
+            order = Order(
+                id, pair, side, ticks, lots, trader or self.trader, time_in_force=time_in_force, expires=expires,
+                post_only=post_only, self_trade=self_trade, client_order_id=client_order_id,
+                display=_count(found.lot, display, "display"),
+            )  # fmt: skip
+            return PlaceOco(
+                order,
+                found.tick.count(trigger_price, "trigger_price"),
+                _count(found.tick, stop_limit_price, "stop_limit_price"),
+                _count(found.tick, stop_worst_price, "stop_worst_price"),
+                stop_id,
+                stop_client_order_id,
+            )
+
+        return await self._run(command, key)
+
+    async def cancel(
+        self, id: int | str, quantity: Amount | None = None, *, trader: str = "", key: str | None = None
+    ) -> Result:
+        """Cancel an order, or only ``quantity`` of it. A string is a client order id.
+
+        Raises CommandRejected with the reason "unknown_order" if the order is not open.
+        """
+
+        async def command() -> Command:
+            lots = None if quantity is None else (await self._pair_of(id, trader)).lot.count(quantity, "quantity")
+            return CancelOrder(id, lots, trader or self.trader)
+
+        return await self._run(command, key)
+
+    async def amend(
+        self,
+        id: int | str,
+        *,
+        price: Amount | None = None,
+        quantity: Amount | None = None,
+        trader: str = "",
+        key: str | None = None,
+    ) -> Result:
+        """Change the price of an order, or its total quantity including the filled part. A string is a client order id.
+
+        It reads the order first, to find its pair; ``execute(AmendOrder(…))`` saves that time. Raises CommandRejected.
+        """
+        if price is None and quantity is None:
+            raise ValueError("amend needs a price, a quantity or both")
+
+        async def command() -> Command:
+            found = await self._pair_of(id, trader)
+            changes = _count(found.tick, price, "price"), _count(found.lot, quantity, "quantity")
+            return AmendOrder(id, *changes, trader or self.trader)
+
+        return await self._run(command, key)
+
+    async def cancel_all(self, pair: str | None = None, *, trader: str = "", key: str | None = None) -> Result:
+        """Cancel all open orders and waiting stops of a trader, in one pair or in all."""
+        return await self._run(CancelAll(trader or self.trader, pair), key)
+
+    async def cancel_all_after(self, seconds: float, *, trader: str = "", key: str | None = None) -> Result:
+        """Cancel all orders of a trader unless this is called again within ``seconds``, up to a day. 0 stops that."""
+        timeout_ms = max(round(seconds * 1000), 1) if seconds > 0 else round(seconds * 1000)
+        return await self._run(CancelAllAfter(timeout_ms, trader or self.trader), key)
+
+    async def order(
+        self, id: int | str, *, trader: str = "", consistency: Consistency = "strong"
+    ) -> OrderState[Decimal] | None:
+        """Return an open order, or a finished one that the group keeps, or None. A string is a client order id."""
+        found, _ = await self._ask(FindOrder(id, trader or self.trader), consistency)
+        return None if found is None else await self._in_decimals(found)  # type: ignore[no-any-return]
+
+    async def orders(
+        self, pair: str | None = None, *, trader: str = "", consistency: Consistency = "strong"
+    ) -> list[OrderState[Decimal]]:
+        """Return the open orders and waiting stops of a trader, in the order of their arrival."""
+        return await self._rows(Orders(trader or self.trader, await self._known(pair)), consistency)
+
+    async def finished_orders(
+        self, pair: str | None = None, *, trader: str = "", consistency: Consistency = "strong"
+    ) -> list[OrderState[Decimal]]:
+        """Return the finished orders that the group keeps (by default 100 of each trader), the last one first."""
+        return await self._rows(FinishedOrders(trader or self.trader, await self._known(pair)), consistency)
+
+    # --- ticks and lots -----------------------------------------------------------------------------------------------
+
+    async def execute(self, command: Command, *, key: str | None = None) -> CommandResult[int]:
+        """Execute a command of ``orderbook.book``, whose numbers are ticks, lots and units.
+
+        A rejection is no error here, but ``result.rejected``. The client's ``trader`` does not apply.
+        """
+        async with self._turn:
+            results = self._backend.submit([command], key)
+        return (await results)[0]
+
+    async def execute_many(self, commands: Iterable[Command]) -> list[CommandResult[int]]:
+        """Execute commands like ``execute``, in order, and return a result for each. This is the fastest way to trade.
+
+        Up to 1,000 share a log entry, and many entries are in flight at a time. If only some are executed, for example
+        because the group has lost its majority meanwhile, this raises OutcomeUnknown.
+        """
+        async with self._turn:
+            results = self._backend.submit(list(commands), None)
+        return await results
+
+    async def query(self, query: Any, *, consistency: Consistency = "strong") -> Any:
+        """Answer a query of ``orderbook.book`` in ticks, lots and units.
+
+        These are possible: TopOfBook, Fills, FindOrder, Orders, FinishedOrders, Pairs, Assets, Balances, Transfers.
+        """
+        return (await self._ask(query, consistency))[0]
+
+    # --- market data --------------------------------------------------------------------------------------------------
+
+    async def pair(self, name: str, *, consistency: Consistency = "strong") -> Pair:
+        """Return a pair with its present limits and last price. Raises ValueError if it is not defined."""
+        await self.pairs(consistency=consistency)
+        return await self._pair(name)
+
+    async def book(self, pair: str, depth: int = 10, *, consistency: Consistency = "strong") -> Book:
+        """Return the best ``depth`` price levels of both sides, up to 1,000."""
+        found = await self._pair(pair)
+        top, index = await self._ask(TopOfBook(pair, _depth(depth)), consistency)
+        return Book.of(found, top.bids, top.asks, index)
+
+    async def recent_fills(
+        self, pair: str | None = None, *, consistency: Consistency = "strong"
+    ) -> list[Fill[Decimal]]:
+        """Return the last fills, oldest first. A group keeps 1,000 of each pair by default, even without a history."""
+        return await self._rows(Fills(await self._known(pair)), consistency)
+
+    async def fills(self, pair: str | None = None, *, start: Start = None) -> AsyncStream[Fill[Decimal]]:
+        """Subscribe to the fills of all traders, in one pair or in all. They name only the client's own trader.
+
+        The stream begins with the next fill. ``start`` is the ``token`` of an earlier stream, or a sequence; ``(0, 0)``
+        is the beginning of the log. Raises SubscriptionRejected.
+        """
+        items = await self._backend.subscribe(FeedKind.FILLS, await self._known(pair), start)
+        return AsyncStream(items, self._in_decimals)
+
+    async def events(self, pair: str | None = None, *, start: Start = None) -> AsyncStream[Event[Decimal]]:
+        """Subscribe to the events of the client's trader, or for an admin to all. ``start`` is as for ``fills``."""
+
+        async def convert(logged: LoggedEvent) -> Event[Decimal]:
+            return await self._in_decimals(logged.typed)  # type: ignore[no-any-return]
+
+        return AsyncStream(await self._backend.subscribe(FeedKind.EVENTS, await self._known(pair), start), convert)
+
+    async def live_book(self, pair: str, depth: int = 10) -> AsyncStream[Book]:
+        """Subscribe to the book of a pair. The first item is the present book, and each further one the newest."""
+
+        async def unchanged(found: Book) -> Book:
+            return found
+
+        found, depth = await self._pair(pair), _depth(depth)
+        return AsyncStream(LiveBook(await self._backend.subscribe(FeedKind.BOOK, pair, None), found, depth), unchanged)
+
+    # --- history ------------------------------------------------------------------------------------------------------
+
+    async def trades(
+        self,
+        pair: str,
+        *,
+        own: bool = False,
+        trader: str = "",
+        start_ms: int | None = None,
+        end_ms: int | None = None,
+        limit: int | None = None,
+    ) -> list[Trade[Decimal]]:
+        """Return the past trades in a pair, oldest first. ``own`` or ``trader`` selects those of one trader.
+
+        Both times are inclusive. ``limit`` selects the last rows, or with ``start_ms`` the first ones. Like the two
+        methods below, it needs a history (docs/history.md), and otherwise raises ApiRejected with code "no_history".
+        """
+        whose = {"own": "true", "trader": trader or self.trader or None} if own or trader else {}
+        rows = await self._history("fills", await self._known(pair), start_ms, end_ms, limit, whose)
+        return [await self._in_decimals(_trade_of(row)) for row in rows]
+
+    async def past_orders(
+        self,
+        pair: str | None = None,
+        *,
+        trader: str = "",
+        start_ms: int | None = None,
+        end_ms: int | None = None,
+        limit: int | None = None,
+    ) -> list[OrderState[Decimal]]:
+        """Return all open and finished orders that a trader placed in a period, oldest first."""
+        whose = {"trader": trader or self.trader or None}
+        rows = await self._history("orders", await self._known(pair), start_ms, end_ms, limit, whose)
+        return [await self._in_decimals(order_of(row)) for row in rows]
+
+    async def candles(
+        self,
+        pair: str,
+        interval: str = "1m",
+        *,
+        start_ms: int | None = None,
+        end_ms: int | None = None,
+        limit: int | None = None,
+    ) -> list[Candle[Decimal]]:
+        """Return the candles of a pair from its first trade until now, oldest first.
+
+        ``interval`` is 1s, 1m, 3m, 5m, 15m, 30m, 1h, 2h, 4h, 6h, 8h, 12h, 1d, 3d, 1w or 1M.
+        """
+        if interval not in INTERVALS:
+            raise ValueError(f"interval must be one of {', '.join(INTERVALS)}, not {interval!r}")
+        found = await self._pair(pair)
+        rows = await self._history("candles", pair, start_ms, end_ms, limit, {"interval": interval})
+        return [Candle.of(found, row) for row in rows]
+
+    # --- accounts -----------------------------------------------------------------------------------------------------
+
+    async def balances(self, *, trader: str = "", consistency: Consistency = "strong") -> dict[str, Balance[Decimal]]:
+        """Return the balances of a trader by asset, also those that are 0. The result is empty without accounts."""
+        account, _ = await self._ask(Balances(trader or self.trader), consistency)
+        if account is None:
+            return {}
+        found = {row.asset: await self._in_decimals(Balance(row.asset, row.free, row.held)) for row in account.balances}
+        if not found:
+            await self.pairs(consistency=consistency)
+        zero = {name: Balance(name, Decimal(0), Decimal(0)) for name in self._listing.assets}
+        return dict(sorted((zero | found).items()))
+
+    async def transfers(self, *, trader: str = "", consistency: Consistency = "strong") -> list[Transfer[Decimal]]:
+        """Return the last 1,000 deposits and withdrawals of a trader, oldest first."""
+        rows, _ = await self._ask(Transfers(trader or self.trader), consistency)
+        return [await self._in_decimals(Transfer(**row._asdict())) for row in rows]
+
+    # --- administration -----------------------------------------------------------------------------------------------
+
+    async def deposit(
+        self, trader: str, amount: Amount, asset: str, *, number: int | None = None
+    ) -> Transferred[Decimal]:
+        """Add to a balance: ``deposit("alice", "1000", "USDC")``. This and all methods below need the role admin.
+
+        ``number`` counts the transfers of the trader from 1, and defaults to the next one. Store and pass it if your
+        program may repeat a transfer: a repeat changes nothing, and has ``is_new`` False. Raises CommandRejected.
+        """
+        return await self._transfer(Deposit, trader, amount, asset, number)
+
+    async def withdraw(
+        self, trader: str, amount: Amount, asset: str, *, number: int | None = None
+    ) -> Transferred[Decimal]:
+        """Take from the free part of a balance. Deposits and withdrawals share their numbers."""
+        return await self._transfer(Withdraw, trader, amount, asset, number)
+
+    async def define_asset(self, asset: str, decimals: int = DEFAULT_DECIMALS) -> Result:
+        """Define an asset with 0 to 18 decimals. A new pair defines its unknown assets with the default."""
+        return await self._administer(DefineAsset(asset, decimals))
+
+    async def define_pair(self, pair: str, tick: Amount, lot: Amount, *, fills_kept: int = 1000) -> Result:
+        """Make a pair tradable: ``define_pair("ETH/USDC", tick="0.01", lot="0.001")``. A repeat changes nothing."""
+        steps = f"{decimal_of(tick, 'tick'):f}", f"{decimal_of(lot, 'lot'):f}"
+        return await self._administer(DefinePair(PairSpec(pair, *steps, fills_kept)))
+
+    async def change_pair(
+        self,
+        pair: str,
+        *,
+        min_price: Amount | None = None,
+        max_price: Amount | None = None,
+        max_quantity: Amount | None = None,
+        max_value: Amount | None = None,
+        collar_bps: int | None = None,
+        reference_price: Amount | None = None,
+        maker_fee: Amount | None = None,
+        taker_fee: Amount | None = None,
+    ) -> Result:
+        """Change limits and fees of a pair; see ``Pair``. From ``max_value`` on, 0 means none."""
+        found = await self._pair(pair)
+        command = ChangePair(
+            pair,
+            min_price=_count(found.tick, min_price, "min_price"),
+            max_price=_count(found.tick, max_price, "max_price"),
+            max_quantity=_count(found.lot, max_quantity, "max_quantity"),
+            max_value=_count(found.quote_unit, max_value, "max_value", may_be_zero=True),
+            collar_bps=collar_bps,
+            reference_price=_count(found.tick, reference_price, "reference_price", may_be_zero=True),
+            maker_fee=_count(MILLIONTH, maker_fee, "maker_fee", may_be_zero=True),
+            taker_fee=_count(MILLIONTH, taker_fee, "taker_fee", may_be_zero=True),
+        )
+        if command == ChangePair(pair):
+            raise ValueError("change_pair needs at least one limit or fee")
+        return await self._administer(command)
+
+    async def halt(self, pair: str | None = None, *, cancel: bool = False) -> Result:
+        """Reject new orders in a pair, or in all pairs (the kill switch). ``cancel`` also cancels the open orders."""
+        return await self._administer(Halt(cancel) if pair is None else HaltPair(pair, cancel))
+
+    async def resume(self, pair: str | None = None) -> Result:
+        """Undo ``halt`` of a pair, or the kill switch."""
+        return await self._administer(Resume() if pair is None else ResumePair(pair))
+
+    async def suspend(self, trader: str, *, cancel: bool = False) -> Result:
+        """Reject the new orders of a trader until ``reinstate``. ``cancel`` also cancels its open orders."""
+        return await self._administer(Suspend(trader, cancel))
+
+    async def reinstate(self, trader: str) -> Result:
+        """Undo ``suspend``."""
+        return await self._administer(Reinstate(trader))
+
+    # --- time ---------------------------------------------------------------------------------------------------------
+
+    async def sleep(self, seconds: float) -> None:
+        """Let time pass. A client waits, and an ``Exchange`` advances its clock."""
+        if not 0 <= seconds < float("inf"):
+            raise ValueError(f"seconds must be a finite number from 0, not {seconds}")
+        await self._backend.sleep(seconds)
+
+    def time_ms(self) -> int:
+        """Return the time of this machine, or of the clock of an ``Exchange``."""
+        return self._backend.time_ms()
+
+    # --- internals ----------------------------------------------------------------------------------------------------
+
+    async def _administer(self, command: Command) -> Result:
+        """With a key the command needs no session, so it also works while the group admits no further one."""
+        return await self._run(command, secrets.token_hex(16))
+
+    async def _transfer(
+        self, kind: type[Deposit | Withdraw], trader: str, amount: Amount, asset: str, number: int | None
+    ) -> Transferred[Decimal]:
+        units = (await self._asset(asset)).count(amount, "amount")
+        while True:
+            chosen = number if number is not None else (await self.query(Balances(trader))).next_transfer
+            try:
+                event = (await self._administer(kind(trader, asset, units, chosen))).events[0]
+            except CommandRejected as error:
+                if number is None and error.reason == RejectReason.TRANSFER_NUMBER_USED:
+                    continue  # another client has taken the number
+                raise
+            assert isinstance(event, Transferred)
+            if event.is_new or number is not None:
+                return event
+
+    async def _history(
+        self, table: str, pair: str | None, start_ms: int | None, end_ms: int | None, limit: int | None, more: Document
+    ) -> list[Document]:
+        if limit is not None and (type(limit) is not int or limit < 1):
+            raise ValueError(f"limit must be an integer from 1, or None for all rows, not {limit!r}")
+        return await self._backend.history(table, {"pair": pair, "start_ms": start_ms, "end_ms": end_ms, **more}, limit)
+
+
+def _count(step: Step, value: Amount | None, what: str, *, may_be_zero: bool = False) -> int | None:
+    return None if value is None else step.count(value, what, may_be_zero=may_be_zero)
+
+
+def _depth(depth: int) -> int:
+    if type(depth) is not int or not 1 <= depth <= MAX_DEPTH:
+        raise ValueError(f"depth must be an integer from 1 to {MAX_DEPTH}, not {depth!r}")
+    return depth
+
+
+def _trade_of(row: Document) -> Trade[int]:
+    """Return a trade of the history, still in ticks, lots and units."""
+    fees = {name: None if row[name] is None else int(row[name]) for name in ("bid_fee", "ask_fee")}
+    return Trade(
+        **{each.name: row[each.name] for each in fields(Trade)} | fees | {"taker_side": Side(row["taker_side"])}
+    )

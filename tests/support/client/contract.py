@@ -1,0 +1,224 @@
+"""The behaviour that ``Client`` and ``Exchange`` share. A subclass provides the fixture ``venue``.
+
+The venue has accounts and a history, and the role admin. Each test defines its own pair, assets and traders, so several
+can use one group.
+"""
+
+from __future__ import annotations
+
+import secrets
+from decimal import Decimal, localcontext
+from typing import NamedTuple
+
+import pytest
+
+from orderbook import ApiRejected, CommandRejected, Trading
+from orderbook.book import (
+    Accepted,
+    Cancelled,
+    CancelOrder,
+    Fill,
+    Order,
+    PlaceOrder,
+    Report,
+    Side,
+    TopOfBook,
+)
+
+SECONDS = 100.0
+
+
+class Market(NamedTuple):
+    """A pair with a tick of 0.01 and a lot of 0.001. ``alice`` has 100 of ``base``, ``bob`` a million of ``quote``."""
+
+    pair: str
+    base: str
+    quote: str
+    alice: str
+    bob: str
+
+
+def decimals(*texts: str) -> tuple[Decimal, ...]:
+    return tuple(map(Decimal, texts))
+
+
+class TradingContract:
+    @pytest.fixture
+    def market(self, venue: Trading) -> Market:
+        name = secrets.token_hex(3).upper()
+        market = Market(f"B{name}/Q{name}", f"B{name}", f"Q{name}", f"alice-{name}", f"bob-{name}")
+        venue.define_asset(market.quote, 6)
+        venue.define_pair(market.pair, tick="0.01", lot="0.001")
+        venue.deposit(market.alice, 100, market.base)
+        venue.deposit(market.bob, "1000000", market.quote)
+        return market
+
+    def test_orders_trade_in_decimals(self, venue: Trading, market: Market) -> None:
+        pair, base, quote, alice, bob = market
+        venue.change_pair(pair, taker_fee="0.001")
+        asked = venue.place("ask", pair, 2, "3005", trader=alice)
+        assert str(asked) == f"order {asked.order_id}: ask 2.000 {pair} at 3005.00, 0 filled, 2.000 resting"
+        bid = venue.place("bid", pair, Decimal("0.5"), "3010.50", trader=bob)
+        [fill] = bid.fills
+        assert (fill.price, fill.quantity, fill.ask_open) == decimals("3005", "0.5", "1.5")
+        assert (fill.taker_side, fill.ask_order_id, fill.bid_trader) == ("bid", asked.order_id, bob)
+        assert venue.recent_fills(pair) == [fill]
+
+        order = venue.order(bid.order_id)
+        assert (order.status, order.side, order.trader) == ("filled", Side.BID, bob)
+        assert (order.value, order.fee, order.average_price) == decimals("1502.5", "0.0005", "3005")
+        assert venue.finished_orders(pair, trader=bob) == [order]
+        assert [(each.id, each.open) for each in venue.orders(trader=alice)] == [(asked.order_id, Decimal("1.5"))]
+        assert venue.order(1 << 40) is None
+
+        balances = venue.balances(trader=alice)
+        assert (balances[base].free, balances[base].held, balances[quote].total) == decimals("98", "1.5", "1502.5")
+        assert venue.balances(trader="nobody")[base].total == 0
+        book = venue.book(pair)
+        assert (book.asks, book.bids, book.mid) == ([(*decimals("3005", "1.5"), 1)], [], None)
+        assert (venue.pair(pair).last_price, venue.pair(pair).taker_fee) == decimals("3005", "0.001")
+
+    @pytest.mark.parametrize("key", [None, "keyed"])
+    def test_orders_are_changed_by_either_id(self, venue: Trading, market: Market, key: str | None) -> None:
+        def terms() -> dict[str, object]:
+            return {"trader": market.alice, "key": key and secrets.token_hex(8)}
+
+        id = venue.place("ask", market.pair, "2", "3005", client_order_id="a/1", **terms()).order_id
+        venue.amend("a/1", price="3006.5", **terms())
+        venue.amend(id, quantity="3", **terms())
+        venue.cancel("a/1", "0.25", **terms())
+        assert venue.book(market.pair).asks == [(*decimals("3006.5", "2.75"), 1)]
+        assert venue.cancel(id, **terms()).order_id == id
+        venue.place("ask", market.pair, "1", "3005", display="0.1", post_only=True, **terms())
+        assert venue.book(market.pair).asks[0].quantity == Decimal("0.1")
+        venue.cancel_all_after(0, **terms())
+        venue.cancel_all(market.pair, **terms())
+        assert venue.orders(trader=market.alice) == []
+        for gone in (lambda: venue.cancel(id, **terms()), lambda: venue.amend("never", price=1, **terms())):
+            with pytest.raises(CommandRejected, match="unknown order"):
+                gone()
+
+    @pytest.mark.parametrize("key", [None, "keyed"])
+    def test_market_orders_and_linked_orders(self, venue: Trading, market: Market, key: str | None) -> None:
+        pair, _, _, alice, bob = market
+        linked = venue.place_oco("ask", pair, "1", "3100", trigger_price="2900", trader=alice, key=key and pair)
+        limit, stop = sorted(venue.orders(trader=alice), key=lambda order: order.status)
+        assert (limit.id, limit.linked_order_id, stop.trigger_price) == (linked.order_id, stop.id, Decimal(2900))
+        bought = venue.place("bid", pair, funds="310", trader=bob, key=key and bob)
+        assert [fill.quantity for fill in bought.fills] == [Decimal("0.1")]
+        assert venue.order(stop.id).reason == "linked_order"
+
+    def test_a_repeat_with_a_key_returns_the_first_result(self, venue: Trading, market: Market) -> None:
+        first, again = (venue.place("ask", market.pair, 1, 3000, trader=market.alice, key=market.pair) for _ in "12")
+        assert first == again
+        assert len(venue.orders(trader=market.alice)) == 1
+        with pytest.raises(ApiRejected) as rejected:
+            venue.place("ask", market.pair, 2, 3000, trader=market.alice, key=market.pair)
+        assert rejected.value.code == "key_reused"
+
+    def test_nothing_is_rounded(self, venue: Trading, market: Market) -> None:
+        with pytest.raises(ValueError, match=r"price 3005.001 is not a multiple .* 0.01; nearest: 3005.00, 3005.01"):
+            venue.place("ask", market.pair, "1", "3005.001", trader=market.alice)
+        with pytest.raises(TypeError, match=r"quantity must be a Decimal, a string or an int, not 0\.1; a float"):
+            venue.place("ask", market.pair, 0.1, "3005", trader=market.alice)
+        with pytest.raises(ValueError, match=f"amount 0.0000001 is not a multiple of the unit of {market.quote}"):
+            venue.deposit(market.bob, "0.0000001", market.quote)
+        with localcontext(prec=3):
+            venue.place("ask", market.pair, "12.345", "123456.78", trader=market.alice)
+            assert venue.book(market.pair).asks == [(*decimals("123456.78", "12.345"), 1)]
+
+    def test_typos_name_what_is_allowed(self, venue: Trading, market: Market) -> None:
+        with pytest.raises(ValueError, match=f"unknown pair ETH/USCD; the group has: .*{market.pair}"):
+            venue.fills("ETH/USCD")
+        for key in (None, "typo"):
+            with pytest.raises(ValueError, match=r"side.*bid.*ask.*'buy'"):
+                venue.place("buy", market.pair, 1, 1, key=key)
+        with pytest.raises(ValueError, match="unknown asset USCD"):
+            venue.deposit(market.bob, 1, "USCD")
+        with pytest.raises(ValueError, match="interval must be one of 1s, 1m"):
+            venue.candles(market.pair, "1min")
+        with pytest.raises(ValueError, match="consistency must be"):
+            venue.book(market.pair, consistency="eventual")
+
+    def test_rejections_name_their_reason_in_decimals(self, venue: Trading, market: Market) -> None:
+        pair, _, quote, alice, bob = market
+
+        def rejection(quantity: str, price: str, trader: str = bob) -> str:
+            with pytest.raises(CommandRejected) as rejected:
+                venue.place("bid", pair, quantity, price, trader=trader)
+            return f"{rejected.value.reason} ({rejected.value})"
+
+        assert rejection("1", "3000", alice) == "insufficient_funds (insufficient funds)"
+        venue.change_pair(pair, collar_bps=100, reference_price="3000", max_value="5000.5")
+        assert f"the collar allows prices from 2970 to 3030 {quote})" in rejection("1", "3100")
+        assert f"can be at most 5000.5 {quote})" in rejection("2", "3000")
+        venue.halt(pair)
+        assert (rejection("1", "3000"), venue.pair(pair).halted) == ("pair_halted (pair halted)", True)
+        venue.resume(pair)
+        venue.suspend(bob)
+        assert rejection("1", "3000").startswith("trader_suspended")
+        venue.reinstate(bob)
+        venue.place("bid", pair, "1", "3000", trader=bob)
+
+    def test_a_transfer_with_its_number_happens_once(self, venue: Trading, market: Market) -> None:
+        first, again = (venue.withdraw(market.bob, "0.5", market.quote, number=2) for _ in "12")
+        assert (first.is_new, again.is_new, again.free) == (True, False, Decimal("999999.5"))
+        assert venue.deposit(market.bob, "0.5", market.quote).number == 3
+        assert [each.amount for each in venue.transfers(trader=market.bob)] == [*decimals("1000000", "0.5", "0.5")]
+
+    def test_batches_are_in_ticks_and_lots(self, venue: Trading, market: Market) -> None:
+        asks = [PlaceOrder(Order(None, market.pair, "ask", 300_000 + n % 3, 1, market.alice)) for n in range(2500)]
+        results = venue.execute_many([*asks, CancelOrder("none", trader=market.alice)])
+        assert [result.rejected and result.rejected.reason for result in results] == [None] * 2500 + ["unknown_order"]
+        assert [result.sequence for result in results] == sorted(result.sequence for result in results)
+        assert venue.query(TopOfBook(market.pair)).asks == [(300_000, 834, 834)]
+        assert [order.id for order in venue.orders(trader=market.alice)] == [each.order_id for each in results[:-1]]
+        assert venue.execute_many([]) == []
+
+    def test_streams_begin_at_once_and_can_be_resumed(self, venue: Trading, market: Market) -> None:
+        pair, _, _, alice, bob = market
+        with venue.fills(pair) as fills, venue.events(pair) as events, venue.live_book(pair) as books:
+            assert (books.next(SECONDS).asks, fills.available()) == ([], [])
+            venue.place("ask", pair, "2", "3005", trader=alice)
+            assert books.next(SECONDS).best_ask == Decimal(3005)
+            first, second = (venue.place("bid", pair, "0.5", "3005", trader=bob).fills[0] for _ in "12")
+            assert next(fills) == first
+            token = fills.token
+            found = [events.next(SECONDS) for _ in range(4)]
+            assert [type(event) for event in found] == [Accepted, Accepted, Fill, Report]
+            assert found[2] == first
+        with venue.fills(pair, start=token) as fills:
+            assert fills.next(SECONDS) == second
+            with pytest.raises(TimeoutError):
+                fills.next(0.01)
+
+    def test_time_ends_orders(self, venue: Trading, market: Market) -> None:
+        venue.place("ask", market.pair, "1", "3005", trader=market.alice)
+        with venue.events(market.pair) as events:
+            venue.cancel_all_after(0.05, trader=market.alice)
+            while not isinstance(event := events.next(SECONDS), Cancelled):
+                pass
+        assert (event.reason, event.quantity) == ("timer", 1)
+        before = venue.time_ms()
+        venue.sleep(0.02)
+        assert venue.time_ms() >= before + 20
+
+    def test_the_history_has_all_rows(self, venue: Trading, market: Market) -> None:
+        pair, _, _, alice, bob = market
+        count = 1200  # more than one page
+        asks = [PlaceOrder(Order(None, pair, "ask", 300_000 + n, 10, alice)) for n in range(count)]
+        venue.execute_many(asks)
+        venue.place("bid", pair, "12", "3100", trader=bob)
+
+        trades = venue.trades(pair)
+        assert [trade.trade_id for trade in trades] == [*range(1, count + 1)]
+        assert (trades[1].price, trades[1].quantity, trades[1].bid_fee) == decimals("3000.01", "0.01", "0")
+        assert venue.trades(pair, start_ms=0) == venue.trades(pair, trader=bob) == trades
+        assert (venue.trades(pair, limit=1001), venue.trades(pair, start_ms=0, limit=2)) == (trades[-1001:], trades[:2])
+        assert venue.trades(pair, end_ms=trades[0].time_ms - 1) == venue.trades(pair, own=True) == []
+
+        orders = venue.past_orders(pair, trader=alice)
+        assert [(order.status, order.price) for order in orders] == [("filled", trade.price) for trade in trades]
+        [candle] = [candle for candle in venue.candles(pair, "1s") if candle.trades]
+        assert (candle.open, candle.high, candle.quantity) == decimals("3000", "3011.99", "12")
+        assert candle.value == sum(trade.price * trade.quantity for trade in trades)
