@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 import time
 from collections.abc import AsyncIterator
+from decimal import Decimal
 from pathlib import Path
 
 import pytest
 import pytest_asyncio
 
-from orderbook.book import Fill, Order, Side
-from orderbook.client.network import connect
+from orderbook import AsyncClient
 from orderbook_operator.api import names
 from support.cluster.api import SECONDS, read_until
 from support.cluster.client_pod import ClientPod, idle_client, mint_token, service_url
@@ -123,23 +122,15 @@ async def test_orders_from_a_pod_and_through_a_port_forward_match_and_an_observe
     async with port_forward(group.namespace, names.client_service(group.name), names.CLIENT_PORT) as port:
         url = f"https://127.0.0.1:{port}"
         watcher, alice = [
-            await connect([url], await mint_token(group, subject, role), ca=ca, server_name=host)
+            AsyncClient(url, await mint_token(group, subject, role), ca=ca, server_name=host, patience=SECONDS)
             for subject, role in (("watcher", "observer"), ("alice", "trader"))
         ]
-        try:
-            fills = watcher.streams.consume(Fill)
-            await fills.when(SECONDS).subscribed()
+        async with watcher, alice:
+            fills = await watcher.fills()
             await trader.run("orderbook", "place", "ask", "ETH/USDC", "1.5", "3005.00", "--id", "7")
-            async with asyncio.timeout(SECONDS):
-                outcome = await alice.streams.produce(Order).send(
-                    Order(None, "ETH/USDC", Side.BID, 300500, 500, "alice")
-                )
-                fill = await anext(fills)
-            assert outcome.rejected is None
-            assert (fill.pair, fill.price, fill.quantity, fill.ask_order_id) == ("ETH/USDC", 300500, 500, 7)
-        finally:
-            await alice.close()
-            await watcher.close()
+            await alice.place("bid", "ETH/USDC", "0.5", "3005.00")
+            fill = await fills.next(SECONDS)
+            assert (fill.pair, fill.price, fill.quantity, fill.ask_order_id) == ("ETH/USDC", 3005, Decimal("0.5"), 7)
 
 
 async def test_a_client_without_a_token_is_rejected(trader: ClientPod, group: GroupUnderTest) -> None:

@@ -63,20 +63,16 @@ async def test_the_process_of_a_pod_is_killed(
 
 # Places cancel-on-disconnect orders and keeps the session open.
 SESSION = """
-import asyncio, os, sys
-from orderbook import Order, Side
-from orderbook.client.network import connect
+import os, sys, time
+from orderbook import Client
 
-async def main():
-    ca, token = os.environ["ORDERBOOK_CA"], os.environ["ORDERBOOK_TOKEN_FILE"]
-    client = await connect(sys.argv[1:], token_file=token, ca=ca)
-    orders = client.streams.produce(Order, cancel_on_disconnect=True, session_timeout_ms=10_000)
-    for id in range(1, 21):
-        await orders.send(Order(id, "ETH/USDC", Side.BID, 100, 1, "sleeper"))
-    print("placed", flush=True)
-    await asyncio.sleep(3600)
-
-asyncio.run(main())
+ca, token = os.environ["ORDERBOOK_CA"], os.environ["ORDERBOOK_TOKEN_FILE"]
+session = {"cancel_on_disconnect": True, "session_timeout_ms": 10_000}
+client = Client(sys.argv[1:], token_file=token, ca=ca, patience=300, **session)
+for id in range(1, 21):
+    client.place("bid", "ETH/USDC", 1, 100, id=id, trader="sleeper")
+print("placed", flush=True)
+time.sleep(3600)
 """
 
 

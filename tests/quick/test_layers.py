@@ -1,13 +1,106 @@
-"""Imports between the packages of the program go one way."""
+"""Imports go one way, and a client loads only what it needs."""
 
 from __future__ import annotations
 
+import ast
+import re
+import subprocess
+import sys
+from functools import cache
+from graphlib import TopologicalSorter
+from pathlib import Path
+
+import pytest
+
+import orderbook
 from support.paths import ROOT
 
-FILES = [file for folder in ("node", "operator") for file in (ROOT / folder).rglob("*.py")]
+MODULES = {
+    ".".join(file.relative_to(ROOT / folder).with_suffix("").parts).removesuffix(".__init__"): file
+    for folder in ("node", "operator")
+    for file in (ROOT / folder).rglob("*.py")
+}
+BASICS = ("packing", "roles", "runtime", "backoff", "tracing", "codec", "state_machine", "asyncio_runtime")
+LAYERS = (  # a package may import only those before it
+    *(f"raftgroup.{name}" for name in (*BASICS, "raft", "storage", "network", "sessions", "streams", "groups")),
+    *("raftgroup.archive", "raftgroup.api"),
+    *(f"orderbook.{name}" for name in ("book", "installation", "protocol", "client", "server", "addons", "exchange")),
+    *("orderbook.bench", "orderbook.cli", "orderbook.__main__", "orderbook_operator"),
+)
+WITHOUT_IO = {  # and all that they may import
+    "orderbook.book": {"packing", "roles", "state_machine"},
+    "raftgroup.raft": {"packing"},
+    "raftgroup.sessions": {"backoff", "packing", "runtime", "state_machine", "tracing"},
+}
+NOT_IN_A_CLIENT = r"orderbook\.(server|addons|cli|bench)|raftgroup\.(groups|raft|storage|archive|api)|pydantic|uvloop"
+
+
+@cache
+def imported(module: str) -> frozenset[str]:
+    """Return the modules of the project that a module imports anywhere."""
+    names: set[str] = set()
+    for node in ast.walk(ast.parse(MODULES[module].read_text())):
+        if isinstance(node, ast.ImportFrom):
+            members = {f"{node.module}.{alias.name}" for alias in node.names}
+            names |= {member if member in MODULES else node.module for member in members}
+        elif isinstance(node, ast.Import):
+            names |= {alias.name for alias in node.names}
+    return frozenset(names & MODULES.keys())
+
+
+def layer_of(module: str) -> str:
+    """The two root modules export the API of a layer."""
+    exported = {"raftgroup": "raftgroup.api", "orderbook": "orderbook.exchange"}.get(module, module)
+    return next(layer for layer in LAYERS if f"{exported}.".startswith(f"{layer}."))
+
+
+def test_no_package_imports_a_later_one() -> None:
+    upwards = [
+        f"{module} imports {other}"
+        for module in MODULES
+        for other in imported(module)
+        if LAYERS.index(layer_of(other)) > LAYERS.index(layer_of(module))
+    ]
+    assert upwards == []
+
+
+@pytest.mark.parametrize("package", WITHOUT_IO)
+def test_pure_packages_import_no_io(package: str) -> None:
+    used = {layer_of(other) for module in MODULES if layer_of(module) == package for other in imported(module)}
+    assert used - {package} <= {f"raftgroup.{name}" for name in WITHOUT_IO[package]}
+
+
+def test_modules_have_no_import_cycles() -> None:
+    TopologicalSorter({module: imported(module) for module in MODULES}).prepare()  # CycleError names the cycle
+
+
+def test_other_programs_reach_a_group_only_through_the_client() -> None:
+    connections = {f"orderbook.client.{name}" for name in ("http", "order_stream", "websockets", "batches", "remote")}
+    outside = [module for module in MODULES if layer_of(module) not in ("orderbook.client", "orderbook.exchange")]
+    assert {module: imported(module) & connections for module in outside if imported(module) & connections} == {}
+
+
+def test_the_import_of_the_readme_loads_only_a_client_and_needs_no_posix_system() -> None:
+    line = re.search(r"^from orderbook import .*Client.*$", (ROOT / "README.md").read_text(), re.MULTILINE)[0]
+    like_windows = """
+import asyncio, ctypes, os, signal, sys, aiohttp  # these have their own code for Windows
+sys.modules.update(dict.fromkeys(("fcntl", "resource", "pwd", "grp", "termios")))
+del os.fork, os.sched_yield, signal.SIGKILL, signal.SIGHUP, ctypes.CDLL
+"""
+    program = f"{like_windows}{line}\nprint(*sys.modules)\nfrom orderbook import *\nExchange().book('ETH/USDC')"
+    loaded = subprocess.run([sys.executable, "-c", program], check=True, stdout=subprocess.PIPE, text=True).stdout
+    assert [module for module in loaded.split() if re.match(NOT_IN_A_CLIENT, module)] == []
+
+
+def test_exported_names_are_those_of_the_type_checker() -> None:
+    for node in ast.walk(ast.parse(Path(orderbook.__file__).read_text())):
+        if isinstance(node, ast.ImportFrom) and node.module.startswith("orderbook"):
+            for alias in node.names:
+                assert getattr(orderbook, alias.name) is getattr(sys.modules[node.module], alias.name)
 
 
 def test_one_module_creates_all_http_servers() -> None:
     """A server with aiohttp's defaults would decompress unauthenticated requests."""
     makers = ("AppRunner", "ServerRunner", "TCPSite", "run_app")
-    assert [file.name for file in FILES if any(maker in file.read_text() for maker in makers)] == ["http_server.py"]
+    found = [module for module, file in MODULES.items() if any(maker in file.read_text() for maker in makers)]
+    assert found == ["raftgroup.network.http_server"]

@@ -14,13 +14,13 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import uvloop
+from orderbook.client.network import connect
 
 from orderbook import Order
 from orderbook.addons.history.database import Database
 from orderbook.addons.history.follower import Follower
 from orderbook.addons.history.source import Source
 from orderbook.bench.order_flow import PAIRS, OrderFlow
-from orderbook.client.network import connect
 from orderbook.client.websockets import WebSocketFeedSource
 from support.process.postgresql import running_postgresql
 from support.process.processes import SECONDS, Running, running_group

@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import asyncio
 import re
-import sys
 from collections.abc import Iterator
 from contextlib import AsyncExitStack
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
 
 from orderbook import Client
 from support.client.contract import TradingContract
+from support.client.programs import python
 from support.paths import ROOT
-from support.process.processes import SECONDS, finish, local, start_command
+from support.process.processes import SECONDS, command, local
 
 _BLOCK = re.compile(r"^```(python|text)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
@@ -35,20 +36,17 @@ class TestClient(TradingContract):
     pass
 
 
-async def python(*arguments: object) -> str:
-    ended = await finish(await start_command(*arguments, program=[sys.executable, "-W", "error"]))
-    assert (ended.code, ended.err) == (0, "")
-    return ended.out
-
-
-async def test_the_guide_prints_the_documented_output(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    page = (ROOT / "docs/python.md").read_text()
-    options = re.search(r"^    orderbook local --auth none (.*)$", page, re.MULTILINE)[1].split()
-    code, output = (
-        "".join(text for found, text in _BLOCK.findall(page) if found == kind) for kind in ("python", "text")
-    )
+@pytest.mark.parametrize("document", ["README.md", "docs/python.md"])
+async def test_a_document_prints_what_it_shows(document: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    page = (ROOT / document).read_text()
+    options = re.search(r"^    (?:\.venv/bin/)?orderbook local (.*)$", page, re.MULTILINE)[1].split()
+    blocks = _BLOCK.findall(page)
+    code = "".join(text for kind, text in blocks if kind == "python")
+    output = "".join(text for (before, _), (kind, text) in pairwise(blocks) if (before, kind) == ("python", "text"))
     async with local(tmp_path, *options) as group:
         monkeypatch.setenv("ORDERBOOK_NODES", group.nodes)
+        for arguments in re.findall(r"^    \$ \.venv/bin/orderbook (place .*)$", page, re.MULTILINE):
+            assert (await command(*arguments.split())).code == 0
         assert await python("-c", code) == output
 
 

@@ -9,9 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from orderbook.book import Order, Side
+from orderbook import AsyncClient
 from orderbook.client.api import ApiRejected
-from orderbook.client.network import connect
 from support.process.processes import ENVIRONMENT, SECONDS, STABLE_LEADER, Running, command, running_group, until
 
 PAIR = "ETH/USDC"
@@ -30,9 +29,8 @@ async def resting(running: Running, trader: str) -> list[int]:
 
 async def test_a_suspended_group_keeps_the_sessions_of_live_clients(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path, pairs=[PAIR]) as running:
-        client = await connect(running.group.addresses())
-        orders = client.streams.produce(Order, cancel_on_disconnect=True, session_timeout_ms=SESSION_MS)
-        await orders.send(Order(1, PAIR, Side.BID, 100, 1, "alice"))
+        client = AsyncClient(running.nodes, patience=SECONDS, cancel_on_disconnect=True, session_timeout_ms=SESSION_MS)
+        await client.place("bid", PAIR, 1, 100, id=1, trader="alice")
         processes = [node.process for node in running.group.nodes if node.process is not None]
         for process in processes:
             process.send_signal(signal.SIGSTOP)
@@ -40,7 +38,7 @@ async def test_a_suspended_group_keeps_the_sessions_of_live_clients(tmp_path: Pa
         await until(lambda: running.runtime.monotonic() > woken, "the session's timeout has passed")
         for process in processes:
             process.send_signal(signal.SIGCONT)
-        await orders.send(Order(2, PAIR, Side.BID, 100, 1, "alice"))
+        await client.place("bid", PAIR, 1, 100, id=2, trader="alice")
         assert await resting(running, "alice") == [1, 2]
         await client.close()
 
@@ -58,10 +56,9 @@ async def test_sessions_and_expiry_work_after_the_clocks_were_ahead(tmp_path: Pa
 
 
 async def a_session_ends(running: Running) -> None:
-    client = await connect(running.group.addresses())
-    orders = client.streams.produce(Order, cancel_on_disconnect=True, session_timeout_ms=5_000)
-    await orders.send(Order(2, PAIR, Side.BID, 100, 1, "bob"))
-    await orders._on_close()  # disconnect without closing the session
+    client = AsyncClient(running.nodes, patience=SECONDS, cancel_on_disconnect=True, session_timeout_ms=5_000)
+    await client.place("bid", PAIR, 1, 100, id=2, trader="bob")
+    await client._remote._batches._stream.close()  # disconnect without closing the session
     await until_no_orders(running, "bob")
     await client.close()
 

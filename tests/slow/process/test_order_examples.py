@@ -14,7 +14,7 @@ from orderbook.client.api import ApiClient
 from orderbook.server.local_group import LocalGroup
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.cli.run import json_lines, run
-from support.client.examples import run as run_python
+from support.client.programs import python
 from support.paths import ROOT
 from support.process.processes import KEY, SECONDS, end_group, raise_it
 from support.process.processes import command as run_process
@@ -55,7 +55,9 @@ async def test_the_examples_and_their_audit_trail(tmp_path: Path, monkeypatch: p
             if kind == "console":
                 await check_console(block)
             elif kind == "python":
-                await run_python(block.replace("http://127.0.0.1:8443", address), 1, {})
+                printed = await python("-c", block.replace("http://127.0.0.1:8443", address))
+            elif kind == "text":
+                assert printed == block
             else:
                 (tmp_path / "spot.jsonl").write_text(block)
         await until_archived(runtime, group)

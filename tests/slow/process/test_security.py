@@ -14,10 +14,9 @@ from typing import Any
 import aiohttp
 import pytest
 
-from orderbook.book import Order, Side
+from orderbook import AsyncClient
 from orderbook.client.api import ApiClient, ApiRejected
 from orderbook.client.credentials import ClientCredentials
-from orderbook.client.network import connect
 from orderbook.protocol.tokens import public_jwks
 from orderbook.server.local_group import LocalGroup, last_lines
 from raftgroup.asyncio_runtime import AsyncioRuntime
@@ -122,9 +121,8 @@ async def test_orders_are_accepted_and_roles_are_enforced(tmp_path: Path) -> Non
 
 async def test_all_credentials_are_rotated_under_load(tmp_path: Path) -> None:
     async with secured(tmp_path) as (made, http):
-        client = await connect(made.group.addresses(), token_file=made.token, ca=made.trust)
-        orders = client.streams.produce(Order)
-        await orders.when(SECONDS).subscribed()
+        client = AsyncClient(made.group.addresses(), token_file=made.token, ca=made.trust, patience=SECONDS)
+        await client.cancel_all()  # connects
         ended = asyncio.Event()
 
         async def trade() -> int:
@@ -132,8 +130,7 @@ async def test_all_credentials_are_rotated_under_load(tmp_path: Path) -> None:
             placed = 0
             while not ended.is_set():
                 placed += 1
-                outcome = await orders.send(Order(placed, PAIR, Side.BID, 1 + placed % 1000, 1, "alice"))
-                assert outcome.rejected is None
+                await client.place("bid", PAIR, 1, 1 + placed % 1000, id=placed, trader="alice")
                 await asyncio.sleep(0.002)
             return placed
 

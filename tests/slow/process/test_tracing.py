@@ -17,8 +17,7 @@ from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 
-from orderbook.book import Fill, Order, Side
-from orderbook.client.network import connect
+from orderbook import AsyncClient
 from orderbook.server.endpoints import Endpoints
 from orderbook.server.open_telemetry import OpenTelemetryTracer
 from support.process.collectors import CollectedSpan, collecting
@@ -69,12 +68,11 @@ async def test_one_trace_covers_an_order_from_the_client_to_the_fill(
             edge = next(node for node in running.group.nodes if node.name != leader)
             address = running.group.addresses()[running.group.nodes.index(edge)]
             program = TracedProgram()
-            client = await connect([address], tracer=program.tracer)
-            fills, orders = client.streams.consume(Fill), client.streams.produce(Order)
-            await fills.when().subscribed()
-            await orders.send(Order(1, PAIR, Side.ASK, 100, 5, "alice"))
+            client = AsyncClient(address, tracer=program.tracer, patience=SECONDS)
+            fills = await client.fills()
+            await client.place("ask", PAIR, 5, 100, id=1, trader="alice")
             with program.provider.get_tracer("program").start_as_current_span("trade") as trade:
-                outcome = await orders.send(Order(2, PAIR, Side.BID, 100, 5, "bob"))
+                outcome = await client.place("bid", PAIR, 5, 100, id=2, trader="bob")
             assert (await anext(fills)).bid_order_id == 2
             execute = program.execute()
             await until(lambda: len(collector.of(execute.trace)) == 9, "all spans of the second order arrived")

@@ -10,7 +10,9 @@ from typing import Any, Self
 
 from orderbook import AsyncClient
 from orderbook.book import OrderBook
+from orderbook.server.api.access import OpenAccess
 from orderbook.server.api.application import client_application
+from orderbook.server.api.websockets import ClientSockets
 from orderbook.server.feeds.publisher import Feeds
 from raftgroup import Group, Network, ReplicaOptions
 from raftgroup.network.http_server import HttpServer
@@ -68,9 +70,10 @@ class Nodes:
         self.groups[name] = await network.join(OrderBook([PAIR]), key=KEY, options=OPTIONS, storage=STORE)
         member = self.groups[name]._member
         runtime = member.setup.runtime
-        feeds = Feeds(runtime, member)
-        server = HttpServer(runtime, client_application(runtime, member, feeds))
+        feeds, sockets = Feeds(runtime, member), ClientSockets(runtime, OpenAccess())
+        server = HttpServer(runtime, client_application(runtime, member, feeds, sockets=sockets))
         stack.push_async_callback(server.close)
+        stack.callback(sockets.close)
         stack.callback(feeds.close)
         await server.start("127.0.0.1", int(self.urls.get(name, ":0").rpartition(":")[2]))  # the same after a restart
         self.urls[name] = server.url
