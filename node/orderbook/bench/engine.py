@@ -14,21 +14,18 @@ from typing import Any
 from orderbook.bench.order_flow import MIX, PAIRS, TRADERS, OrderFlow
 from orderbook.book import FORM, Assets, Deposit, OrderBook, Role
 from orderbook.book.codec import encode_commands, pack
+from raftgroup.state_machine import ApplyContext
 
 __all__ = ["MIX", "measure"]
 
 
-class EntryContext:
+class EntryContext(ApplyContext):
     """The log position, time and user of the entries that a benchmark applies."""
 
-    now_ms = 0
-    elapsed_ms = 0
-    principal = "bench"
-    role = int(Role.ADMIN)
-    session = 0
-    machine_version = OrderBook.version
-    machine_bytes = 1 << 50
-    index = 0
+    def __init__(self) -> None:
+        super().__init__()
+        self.principal, self.role = "bench", int(Role.ADMIN)
+        self.machine_version, self.machine_bytes = OrderBook.version, 1 << 50
 
 
 def measure(commands: int, batch: int, accounts: bool = False) -> dict[str, Any]:

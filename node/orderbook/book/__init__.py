@@ -11,6 +11,7 @@ levels, visibility            the sum of events by price, and the events that a 
 queries                       queries and their results
 
 command_reader                reads the bytes of a batch into integers
+command_fields                the positions of the fields of each command
 trading                       runs a batch, and the commands of traders in it
 administration, transfers     the commands of admins
 order_reader, order_checks    validate an order: its fields, and then against the state
@@ -56,7 +57,6 @@ from orderbook.book.commands import (
     Reinstate,
     Resume,
     ResumePair,
-    Role,
     Suspend,
     Withdraw,
 )
@@ -103,12 +103,11 @@ from orderbook.book.queries import (
     Balances,
     BrokenLaws,
     Expiries,
-    Filled,
     Fills,
     FindOrder,
     FinishedOrders,
     Limits,
-    OrderById,
+    MemoryUsed,
     OrderCount,
     Orders,
     OrderState,
@@ -118,6 +117,7 @@ from orderbook.book.queries import (
 )
 from orderbook.book.raw_events import from_json, to_json, typed
 from orderbook.book.results import CommandResult
+from raftgroup.roles import Role
 
 __all__ = [
     "OrderBook",
@@ -191,11 +191,10 @@ __all__ = [
     "Fills",
     "OrderCount",
     "Orders",
-    "OrderById",
     "Pairs",
     "Limits",
     "Expiries",
-    "Filled",
+    "MemoryUsed",
     "FindOrder",
     "OrderState",
     "FinishedOrders",

@@ -31,6 +31,7 @@ COMPILED = (
     "accounts",
     "administration",
     "amounts",
+    "command_fields",
     "command_reader",
     "constants",
     "endings",

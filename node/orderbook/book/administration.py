@@ -1,15 +1,7 @@
 """Commands that need the admin role: pairs, limits, halts and suspensions. See also ``transfers``.
 
-Pairs and limits are replicated state, because nothing outside the log may affect the engine. The commands are::
-
-    [DEFINE_PAIR, pair, tick, lot, fills kept, max quantity, min price, max price, controls...]
-    [CHANGE_PAIR, pair, max quantity, min price, max price, controls...]      nil: unchanged
-    [HALT_PAIR, pair, cancel]   [RESUME_PAIR, pair]
-    [CONFIGURE, trader, max open orders, rate commands, rate window ms, max stops, finished kept]
-    [HALT, cancel]   [RESUME]
-    [SUSPEND, trader, cancel]   [REINSTATE, trader]
-
-The controls of a pair are max value, collar, reference price, maker fee and taker fee.
+Pairs and limits are replicated state, because nothing outside the log may affect the engine. In CHANGE_PAIR, nil leaves
+a limit unchanged. The *controls* of a pair are max value, collar, reference price, maker fee and taker fee.
 
 Both the leader and the operator may propose the configured pairs. Therefore a repeated definition with the same tick
 and lot changes nothing, not even the limits. A different tick or lot is rejected with ``pair_exists``.
@@ -27,6 +19,7 @@ from typing import Any
 
 from mypy_extensions import i64
 
+from orderbook.book import command_fields as at
 from orderbook.book import constants as c
 from orderbook.book.command_reader import ABSENT, NO, YES, CommandReader
 from orderbook.book.mass_cancel import cancel_of_trader, clear_pair
@@ -40,8 +33,13 @@ _DIGITS = "0123456789"
 _MOST_DIGITS = 36
 _DEFAULT_FILLS_KEPT = 1000
 _MAX_LIMIT = 1000000000
-# Of the limits in a CONFIGURE command
-_LIMIT_RANGES = [(0, _MAX_LIMIT), (0, _MAX_LIMIT), (1, c.MAX_WINDOW_MS), (0, _MAX_LIMIT), (1, c.MAX_FINISHED_KEPT)]
+_LIMIT_RANGES = {
+    at.CONFIGURE_MAX_OPEN_ORDERS: (0, _MAX_LIMIT),
+    at.CONFIGURE_RATE_COMMANDS: (0, _MAX_LIMIT),
+    at.CONFIGURE_RATE_WINDOW: (1, c.MAX_WINDOW_MS),
+    at.CONFIGURE_MAX_STOPS: (0, _MAX_LIMIT),
+    at.CONFIGURE_FINISHED_KEPT: (1, c.MAX_FINISHED_KEPT),
+}
 
 
 def administer(book: Book, operation: i64, command: CommandReader) -> i64:
@@ -59,7 +57,7 @@ def administer(book: Book, operation: i64, command: CommandReader) -> i64:
         return _configure(book, command)
     if operation == c.HALT:
         return _halt(book, command)
-    if operation == c.RESUME and command.length == 1:
+    if operation == c.RESUME and command.ends_at(at.OPERATION):
         return _resume(book)
     if operation in (c.SUSPEND, c.REINSTATE):
         return _suspend(book, command, is_suspended=operation == c.SUSPEND)
@@ -99,20 +97,20 @@ def increment(value: Any) -> str | None:
 
 
 def _define_pair(book: Book, command: CommandReader) -> i64:
-    if not 2 <= command.length <= (13 if book.version > 1 else 8):
+    if not command.ends_between(at.PAIR, at.DEFINE_PAIR_LIMITS + at.LIMITS_TAKER_FEE):
         return c.MALFORMED
-    name = command.text(1)
+    name = command.text(at.PAIR)
     if name is None or not is_pair_name(name) or (book.has_accounts and len(set(name.split("/"))) == 1):
         return c.INVALID_PAIR
-    tick = "1" if command.field(2) == ABSENT else increment(command.text(2))
-    lot = "1" if command.field(3) == ABSENT else increment(command.text(3))
+    tick = "1" if command.field(at.DEFINE_PAIR_TICK) == ABSENT else increment(command.text(at.DEFINE_PAIR_TICK))
+    lot = "1" if command.field(at.DEFINE_PAIR_LOT) == ABSENT else increment(command.text(at.DEFINE_PAIR_LOT))
     if tick is None or lot is None:
         return c.INVALID_INCREMENT
-    fills_kept = command.field_or(4, _DEFAULT_FILLS_KEPT)
+    fills_kept = command.field_or(at.DEFINE_PAIR_FILLS_KEPT, _DEFAULT_FILLS_KEPT)
     if not 0 <= fills_kept <= c.MAX_FILLS_KEPT:
         return c.INVALID_LIMIT
     new = Pair(name, len(book.pairs), tick, lot, fills_kept)
-    reason = _set_limits(book, new, command, 5) or _add_pair(book, new)
+    reason = _set_limits(book, new, command, at.DEFINE_PAIR_LIMITS) or _add_pair(book, new)
     if reason == c.OK:
         pair = book.pairs[name]
         limits = (pair.fills.capacity, pair.max_quantity, pair.min_price, pair.max_price)
@@ -135,14 +133,15 @@ def _add_pair(book: Book, pair: Pair) -> i64:
 
 def _set_limits(book: Book, pair: Pair, command: CommandReader, first: i64) -> i64:
     """Set the limits and controls that a command has from position ``first`` on, if all of them are valid."""
-    max_quantity = command.field_or(first, pair.max_quantity)
-    min_price = command.field_or(first + 1, pair.min_price)
-    max_price = command.field_or(first + 2, pair.max_price)
-    collar = command.field_or(first + 4, pair.collar_bps)
-    reference = command.field_or(first + 5, pair.reference_price)
-    maker = command.field_or(first + 6, maker_rate(pair.fee_rates))
-    taker = command.field_or(first + 7, taker_rate(pair.fee_rates))
-    controls: list[int] = [command.amount_or(first + 3, pair.max_value), collar, reference, maker, taker]
+    max_quantity = command.field_or(first + at.LIMITS_MAX_QUANTITY, pair.max_quantity)
+    min_price = command.field_or(first + at.LIMITS_MIN_PRICE, pair.min_price)
+    max_price = command.field_or(first + at.LIMITS_MAX_PRICE, pair.max_price)
+    collar = command.field_or(first + at.LIMITS_COLLAR, pair.collar_bps)
+    reference = command.field_or(first + at.LIMITS_REFERENCE_PRICE, pair.reference_price)
+    maker = command.field_or(first + at.LIMITS_MAKER_FEE, maker_rate(pair.fee_rates))
+    taker = command.field_or(first + at.LIMITS_TAKER_FEE, taker_rate(pair.fee_rates))
+    max_value = command.amount_or(first + at.LIMITS_MAX_VALUE, pair.max_value)
+    controls: list[int] = [max_value, collar, reference, maker, taker]
     if max_quantity < 1 or not 1 <= min_price <= max_price:
         return c.INVALID_LIMIT
     if min(controls) < 0 or collar > c.BASIS_POINTS or max(maker, taker) > c.MILLIONTHS:
@@ -163,12 +162,12 @@ def _known_pair(book: Book, name: str | None) -> Pair | None:
 
 
 def _change_pair(book: Book, command: CommandReader) -> i64:
-    if not 2 <= command.length <= (10 if book.version > 1 else 5):
+    if not command.ends_between(at.PAIR, at.CHANGE_PAIR_LIMITS + at.LIMITS_TAKER_FEE):
         return c.MALFORMED
-    pair = _known_pair(book, command.text(1))
+    pair = _known_pair(book, command.text(at.PAIR))
     if pair is None:
         return c.UNKNOWN_PAIR
-    reason = _set_limits(book, pair, command, 2)
+    reason = _set_limits(book, pair, command, at.CHANGE_PAIR_LIMITS)
     if reason == c.OK:
         limits = (pair.max_quantity, pair.min_price, pair.max_price)
         book.events.write(c.PAIR_CHANGED, pair.name, *limits, *_controls_in_event(pair))
@@ -176,10 +175,10 @@ def _change_pair(book: Book, command: CommandReader) -> i64:
 
 
 def _halt_pair(book: Book, command: CommandReader) -> i64:
-    cancels = command.field_or(2, NO)
-    if not 2 <= command.length <= 3 or cancels not in (NO, YES):
+    cancels = command.field_or(at.HALT_PAIR_CANCEL, NO)
+    if not command.ends_between(at.PAIR, at.HALT_PAIR_CANCEL) or cancels not in (NO, YES):
         return c.MALFORMED
-    pair = _known_pair(book, command.text(1))
+    pair = _known_pair(book, command.text(at.PAIR))
     if pair is None:
         return c.UNKNOWN_PAIR
     pair.is_halted = True
@@ -190,9 +189,9 @@ def _halt_pair(book: Book, command: CommandReader) -> i64:
 
 
 def _resume_pair(book: Book, command: CommandReader) -> i64:
-    if command.length != 2:
+    if not command.ends_at(at.PAIR):
         return c.MALFORMED
-    pair = _known_pair(book, command.text(1))
+    pair = _known_pair(book, command.text(at.PAIR))
     if pair is None:
         return c.UNKNOWN_PAIR
     if pair.name in book.pending.pairs:
@@ -204,8 +203,8 @@ def _resume_pair(book: Book, command: CommandReader) -> i64:
 
 def _halt(book: Book, command: CommandReader) -> i64:
     """Reject all orders and amends until RESUME, and optionally cancel all orders."""
-    cancels = command.field_or(1, NO)
-    if command.length > 2 or cancels not in (NO, YES):
+    cancels = command.field_or(at.HALT_CANCEL, NO)
+    if not command.ends_between(at.OPERATION, at.HALT_CANCEL) or cancels not in (NO, YES):
         return c.MALFORMED
     book.is_halted = True
     book.events.write(c.KILLED)
@@ -225,10 +224,11 @@ def _resume(book: Book) -> i64:
 
 def _suspend(book: Book, command: CommandReader, is_suspended: bool) -> i64:
     """Suspend or reinstate a trader."""
-    cancels = command.field_or(2, NO)
-    if not 2 <= command.length <= (3 if is_suspended else 2) or cancels not in (NO, YES):
+    cancels = command.field_or(at.SUSPEND_CANCEL, NO)
+    last: i64 = at.SUSPEND_CANCEL if is_suspended else at.SUSPEND_TRADER
+    if not command.ends_between(at.SUSPEND_TRADER, last) or cancels not in (NO, YES):
         return c.MALFORMED
-    name = command.name(1)
+    name = command.name(at.SUSPEND_TRADER)
     if name is None or not name.is_valid_trader:
         return c.INVALID_TRADER
     trader = book.trader_of(name)
@@ -242,42 +242,43 @@ def _suspend(book: Book, command: CommandReader, is_suspended: bool) -> i64:
 
 
 def _configure(book: Book, command: CommandReader) -> i64:
-    if not 2 <= command.length <= (7 if book.version > 1 else 5):
+    if not command.ends_between(at.CONFIGURE_TRADER, at.CONFIGURE_FINISHED_KEPT):
         return c.MALFORMED
-    name = command.name(1)
-    if command.field(1) != ABSENT and (name is None or not name.is_valid_trader):
+    name = command.name(at.CONFIGURE_TRADER)
+    if command.field(at.CONFIGURE_TRADER) != ABSENT and (name is None or not name.is_valid_trader):
         return c.INVALID_TRADER
-    for position, (least, most) in enumerate(_LIMIT_RANGES, start=2):
+    for position, (least, most) in _LIMIT_RANGES.items():
         if not least <= command.field_or(position, least) <= most:
             return c.INVALID_LIMIT
     if name is None:
         limits = _configure_defaults(book, command)
-    elif command.field(6) == ABSENT:
+    elif command.field(at.CONFIGURE_FINISHED_KEPT) == ABSENT:
         limits = _configure_trader(book, book.trader_of(name), command)
     else:
         return book.explain(c.INVALID_LIMIT, "finished_kept is the same for all traders")
-    if command.field(5) == ABSENT and command.field(6) == ABSENT:
-        del limits[3:]
+    if command.field(at.CONFIGURE_MAX_STOPS) == ABSENT and command.field(at.CONFIGURE_FINISHED_KEPT) == ABSENT:
+        del limits[at.CONFIGURE_MAX_STOPS - at.CONFIGURE_MAX_OPEN_ORDERS :]  # the event omits both
     book.events.write(c.CONFIGURED, "" if name is None else name.text, *limits)
     return c.OK
 
 
 def _configure_defaults(book: Book, command: CommandReader) -> list[int]:
-    book.max_open_orders = command.field_or(2, book.max_open_orders)
-    book.rate_commands = command.field_or(3, book.rate_commands)
-    book.rate_window_ms = command.field_or(4, book.rate_window_ms)
-    book.max_stops = command.field_or(5, book.max_stops)
-    book.finished_kept = command.field_or(6, book.finished_kept)
+    book.max_open_orders = command.field_or(at.CONFIGURE_MAX_OPEN_ORDERS, book.max_open_orders)
+    book.rate_commands = command.field_or(at.CONFIGURE_RATE_COMMANDS, book.rate_commands)
+    book.rate_window_ms = command.field_or(at.CONFIGURE_RATE_WINDOW, book.rate_window_ms)
+    book.max_stops = command.field_or(at.CONFIGURE_MAX_STOPS, book.max_stops)
+    book.finished_kept = command.field_or(at.CONFIGURE_FINISHED_KEPT, book.finished_kept)
     return [book.max_open_orders, book.rate_commands, book.rate_window_ms, book.max_stops, book.finished_kept]
 
 
 def _configure_trader(book: Book, trader: Trader, command: CommandReader) -> list[int]:
-    if all(command.field(position) == ABSENT for position in range(2, 6)):
+    positions = range(at.CONFIGURE_MAX_OPEN_ORDERS, at.CONFIGURE_MAX_STOPS + 1)
+    if all(command.field(position) == ABSENT for position in positions):
         trader.max_open_orders = trader.rate_commands = trader.rate_window_ms = trader.max_stops = -1
-    trader.max_open_orders = command.field_or(2, trader.max_open_orders)
-    trader.rate_commands = command.field_or(3, trader.rate_commands)
-    trader.rate_window_ms = command.field_or(4, trader.rate_window_ms)
-    trader.max_stops = command.field_or(5, trader.max_stops)
+    trader.max_open_orders = command.field_or(at.CONFIGURE_MAX_OPEN_ORDERS, trader.max_open_orders)
+    trader.rate_commands = command.field_or(at.CONFIGURE_RATE_COMMANDS, trader.rate_commands)
+    trader.rate_window_ms = command.field_or(at.CONFIGURE_RATE_WINDOW, trader.rate_window_ms)
+    trader.max_stops = command.field_or(at.CONFIGURE_MAX_STOPS, trader.max_stops)
     book.touch(trader)
     book.forget_idle(trader)
     return [trader.max_open_orders, trader.rate_commands, trader.rate_window_ms, trader.max_stops, -1]

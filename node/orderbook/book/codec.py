@@ -1,7 +1,7 @@
 """The body of a log entry: a msgpack array of commands, each a positional array.
 
 The client encodes the body, and it stays encoded until ``OrderBook.apply`` reads it. Trailing defaults are omitted.
-``trading`` and ``administration`` list the fields of the commands.
+``command_fields`` lists the fields of the commands.
 """
 
 from __future__ import annotations

@@ -96,6 +96,14 @@ class CommandReader:
         self.length = self._values[end]
         self._start = end + 1
 
+    def ends_at(self, position: i64) -> bool:
+        """Return whether the last field of the current command has this position."""
+        return self.length == position + 1
+
+    def ends_between(self, first: i64, last: i64) -> bool:
+        """Return whether the last field of the current command has a position from ``first`` to ``last``."""
+        return first < self.length <= last + 1
+
     def field(self, position: i64) -> i64:
         """Return a field of the current command; see the table above."""
         if position >= self.length:

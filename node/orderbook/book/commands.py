@@ -7,27 +7,18 @@ only their enums. ``OrderBook.apply`` validates each command on every node, and 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from enum import IntEnum
 from typing import Any, Protocol
 
+from orderbook.book import command_fields as at
 from orderbook.book import constants as c
 from orderbook.book.enums import CodedEnum, OrderType, SelfTrade, Side, TimeInForce
 
 Row = tuple[Any, ...]
 
-_PLACE_FIELDS = 20
 _NO_DETAILS = (None,) * 8
 _ENUM_FIELDS: tuple[tuple[str, type[CodedEnum]], ...] = (
     ("side", Side), ("type", OrderType), ("time_in_force", TimeInForce), ("self_trade", SelfTrade),
 )  # fmt: skip
-
-
-class Role(IntEnum):
-    """The permissions of a principal. Observers cannot send commands."""
-
-    OBSERVER = c.OBSERVER
-    TRADER = c.TRADER
-    ADMIN = c.ADMIN
 
 
 class Command(Protocol):
@@ -129,9 +120,9 @@ class PlaceOco:
 
     def encoded(self) -> Row:
         limit = PlaceOrder(self.order).encoded()
-        padding = (None,) * (_PLACE_FIELDS - len(limit))
+        padding = (None,) * (at.STOP_TRIGGER_PRICE - len(limit))
         stop = (self.stop_limit_price, self.stop_worst_price, self.stop_id, self.stop_client_order_id or None)
-        return (c.PLACE_OCO, *limit[1:], *padding, self.trigger_price, *_trimmed(stop))
+        return (c.PLACE_OCO, *limit[at.ID :], *padding, self.trigger_price, *_trimmed(stop))
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from typing import Final
 
-VERSION: Final = 2  # of the rules
+VERSION: Final = 1  # of the rules
 FEE_ACCOUNT: Final = "@fees"  # the trader that receives all fees
 
 # Ranges
 MAX_INTEGER: Final = 9007199254740991  # 2^53 - 1, which is exact in JSON; for ids, prices, quantities and times
 MAX_EXPIRY: Final = 253402300799999  # the end of the year 9999 in ms; rejects times in microseconds
 MAX_AMOUNT: Final = 4611686018427387903  # 2^62 - 1; for the value of an order, and the supply of an asset
-MAX_CHOSEN_ID: Final = 4503599627370495  # 2^52 - 1; version 1 assigns the ids above
+MAX_CHOSEN_ID: Final = 4503599627370495  # 2^52 - 1
 FIRST_ASSIGNED_ID: Final = 900000000000000  # 15 digits, because spreadsheets round longer numbers
 LAST_ASSIGNED_ID: Final = 999999999999999
 MAX_LEVEL_TOTAL: Final = 9223372036854775807  # 2^63 - 1
@@ -81,8 +81,7 @@ DEFINE_ASSET: Final = 20
 DEPOSIT: Final = 21
 WITHDRAW: Final = 22
 
-# Roles
-OBSERVER: Final = 1
+# The values of raftgroup.roles.Role that may send commands
 TRADER: Final = 2
 ADMIN: Final = 3
 

@@ -15,11 +15,10 @@ from orderbook.book.state import Book
 def finish(book: Book, order: LiveOrder, status: i64, reason: i64) -> None:
     """Give an order its final status, and free its hold. It must not be in the book."""
     order.status, order.reason = u8(status), u8(reason)
-    order.updated = book.stamp
+    order.updated = book.now
     if order.held:
         update_hold(book, order)
-    if book.version > 1:
-        remember(book, order)
+    remember(book, order)
 
 
 def end(book: Book, order: LiveOrder, status: i64, reason: i64) -> None:

@@ -68,9 +68,9 @@ class EventWriter:
             else:
                 self._integer(field)
 
-    def accepted(self, order: LiveOrder, with_terms: bool) -> None:
-        """Write ``accepted``. ``with_terms`` allows the last three fields, which are omitted if all are defaults."""
-        with_terms = with_terms and (order.expiry != c.NEVER or order.post_only or order.self_trade != c.ALLOW)
+    def accepted(self, order: LiveOrder) -> None:
+        """Write ``accepted``. Its last three fields are omitted if all of them have their defaults."""
+        with_terms = order.expiry != c.NEVER or order.post_only or order.self_trade != c.ALLOW
         self._begin(c.ACCEPTED, 14 if with_terms else 11)
         self._order(order)
         shown = order.shown()
@@ -105,7 +105,7 @@ class EventWriter:
             resting >>= 8
 
     def fill(self, trade: Trade, bid: LiveOrder, ask: LiveOrder) -> None:
-        self._begin(c.FILL, 14 if trade.number else 13)
+        self._begin(c.FILL, 14)
         self._wide_integer(bid.number)
         self._wide_integer(ask.number)
         self._out.write(bid.side.pair.packed_name)
@@ -117,8 +117,7 @@ class EventWriter:
         self._wide_integer(trade.time_ms)
         self._out.write(bid.trader.packed_name)
         self._out.write(ask.trader.packed_name)
-        if trade.number:
-            self._wide_integer(trade.number)
+        self._wide_integer(trade.number)
 
     def cancelled(self, order: LiveOrder, quantity: i64, open: i64, reason: i64) -> None:
         self._begin(c.CANCELLED, 10)

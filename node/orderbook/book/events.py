@@ -122,7 +122,7 @@ class Fill(BaseEvent, Generic[Number]):
     time_ms: int
     bid_trader: str
     ask_trader: str
-    trade_id: int = 0
+    trade_id: int
 
     def __str__(self) -> str:
         return f"Fill(bid={self.bid_order_id}, ask={self.ask_order_id}, {self.pair}@{self.price}, qty={self.quantity})"

@@ -21,11 +21,11 @@ def accept(book: Book, order: LiveOrder) -> None:
     """Execute a new order that has its id and has passed all checks. A stop only begins to wait."""
     pair = order.side.pair
     order.session = book.session
-    order.created = order.updated = book.stamp
+    order.created = order.updated = book.now
     order.fee_rates = pair.fee_rates
     order.side.accepted += 1
     update_hold(book, order)
-    book.events.accepted(order, with_terms=book.version > 1)
+    book.events.accepted(order)
     if order.details is not None:
         order.seal()
         book.events.report(order, c.EXECUTION_NEW)
@@ -77,7 +77,7 @@ def _start(book: Book, order: LiveOrder) -> None:
     side, pair = order.side, order.side.pair
     cancel_partner(book, order)
     book.remove(order)
-    order.status, order.updated = c.STATUS_OPEN, book.stamp
+    order.status, order.updated = c.STATUS_OPEN, book.now
     pair.triggered += 1
     book.events.report(order, c.EXECUTION_TRIGGERED)
     if order.kind == c.MARKET:

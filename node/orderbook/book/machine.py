@@ -1,7 +1,8 @@
 """``OrderBook``: the matching engine as a replicated state machine.
 
 Equal entries produce equal events and state hashes on every node, both compiled and interpreted. The engine has no
-clock and does no I/O.
+clock and does no I/O: expiry uses the log time of the context, and rate limits use its elapsed time. New orders are
+accepted until the book uses ``machine_bytes`` of memory.
 
 Each batch first does the work that is due, such as expiring orders, and then executes its commands in order. A TICK
 entry has no commands; it continues mass cancels and busy pairs. The work of each step is bounded. An entry may contain
@@ -15,7 +16,7 @@ expected number of commands, all of them are rejected.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any, Protocol
+from typing import Any
 
 from orderbook.book.codec import encode_commands, holds_commands
 from orderbook.book.commands import Command, DefineAsset, DefinePair, EnableAccounts, PairSpec
@@ -30,26 +31,9 @@ from orderbook.book.snapshots import dump, load
 from orderbook.book.state import Book
 from orderbook.book.trading import run_batch, run_tick
 from orderbook.book.visibility import visible
-from raftgroup.state_machine import RawEvent
+from raftgroup.state_machine import ApplyContext, RawEvent
 
 _RELEASED_PER_SLICE = 2_000
-
-
-class ApplyContext(Protocol):
-    """The log position, time and principal of a batch. ``session`` is 0 outside of a session.
-
-    Expiry uses log time (``now_ms``), and rate limits use elapsed time (``elapsed_ms``). New orders are accepted until
-    the book uses ``machine_bytes`` of memory.
-    """
-
-    index: int
-    now_ms: int
-    elapsed_ms: int
-    principal: str
-    role: int
-    session: int
-    machine_bytes: int
-    machine_version: int
 
 
 class OrderBook:
@@ -104,7 +88,7 @@ class OrderBook:
         return run_batch(
             self._book, body, count,
             context.index, context.now_ms, context.elapsed_ms,
-            context.principal, context.role, context.session, context.machine_bytes, context.machine_version,
+            context.principal, context.role, context.session, context.machine_bytes,
         )  # fmt: skip
 
     def tick(self, context: ApplyContext) -> Sequence[RawEvent]:
@@ -160,9 +144,7 @@ class OrderBook:
             pass
 
     def _begin(self, context: ApplyContext) -> Book:
-        self._book.begin(
-            context.index, context.now_ms, context.elapsed_ms, context.machine_bytes, context.machine_version
-        )
+        self._book.begin(context.index, context.now_ms, context.elapsed_ms, context.machine_bytes)
         return self._book
 
 

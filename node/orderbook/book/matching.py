@@ -33,13 +33,13 @@ from orderbook.book.pairs import BookSide, Trade
 from orderbook.book.state import Book
 
 
-def fillable(book: Book, side: BookSide, price: i64, wanted: i64, trader: Trader, mode: i64) -> i64:
-    """Return how much of ``wanted`` a taker at ``price`` could trade with ``side`` in this batch.
+def check_fill(book: Book, side: BookSide, price: i64, wanted: i64, trader: Trader, mode: i64) -> i64:
+    """Return OK if a taker at ``price`` could trade all of ``wanted`` with ``side``, and otherwise WOULD_NOT_FILL.
 
-    Return ``-SEARCH_LIMIT_EXCEEDED`` if this needs more matches or search steps than the batch has left.
+    Return SEARCH_LIMIT_EXCEEDED if the answer needs more matches or search steps than the batch has left.
     """
     if not book.overdue and side.irregular == 0 and (mode == c.ALLOW or trader.open_orders == trader.stops):
-        return _in_reach(book, side, price, wanted)
+        return _check_fill_by_levels(book, side, price, wanted)
     found: i64 = 0
     meets: i64 = 0
     lowest: i64 = c.NEVER  # of the fills so far, which can trigger the stops of linked orders
@@ -53,7 +53,7 @@ def fillable(book: Book, side: BookSide, price: i64, wanted: i64, trader: Trader
         order = level.first
         while order is not None:
             if book.search_steps_left <= 0 or meets >= book.matches_left:
-                return -c.SEARCH_LIMIT_EXCEEDED
+                return c.SEARCH_LIMIT_EXCEEDED
             book.search_steps_left -= 1
             meets += 1
             if (book.overdue and must_leave(book, order)) or _is_partner_triggered(order, lowest, highest):
@@ -61,20 +61,20 @@ def fillable(book: Book, side: BookSide, price: i64, wanted: i64, trader: Trader
             elif mode == c.ALLOW or order.trader is not trader:
                 found += order.open
                 if found >= wanted:
-                    return wanted
+                    return c.OK
                 lowest, highest = min(lowest, level.price), max(highest, level.price)
                 hidden = capped_sum(hidden, order.unfilled() - order.open)
                 parts += _hidden_parts(order)
             elif mode != c.CANCEL_OLDEST:
-                return found
+                return c.WOULD_NOT_FILL
             order = order.next
         found += hidden
         meets += parts
         if meets > book.matches_left:
-            return -c.SEARCH_LIMIT_EXCEEDED
+            return c.SEARCH_LIMIT_EXCEEDED
         if found >= wanted:
-            return wanted
-    return found
+            return c.OK
+    return c.WOULD_NOT_FILL
 
 
 def _hidden_parts(order: LiveOrder) -> i64:
@@ -91,15 +91,15 @@ def _is_partner_triggered(order: LiveOrder, lowest: i64, highest: i64) -> bool:
     return trigger is not None and trigger.is_reached(lowest, highest)
 
 
-def _in_reach(book: Book, side: BookSide, price: i64, wanted: i64) -> i64:
-    """Compute ``fillable`` from the totals of levels. All resting orders must be able to trade."""
+def _check_fill_by_levels(book: Book, side: BookSide, price: i64, wanted: i64) -> i64:
+    """Do ``check_fill`` from the totals of levels. All resting orders must be able to trade."""
     left: i64 = wanted
     meets: i64 = 0
     for level in side.levels.best_first():
         if side.sign * level.price < side.sign * price:
             break
         if book.search_steps_left <= 0:
-            return -c.SEARCH_LIMIT_EXCEEDED
+            return c.SEARCH_LIMIT_EXCEEDED
         book.search_steps_left -= c.SEARCH_STEPS_PER_LEVEL
         if level.total < left:
             left -= level.total
@@ -108,13 +108,13 @@ def _in_reach(book: Book, side: BookSide, price: i64, wanted: i64) -> i64:
         order = level.first
         while order is not None and left > 0:
             if meets >= book.matches_left:
-                return -c.SEARCH_LIMIT_EXCEEDED
+                return c.SEARCH_LIMIT_EXCEEDED
             book.search_steps_left -= 1
             meets += 1
             left -= order.open
             order = order.next
-        return wanted
-    return wanted - left
+        return c.OK
+    return c.WOULD_NOT_FILL
 
 
 def match(book: Book, taker: LiveOrder) -> bool:
@@ -194,12 +194,11 @@ def _trade(book: Book, taker: LiveOrder, maker: LiveOrder, level: Level, wanted:
 def _credit(book: Book, order: LiveOrder, trade: Trade, is_last: bool) -> None:
     """Add a fill to the sums and the account of one of its orders, and report it."""
     fee: i64 = 0
-    if book.version > 1:
-        value = order.side.pair.value_of(trade.price, trade.quantity)
-        order.value = capped_sum(order.value, value)
-        order.updated = book.stamp
-        if book.has_accounts:
-            fee = settle(book, order, trade.quantity, value, is_maker=order.side.code != trade.taker_side)
+    value = order.side.pair.value_of(trade.price, trade.quantity)
+    order.value = capped_sum(order.value, value)
+    order.updated = book.now
+    if book.has_accounts:
+        fee = settle(book, order, trade.quantity, value, is_maker=order.side.code != trade.taker_side)
     if is_last:
         order.side.filled += 1
         finish(book, order, c.STATUS_FILLED, c.OK)
@@ -218,10 +217,9 @@ def _record_fill(book: Book, taker: LiveOrder, maker: LiveOrder, quantity: i64) 
     trade.ask, trade.ask_open, trade.ask_trader = ask.number, ask.shown(), ask.trader.name
     pair.fills.commit(trade)
     pair.count_trade(quantity)
-    if book.version > 1:
-        trade.number = pair.fills.count
-        if pair.stops.count and trade.price != pair.last_price:
-            pair.stops.observe(trade.number, trade.price)
-        pair.last_price = trade.price
+    trade.number = pair.fills.count
+    if pair.stops.count and trade.price != pair.last_price:
+        pair.stops.observe(trade.number, trade.price)
+    pair.last_price = trade.price
     book.events.fill(trade, bid, ask)
     return trade

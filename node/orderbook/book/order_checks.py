@@ -12,7 +12,7 @@ from orderbook.book import constants as c
 from orderbook.book.accounts import can_hold
 from orderbook.book.endings import unless_leaving
 from orderbook.book.finished import can_reserve
-from orderbook.book.matching import fillable
+from orderbook.book.matching import check_fill
 from orderbook.book.orders import LiveOrder, Trigger
 from orderbook.book.pairs import Pair
 from orderbook.book.state import Book
@@ -95,7 +95,7 @@ def _check_market_order(book: Book, order: LiveOrder) -> i64:
 
 def _check_value(book: Book, pair: Pair, value: i64) -> i64:
     most = pair.max_value or i64(c.MAX_AMOUNT)
-    if value <= most or book.version == 1:
+    if value <= most:
         return c.OK
     return book.explain(c.VALUE_ABOVE_LIMIT, f"the value of an order can be at most {most} units")
 
@@ -142,13 +142,12 @@ def check_liquidity(book: Book, order: LiveOrder, price: i64, wanted: i64) -> i6
     side = order.side.opposite()
     if not side.is_reached(price):
         return c.WOULD_NOT_FILL if order.time_in_force == c.FOK else c.OK
-    if order.post_only:
-        crosses = fillable(book, side, price, 1, order.trader, c.ALLOW)
-        return c.WOULD_CROSS if crosses > 0 else -crosses
-    found = fillable(book, side, price, wanted, order.trader, i64(order.self_trade))
-    if found < 0:
-        return -found
-    return c.WOULD_NOT_FILL if found < wanted else c.OK
+    if not order.post_only:
+        return check_fill(book, side, price, wanted, order.trader, i64(order.self_trade))
+    reason = check_fill(book, side, price, 1, order.trader, c.ALLOW)  # it crosses if a single lot would trade
+    if reason == c.SEARCH_LIMIT_EXCEEDED:
+        return reason
+    return c.WOULD_CROSS if reason == c.OK else c.OK
 
 
 def check_amend(book: Book, order: LiveOrder, price: i64, quantity: i64) -> i64:

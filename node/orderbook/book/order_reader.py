@@ -1,13 +1,6 @@
 """Read the fields of a new order, and check them and their combination. ``order_checks`` then considers the state.
 
-Each function returns OK or the reason for a rejection. The positions of the fields are::
-
-    1 id        5 quantity         9 expires           13 display          17 take profit
-    2 pair      6 trader          10 post only         14 funds            18 trailing ticks
-    3 side      7 type            11 self trade        15 worst price      19 trailing basis points
-    4 price     8 time in force   12 client order id   16 trigger price
-
-PLACE_OCO continues with its stop: 20 trigger price, 21 limit price, 22 worst price, 23 id, 24 client order id.
+Each function returns OK or the reason for a rejection.
 """
 
 from __future__ import annotations
@@ -17,6 +10,7 @@ from typing import Final
 
 from mypy_extensions import i64
 
+from orderbook.book import command_fields as at
 from orderbook.book import constants as c
 from orderbook.book._compiled import u8
 from orderbook.book.command_reader import ABSENT, NO, YES, CommandReader, Name
@@ -32,20 +26,21 @@ def is_client_order_id(text: str) -> bool:
 
 def read_order(book: Book, order: LiveOrder, command: CommandReader, owner: Name) -> i64:
     """Fill a new order, which has its side and trader."""
-    if not _read_id(book, order, command.field(1)):
+    if not _read_id(order, command.field(at.ID)):
         return c.INVALID_ID
-    order.quantity = order.open = command.field(5)
-    if order.quantity < 1 if command.field(14) == ABSENT else order.quantity != 0:
+    order.quantity = order.open = command.field(at.PLACE_QUANTITY)
+    has_funds = command.field(at.PLACE_FUNDS) != ABSENT
+    if (has_funds and order.quantity != 0) or (not has_funds and order.quantity < 1):
         return c.INVALID_QUANTITY
     if not owner.is_valid_trader:  # the principal's name can be invalid too
         return c.INVALID_TRADER
-    if command.length > 7:
-        reason = _read_terms(book, order, command)
+    if command.length > at.PLACE_TYPE:
+        reason = _read_terms(order, command)
         if reason != c.OK:
             return reason
-    if not _read_price(book, order, command.field(4), command.field(15)):
+    if not _read_price(book, order, command.field(at.PLACE_PRICE), command.field(at.PLACE_WORST_PRICE)):
         return c.INVALID_PRICE
-    if command.length > 12:
+    if command.length > at.PLACE_CLIENT_ORDER_ID:
         return _read_details(book, order, command)
     return c.OK
 
@@ -55,50 +50,53 @@ def read_linked_stop(book: Book, stop: LiveOrder, limit: LiveOrder, command: Com
     if not limit.can_rest() or limit.status == c.STATUS_WAITING:
         return c.INVALID_TYPE
     stop.status = c.STATUS_WAITING
-    stop.kind = c.MARKET if command.field(21) == ABSENT else c.LIMIT
+    stop.kind = c.MARKET if command.field(at.STOP_LIMIT_PRICE) == ABSENT else c.LIMIT
     stop.quantity = stop.open = limit.quantity
     stop.time_in_force, stop.expiry, stop.self_trade = limit.time_in_force, limit.expiry, limit.self_trade
-    if not _read_id(book, stop, command.field(23)) or 0 < stop.number == limit.number:
+    if not _read_id(stop, command.field(at.STOP_ORDER_ID)) or 0 < stop.number == limit.number:
         return c.INVALID_ID
-    if not _read_price(book, stop, command.field(21), command.field(22)):
+    if not _read_price(book, stop, command.field(at.STOP_LIMIT_PRICE), command.field(at.STOP_WORST_PRICE)):
         return c.INVALID_PRICE
-    if not _read_client_order_id(book, stop, command, 24) or ABSENT != command.field(24) == command.field(12):
+    if not _read_client_order_id(book, stop, command, at.STOP_CLIENT_ORDER_ID):
         return c.INVALID_CLIENT_ORDER_ID
-    if command.field(20) < 1:
+    client_order_id = command.field(at.STOP_CLIENT_ORDER_ID)  # equal strings have equal values
+    if client_order_id != ABSENT and client_order_id == command.field(at.PLACE_CLIENT_ORDER_ID):
+        return c.INVALID_CLIENT_ORDER_ID
+    if command.field(at.STOP_TRIGGER_PRICE) < 1:
         return c.INVALID_TRIGGER
-    book.details_of(stop).trigger = Trigger(stop.side.is_bid, command.field(20), 0, 0)
+    book.details_of(stop).trigger = Trigger(stop.side.is_bid, command.field(at.STOP_TRIGGER_PRICE), 0, 0)
     return c.OK
 
 
-def _read_id(book: Book, order: LiveOrder, number: i64) -> bool:
+def _read_id(order: LiveOrder, number: i64) -> bool:
     if number == ABSENT:
         return True
     order.number = number
     if c.FIRST_ASSIGNED_ID <= number <= c.LAST_ASSIGNED_ID:
-        return book.version == 1
+        return False
     return 1 <= number <= c.MAX_CHOSEN_ID
 
 
-def _read_terms(book: Book, order: LiveOrder, command: CommandReader) -> i64:
+def _read_terms(order: LiveOrder, command: CommandReader) -> i64:
     """Read type, time in force, expiry, post only and self-trade mode, and check their combination."""
-    kind = command.field_or(7, c.LIMIT)
+    kind = command.field_or(at.PLACE_TYPE, c.LIMIT)
     if kind != c.LIMIT and kind != c.MARKET:
         return c.INVALID_TYPE
-    time_in_force = command.field_or(8, c.GTC)
+    time_in_force = command.field_or(at.PLACE_TIME_IN_FORCE, c.GTC)
     if not c.GTC <= time_in_force <= c.GTD:
         return c.INVALID_TIME_IN_FORCE
     if time_in_force == c.GTD:
-        order.expiry = command.field(9)
+        order.expiry = command.field(at.PLACE_EXPIRES)
         if not 1 <= order.expiry <= c.MAX_EXPIRY:
             return c.INVALID_EXPIRY
-    elif command.field(9) != ABSENT:
+    elif command.field(at.PLACE_EXPIRES) != ABSENT:
         return c.INVALID_EXPIRY
-    post_only = command.field_or(10, NO)
+    post_only = command.field_or(at.PLACE_POST_ONLY, NO)
     if post_only not in (NO, YES):
         return c.INVALID_POST_ONLY
     order.post_only = post_only == YES
-    self_trade = command.field_or(11, c.ALLOW)
-    if not c.ALLOW <= self_trade <= (c.DECREMENT if book.version > 1 else c.CANCEL_BOTH):
+    self_trade = command.field_or(at.PLACE_SELF_TRADE, c.ALLOW)
+    if not c.ALLOW <= self_trade <= c.DECREMENT:
         return c.INVALID_SELF_TRADE
     order.kind, order.time_in_force, order.self_trade = u8(kind), u8(time_in_force), u8(self_trade)
     if _count_triggers(command):
@@ -124,14 +122,14 @@ def _read_price(book: Book, order: LiveOrder, price: i64, worst: i64) -> bool:
 
 
 def _read_details(book: Book, order: LiveOrder, command: CommandReader) -> i64:
-    if not _read_client_order_id(book, order, command, 12):
+    if not _read_client_order_id(book, order, command, at.PLACE_CLIENT_ORDER_ID):
         return c.INVALID_CLIENT_ORDER_ID
-    display = command.field(13)
+    display = command.field(at.PLACE_DISPLAY)
     if display != ABSENT:
         if not order.can_rest() or not display <= order.quantity <= display * c.MAX_ICEBERG_PARTS:
             return c.INVALID_DISPLAY
         book.details_of(order).display = display
-    funds = command.amount_or(14, ABSENT)
+    funds = command.amount_or(at.PLACE_FUNDS, ABSENT)
     if funds != ABSENT:
         is_market_bid = order.kind == c.MARKET and order.side.is_bid
         if funds < 1 or not is_market_bid or order.time_in_force == c.FOK or order.self_trade == c.DECREMENT:
@@ -149,10 +147,12 @@ def _read_client_order_id(book: Book, order: LiveOrder, command: CommandReader, 
 
 
 def _read_trigger(book: Book, order: LiveOrder, command: CommandReader) -> bool:
-    take_profit = command.field_or(17, NO)
+    take_profit = command.field_or(at.PLACE_TAKE_PROFIT, NO)
     if order.status != c.STATUS_WAITING:
         return take_profit == NO
-    price, ticks, points = command.field_or(16, 0), command.field_or(18, 0), command.field_or(19, 0)
+    price = command.field_or(at.PLACE_TRIGGER_PRICE, 0)
+    ticks = command.field_or(at.PLACE_TRAILING_TICKS, 0)
+    points = command.field_or(at.PLACE_TRAILING_BPS, 0)
     if _count_triggers(command) > 1 or price + ticks + points < 1 or points >= c.BASIS_POINTS:
         return False
     if take_profit != NO and (take_profit != YES or price == 0):
@@ -164,4 +164,8 @@ def _read_trigger(book: Book, order: LiveOrder, command: CommandReader) -> bool:
 
 
 def _count_triggers(command: CommandReader) -> int:
-    return (command.field(16) != ABSENT) + (command.field(18) != ABSENT) + (command.field(19) != ABSENT)
+    return (
+        (command.field(at.PLACE_TRIGGER_PRICE) != ABSENT)
+        + (command.field(at.PLACE_TRAILING_TICKS) != ABSENT)
+        + (command.field(at.PLACE_TRAILING_BPS) != ABSENT)
+    )

@@ -1,10 +1,11 @@
 """An order as a row of a snapshot. It refers to its pair and its trader by position.
 
-A row is ``[id, pair, side, price, total, open, trader, session, arrival, expiry, terms]``. In version 1, an unfinished
-order continues with its type and time in force. In version 2, every order continues with::
+A row is::
 
-    type, time in force, status, reason, created, updated, value, fee rates, details
+    [id, pair, side, price, total, open, trader, session, arrival, expiry, terms, type, time in force, status, reason,
+     created, updated, value, fee rates, details]
 
+    terms     the self-trade mode, plus 8 for a post-only order
     details   nil, or [client order id, display, funds, worst price, linked id, hidden, fee, maker carry, taker carry,
               has partner, trigger]
     trigger   nil, or [on rise, price, ticks, basis points, fired by]
@@ -14,24 +15,23 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from orderbook.book.constants import BID, GTC, GTD, NEVER
+from orderbook.book.constants import BID, NEVER
 from orderbook.book.orders import Details, LiveOrder, Trader, Trigger
 from orderbook.book.pairs import Pair
-from orderbook.book.state import Book
 
 SESSION_AT: Final = 7
-_COMMON_FIELDS: Final = 11
+_DETAILS_AT: Final = 19
+_HAS_PARTNER_AT: Final = 9  # in the details
+_POST_ONLY: Final = 8
 
 
-def to_row(book: Book, order: LiveOrder, traders: dict[str, int]) -> tuple[Any, ...]:
+def to_row(order: LiveOrder, traders: dict[str, int]) -> tuple[Any, ...]:
     side = order.side
     session = 0 if order.session is None else order.session.id
     expiry = None if order.expiry == NEVER else order.expiry
-    terms = order.self_trade + (8 if order.post_only else 0)
+    terms = order.self_trade + (_POST_ONLY if order.post_only else 0)
     where = (order.number, side.pair.place, side.code, order.price, order.quantity, order.open)
     row = (*where, traders[order.trader.name], session, order.arrival, expiry, terms)
-    if book.version == 1:
-        return (*row, order.kind, order.time_in_force) if book.is_unfinished(order) else row
     codes = (order.kind, order.time_in_force, order.status, order.reason)
     details = None if order.details is None else _details_row(order.details)
     return (*row, *codes, order.created, order.updated, order.value, order.fee_rates, details)
@@ -46,40 +46,31 @@ def _details_row(details: Details) -> tuple[Any, ...]:
     return (*terms, *state, (trigger.on_rise, trigger.price, trigger.ticks, trigger.points, trigger.fired_by))
 
 
-def is_unfinished_in_version_1(row: tuple[Any, ...]) -> bool:
-    return len(row) == _COMMON_FIELDS + 2
-
-
 def has_partner(row: tuple[Any, ...]) -> bool:
-    details = row[-1]
-    return isinstance(details, tuple) and bool(details[-2])
+    details = row[_DETAILS_AT]
+    return isinstance(details, tuple) and bool(details[_HAS_PARTNER_AT])
 
 
 def from_row(row: tuple[Any, ...], pairs: list[Pair], traders: list[Trader]) -> LiveOrder:
     """Create an order without its session, its hold and its partner."""
-    number, pair, side, price, total, open_, trader, _, arrival, expiry, terms = row[:_COMMON_FIELDS]
+    number, pair, side, price, total, open_, trader, _, arrival, expiry, terms, *rest = row
     order = LiveOrder(pairs[pair].bids if side == BID else pairs[pair].asks, traders[trader])
     order.number, order.price, order.quantity, order.open, order.arrival = number, price, total, open_, arrival
     order.expiry = NEVER if expiry is None else expiry
-    order.time_in_force = GTC if expiry is None else GTD
-    order.post_only = terms >= 8
-    order.self_trade = terms % 8
-    more = row[_COMMON_FIELDS:]
-    if is_unfinished_in_version_1(row):
-        order.kind, order.time_in_force = more
-    elif more:
-        order.kind, order.time_in_force, order.status, order.reason = more[:4]
-        order.created, order.updated, order.value, order.fee_rates, details = more[4:]
-        if details is not None:
-            order.details = _load_details(details)
-            order.seal()
+    order.post_only = terms >= _POST_ONLY
+    order.self_trade = terms % _POST_ONLY
+    order.kind, order.time_in_force, order.status, order.reason, *rest = rest
+    order.created, order.updated, order.value, order.fee_rates, details = rest
+    if details is not None:
+        order.details = _load_details(details)
+        order.seal()
     return order
 
 
 def _load_details(row: tuple[Any, ...]) -> Details:
     details = Details()
-    details.client_order_id, details.display, details.funds, details.worst_price, details.linked_id = row[:5]
-    details.hidden, details.fee, details.maker_carry, details.taker_carry, _, trigger = row[5:]
+    details.client_order_id, details.display, details.funds, details.worst_price, details.linked_id, *state = row
+    details.hidden, details.fee, details.maker_carry, details.taker_carry, _, trigger = state
     if trigger is not None:
         on_rise, price, ticks, points, fired_by = trigger
         details.trigger = Trigger(on_rise, price, ticks, points)

@@ -18,14 +18,23 @@ from mypy_extensions import i64, mypyc_attr
 from orderbook.book import constants as c
 from orderbook.book._compiled import u8
 from orderbook.book.amounts import points_up
-from orderbook.book.state_hash import HASH_MASK, mix_chain, mix_integers, mix_order, mix_text, stir
+from orderbook.book.state_hash import HASH_MASK, mix_chain, mix_integers, mix_text, stir
 
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # an order and its side refer to each other; mypyc needs the class to access its fields directly
     from orderbook.book.pairs import BookSide
 
 _TRADER_SEED = 2
 _DETAILS_SEED: Final = 4
-NO_TIME: Final = -1  # version 1 does not record when an order was created or changed
+# An order's hash adds some fields before it stirs them, which saves multiplications. These weights are distinct primes
+# below 2^8, so that a sum of 53-bit fields stays below 2^62. Changing one field or swapping two always changes the sum.
+# Only errors in several fields that cancel exactly go unnoticed, such as an id 251 higher with a price 1 lower.
+_PRICE_WEIGHT: Final = 251
+_QUANTITY_WEIGHT: Final = 241
+_CREATED_WEIGHT: Final = 239
+_UPDATED_WEIGHT: Final = 233
+_OPEN_WEIGHT: Final = 31
+_ID_WEIGHT: Final = 61
+_OUTCOME_WEIGHT: Final = 127
 
 
 def pack_text(text: str) -> bytes:
@@ -344,8 +353,8 @@ class LiveOrder:
         self.reason: u8 = c.OK  # for its cancellation
         self.is_stored = False  # in the lists and indexes of open orders
         self.is_kept = False  # see ``finished``
-        self.created: i64 = NO_TIME
-        self.updated: i64 = NO_TIME
+        self.created: i64 = 0
+        self.updated: i64 = 0
         self.value: i64 = 0  # of its fills
         self.held: i64 = 0
         self.fee_rates: i64 = 0  # see ``pairs.fee_rates``
@@ -436,10 +445,9 @@ class LiveOrder:
             number = session.id
         terms: i64 = i64(self.self_trade) + 8 * i64(self.post_only) + 16 * self.side.code
         rest: i64 = ((self.side.text + self.trader.text) & HASH_MASK) ^ terms
-        if self.updated == NO_TIME:
-            return mix_order(self.number, self.price, self.open, self.quantity, self.arrival, self.expiry, number, rest)
-        mixed = stir(stir(rest, self.number + 251 * self.price), self.open + 241 * self.quantity)
-        mixed = stir(mixed ^ self.expiry, (self.arrival + 239 * self.created + 233 * self.updated) & HASH_MASK)
+        mixed = stir(stir(rest, self.number + _PRICE_WEIGHT * self.price), self.open + _QUANTITY_WEIGHT * self.quantity)
+        history = self.arrival + _CREATED_WEIGHT * self.created + _UPDATED_WEIGHT * self.updated
+        mixed = stir(mixed ^ self.expiry, history & HASH_MASK)
         mixed = stir(stir(mixed, self.value ^ self.fee_rates), number & HASH_MASK)
         if self.details is None:
             return mixed
@@ -447,7 +455,8 @@ class LiveOrder:
 
     def mixed_when_finished(self) -> i64:
         """Hash how an order ended. The rest of a stored order is in its last ``contribution``."""
-        end = self.updated + 31 * self.open + 61 * self.number + 127 * (i64(self.status) + 8 * i64(self.reason))
+        outcome = i64(self.status) + 8 * i64(self.reason)
+        end = self.updated + _OPEN_WEIGHT * self.open + _ID_WEIGHT * self.number + _OUTCOME_WEIGHT * outcome
         return stir(self.contribution ^ self.value ^ self.trader.text, end & HASH_MASK)
 
 

@@ -189,13 +189,13 @@ class Pair:
     def count_trade(self, quantity: int) -> None:
         self.traded += quantity
 
-    def mixed(self, version: i64) -> i64:
+    def mixed(self) -> i64:
         """Return the pair's part of the state hash, without its orders."""
         increments: list[int] = [mix_text(self.tick, _INCREMENT_SEED), mix_text(self.lot, _INCREMENT_SEED)]
         limits: list[int] = [self.max_quantity, self.min_price, self.max_price, 1 if self.is_halted else 0]
         fills: list[int] = [self.fills.capacity, self.fills.count, self.fills.chain]
-        newer: list[int] = [*self.controls(), self.last_price, self.stops.mixed()] if version > 1 else []
-        return mix_integers([self.text, self.place, *increments, *limits, *fills, *newer])
+        trading: list[int] = [*self.controls(), self.last_price, self.stops.mixed()]
+        return mix_integers([self.text, self.place, *increments, *limits, *fills, *trading])
 
 
 @final
@@ -334,7 +334,7 @@ class Trade:
 
     def __init__(self) -> None:
         self.row: FillRow | None = None  # a restored trade has only this
-        self.number: i64 = 0  # the trade id; version 1 has none
+        self.number: i64 = 0  # the trade id
         self.index: i64 = 0
         self.ordinal: i64 = 0
         self.offset: i64 = 0
@@ -354,9 +354,9 @@ class Trade:
         if self.row is None:
             event = (
                 FILL, self.offset, self.bid, self.ask, self.pair, self.price, self.quantity, self.taker_side,
-                self.bid_open, self.ask_open, self.time_ms, self.bid_trader, self.ask_trader,
+                self.bid_open, self.ask_open, self.time_ms, self.bid_trader, self.ask_trader, self.number,
             )  # fmt: skip
-            self.row = (self.index, self.ordinal, (*event, self.number) if self.number else event)
+            self.row = (self.index, self.ordinal, event)
         return self.row
 
 
@@ -397,10 +397,6 @@ class FillRing:
     def commit(self, trade: Trade) -> None:
         self.count += 1
         self.chain = mix_chain(self.chain, trade.bid, trade.ask, trade.price, trade.quantity)
-
-    def last_price(self) -> int:
-        """Return the price of the newest kept fill, or 0."""
-        return int(self.items[self.oldest - 1].to_row()[2][5]) if self.items else 0
 
     def oldest_first(self) -> list[FillRow]:
         return [trade.to_row() for trade in self.items[self.oldest :] + self.items[: self.oldest]]

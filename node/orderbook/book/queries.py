@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from decimal import Decimal
-from operator import itemgetter
 from struct import Struct
 from typing import Any, Generic, NamedTuple
 
@@ -13,7 +12,7 @@ from orderbook.book.accounts import broken_laws
 from orderbook.book.enums import CancelReason, OrderStatus, OrderType, SelfTrade, Side, TimeInForce
 from orderbook.book.events import Number
 from orderbook.book.finished import find_kept, kept_orders
-from orderbook.book.orders import NO_TIME, Details, LiveOrder, Trigger
+from orderbook.book.orders import Details, LiveOrder, Trigger
 from orderbook.book.pairs import BookSide, FillRing, Pair
 from orderbook.book.raw_events import typed
 from orderbook.book.state import Book
@@ -72,12 +71,6 @@ class Orders(NamedTuple):
     after: tuple[int, int] | None = None
 
 
-class OrderById(NamedTuple):
-    """Get an open order or a waiting stop as an OrderState, or None."""
-
-    id: int
-
-
 class FindOrder(NamedTuple):
     """Get an open or finished order of a trader as an OrderState, or None. A string is a client order id.
 
@@ -130,12 +123,12 @@ class Expiries(NamedTuple):
     """Get an ExpiriesView of the resting orders that have an expiry."""
 
 
-class Filled(NamedTuple):
+class MemoryUsed(NamedTuple):
     """Get the used fraction of the book's memory. At 1 or more, new resting orders are rejected."""
 
 
 Query = (
-    TopOfBook | PackedLevels | Fills | KeptFills | OrderCount | Orders | OrderById | Pairs | Limits | Expiries | Filled
+    TopOfBook | PackedLevels | Fills | KeptFills | OrderCount | Orders | Pairs | Limits | Expiries | MemoryUsed
     | FindOrder | FinishedOrders | Assets | Balances | Transfers | BrokenLaws
 )  # fmt: skip
 
@@ -181,8 +174,8 @@ class OrderState(Generic[Number]):
     fee: Number
     status: OrderStatus
     reason: CancelReason | None
-    created_ms: int | None
-    updated_ms: int | None
+    created_ms: int
+    updated_ms: int
     trader: str
     time_in_force: TimeInForce
     expires: int | None
@@ -320,7 +313,7 @@ def answer(book: Book, query: Any) -> Any:
         return _count_orders(book)
     if isinstance(query, Orders | FinishedOrders):
         return [_order_state(order) for order in _orders(book, query)]
-    if isinstance(query, OrderById | FindOrder):
+    if isinstance(query, FindOrder):
         order = _find_order(book, query)
         return None if order is None else _order_state(order)
     if isinstance(query, Assets | Balances | Transfers | BrokenLaws):
@@ -330,8 +323,8 @@ def answer(book: Book, query: Any) -> Any:
     if isinstance(query, Limits):
         return _limits(book, query.trader)
     if isinstance(query, Expiries):
-        return ExpiriesView(len(book.expiries) - book.stale, book.expiries[0][0] if book.expiries else None)
-    if isinstance(query, Filled):
+        return ExpiriesView(len(book.expiries) - book.stale, book.first_expiry())
+    if isinstance(query, MemoryUsed):
         return int(book.size) / int(book.room) if book.room else 0.0  # unknown before the first entry
     raise ValueError(f"unknown query of the order book: {query!r}")
 
@@ -397,13 +390,12 @@ def _fills(book: Book, query: Fills | KeptFills) -> FillsView:
     else:
         pair = book.pairs.get(query.pair)
         rings = [] if pair is None else [pair.fills]
-    if query.since is None:
-        found = [fill for ring in rings for fill in ring.oldest_first()]
-    else:
-        after = (query.since[0], query.since[1])
-        found = [fill for ring in rings for fill in ring.oldest_first() if (fill[0], fill[1]) > after]
+    found = [fill for ring in rings for fill in ring.oldest_first()]
+    if query.since is not None:
+        after = tuple(query.since)
+        found = [(index, ordinal, event) for index, ordinal, event in found if (index, ordinal) > after]
     if len(rings) > 1:
-        found.sort(key=itemgetter(0, 1))
+        found.sort()  # by sequence, which is unique
     return FillsView(found, query.since is not None and any(_has_gap(ring, query.since) for ring in rings))
 
 
@@ -414,7 +406,8 @@ def _has_gap(ring: FillRing, since: tuple[int, int]) -> bool:
     if ring.capacity == 0:
         return True
     index, ordinal, _ = ring.items[ring.oldest].to_row()
-    return (since[0], since[1] + 1) < (index, ordinal)
+    last_index, last_ordinal = since
+    return (last_index, last_ordinal + 1) < (index, ordinal)
 
 
 def _orders(book: Book, query: Orders | FinishedOrders) -> list[LiveOrder]:
@@ -431,9 +424,7 @@ def _orders(book: Book, query: Orders | FinishedOrders) -> list[LiveOrder]:
     return book.orders_of(query.trader, query.pair, after, most)
 
 
-def _find_order(book: Book, query: OrderById | FindOrder) -> LiveOrder | None:
-    if isinstance(query, OrderById):
-        return book.orders.get(query.id) if _is_positive(query.id) else None
+def _find_order(book: Book, query: FindOrder) -> LiveOrder | None:
     trader = book.trader_named(query.trader)
     if isinstance(query.id, str):
         return trader.by_client_id.get(query.id)
@@ -454,7 +445,6 @@ def _order_state(order: LiveOrder) -> OrderState[int]:
     trigger = details.trigger or Trigger(order.side.is_bid, 0, 0, 0)
     quantity, open = order.reported()
     filled = order.filled()
-    has_average = filled > 0 and order.created != NO_TIME
     return OrderState(
         id=order.number,
         pair=order.side.pair.name,
@@ -473,10 +463,10 @@ def _order_state(order: LiveOrder) -> OrderState[int]:
         reason=CancelReason.of(order.reason) if order.reason else None,
         filled=filled,
         value=order.value,
-        average_price=int(order.value) / (int(filled) * int(order.side.pair.quote_units)) if has_average else None,
+        average_price=int(order.value) / (int(filled) * int(order.side.pair.quote_units)) if filled else None,
         fee=details.fee,
-        created_ms=None if order.created == NO_TIME else order.created,
-        updated_ms=None if order.updated == NO_TIME else order.updated,
+        created_ms=order.created,
+        updated_ms=order.updated,
         client_order_id=details.client_order_id,
         display=details.display or None,
         funds=details.funds or None,

@@ -1,25 +1,24 @@
 """Write and restore snapshots of the book, as msgpack rows in chunks of bounded size.
 
-Each chunk is a msgpack array of a letter and rows. The format is the version of the rules, so that a member of an older
-release can read the snapshots of its group. Version 1 lacks the chunks with a star, and the fields after a semicolon.
+Each chunk is a msgpack array of a letter and rows. Chunks without rows are omitted, except for the first and the last.
 
 ===  ================================================================================================================
-b    once, without rows: version, arrivals, next id, is halted, max open orders, rate commands, rate window; max
+b    once, without rows: format, arrivals, next id, is halted, max open orders, rate commands, rate window, max
      stops, finished kept, hash of finished orders, has accounts
-a *  assets: name, decimals, supply
-p    pairs: name, tick, lot, fills kept, max quantity, min price, max price, is halted, fills, chain; last price,
+a    assets: name, decimals, supply
+p    pairs: name, tick, lot, fills kept, max quantity, min price, max price, is halted, fills, chain, last price,
      controls
 f    the place of a pair, and its fills, oldest first: log index, ordinal, event
-u *  busy pairs, in turn: pair, id of the unfinished order, lowest and highest price that triggered stops
-q *  the place of a pair, and the fills that triggered its stops: trade id, price
-t    traders: name, max open orders, rate commands, rate window, window end, window count; max stops, is suspended,
+u    busy pairs, in turn: pair, id of the unfinished order, lowest and highest price that triggered stops
+q    the place of a pair, and the fills that triggered its stops: trade id, price
+t    traders: name, max open orders, rate commands, rate window, window end, window count, max stops, is suspended,
      deadline
-m *  balances: trader, asset, free, held
-d *  transfers: trader, and the fields of a ``Transfer``
+m    balances: trader, asset, free, held
+d    transfers: trader, and the fields of a ``Transfer``
 o    open orders, see ``order_rows``
-k *  kept orders, by trader in turn
-r *  reservations: trader, client order id, end, and the order unless it is kept
-c    mass cancels: ["p", pair], ["s", session], ["t", trader, again, id of the next order, last arrival to cancel;
+k    kept orders, by trader in turn
+r    reservations: trader, client order id, end, and the order unless it is kept
+c    mass cancels: ["p", pair], ["s", session], ["t", trader, again, id of the next order, last arrival to cancel,
      reason], each followed by its ["m", pair, last arrival to cancel]
 e    once, without rows: the number of open orders
 ===  ================================================================================================================
@@ -39,10 +38,10 @@ import msgpack
 from mypy_extensions import i64
 
 from orderbook.book.accounts import change_balance, need
-from orderbook.book.constants import OK, STATUS_WAITING, VERSION
+from orderbook.book.constants import OK, STATUS_WAITING
 from orderbook.book.finished import keep, kept_orders, reserve
 from orderbook.book.ledger import Transfer
-from orderbook.book.order_rows import SESSION_AT, from_row, has_partner, is_unfinished_in_version_1, to_row
+from orderbook.book.order_rows import SESSION_AT, from_row, has_partner, to_row
 from orderbook.book.orders import LiveOrder, Trader
 from orderbook.book.pairs import Pair
 from orderbook.book.pending_cancels import TraderCancel
@@ -50,6 +49,7 @@ from orderbook.book.state import Book
 from orderbook.book.transfers import connect_assets
 from raftgroup.packing import unpack
 
+FORMAT = 1
 _PAIRS_PER_CHUNK = 128
 _FILLS_PER_CHUNK = 80
 _TRADERS_PER_CHUNK = 160
@@ -60,26 +60,24 @@ _CANCELS_PER_CHUNK = 50
 
 def dump(book: Book) -> Iterator[bytes]:
     """Yield the state in chunks of at most 64 KiB. The book must not change meanwhile."""
-    settings = [book.max_open_orders, book.rate_commands, book.rate_window_ms]
-    newer = _since_version_2(book, book.max_stops, book.finished_kept, book.finished_hash, book.has_accounts)
-    yield _packed("b", [book.version, book.arrivals, book.next_id, book.is_halted, *settings, *newer])
+    settings: list[int] = [book.max_open_orders, book.rate_commands, book.rate_window_ms]
+    settings += [book.max_stops, book.finished_kept, book.finished_hash, book.has_accounts]
+    yield _packed("b", [FORMAT, book.arrivals, book.next_id, book.is_halted, *settings])
     assets = [(asset.name, asset.decimals, asset.supply) for asset in book.ledger.assets.values()]
     yield from _chunks("a", [], assets, _SHORT_ROWS_PER_CHUNK)
-    yield from _chunks("p", [], [_pair_row(book, pair) for pair in book.pairs.values()], _PAIRS_PER_CHUNK)
+    yield from _chunks("p", [], [_pair_row(pair) for pair in book.pairs.values()], _PAIRS_PER_CHUNK)
     for pair in book.pairs.values():
         yield from _chunks("f", [pair.place], pair.fills.oldest_first(), _FILLS_PER_CHUNK)
-    if book.version > 1:
-        yield from _chunks("u", [], [_busy_row(book, pair) for pair in book.busy.values()], _SHORT_ROWS_PER_CHUNK)
+    yield from _chunks("u", [], [_busy_row(book, pair) for pair in book.busy.values()], _SHORT_ROWS_PER_CHUNK)
     for pair in book.busy.values():
         yield from _chunks("q", [pair.place], pair.stops.fills, _SHORT_ROWS_PER_CHUNK)
     yield from _chunks("t", [], _trader_rows(book), _TRADERS_PER_CHUNK)
     places = {name: place for place, name in enumerate(book.traders)}
     yield from _chunks("m", [], _balance_rows(book), _SHORT_ROWS_PER_CHUNK)
     yield from _chunks("d", [], _transfer_rows(book, places), _SHORT_ROWS_PER_CHUNK)
-    per_chunk = _ORDERS_PER_CHUNK if book.version > 1 else _SHORT_ROWS_PER_CHUNK
-    yield from _chunks("o", [], _order_rows(book, book.orders.by_arrival(), places), per_chunk)
+    yield from _chunks("o", [], _order_rows(book.orders.by_arrival(), places), _ORDERS_PER_CHUNK)
     kept = [order for trader in book.keepers for order in kept_orders(book, trader)]
-    yield from _chunks("k", [], _order_rows(book, kept, places), _ORDERS_PER_CHUNK)
+    yield from _chunks("k", [], _order_rows(kept, places), _ORDERS_PER_CHUNK)
     yield from _chunks("r", [], _reservation_rows(book, places), _ORDERS_PER_CHUNK)
     yield from _chunks("c", [], _cancel_rows(book), _CANCELS_PER_CHUNK)
     yield _packed("e", [len(book.orders)])
@@ -117,18 +115,20 @@ class _Loader:
 
     def load(self, letter: str, rows: list[Any]) -> None:
         if letter == "b":
-            _load_settings(self.book, rows)
+            _load_settings(self.book, *rows)
         elif letter == "f":
-            self.pairs[rows[0]].fills.restore(rows[1:])
+            place, *fills = rows
+            self.pairs[place].fills.restore(fills)
         elif letter == "q":
-            self.pairs[rows[0]].stops.fills.extend(rows[1:])
+            place, *fills = rows
+            self.pairs[place].stops.fills.extend(fills)
         elif letter == "c":
             _load_cancels(self.book, rows)
         elif letter in ("o", "k", "r", "t", "m", "d", "p", "u", "a"):
             for row in rows:
                 self._load_row(letter, row)
-        elif letter != "e" or rows[0] != len(self.book.orders):
-            raise ValueError(f"unexpected chunk {letter!r} with {rows[:1]!r} in the snapshot of the book")
+        elif letter != "e" or rows != [len(self.book.orders)]:
+            raise ValueError(f"unexpected chunk {letter!r} with {repr(rows)[:40]} in the snapshot of the book")
 
     def _load_row(self, letter: str, row: Any) -> None:
         book = self.book
@@ -149,14 +149,16 @@ class _Loader:
                 raise _contradiction(f"a balance has asset number {asset}, of {len(book.ledger.assets)}")
             change_balance(book, self.traders[trader], asset, free, held)
         elif letter == "d":
-            book.size += book.ledger.keep(self.traders[row[0]].name, Transfer(*row[1:]))
+            trader, *transfer = row
+            book.size += book.ledger.keep(self.traders[trader].name, Transfer(*transfer))
         elif letter == "p":
             self.pairs.append(_load_pair(book, row))
         elif letter == "u":
-            pair = self.pairs[row[0]]
+            place, unfinished, lowest, highest = row
+            pair = self.pairs[place]
             book.busy[pair.name] = pair
-            self.unfinished.add(row[1])
-            pair.stops.lowest, pair.stops.highest = row[2:]
+            self.unfinished.add(unfinished)
+            pair.stops.lowest, pair.stops.highest = lowest, highest
         else:
             name, decimals, supply = row
             book.ledger.define(name, decimals).supply = supply
@@ -179,7 +181,7 @@ class _Loader:
         self.arrival = order.arrival
         if order.status == STATUS_WAITING:
             book.link_waiting(order)
-        elif is_unfinished_in_version_1(row) or number in self.unfinished:
+        elif number in self.unfinished:
             book.link_unfinished(order)
         else:
             book.link(order, order.side.level_at(order.price))
@@ -199,19 +201,15 @@ def _link_to_stop(book: Book, limit: LiveOrder) -> None:
         stop.held = need(stop)
 
 
-def _since_version_2(book: Book, *fields: object) -> tuple[object, ...]:
-    return fields if book.version > 1 else ()
-
-
-def _order_rows(book: Book, orders: list[LiveOrder], places: dict[str, int]) -> Iterator[tuple[Any, ...]]:
+def _order_rows(orders: list[LiveOrder], places: dict[str, int]) -> Iterator[tuple[Any, ...]]:
     for order in orders:
-        yield to_row(book, order, places)
+        yield to_row(order, places)
 
 
 def _reservation_rows(book: Book, places: dict[str, int]) -> Iterator[tuple[Any, ...]]:
     for order in book.reserved:
         details = book.details_of(order)
-        row = None if order.is_kept else to_row(book, order, places)
+        row = None if order.is_kept else to_row(order, places)
         yield (places[order.trader.name], details.client_order_id, details.reserved_until, row)
 
 
@@ -232,23 +230,21 @@ def _busy_row(book: Book, pair: Pair) -> tuple[Any, ...]:
     return (pair.place, None if order is None else order.number, pair.stops.lowest, pair.stops.highest)
 
 
-def _load_settings(book: Book, rows: list[Any]) -> None:
-    if rows[0] not in range(1, VERSION + 1):
-        raise ValueError(f"the snapshot of the book has format {rows[0]!r}; this version supports 1 to {VERSION}")
-    book.version, book.arrivals, book.next_id, book.is_halted = rows[:4]
-    book.max_open_orders, book.rate_commands, book.rate_window_ms = rows[4:7]
-    if book.version > 1:
-        book.max_stops, book.finished_kept, book.finished_hash, book.has_accounts = rows[7:]
+def _load_settings(book: Book, format: Any, *settings: Any) -> None:
+    if format != FORMAT:
+        raise ValueError(f"the snapshot of the book has format {format!r}; this version supports {FORMAT}")
+    book.arrivals, book.next_id, book.is_halted, book.max_open_orders, book.rate_commands, *rest = settings
+    book.rate_window_ms, book.max_stops, book.finished_kept, book.finished_hash, book.has_accounts = rest
 
 
-def _pair_row(book: Book, pair: Pair) -> tuple[Any, ...]:
+def _pair_row(pair: Pair) -> tuple[Any, ...]:
     limits = (pair.max_quantity, pair.min_price, pair.max_price, pair.is_halted)
-    newer = _since_version_2(book, pair.last_price, *pair.controls())
-    return (pair.name, pair.tick, pair.lot, pair.fills.capacity, *limits, pair.fills.count, pair.fills.chain, *newer)
+    trading = (pair.fills.count, pair.fills.chain, pair.last_price, *pair.controls())
+    return (pair.name, pair.tick, pair.lot, pair.fills.capacity, *limits, *trading)
 
 
 def _load_pair(book: Book, row: Any) -> Pair:
-    name, tick, lot, capacity, max_quantity, min_price, max_price, is_halted, count, chain, *newer = row
+    name, tick, lot, capacity, max_quantity, min_price, max_price, is_halted, count, chain, last_price, *controls = row
     if name in book.pairs:
         raise _contradiction(f"it contains pair {name} twice")
     pair = Pair(name, len(book.pairs), tick, lot, capacity)
@@ -258,9 +254,8 @@ def _load_pair(book: Book, row: Any) -> Pair:
     pair.is_halted = is_halted
     pair.fills.count = count
     pair.fills.chain = chain
-    if newer:
-        pair.last_price = newer[0]
-        pair.set_controls(newer[1:])
+    pair.last_price = last_price
+    pair.set_controls(controls)
     if book.has_accounts and connect_assets(book, pair) != OK:
         raise _contradiction(f"pair {name} does not fit its assets")
     book.pairs[name] = pair
@@ -275,7 +270,7 @@ def _cancel_rows(book: Book) -> Iterator[tuple[Any, ...]]:
         yield ("s", session)
     for cancel in pending.traders.values():
         next_id = 0 if cancel.next is None else cancel.next.number
-        yield ("t", cancel.trader, cancel.again, next_id, cancel.last, *_since_version_2(book, cancel.reason))
+        yield ("t", cancel.trader, cancel.again, next_id, cancel.last, cancel.reason)
         for pair, through in cancel.through.items():
             yield ("m", pair, through)
 
@@ -284,11 +279,13 @@ def _load_cancels(book: Book, rows: list[Any]) -> None:
     pending = book.pending
     for kind, *fields in rows:
         if kind == "p":
-            pending.pairs[fields[0]] = book.pairs[fields[0]]
+            [pair] = fields
+            pending.pairs[pair] = book.pairs[pair]
         elif kind == "s":
-            pending.sessions[fields[0]] = True
+            [session] = fields
+            pending.sessions[session] = True
         elif kind == "t":
-            name, again, next_id, last, *newer = fields
+            name, again, next_id, last, reason = fields
             following = book.orders.get(next_id) if next_id else None
             if next_id and (following is None or following.trader.name != name):
                 raise _contradiction(
@@ -297,11 +294,11 @@ def _load_cancels(book: Book, rows: list[Any]) -> None:
             cancel = TraderCancel(name, following)
             cancel.again = again
             cancel.last = last
-            if newer:
-                cancel.reason = newer[0]
+            cancel.reason = reason
             pending.traders[name] = cancel
         elif kind == "m" and pending.traders:
-            next(reversed(pending.traders.values())).through[fields[0]] = fields[1]
+            pair, last = fields
+            next(reversed(pending.traders.values())).through[pair] = last
         else:
             raise ValueError(f"unexpected mass cancel of kind {kind!r} in the snapshot of the book")
 
@@ -317,12 +314,12 @@ def _check_pair(pair: Pair) -> None:
 def _trader_rows(book: Book) -> Iterator[tuple[Any, ...]]:
     for trader in book.traders.values():
         limits = [trader.max_open_orders, trader.rate_commands, trader.rate_window_ms]
-        newer = _since_version_2(book, trader.max_stops, trader.is_suspended, trader.deadline)
-        yield (trader.name, *limits, trader.window_end, trader.window_count, *newer)
+        controls = (trader.max_stops, trader.is_suspended, trader.deadline)
+        yield (trader.name, *limits, trader.window_end, trader.window_count, *controls)
 
 
 def _load_trader(book: Book, row: Any) -> Trader:
-    name, max_open_orders, rate_commands, rate_window_ms, window_end, window_count, *newer = row
+    name, max_open_orders, rate_commands, rate_window_ms, window_end, window_count, *controls = row
     if name in book.traders:
         raise _contradiction(f"it contains trader {name} twice")
     trader = Trader(name)
@@ -331,9 +328,8 @@ def _load_trader(book: Book, row: Any) -> Trader:
     trader.rate_window_ms = rate_window_ms
     trader.window_end = window_end
     trader.window_count = window_count
-    if newer:
-        trader.max_stops, trader.is_suspended, deadline = newer
-        book.timers.set(trader, deadline)
+    trader.max_stops, trader.is_suspended, deadline = controls
+    book.timers.set(trader, deadline)
     book.touch(trader)
     if trader.window_end:
         heappush(book.windows, (window_end, name))

@@ -22,7 +22,7 @@ from orderbook.book.event_writer import EventWriter
 from orderbook.book.ledger import Ledger
 from orderbook.book.order_index import OrderIndex
 from orderbook.book.order_table import OrderTable
-from orderbook.book.orders import NO_TIME, Details, Level, LiveOrder, Session, Trader
+from orderbook.book.orders import Details, Level, LiveOrder, Session, Trader
 from orderbook.book.pairs import Pair
 from orderbook.book.pending_cancels import PendingCancels
 from orderbook.book.state_hash import HASH_MASK, mix_integers
@@ -42,11 +42,10 @@ class Book:
         "ledger", "matches_left", "matches_limit", "max_open_orders", "max_stops", "message", "next_id", "now",
         "orders", "orders_hash", "overdue", "pairs", "pending", "principal", "rate_commands", "rate_window_ms",
         "rejected", "reserved", "reserved_hash", "role", "room", "search_steps_left", "session", "sessions", "size",
-        "stale", "stamp", "table", "timers", "traders", "traders_hash", "unfinished", "version", "windows",
+        "stale", "table", "timers", "traders", "traders_hash", "unfinished", "windows",
     )  # fmt: skip
 
     def __init__(self) -> None:
-        self.version: i64 = 1  # of the rules
         self.pairs: Final[dict[str, Pair]] = {}
         self.orders: Final = OrderIndex()
         self.traders: Final[dict[str, Trader]] = {}
@@ -69,7 +68,7 @@ class Book:
         self.windows: list[tuple[int, str]] = []  # heap of (end of a rate window, trader)
         self.size: i64 = 0  # approximate memory of orders, price levels, traders and accounts, in bytes
         self.arrivals: i64 = 0
-        self.next_id: i64 = c.MAX_CHOSEN_ID + 1
+        self.next_id: i64 = c.FIRST_ASSIGNED_ID
         self.is_halted = False
         self.max_open_orders: i64 = 0  # default limits of a trader; 0 means unlimited
         self.rate_commands: i64 = 0
@@ -84,7 +83,6 @@ class Book:
         self.events: Final = EventWriter()
         self.fee_account: Final = self.commands.intern(c.FEE_ACCOUNT)
         self.now: i64 = 0  # log time
-        self.stamp: i64 = NO_TIME  # log time as orders record it
         self.elapsed: i64 = 0  # elapsed time
         self.index: i64 = -1
         self.base: i64 = 0  # ordinal of the first event of this call within its entry
@@ -100,7 +98,7 @@ class Book:
         self.message = ""  # for the rejection of the current command
         self.duplicate: LiveOrder | None = None  # the order whose client order id it repeats
 
-    def begin(self, index: i64, now_ms: i64, elapsed_ms: i64, room: i64, version: i64) -> None:
+    def begin(self, index: i64, now_ms: i64, elapsed_ms: i64, room: i64) -> None:
         """Start a call of the state machine. Events are numbered through all calls for the same entry."""
         if index != self.index:
             self.index = index
@@ -110,17 +108,6 @@ class Book:
         self.now = now_ms
         self.elapsed = elapsed_ms
         self.room = room
-        if version > self.version:
-            self._raise_version()
-        if self.version > 1:
-            self.stamp = now_ms
-
-    def _raise_version(self) -> None:
-        """Begin version 2. This may only use what a snapshot of version 1 contains."""
-        self.version = 2
-        self.next_id = c.FIRST_ASSIGNED_ID
-        for pair in self.pairs.values():
-            pair.last_price = pair.fills.last_price()
 
     def renew_budgets(self) -> None:
         self.search_steps_left = c.SEARCH_STEPS_PER_BATCH
@@ -148,14 +135,13 @@ class Book:
         self._settle_all()
         settings: list[int] = [self.max_open_orders, self.rate_commands, self.rate_window_ms]
         counters: list[int] = [self.arrivals, self.next_id, 1 if self.is_halted else 0]
-        if self.version > 1:
-            settings += [self.version, int(self.has_accounts), self.max_stops, self.finished_kept]
-            counters += [self.finished, self.finished_hash, self.reserved_hash, self.ledger.mixed()]
-            counters += [pair.place for pair in self.busy.values()]
+        settings += [int(self.has_accounts), self.max_stops, self.finished_kept]
+        counters += [self.finished, self.finished_hash, self.reserved_hash, self.ledger.mixed()]
+        counters += [pair.place for pair in self.busy.values()]
         total = (self.orders_hash + self.traders_hash) & HASH_MASK
         total = (total + mix_integers(settings + counters)) & HASH_MASK
         for pair in self.pairs.values():
-            total = (total + pair.mixed(self.version)) & HASH_MASK
+            total = (total + pair.mixed()) & HASH_MASK
         for order in self.unfinished.values():
             total = (total + mix_integers([order.number, order.kind, order.time_in_force])) & HASH_MASK
         total = (total + self.pending.mixed()) & HASH_MASK
@@ -174,7 +160,7 @@ class Book:
     def assign_id(self, order: LiveOrder) -> None:
         """Give an order an id, unless its client has chosen one."""
         while order.number == 0:
-            if self.orders.get(self.next_id) is None:  # version 1 let clients choose from this range
+            if self.orders.get(self.next_id) is None:  # clients may choose the ids after LAST_ASSIGNED_ID
                 order.number = self.next_id
             self.next_id += 1
 
@@ -309,7 +295,7 @@ class Book:
     def reduce(self, order: LiveOrder, quantity: i64) -> None:
         """Take a part of the open quantity from an order, hidden quantity first, without changing its priority."""
         order.quantity -= quantity
-        order.updated = self.stamp
+        order.updated = self.now
         details = order.details
         if details is not None:
             hidden = min(quantity, details.hidden)
@@ -342,8 +328,8 @@ class Book:
         trader = self.traders.get(name)
         order = None if trader is None else trader.first
         if after is not None and trader is not None:
-            arrival: i64 = after[1]
-            known = self.orders.get(after[0])
+            number, arrival = after
+            known = self.orders.get(number)
             if known is not None and known.trader is trader and known.arrival == arrival:
                 order = known.trader_next
             while order is not None and order.arrival <= arrival:
@@ -360,7 +346,13 @@ class Book:
     def next_deadline(self) -> int | None:
         if self.pending.is_under_way() or self._can_continue_matching():
             return self.now
-        return self.expiries[0][0] if self.expiries else None
+        return self.first_expiry()
+
+    def first_expiry(self) -> int | None:
+        if not self.expiries:
+            return None
+        expiry, _, _ = self.expiries[0]
+        return expiry
 
     def _can_continue_matching(self) -> bool:
         if not self.busy or self.is_halted:
@@ -462,8 +454,11 @@ class Book:
         """Close a limited number of rate windows that have ended."""
         windows = self.windows
         left: i64 = c.EXPIRIES_PER_BATCH
-        while left > 0 and windows and windows[0][0] <= self.elapsed:
-            end, name = heappop(windows)
+        while left > 0 and windows:
+            end, name = windows[0]
+            if end > self.elapsed:
+                break
+            heappop(windows)
             trader = self.traders.get(name)
             if trader is not None and trader.window_end == end:  # otherwise a newer window has replaced it
                 left -= 1

@@ -3,7 +3,7 @@
 The values of an object are reduced modulo two 31-bit primes, which together distinguish all integers below 2^61. They
 are combined linearly and then squared twice. Without the squares, swapping the prices of two orders would not change
 the sum. All intermediate values fit into 63 bits, so the compiled and the interpreted form compute the same result.
-Orders change most often, so from version 2 on they use the cheaper ``stir``.
+Orders change most often, so they use the cheaper ``stir``.
 
 The hash detects divergence caused by bugs or faulty memory. It does not resist deliberate collisions.
 """
@@ -17,45 +17,31 @@ from mypy_extensions import i64
 HASH_MASK: Final = 4611686018427387903  # 2^62 - 1
 _P: Final = 2147483647  # 2^31 - 1
 _Q: Final = 2147483629  # 2^31 - 19
+# Arbitrary distinct factors below 2^28. Residues are below 2^31, so a sum of five products is below 2^62.
+_P_CHAIN: Final = 268435399
+_P_FIRST: Final = 179424673
+_P_SECOND: Final = 86028121
+_P_THIRD: Final = 217645177
+_P_FOURTH: Final = 141650939
+_Q_CHAIN: Final = 198491317
+_Q_FIRST: Final = 236887691
+_Q_SECOND: Final = 122949823
+_Q_THIRD: Final = 67867967
+_Q_FOURTH: Final = 32452843
+# Arbitrary numbers that are added after each squaring, so that 0 and 1 do not map to themselves
+_P_INNER: Final = 1181783497
+_P_OUTER: Final = 922337203
+_Q_INNER: Final = 2012345689
+_Q_OUTER: Final = 741103597
 
 
 def finish(p: i64, q: i64) -> i64:
     """Combine both residues into one number, 0 .. 2^62 - 1."""
-    p = (p * p + 1181783497) % _P
-    p = (p * p + 922337203) % _P
-    q = (q * q + 2012345689) % _Q
-    q = (q * q + 741103597) % _Q
+    p = (p * p + _P_INNER) % _P
+    p = (p * p + _P_OUTER) % _P
+    q = (q * q + _Q_INNER) % _Q
+    q = (q * q + _Q_OUTER) % _Q
     return (p << 31) | q
-
-
-def mix_order(
-    number: i64, price: i64, open: i64, total: i64, arrival: i64, expiry: i64, session: i64, rest: i64
-) -> i64:
-    """Hash an order of version 1. ``rest`` is the hash of its pair, trader, side and terms.
-
-    Factors are below 2^28 and residues below 2^31, so the sum of seven products is below 2^62.
-    """
-    p = (
-        number % _P * 268435399
-        + price % _P * 179424673
-        + open % _P * 86028121
-        + total % _P * 217645177
-        + arrival % _P * 141650939
-        + expiry % _P * 256203161
-        + session % _P * 49979687
-        + (rest >> 31)
-    ) % _P
-    q = (
-        number % _Q * 198491317
-        + price % _Q * 236887691
-        + open % _Q * 122949823
-        + total % _Q * 67867967
-        + arrival % _Q * 32452843
-        + expiry % _Q * 160481183
-        + session % _Q * 104395301
-        + (rest & _P)
-    ) % _Q
-    return finish(p, q)
 
 
 def stir(mixed: i64, value: i64) -> i64:
@@ -67,19 +53,19 @@ def stir(mixed: i64, value: i64) -> i64:
 def mix_chain(chain: i64, first: i64, second: i64, third: i64, fourth: i64) -> i64:
     """Extend the hash of a sequence, such as the fills of a pair, by four values."""
     p = (
-        (chain >> 31) * 268435399
-        + first % _P * 179424673
-        + second % _P * 86028121
-        + third % _P * 217645177
-        + fourth % _P * 141650939
+        (chain >> 31) * _P_CHAIN
+        + first % _P * _P_FIRST
+        + second % _P * _P_SECOND
+        + third % _P * _P_THIRD
+        + fourth % _P * _P_FOURTH
         + 1
     ) % _P
     q = (
-        (chain & _P) * 198491317
-        + first % _Q * 236887691
-        + second % _Q * 122949823
-        + third % _Q * 67867967
-        + fourth % _Q * 32452843
+        (chain & _P) * _Q_CHAIN
+        + first % _Q * _Q_FIRST
+        + second % _Q * _Q_SECOND
+        + third % _Q * _Q_THIRD
+        + fourth % _Q * _Q_FOURTH
         + 1
     ) % _Q
     return finish(p, q)
@@ -91,8 +77,8 @@ def mix_integers(values: list[int]) -> i64:
     q: i64 = 1
     for value in values:
         number: i64 = value
-        p = (p * 268435399 + number % _P + 1) % _P
-        q = (q * 198491317 + number % _Q + 1) % _Q
+        p = (p * _P_CHAIN + number % _P + 1) % _P
+        q = (q * _Q_CHAIN + number % _Q + 1) % _Q
     return finish(p, q)
 
 

@@ -26,7 +26,8 @@ class Timers:
 
     def first(self) -> Trader:
         """Return the trader with the ``earliest`` deadline."""
-        return self._traders[self._heap[0][1]]
+        _, name = self._heap[0]
+        return self._traders[name]
 
     def set(self, trader: Trader, deadline: i64) -> None:
         """Replace the deadline of a trader. 0 stops its timer."""
@@ -41,7 +42,7 @@ class Timers:
             heapify(self._heap)
         while self._heap and self._is_stale(self._heap[0]):
             heappop(self._heap)
-        self.earliest = self._heap[0][0] if self._heap else NEVER
+        self.earliest = self.first().deadline if self._heap else NEVER
 
     def _is_stale(self, item: tuple[int, str]) -> bool:
         deadline, name = item

@@ -2,16 +2,6 @@
 
 The function for a command validates it, and returns OK or the reason for a rejection. A rejected command changes
 nothing, except that it may remove an order that is due or has a pending cancel.
-
-Trailing defaults are omitted, and other defaults are nil::
-
-    [PLACE, id, pair, side, price, quantity, ...]   [PLACE_OCO, ...]      see ``order_reader``
-    [CANCEL, id, quantity, trader]
-    [AMEND, id, price, quantity, trader]
-    [CANCEL_ALL, trader, pair]
-    [CANCEL_ALL_AFTER, timeout ms, trader]
-
-The id of a cancel or an amend may be a client order id.
 """
 
 from __future__ import annotations
@@ -21,10 +11,11 @@ from typing import Any, Final
 
 from mypy_extensions import i64
 
+from orderbook.book import command_fields as at
 from orderbook.book import constants as c
 from orderbook.book.accounts import update_hold
 from orderbook.book.administration import administer, is_pair_name
-from orderbook.book.command_reader import ABSENT, INVALID, IS_COMPILED, CommandReader, Name
+from orderbook.book.command_reader import ABSENT, IS_COMPILED, CommandReader, Name
 from orderbook.book.endings import cancel_order, cancel_quantity, expire_due, unless_leaving
 from orderbook.book.execution import accept, continue_busy_pairs, execute, start_stops
 from orderbook.book.finished import end_reservations
@@ -39,35 +30,35 @@ _PREFETCHED: Final = 100  # commands whose orders are loaded together
 
 # By operation, the position of the field that a rejection repeats
 _TRADER_FIELDS: Final = {
-    c.PLACE: 6,
-    c.CANCEL: 3,
-    c.AMEND: 4,
-    c.CANCEL_ALL: 1,
-    c.PLACE_OCO: 6,
-    c.CANCEL_ALL_AFTER: 2,
+    c.PLACE: at.PLACE_TRADER,
+    c.CANCEL: at.CANCEL_TRADER,
+    c.AMEND: at.AMEND_TRADER,
+    c.CANCEL_ALL: at.CANCEL_ALL_TRADER,
+    c.PLACE_OCO: at.PLACE_TRADER,
+    c.CANCEL_ALL_AFTER: at.TIMER_TRADER,
 }
 _PAIR_FIELDS: Final = {
-    c.PLACE: 2,
-    c.PLACE_OCO: 2,
-    c.CANCEL_ALL: 2,
-    c.DEFINE_PAIR: 1,
-    c.CHANGE_PAIR: 1,
-    c.HALT_PAIR: 1,
-    c.RESUME_PAIR: 1,
+    c.PLACE: at.PLACE_PAIR,
+    c.PLACE_OCO: at.PLACE_PAIR,
+    c.CANCEL_ALL: at.CANCEL_ALL_PAIR,
+    c.DEFINE_PAIR: at.PAIR,
+    c.CHANGE_PAIR: at.PAIR,
+    c.HALT_PAIR: at.PAIR,
+    c.RESUME_PAIR: at.PAIR,
 }
 
 
 def run_batch(
     book: Book, body: bytes, count: i64,
     index: i64, now_ms: i64, elapsed_ms: i64,
-    principal: str, role: i64, session: i64, room: i64, version: i64,
+    principal: str, role: i64, session: i64, room: i64,
 ) -> Sequence[tuple[Any, ...]]:  # fmt: skip
     """Execute a batch of ``count`` commands, and return its events. ``body`` may contain any bytes."""
-    book.begin(index, now_ms, elapsed_ms, room, version)
+    book.begin(index, now_ms, elapsed_ms, room)
     book.renew_budgets()
     book.act_for(principal, role, session)
     _do_due_work(book, count)
-    if book.busy and book.version > 1 and not book.has_run_batch:
+    if book.busy and not book.has_run_batch:
         continue_busy_pairs(book)
         book.matches_left = book.matches_limit
     book.has_run_batch = True
@@ -78,9 +69,7 @@ def run_batch(
             book.orders.prefetch(command.next_ids(_PREFETCHED, c.CANCEL))
         command.advance()
         book.events.offset = offset
-        operation = command.field(0)
-        if book.version == 1 and (c.CANCEL_ALL < operation < c.DEFINE_PAIR or operation > c.RESUME):
-            operation = INVALID
+        operation = command.field(at.OPERATION)
         reason = _run(book, operation, command)
         if reason != c.OK:
             _reject(book, operation, command, reason)
@@ -103,7 +92,7 @@ def _do_due_work(book: Book, commands: i64) -> None:
 
 def _run(book: Book, operation: i64, command: CommandReader) -> i64:
     if operation == c.PLACE:
-        return place(book, command, 6, 20 if book.version > 1 else 12)
+        return place(book, command, at.PLACE_QUANTITY, at.PLACE_TRAILING_BPS)
     if operation == c.CANCEL:
         return cancel(book, command)
     if operation == c.AMEND:
@@ -111,7 +100,7 @@ def _run(book: Book, operation: i64, command: CommandReader) -> i64:
     if operation == c.CANCEL_ALL:
         return cancel_all(book, command)
     if operation == c.PLACE_OCO:
-        return place(book, command, 21, 25)
+        return place(book, command, at.STOP_TRIGGER_PRICE, at.STOP_CLIENT_ORDER_ID)
     if operation == c.CANCEL_ALL_AFTER:
         return cancel_all_after(book, command)
     return administer(book, operation, command)
@@ -124,8 +113,8 @@ def _reject(book: Book, operation: i64, command: CommandReader, reason: i64) -> 
     """
     book.rejected[reason] += 1
     number: i64 = 0
-    if (c.PLACE <= operation <= c.AMEND or operation == c.PLACE_OCO) and command.field(1) > 0:
-        number = command.field(1)
+    if (c.PLACE <= operation <= c.AMEND or operation == c.PLACE_OCO) and command.field(at.ID) > 0:
+        number = command.field(at.ID)
     trader = command.name(_TRADER_FIELDS[operation]) if operation in _TRADER_FIELDS else None
     if trader is None or book.role != c.ADMIN or not trader.is_valid_trader:
         trader = book.principal
@@ -139,35 +128,37 @@ def _reject(book: Book, operation: i64, command: CommandReader, reason: i64) -> 
     book.message, book.duplicate = "", None
 
 
-def place(book: Book, command: CommandReader, shortest: i64, longest: i64) -> i64:
-    """Validate and execute a new order, or two linked ones. The command has ``shortest`` to ``longest`` fields."""
-    if not shortest <= command.length <= longest:
+def place(book: Book, command: CommandReader, last_required: i64, last: i64) -> i64:
+    """Validate and execute a new order, or two linked ones. The command ends from ``last_required`` to ``last``."""
+    if not command.ends_between(last_required, last):
         return c.MALFORMED
-    name = command.name(6)
-    reason = _may_trade(book, name, command.field(6))
+    name = command.name(at.PLACE_TRADER)
+    reason = _may_trade(book, name, command.field(at.PLACE_TRADER))
     if reason != c.OK:
         return reason
-    pair_name = command.name(2)
+    pair_name = command.name(at.PLACE_PAIR)
     if pair_name is None:
         return c.INVALID_PAIR
     pair = book.pair_of(pair_name)
     if pair is None:
         return c.UNKNOWN_PAIR
-    code = command.field(3)
+    code = command.field(at.PLACE_SIDE)
     if code != c.BID and code != c.ASK:
         return c.INVALID_SIDE
     owner = name or book.principal
     order = LiveOrder(pair.bids if code == c.BID else pair.asks, book.trader_of(owner))
     reason = read_order(book, order, command, owner)
     if reason == c.OK:
-        reason = _place_one(book, order) if command.field(0) == c.PLACE else _place_linked(book, order, command)
+        reason = (
+            _place_one(book, order) if command.field(at.OPERATION) == c.PLACE else _place_linked(book, order, command)
+        )
     if reason != c.OK:
         order.side.rejected += 1
     return reason
 
 
 def _place_one(book: Book, order: LiveOrder) -> i64:
-    reason = check_order(book, order, 0) or check_liquidity(book, order, order.price, order.open)
+    reason = check_order(book, order, companions=0) or check_liquidity(book, order, order.price, order.open)
     if reason == c.OK:
         book.count_command(order.trader)
         book.assign_id(order)
@@ -179,8 +170,8 @@ def _place_linked(book: Book, limit: LiveOrder, command: CommandReader) -> i64:
     stop = LiveOrder(limit.side, limit.trader)
     reason = (
         read_linked_stop(book, stop, limit, command)
-        or check_order(book, limit, 0)
-        or check_order(book, stop, 1)
+        or check_order(book, limit, companions=0)
+        or check_order(book, stop, companions=1)
         or check_liquidity(book, limit, limit.price, limit.open)
     )
     if reason != c.OK:
@@ -209,15 +200,15 @@ def _may_trade(book: Book, trader: Name | None, field: i64) -> i64:
 
 def cancel(book: Book, command: CommandReader) -> i64:
     """Cancel an order or a part of it. A partial cancel reduces the total and keeps the priority."""
-    if not 2 <= command.length <= 4:
+    if not command.ends_between(at.ID, at.CANCEL_TRADER):
         return c.MALFORMED
-    name = command.name(3)
-    reason = _may_trade(book, name, command.field(3))
+    name = command.name(at.CANCEL_TRADER)
+    reason = _may_trade(book, name, command.field(at.CANCEL_TRADER))
     if reason != c.OK:
         return reason
     if not _names_order(book, command):
         return c.INVALID_ID
-    quantity = command.field_or(2, c.MAX_INTEGER)
+    quantity = command.field_or(at.CANCEL_QUANTITY, c.MAX_INTEGER)
     if quantity < 1:
         return c.INVALID_QUANTITY
     order = _named_order(book, command, name)
@@ -236,15 +227,15 @@ def cancel(book: Book, command: CommandReader) -> i64:
 
 def _names_order(book: Book, command: CommandReader) -> bool:
     """Return whether a cancel or an amend has a valid order id or client order id."""
-    return command.field(1) > 0 or (book.version > 1 and is_client_order_id(command.text(1) or ""))
+    return command.field(at.ID) > 0 or is_client_order_id(command.text(at.ID) or "")
 
 
 def _named_order(book: Book, command: CommandReader, trader: Name | None) -> LiveOrder | None:
     """Return the open order that a cancel or an amend refers to."""
-    number = command.field(1)
+    number = command.field(at.ID)
     if number > 0:
         return unless_leaving(book, book.orders.get(number))
-    order = book.trader_of(trader or book.principal).by_client_id.get(command.text(1) or "")
+    order = book.trader_of(trader or book.principal).by_client_id.get(command.text(at.ID) or "")
     return None if order is None or order.is_finished() else unless_leaving(book, order)
 
 
@@ -257,10 +248,10 @@ def _owns(book: Book, order: LiveOrder, trader: Name | None) -> bool:
 
 def amend(book: Book, command: CommandReader) -> i64:
     """Change the price or the total quantity. A new price or a larger quantity loses the priority."""
-    if not 2 <= command.length <= 5:
+    if not command.ends_between(at.ID, at.AMEND_TRADER):
         return c.MALFORMED
-    name = command.name(4)
-    reason = _may_trade(book, name, command.field(4))
+    name = command.name(at.AMEND_TRADER)
+    reason = _may_trade(book, name, command.field(at.AMEND_TRADER))
     if reason != c.OK:
         return reason
     if not _names_order(book, command):
@@ -270,8 +261,8 @@ def amend(book: Book, command: CommandReader) -> i64:
         return c.UNKNOWN_ORDER
     if not _owns(book, order, name):
         return c.NOT_OWNER
-    price = command.field_or(2, order.limit_price())
-    quantity = command.field_or(3, order.quantity)
+    price = command.field_or(at.AMEND_PRICE, order.limit_price())
+    quantity = command.field_or(at.AMEND_QUANTITY, order.quantity)
     reason = check_amend(book, order, price, quantity)
     if reason == c.OK:
         _change(book, order, price, quantity)
@@ -288,7 +279,7 @@ def _change(book: Book, order: LiveOrder, price: i64, quantity: i64) -> None:
     else:
         book.remove(order)
         order.open = quantity - order.filled()
-        order.price, order.quantity, order.updated = price, quantity, book.stamp
+        order.price, order.quantity, order.updated = price, quantity, book.now
         if order.details is not None:
             order.details.hidden = 0
     update_hold(book, order)
@@ -302,14 +293,14 @@ def _change(book: Book, order: LiveOrder, price: i64, quantity: i64) -> None:
 
 def cancel_all(book: Book, command: CommandReader) -> i64:
     """Cancel a trader's orders in one or all pairs, oldest first. See ``mass_cancel``."""
-    if command.length > 3:
+    if not command.ends_between(at.OPERATION, at.CANCEL_ALL_PAIR):
         return c.MALFORMED
-    name = command.name(1)
-    reason = _may_trade(book, name, command.field(1))
+    name = command.name(at.CANCEL_ALL_TRADER)
+    reason = _may_trade(book, name, command.field(at.CANCEL_ALL_TRADER))
     if reason != c.OK:
         return reason
-    pair = command.text(2)
-    if pair is None and command.field(2) != ABSENT:
+    pair = command.text(at.CANCEL_ALL_PAIR)
+    if pair is None and command.field(at.CANCEL_ALL_PAIR) != ABSENT:
         return c.INVALID_PAIR
     if pair is not None and pair not in book.pairs:
         return c.UNKNOWN_PAIR
@@ -319,16 +310,16 @@ def cancel_all(book: Book, command: CommandReader) -> i64:
 
 def cancel_all_after(book: Book, command: CommandReader) -> i64:
     """Start, renew or stop the timer of a trader."""
-    if not 2 <= command.length <= 3:
+    if not command.ends_between(at.TIMER_TIMEOUT, at.TIMER_TRADER):
         return c.MALFORMED
-    name = command.name(2)
-    reason = _may_trade(book, name, command.field(2))
+    name = command.name(at.TIMER_TRADER)
+    reason = _may_trade(book, name, command.field(at.TIMER_TRADER))
     if reason != c.OK:
         return reason
     owner = name or book.principal
     if not owner.is_valid_trader:
         return c.INVALID_TRADER
-    timeout = command.field(1)
+    timeout = command.field(at.TIMER_TIMEOUT)
     if not 0 <= timeout <= c.MAX_TIMEOUT_MS:
         return book.explain(c.INVALID_TIMEOUT, f"a timeout is 0 to {c.MAX_TIMEOUT_MS} ms")
     trader = book.trader_of(owner)

@@ -1,11 +1,5 @@
 """Commands of admins about accounts: assets, deposits and withdrawals.
 
-The commands are::
-
-    [ENABLE_ACCOUNTS]
-    [DEFINE_ASSET, asset, decimals]
-    [DEPOSIT, trader, asset, amount, number]   [WITHDRAW, trader, asset, amount, number]
-
 Repeating any of them changes nothing.
 """
 
@@ -16,6 +10,7 @@ from typing import Final
 
 from mypy_extensions import i64
 
+from orderbook.book import command_fields as at
 from orderbook.book import constants as c
 from orderbook.book.accounts import change_balance
 from orderbook.book.command_reader import CommandReader
@@ -32,7 +27,7 @@ def is_asset_name(text: str) -> bool:
 
 
 def enable_accounts(book: Book, command: CommandReader) -> i64:
-    if command.length != 1:
+    if not command.ends_at(at.OPERATION):
         return c.MALFORMED
     if book.pairs and not book.has_accounts:
         return c.ACCOUNTS_FIXED
@@ -42,12 +37,12 @@ def enable_accounts(book: Book, command: CommandReader) -> i64:
 
 
 def define_asset(book: Book, command: CommandReader) -> i64:
-    if not 2 <= command.length <= 3:
+    if not command.ends_between(at.ASSET_NAME, at.ASSET_DECIMALS):
         return c.MALFORMED
     if not book.has_accounts:
         return c.NO_ACCOUNTS
-    name = command.text(1)
-    decimals = command.field_or(2, c.DEFAULT_DECIMALS)
+    name = command.text(at.ASSET_NAME)
+    decimals = command.field_or(at.ASSET_DECIMALS, c.DEFAULT_DECIMALS)
     if name is None or not is_asset_name(name) or not 0 <= decimals <= c.MAX_DECIMALS:
         return c.INVALID_ASSET
     known = book.ledger.assets.get(name)
@@ -75,7 +70,7 @@ def connect_assets(book: Book, pair: Pair) -> i64:
         units.append(digits * 10 ** (decimals - needed))
     if max(units) > c.MAX_AMOUNT:
         return book.explain(c.INVALID_INCREMENT, f"a lot, and a tick times a lot, can be at most {c.MAX_AMOUNT} units")
-    pair.base_units, pair.quote_units = units[0], units[1]
+    pair.base_units, pair.quote_units = units
     pair.asks.gives = book.ledger.define(base, c.DEFAULT_DECIMALS).place
     pair.bids.gives = book.ledger.define(quote, c.DEFAULT_DECIMALS).place
     return c.OK
@@ -95,21 +90,21 @@ def _multiply(decimals: list[str]) -> tuple[int, int]:
 
 def transfer(book: Book, command: CommandReader, is_deposit: bool) -> i64:
     """Execute a deposit or a withdrawal, or repeat its answer."""
-    if command.length != 5:
+    if not command.ends_at(at.TRANSFER_NUMBER):
         return c.MALFORMED
-    name = command.name(1)
+    name = command.name(at.TRANSFER_TRADER)
     if name is None or not name.is_valid_trader:
         return c.INVALID_TRADER
     if not book.has_accounts:
         return c.NO_ACCOUNTS
-    asset = book.ledger.assets.get(command.text(2) or "")
+    asset = book.ledger.assets.get(command.text(at.TRANSFER_ASSET) or "")
     if asset is None:
         return c.UNKNOWN_ASSET
-    amount = command.amount_or(3, 0)
+    amount = command.amount_or(at.TRANSFER_AMOUNT, 0)
     if amount < 1:
         return book.explain(c.INVALID_AMOUNT, f"an amount is 1 to {c.MAX_AMOUNT} units")
     next_number = book.ledger.next_number(name.text)
-    age = next_number - int(command.field(4))
+    age = next_number - int(command.field(at.TRANSFER_NUMBER))
     if age == 0:
         return _move(book, book.trader_of(name), asset, amount, is_deposit)
     kept = book.ledger.transfers.get(name.text, [])

@@ -8,7 +8,7 @@ Packed events are filtered without decoding them. They come from ``event_writer`
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import zip_longest
+from itertools import islice, zip_longest
 from typing import Final
 
 from librt.strings import BytesWriter, read_i32_be
@@ -46,7 +46,7 @@ def visible(events: Sequence[RawEvent], start: int, principal: str, role: int) -
     named = events[start : start + MOST_NAMED]
     seen: list[RawEvent | None] = list(named) if role == c.ADMIN else [private(event, principal) for event in named]
     others = events[start + MOST_NAMED :]
-    for event, after in zip_longest(others, others[1:]):
+    for event, after in zip_longest(others, islice(others, 1, None)):
         is_one_of_many = event[KIND] in _MANY and after is not None and after[OFFSET] == event[OFFSET]
         seen.append(None if is_one_of_many else event if role == c.ADMIN else private(event, principal))
     return seen

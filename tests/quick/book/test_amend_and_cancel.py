@@ -151,9 +151,8 @@ def test_the_id_of_an_order_that_is_gone_may_be_used_again() -> None:
     assert market.buy(1, 5, at=300) == ["accepted 1 rests 5"]
 
 
-@pytest.mark.parametrize(("version", "first"), [(1, 2**52), (2, 900_000_000_000_000)])
-def test_an_order_without_an_id_gets_one_that_clients_cannot_choose(version: int, first: int) -> None:
-    market = Market(version=version)
+def test_an_order_without_an_id_gets_one_that_clients_cannot_choose() -> None:
+    market, first = Market(), 900_000_000_000_000
     assert market.buy(None, 5, at=300) == [f"accepted {first} rests 5"]
     assert market.buy(None, 5, at=300, tif="fok") == ["rejected 0 would_not_fill"]
     assert market.buy(None, 5, at=300) == [f"accepted {first + 1} rests 5"]

@@ -77,13 +77,6 @@ def test_a_fill_contains_both_remainders_the_takers_side_and_the_time() -> None:
     assert str(market.machine.query(Fills())[0]) == "Fill(bid=4, ask=1, ETH/USDC@300, qty=10)"
 
 
-def test_the_largest_prices_and_quantities_match_in_version_1() -> None:
-    market = Market(version=1)
-    market.sell(1, MAX_INTEGER, at=MAX_INTEGER)
-    reported = market.buy(2, MAX_INTEGER, at=MAX_INTEGER)
-    assert reported == ["accepted 2 rests 0", f"fill 2x1 {MAX_INTEGER}@{MAX_INTEGER}"]
-
-
 def test_the_total_of_a_level_cannot_exceed_63_bits() -> None:
     market = Market()
     market.do(*(PlaceOrder(order(id, Side.BID, MAX_INTEGER, 300, "bob")) for id in range(1, 1025)))

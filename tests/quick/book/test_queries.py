@@ -9,7 +9,7 @@ import pytest
 from orderbook.book import (
     CancelAll,
     Fills,
-    OrderById,
+    FindOrder,
     OrderCount,
     Orders,
     Pairs,
@@ -55,9 +55,9 @@ def test_orders(market: Market) -> None:
     )  # fmt: skip
     three = replace(one, id=3, price=299, quantity=7, open=7, time_in_force=TimeInForce.GTD, expires=50, arrival=3)
     three = replace(three, filled=0, value=0, average_price=None)
-    assert market.machine.query(OrderById(1)) == one
-    for other in (5, 0, -1, 2**70, "1", None):
-        assert market.machine.query(OrderById(other)) is None
+    assert market.machine.query(FindOrder(1)) == one
+    for other in (6, 0, -1, 2**70, "1", None):
+        assert market.machine.query(FindOrder(other)) is None
     assert market.machine.query(Orders("bob", PAIR)) == [one, three]
     assert [order.id for order in market.machine.query(Orders("bob"))] == [1, 3, 4]
     assert market.machine.query(Orders("nobody")) == []
@@ -69,7 +69,7 @@ def ids(market: Market, **terms: Any) -> list[int]:
 
 
 def place_of(market: Market, id: int) -> tuple[int, int]:
-    return id, market.machine.query(OrderById(id)).arrival
+    return id, market.machine.query(FindOrder(id)).arrival
 
 
 def test_orders_come_in_pages(market: Market) -> None:
@@ -161,7 +161,7 @@ def test_pairs(market: Market) -> None:
 
 
 def test_results_can_be_serialized_as_json(market: Market) -> None:
-    for query in (TopOfBook(PAIR), Orders("bob"), Fills(), Pairs(), OrderById(1)):
+    for query in (TopOfBook(PAIR), Orders("bob"), Fills(), Pairs(), FindOrder(1)):
         json.dumps(market.machine.query(query), default=asdict)
 
 

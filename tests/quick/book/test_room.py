@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orderbook.book import Configure, Filled, Order, PlaceOrder, Side
+from orderbook.book import Configure, MemoryUsed, Order, PlaceOrder, Side
 from orderbook.book.constants import LEVEL_BYTES, ORDER_BYTES, TRADER_BYTES
 from support.book.market import PAIR, Market, restored
 
@@ -25,7 +25,7 @@ def test_a_full_book_rejects_new_orders_until_one_leaves() -> None:
     for trader in TRADERS:
         assert asks(market, trader, 20)[-1].startswith("accepted")
     assert market.buy(7, 1, at=200) == ["rejected 7 book_full"]
-    assert market.machine.query(Filled()) == 1.0
+    assert market.machine.query(MemoryUsed()) == 1.0
     market.machine = restored(market.machine)
     assert market.buy(7, 1, at=200) == ["rejected 7 book_full"], "a restart changes nothing"
     assert market.buy(7, 3, at=300, tif="ioc")[0].startswith("accepted"), "an order that cannot rest needs no memory"

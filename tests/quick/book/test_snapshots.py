@@ -10,11 +10,11 @@ from orderbook.book import (
     CancelAll,
     Configure,
     Fills,
+    FindOrder,
     Halt,
     HaltPair,
     Limits,
     OrderBook,
-    OrderById,
     OrderCount,
     Orders,
     Pairs,
@@ -73,7 +73,7 @@ def test_a_restored_book_returns_the_same_query_results() -> None:
     other = restored(market.machine)
     queries = [
         TopOfBook(PAIR, 100), TopOfBook("BTC/USDC"), Fills(), Fills(PAIR), OrderCount(), Orders("bob"), Orders("carol"),
-        OrderById(2), OrderById(2**52), Pairs(), Limits(), Limits("carol"),
+        FindOrder(2), FindOrder(2**52), Pairs(), Limits(), Limits("carol"),
     ]  # fmt: skip
     for query in queries:
         assert other.query(query) == market.machine.query(query), query

@@ -5,7 +5,7 @@ from collections.abc import Callable
 import pytest
 
 from orderbook.book import ChangePair, Configure, DefinePair, Halt, HaltPair, PairSpec, SelfTrade
-from orderbook.book.state_hash import HASH_MASK, mix_chain, mix_integers, mix_order, mix_text
+from orderbook.book.state_hash import HASH_MASK, mix_chain, mix_integers, mix_text
 from support.book.market import PAIR, Market
 
 Change = Callable[[Market], object]
@@ -101,15 +101,6 @@ def test_a_rate_window_is_in_the_hash_while_it_counts() -> None:
     assert one.machine.state_hash == two.machine.state_hash
 
 
-def test_in_version_1_an_undone_change_affects_only_the_arrival_number() -> None:
-    one, other = Market(version=1), Market(version=1)
-    one.buy(1, 10, at=300)
-    one.cancel(1)
-    other.sell(2, 99, at=400, trader="carol")
-    other.cancel(2)
-    assert one.machine.state_hash == other.machine.state_hash
-
-
 def test_the_hash_is_a_number_of_62_bits_and_never_0() -> None:
     assert 0 < Market().machine.state_hash <= HASH_MASK
 
@@ -117,9 +108,7 @@ def test_the_hash_is_a_number_of_62_bits_and_never_0() -> None:
 def test_the_hash_functions_are_the_same_in_every_form_and_version() -> None:
     """A change of these numbers needs a new version of the state machine."""
     assert mix_text("ETH/USDC", 1) == 4515226650212563738
-    assert mix_order(1, 300, 10, 10, 1, 2**62 - 1, 0, mix_text("bob", 2)) == 4200548948568448938
     most = 2**53 - 1
-    assert mix_order(most, most, most, most, 2**53, 2**62 - 1, 2**62, 2**62 - 1) == 940671235508036206
     assert mix_chain(2**62 - 1, most, most, most, most) == 4353345493303487150
     assert mix_integers([0, 1, 2**62 - 1]) == 3079158011408446492
 

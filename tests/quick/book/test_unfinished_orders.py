@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orderbook.book import CancelAll, HaltPair, Order, OrderById, PlaceOrder, ResumePair, Side
+from orderbook.book import CancelAll, FindOrder, HaltPair, Order, PlaceOrder, ResumePair, Side
 from orderbook.book.constants import MATCHES_PER_BATCH, ORDERS_PER_TICK
 from support.book.market import PAIR, Market, order, restored
 
@@ -87,7 +87,7 @@ def unfinished() -> Market:
 
 def test_an_unfinished_order_can_be_cancelled() -> None:
     market = unfinished()
-    assert market.machine.query(OrderById(9)).open == 3
+    assert market.machine.query(FindOrder(9)).open == 3
     assert market.in_same_entry().cancel(9, 1) == ["cancelled 9 1 while_matching leaves 2"]
     assert market.in_same_entry().cancel(9) == ["cancelled 9 2 while_matching"]
     assert market.buy(10, 1, at=200) == ["accepted 10 rests 1"]

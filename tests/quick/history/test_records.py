@@ -9,7 +9,7 @@ from random import Random
 import pytest
 
 from orderbook.addons.history import records
-from orderbook.book import Balances, FindOrder, Side
+from orderbook.book import Balances, FindOrder
 from support.history.logs import Log, random_log
 
 
@@ -38,11 +38,3 @@ def test_the_fees_of_all_trades_are_in_the_account_of_the_venue() -> None:
         "B": sum(trade.bid_fee for trade in trades if trade.pair == "B/Q"),
         "Q": sum(trade.ask_fee for trade in trades),
     }
-
-
-def test_the_events_of_version_1_give_trades_without_ids() -> None:
-    log = Log(version=1)
-    log.place(1, Side.ASK, 100, 5, "alice")
-    log.place(2, Side.BID, 100, 2, "bob")
-    assert [(trade.id, trade.quantity) for trade in records.trades_of(log.entries[-1])] == [(0, 2)]
-    assert [(order.status, order.open) for order in records.apply({}, log.entries)] == [("open", 3), ("filled", 0)]

@@ -10,7 +10,7 @@ from orderbook import book
 from orderbook.book import DefinePair, Order, OrderType, PairSpec, PlaceOrder, Side, TimeInForce
 from support.book.comparison import Comparison
 from support.book.laws import EVENT_NAMES
-from support.book.model.state import ASSIGNED_IDS, MAX_INTEGER
+from support.book.model.state import MAX_INTEGER
 from support.book.streams import MAGNITUDES, run_streams
 from support.paths import ROOT
 
@@ -20,7 +20,7 @@ NEED_LARGE_BOOKS = {"rejected level_full", "rejected too_many_pairs", "rejected 
 
 @pytest.mark.timeout(900)
 def test_random_streams_have_the_same_results_and_reach_every_event_and_reason() -> None:
-    seen = run_streams(range(len(MAGNITUDES)), 300)
+    seen = run_streams(range(len(MAGNITUDES)), 400)
     assert EVENT_NAMES - set(seen) == NEED_LARGE_BOOKS
     assert seen["fill"] > 5_000
     assert seen["report triggered"] > 500
@@ -75,11 +75,3 @@ def test_only_the_last_thousand_transfers_can_be_repeated() -> None:
     deposits = [book.Deposit("bob", "ETH", 5, number) for number in range(1, 1003)]
     seen = run_batches([book.EnableAccounts(), book.DefineAsset("ETH")], deposits, deposits)
     assert seen["rejected invalid_transfer_number"] == 2
-
-
-def test_assigned_ids_skip_those_that_clients_chose_in_version_1() -> None:
-    comparison = Comparison(version=1)
-    comparison.batch([DefinePair(PairSpec(PAIR)), PlaceOrder(Order(ASSIGNED_IDS[1], PAIR, Side.ASK, 9, 1))])
-    comparison.context.machine_version = 2
-    comparison.batch([book.PlaceOco(Order(None, PAIR, Side.ASK, 9, 1), 5)])
-    assert sorted(order.id for order in comparison.engine.query(book.Orders("root"))) == list(ASSIGNED_IDS[:3])

@@ -166,7 +166,6 @@ async def test_a_group_without_accounts_says_so(http: CheckedClient) -> None:
 
 async def test_the_group_announces_a_raise_of_the_rules(tmp_path, monkeypatch):
     members = Members(tmp_path, tick=0.01)
-    monkeypatch.setattr(OrderBook, "version", 1)
     await members.begin("a")
     monkeypatch.setattr(OrderBook, "version", 2)  # as if a newer program ran
     venue = Venue(members, await CheckedClient.open(client_application(members.runtime, members.groups["a"])))

@@ -69,10 +69,9 @@ def variants(row: tuple[Any, ...]) -> Iterator[tuple[Any, ...]]:
             yield (*row[:place], value, *row[place + 1 :])
 
 
-def apply_between_trades(row: tuple[Any, ...], accounts: bool, version: int) -> list[Any]:
+def apply_between_trades(row: tuple[Any, ...], accounts: bool) -> list[Any]:
     """Return the events of ``row``."""
     machine, context, audit = OrderBook(), Context(), Audit()
-    context.machine_version = version
     before = [command.encoded() for command in ACCOUNTS * accounts + BEFORE]
     events = list(machine.apply(context, msgpack.packb(before), len(before)))
     state_hash = machine.state_hash
@@ -83,19 +82,19 @@ def apply_between_trades(row: tuple[Any, ...], accounts: bool, version: int) -> 
         return own
     machine = restored(machine)
     events += [*own, *machine.apply(context, machine.encode(AFTER), len(AFTER))]
-    audit.check(machine, events, version)
+    audit.check(machine, events)
     check_structure(machine)
     context.index = context.now_ms = context.elapsed_ms = 10**9
-    audit.check(machine, machine.apply(context, machine.encode([book.Halt(True)]), 1), version)
+    audit.check(machine, machine.apply(context, machine.encode([book.Halt(True)]), 1))
     return own
 
 
-@pytest.mark.parametrize(("accounts", "version"), [(True, 2), (False, 2), (False, 1)])
-def test_any_value_in_any_field(accounts: bool, version: int) -> None:
+@pytest.mark.parametrize("accounts", [True, False])
+def test_any_value_in_any_field(accounts: bool) -> None:
     for command in COMMANDS:
         for row in variants(command.encoded()):
             try:
-                apply_between_trades(row, accounts, version)
+                apply_between_trades(row, accounts)
             except Exception as error:
                 error.add_note(f"command: {row!r:.300}")
                 raise
@@ -105,4 +104,4 @@ def test_the_original_commands_are_valid_and_of_every_kind() -> None:
     kinds = {each for each in vars(book.commands).values() if hasattr(each, "encoded")} - {book.Command}
     assert set(map(type, COMMANDS)) == kinds
     for command in COMMANDS:
-        assert apply_between_trades(command.encoded(), True, 2)[0][0] != book.EventKind.REJECTED, command
+        assert apply_between_trades(command.encoded(), True)[0][0] != book.EventKind.REJECTED, command

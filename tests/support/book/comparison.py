@@ -24,12 +24,12 @@ from support.book.model.state import MAX_AMOUNT, Order
 class Comparison:
     """A second engine, which ``restore`` replaces through a snapshot, must have the same events and hashes."""
 
-    def __init__(self, matches: int = 8192, cancels: int = 4096, version: int = 2) -> None:
+    def __init__(self, matches: int = 8192, cancels: int = 4096) -> None:
         self._bounds = (matches, cancels)
         self.engine, self._copy = self._bounded(OrderBook()), self._bounded(OrderBook())
         self.model = Model(matches, cancels)
         self.context = Context()
-        self.context.machine_version, self.context.now_ms = version, 1_000_000
+        self.context.now_ms = 1_000_000
         self.seen: Counter[str] = Counter()
         self.results: list[tuple[Sequence[RawEvent], int]] = []  # the packed events and the state hash after each call
         self._audit, self._market_data = Audit(), MarketData()
@@ -73,7 +73,7 @@ class Comparison:
         _same("deadline", engine.next_deadline(), self.model.next_deadline())
         _same("timeout", engine.next_timeout(), min(state.timers.values(), default=None))
         _same("size", engine.statistics().size, state.size())
-        self._audit.check(engine, events, state.version)
+        self._audit.check(engine, events)
         self._market_data.follow(events)
         self.seen.update(map(name_of, events))
 
@@ -89,7 +89,7 @@ class Comparison:
     def _compare_pairs(self, engine: OrderBook) -> None:
         state = self.model.state
         for found, pair in zip(engine.query(book.Pairs()), state.pairs.values(), strict=True):
-            values = vars(pair) | {"pair": pair.name} | ({} if state.version > 1 else {"last_price": 0})
+            values = vars(pair) | {"pair": pair.name}
             _same("pair", found._asdict(), {name: values[name] for name in found._fields})
             for side, levels in zip(("bid", "ask"), engine.query(book.TopOfBook(pair.name, 10**6))[1:], strict=True):
                 queue = [(order.price, order.id, order.shown) for order in state.queue(pair, side)]
@@ -144,7 +144,7 @@ def _compare_order(found: Any, order: Order) -> None:
     }
     for name, value in asdict(found).items():
         if name == "average_price":
-            average = order.value / order.pair.quote_units / order.filled if order.fills and order.created_ms else 0
+            average = order.value / order.pair.quote_units / order.filled if order.fills else 0
             assert isclose(value or 0, average) or order.value >= MAX_AMOUNT, f"{found} has the average {average}"
         elif name != "arrival" or not order.is_finished:
             word = value.name.lower() if isinstance(value, Enum) else value

@@ -58,14 +58,14 @@ class Audit:
         self._supply: Counter[str] = Counter()
         self._owned: Counter[tuple[str, str]] = Counter()
 
-    def check(self, machine: OrderBook, events: Iterable[RawEvent], version: int) -> None:
-        """Check the book after these events, which ``version`` of the rules produced."""
+    def check(self, machine: OrderBook, events: Iterable[RawEvent]) -> None:
+        """Check the book after these events."""
         pairs, assets = {pair.pair: pair for pair in machine.query(Pairs())}, machine.query(Assets())
         event: Any
         for event in (typed(raw, (0, 0)) for raw in events):
             if event.kind == EventKind.FILL:
                 self._trades[event.pair] += 1
-                assert event.trade_id == (self._trades[event.pair] if version > 1 else 0), f"wrong trade id: {event}"
+                assert event.trade_id == self._trades[event.pair], f"wrong trade id: {event}"
             if assets is not None:
                 self._book(event, pairs)
         if assets is not None:

@@ -34,33 +34,26 @@ from orderbook.book import (
     typed,
 )
 from orderbook.book.codec import pack
-from raftgroup.state_machine import RawEvent
+from raftgroup.state_machine import ApplyContext, RawEvent
 from support.book.invariants import Ledger, check_structure
 
 PAIR = "ETH/USDC"
 
 
-class Context:
+class Context(ApplyContext):
     """The log position, time and principal of the next entry."""
 
     def __init__(self) -> None:
-        self.index = 0
-        self.now_ms = 0
-        self.elapsed_ms = 0
-        self.principal = "root"
-        self.role: int = Role.ADMIN
-        self.session = 0
-        self.machine_version = OrderBook.version
-        self.machine_bytes = 1 << 50
+        super().__init__()
+        self.principal, self.role, self.machine_bytes = "root", Role.ADMIN, 1 << 50
 
 
 class Market:
-    def __init__(self, *pairs: PairSpec | str, assets: dict[str, int] | None = None, version: int = 2) -> None:
+    def __init__(self, *pairs: PairSpec | str, assets: dict[str, int] | None = None) -> None:
         """With ``assets``, which has their decimals, the book has accounts."""
         self.machine = OrderBook()
         self.context = Context()
         self.ledger = Ledger()
-        self.context.machine_version = version
         self.raw_events: list[RawEvent] = []  # of the last entry
         self.events: list[Any] = []  # the same as typed events
         if assets is not None:

@@ -35,7 +35,6 @@ EDGES = (-1, 0, 1, 7, 9_999, 10_000, 10_001, 10**6 + 1, ASSIGNED_IDS[1], 2**52, 
 TEXTS = ("a b", "é", "x" * 36, "x" * 37, "x" * 257, "NO/PAIR", FEES)
 FEE_RATES = (0, 1, 2_500, 333_333, 999_999, 1_000_000)
 FEATURES = ("market", "stop", "trailing", "iceberg", "funds", "client id", "self trade", "post only")
-OLD_FIELDS = ("id", "pair", "side", "price", "quantity", "trader", "type", "time_in_force", "expires")
 
 
 @dataclass
@@ -56,17 +55,15 @@ class UncheckedOrder(Order):
 
 
 class Stream:
-    """A stream that begins with ``version`` 1 raises it after a third of its entries."""
-
-    def __init__(self, seed: int, *, accounts: bool = False, version: int = 2) -> None:
-        random = self._random = Random(f"{seed} {accounts} {version}")
-        self.comparison = Comparison(random.choice((1, 2, 3, 8, 8192, 8192)), random.choice((1, 3, 4096)), version)
+    def __init__(self, seed: int, *, accounts: bool = False) -> None:
+        random = self._random = Random(f"{seed} {accounts}")
+        self.comparison = Comparison(random.choice((1, 2, 3, 8, 8192, 8192)), random.choice((1, 3, 4096)))
         self._context, self._state = self.comparison.context, self.comparison.model.state
         self._accounts = accounts
         self._centre, self._most = MAGNITUDES[seed % len(MAGNITUDES)]
         self._chances = {feature: random.choice((0.03, 0.2, 0.45)) for feature in FEATURES}
-        self._weights = {kind: weight * random.choice((0.2, 1, 2)) for kind, weight in (OLD_KINDS | NEW_KINDS).items()}
-        self._weights[Stream._place] = OLD_KINDS[Stream._place]
+        self._weights = {kind: weight * random.choice((0.2, 1, 2)) for kind, weight in KINDS.items()}
+        self._weights[Stream._place] = KINDS[Stream._place]
         self._rooms = random.choice(((2**40,), (2**40,), (2**40, 150_000, 60_000, 30_000, 15_000, 9_000)))
         self._busiest = random.choice(((), (), ("bob",) * 12))  # one trader can then reach its share of the book
         self._open_the_venue()
@@ -85,8 +82,6 @@ class Stream:
 
     def run(self, entries: int) -> None:
         for number in range(1, entries + 1):
-            if number > entries // 3:
-                self._context.machine_version = 2
             self._entry()
             if self._chance(0.05) or number == entries // 3:
                 self.comparison.restore()
@@ -113,7 +108,7 @@ class Stream:
     def command(self) -> Command:
         if self._chance(0.15) and (restrictions := self._restrictions()):
             return self._pick(*restrictions)
-        kinds = list(self._weights if self._is_new else OLD_KINDS)
+        kinds = list(self._weights)
         command = self._random.choices(kinds, [self._weights[kind] for kind in kinds])[0](self)
         while self._chance(0.08):
             command = self._disturbed(command)
@@ -131,7 +126,6 @@ class Stream:
         if hasattr(command, "order") and (isinstance(command, book.PlaceOrder) or self._chance(0.5)):
             return replace(command, order=self._disturbed(command.order))
         names = [field.name for field in fields(command) if field.name not in ("order", "spec")]
-        names = [name for name in names if self._is_new or name in OLD_FIELDS]
         if not names:
             return command
         name = self._pick(*names)
@@ -143,10 +137,6 @@ class Stream:
         return replace(command, **{name: self._pick(*values)})
 
     # --- values -------------------------------------------------------------------------------------------------------
-
-    @property
-    def _is_new(self) -> bool:
-        return self._context.machine_version > 1
 
     def _pick(self, *values: Any) -> Any:
         return self._random.choice(values)
@@ -184,7 +174,7 @@ class Stream:
         state = self._state
         busy = [each for each in state.orders if each.phase == "unfinished" or {each, each.linked} & {*state.triggered}]
         if not state.orders or self._chance(0.05):
-            return self._client_id() if self._is_new and self._chance(0.5) else self._any_id(), self._trader()
+            return self._client_id() if self._chance(0.5) else self._any_id(), self._trader()
         order = self._pick(*(busy if busy and self._chance(0.4) else state.orders))
         return self._pick(order.id, order.client_order_id or order.id), self._pick(order.trader, order.trader, "")
 
@@ -192,7 +182,6 @@ class Stream:
         side, is_market = self._pick(*Side), not linked and self._uses("market")
         in_force = self._random.choices(list(TimeInForce), (30, 1, 1, 8) if linked else (10, 1, 2, 2))[0]
         spread = -2 if in_force in (TimeInForce.IOC, TimeInForce.FOK) else 1
-        modes = [mode for mode in SelfTrade if self._is_new or mode is not SelfTrade.DECREMENT]
         return Order(
             self._pick(None, self._any_id()),
             self._pair(),
@@ -204,7 +193,7 @@ class Stream:
             in_force,
             self._context.now_ms + self._pick(0, 1, 10, 50, 300, 300) if in_force is TimeInForce.GTD else None,
             self._uses("post only") and self._chance(0.3),
-            self._pick(*modes) if self._uses("self trade") else SelfTrade.ALLOW,
+            self._pick(*SelfTrade) if self._uses("self trade") else SelfTrade.ALLOW,
         )
 
     def _with_details(self, order: Order) -> Order:
@@ -224,8 +213,6 @@ class Stream:
     # --- kinds of commands --------------------------------------------------------------------------------------------
 
     def _place(self) -> Command:
-        if not self._is_new:
-            return book.PlaceOrder(self._order())
         order = self._with_details(self._order())
         if order.post_only or order.time_in_force is TimeInForce.FOK:
             return book.PlaceOrder(order)
@@ -308,7 +295,7 @@ class Stream:
         return kind(trader, asset, amount, len(done) + self._pick(*[1] * 8, 0, 2))
 
 
-OLD_KINDS = {
+KINDS = {
     Stream._place: 60,
     Stream._cancel: 6,
     Stream._amend: 10,
@@ -317,8 +304,6 @@ OLD_KINDS = {
     Stream._change_band: 1,
     Stream._configure: 1,
     Stream._define_pair: 0.7,
-}
-NEW_KINDS = {
     Stream._place_oco: 8,
     Stream._set_timer: 1,
     Stream._suspend: 0.4,
@@ -329,7 +314,7 @@ NEW_KINDS = {
     Stream._transfer: 3,
 }
 
-VENUES = ({"accounts": False}, {"accounts": True}, {"version": 1})
+VENUES = ({"accounts": False}, {"accounts": True})
 
 
 def run_streams(seeds: range, entries: int) -> Counter[str]:

@@ -28,7 +28,6 @@ def random_run(seed: int, note: Callable[[bytes], None]) -> int:
     )
     for _ in range(400):
         context.index += 1
-        context.machine_version = 1 if context.index < 200 else 2
         context.now_ms += random.randint(0, 40)
         context.session = random.choice([0, 0, 5, 6])
         context.role = random.choice([3, 3, 3, 2])

@@ -18,9 +18,9 @@ START_MS = 1_706_000_000_000  # in January of a leap year
 
 
 class Log:
-    def __init__(self, accounts: bool = False, version: int = OrderBook.version) -> None:
+    def __init__(self, accounts: bool = False) -> None:
         self.book, self.context = OrderBook(), Context()
-        self.context.now_ms, self.context.machine_version = START_MS, version
+        self.context.now_ms = START_MS
         self.entries: list[Entry] = []
         fees = {"maker_fee": 1000, "taker_fee": 3000} if accounts else {}
         if accounts:

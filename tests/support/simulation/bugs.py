@@ -283,18 +283,6 @@ def credit_fees_to_the_wrong_account(patch: Patch) -> None:
     patch.setattr(OrderBook, "apply", apply_and_divert)
 
 
-def count_trades_from_one_after_a_raise(patch: Patch) -> None:
-    apply = OrderBook.apply
-
-    def apply_with_new_counts(self: OrderBook, context: ApplyContext, *batch: Any) -> Any:
-        if context.machine_version > self._book.version:
-            for pair in self._book.pairs.values():
-                pair.fills.items, pair.fills.count, pair.fills.oldest = [], 0, 0
-        return apply(self, context, *batch)
-
-    patch.setattr(OrderBook, "apply", apply_with_new_counts)
-
-
 def resume_one_event_late(patch: Patch) -> None:
     subscribe = Feeds.subscribe
 
@@ -465,7 +453,6 @@ BUGS: dict[Callable[[Patch], None], Hunt] = {
     lose_a_queue_place_in_a_snapshot: Hunt(6, shape=BOOKS),
     keep_the_holds_of_a_closed_session: Hunt(0, shape=MONEY),
     credit_fees_to_the_wrong_account: Hunt(0, shape=MONEY),
-    count_trades_from_one_after_a_raise: Hunt(2, shape=BOOKS | VERSIONS),
     resume_one_event_late: Hunt(7),
     resume_one_entry_early: Hunt(7),
     raise_the_machines_version_before_all_know_it: Hunt(0, shape=VERSIONS),

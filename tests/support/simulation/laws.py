@@ -390,7 +390,7 @@ class Laws:
             if self._ledger is not None:
                 self._ledger.follow([tuple(event) for event in applied.events])
                 self._ledger.check(machine)
-                self._audit.check(machine, applied.events, watched.replica.state.machine_version)
+                self._audit.check(machine, applied.events)
 
     def _version_is_known(self, watched: WatchedReplica, index: int) -> None:
         version = watched.replica.state.machine_version

@@ -192,7 +192,6 @@ class Workload(NamedTuple):
     name_of: Callable[[Any], str]  # of a command, for statistics
     adapter: ModelAdapter | None = None
     roles: bool = False  # the state machine checks the permissions of traders
-    version: int = 1  # that all nodes support, unless the world has two versions
 
 
 def register_batches(random: Random, client: int, role: Role, *, leases: bool = True) -> MakeBatch:
@@ -254,7 +253,7 @@ def _registers(version: int) -> RecordingMachine:
 
 
 def _book(version: int, accounts: bool = False) -> RecordingMachine:
-    return RecordingMachine(SteppingBook(version, accounts), _observe_book)
+    return RecordingMachine(SteppingBook(accounts), _observe_book)
 
 
 def _plain_book(version: int) -> RecordingMachine:
@@ -266,7 +265,7 @@ def _verb_of(command: Any) -> str:
 
 
 REGISTERS = Workload(_registers, register_batches, _verb_of)
-BOOK = Workload(_book, Trading, name_of_order_command, roles=True, version=OrderBook.version)
+BOOK = Workload(_book, Trading, name_of_order_command, roles=True)
 ACCOUNTS = BOOK._replace(machine=partial(_book, accounts=True), batches=partial(Trading, accounts=True))
 PLAIN_REGISTERS = Workload(
     _registers,
@@ -279,5 +278,4 @@ PLAIN_BOOK = Workload(
     partial(Trading, plain=True),
     name_of_order_command,
     ModelAdapter(BookModel(SEEN_LEVELS), _book_call, _book_answer, _book_seen),
-    version=OrderBook.version,
 )

@@ -74,7 +74,7 @@ class Node:
         self.restart_at: float | None = None  # None if no start is scheduled
         self.given = b""  # the configured incarnation
         self.starts = 0
-        self.version = environment.workload.version  # highest supported version of the state machine
+        self.version = 1  # highest supported version of the state machine
         self.damaged: int | None = None  # ``starts`` when the disk was damaged, until a later start succeeds
         self.trap: Callable[[Replica], bool] | None = None  # power is lost soon after this returns True
         self.disk = FaultyDisk(Random(f"{seed} disk {name}"))

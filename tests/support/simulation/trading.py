@@ -59,14 +59,13 @@ STEP = 2  # orders that a mass cancel examines, or a taker matches, in one entry
 class SteppingBook(OrderBook):
     """An order book that spreads even small mass cancels and orders over several entries."""
 
-    def __init__(self, version: int, accounts: bool) -> None:
+    def __init__(self, accounts: bool) -> None:
         super().__init__(PAIRS, accounts=accounts, assets=ASSETS if accounts else {})
-        self.version = version
         self._has_accounts = accounts
         self._limit_steps()
 
     def fresh(self) -> SteppingBook:
-        return SteppingBook(self.version, self._has_accounts)
+        return SteppingBook(self._has_accounts)
 
     def restore(self, chunks: Iterable[bytes]) -> Iterator[None]:
         yield from super().restore(chunks)

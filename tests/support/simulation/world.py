@@ -129,7 +129,7 @@ def draw_shape(seed: int) -> Shape:
         tight,
     )
     if workload is BOOK:
-        shape = random.choice((shape, shape._replace(versions=True), *[shape._replace(workload=ACCOUNTS)] * 2))
+        shape = random.choice([shape] * 2 + [shape._replace(workload=ACCOUNTS)] * 2)
     if seed in COPY_SEEDS:
         size = max(initial_size, 3)
         shape = shape._replace(options=shape.options._replace(initial_size=size))
@@ -470,8 +470,7 @@ class World:
         counts.update(self.checked)
         counts["reads"] = sum(read.index >= 0 for client in self.clients for read in client.reads)
         leader = self.leader()
-        first_version = 1 if self.shape.versions else self.shape.workload.version
-        counts["versions raised"] = int(leader is not None and _version_in_force(leader) > first_version)
+        counts["versions raised"] = int(leader is not None and _version_in_force(leader) > 1)
         counts["starts"] = sum(node.starts for node in self.nodes.values())
         counts["terms"] = len(self.laws.leaders)
         counts["entries"] = self.laws.last_committed

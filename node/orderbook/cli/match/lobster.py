@@ -28,7 +28,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from orderbook.book import EventKind, OrderById, PairSpec
+from orderbook.book import EventKind, FindOrder, OrderStatus, PairSpec
 from orderbook.book import constants as c
 from orderbook.cli.match.matcher import InvalidLine, Line, Matcher
 from orderbook.protocol.strict import decimal, whole_number
@@ -54,7 +54,7 @@ def read_lobster(lines: Iterable[bytes], pair: str) -> Iterator[Line]:
             raise InvalidLine(number, f"not a LOBSTER message: {error}") from error
         if not NEW <= kind <= HALT:
             raise InvalidLine(number, f"a LOBSTER message has a type from 1 to 7, not {kind}")
-        if kind == EXECUTED and matcher.book.query(OrderById(order)) is None:
+        if kind == EXECUTED and not _is_open(matcher, order):
             continue
         row = _row(pair, kind, order, size, price, direction)
         if row is None:
@@ -84,6 +84,11 @@ def _row(pair: str, kind: int, order: int, size: int, price: int, direction: int
     if kind == HALT:
         return (c.HALT_PAIR, pair) if price == -1 else (c.RESUME_PAIR, pair)
     return None
+
+
+def _is_open(matcher: Matcher, order: int) -> bool:
+    found = matcher.book.query(FindOrder(order))
+    return found is not None and found.status is OrderStatus.OPEN
 
 
 def _check_execution(number: int, order: int, events: Iterable[RawEvent]) -> None:

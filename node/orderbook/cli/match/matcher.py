@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from orderbook.book import DefinePair, EventKind, OrderBook, PairSpec, RejectReason, Role
 from orderbook.book.codec import encode_commands, pack
-from raftgroup.state_machine import RawEvent
+from raftgroup.state_machine import ApplyContext, RawEvent
 
 
 class Line(NamedTuple):
@@ -27,18 +27,13 @@ class InvalidLine(ValueError):
         self.number = number
 
 
-class EntryContext:
+class EntryContext(ApplyContext):
     """The log position, time and user of a line. Each line is applied as a separate entry, by an admin."""
 
-    machine_version = OrderBook.version
-    machine_bytes = 1 << 50
-    principal = "match"
-    role = int(Role.ADMIN)
-    session = 0
-
     def __init__(self) -> None:
-        self.index = 0
-        self.now_ms = self.elapsed_ms = 0
+        super().__init__()
+        self.principal, self.role = "match", int(Role.ADMIN)
+        self.machine_version, self.machine_bytes = OrderBook.version, 1 << 50
 
 
 class Matcher:

@@ -9,7 +9,7 @@ from pydantic import Field
 from orderbook.book import (
     FORM,
     Assets,
-    Filled,
+    MemoryUsed,
     OrderCount,
 )
 from orderbook.protocol import fields as f
@@ -66,7 +66,7 @@ async def get_group(call: Call[NoParameters, GroupReading, None]) -> Response:
     security = {"auth": call.node.access.mode, "credentials": call.node.credentials()._asdict()}
     query = call.group.machine.query
     accounts = "none" if query(Assets()) is None else "spot"
-    book = {"book_filled": round(query(Filled()), 3), "accounts": accounts, "engine": FORM}
+    book = {"book_filled": round(query(MemoryUsed()), 3), "accounts": accounts, "engine": FORM}
     names = _names(call.node.names) if call.node.names is not None else {"name_refused": "", "name_conflicts": []}
     document = group_document(status) | book | security | names | archive_fields(call.group, call.node.archiver)
     return Response(document, headers={INDEX_HEADER: str(status.applied)})

@@ -37,9 +37,7 @@ class Client:
         machine = SimpleNamespace(
             visible=lambda events, start, principal, role: events[start:], holds=lambda body, count: body != b"rubbish"
         )
-        replica = SimpleNamespace(
-            submit=self.submit, spans=None, state=SimpleNamespace(machine=machine, machine_version=2)
-        )
+        replica = SimpleNamespace(submit=self.submit, spans=None, state=SimpleNamespace(machine=machine))
         self.group = SimpleNamespace(replica=replica, setup=SimpleNamespace(runtime=self.runtime))
         self.entry = OrderEntry(cast("GroupMember", self.group), self)
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 from typing import Any
 
 from support.book.model import administration, matching, trading
-from support.book.model.state import ASSIGNED_IDS, Rejected, State, require, within
+from support.book.model.state import Rejected, State, require, within
 
 ROLES = {1: "observer", 2: "trader", 3: "admin"}
 COMMANDS: dict[str, Any] = trading.COMMANDS | administration.COMMANDS
@@ -29,7 +29,7 @@ class Model:
         is_first = context.index != self.state.index
         state = self._begin(context)
         self._pass_time()
-        if is_first and state.version > 1:
+        if is_first:
             matching.continue_busy_pairs(state)
         state.matches = self._matches
         for state.offset, (name, fields) in enumerate(commands):
@@ -63,19 +63,11 @@ class Model:
 
     def _begin(self, context: Any) -> State:
         state = self.state
-        if context.machine_version > state.version:
-            self._raise_version()
         state.index, state.now, state.elapsed = context.index, context.now_ms, context.elapsed_ms
         state.principal, state.role, state.session = context.principal, ROLES[context.role], context.session
         state.room, state.matches, state.cancels = context.machine_bytes, min(self._matches, 2048), self._cancels
         state.offset, state.events = -1, []
         return state
-
-    def _raise_version(self) -> None:
-        state = self.state
-        state.version, state.next_id = 2, ASSIGNED_IDS[0]
-        for pair in state.pairs.values():
-            pair.last_price = pair.last_price if pair.fills_kept else 0
 
     def _pass_time(self) -> None:
         state = self.state

@@ -14,7 +14,7 @@ def emit(state: State, kind: str, order: Order, *fields: Any) -> list[Any]:
 
 
 def report(state: State, order: Order, execution: str, trade: tuple[Any, ...] = NO_TRADE) -> None:
-    if execution != "duplicate" and state.version > 1:
+    if execution != "duplicate":
         order.updated_ms = state.now
     if order.has_reports:
         emit(
@@ -52,8 +52,6 @@ def _following(state: State, order: Order) -> Order | None:
 def _finish(state: State, order: Order, status: str, reason: str | None = None) -> None:
     take_out(state, order)
     order.phase, order.reason, order.open = status, reason, 0
-    if state.version == 1:
-        return
     if order.client_order_id:
         state.reserved[order] = state.elapsed + 120_000
     kept = state.kept.setdefault(order.trader, [])
@@ -174,7 +172,7 @@ def _fill(state: State, taker: Order, maker: Order) -> None:
     bid, ask = (taker, maker) if taker.is_bid else (maker, taker)
     state.emit(
         "fill", bid.id, ask.id, pair.name, price, quantity, taker.side, bid.shown, ask.shown, state.now,
-        bid.trader, ask.trader, pair.trades if state.version > 1 else 0,
+        bid.trader, ask.trader, pair.trades,
     )  # fmt: skip
     for order, fee in fees.items():
         if not order.wanted_at(price):
@@ -196,7 +194,7 @@ def _fill(state: State, taker: Order, maker: Order) -> None:
 def _receive(state: State, order: Order, other: Order, fill: Fill) -> int:
     """Move what ``order`` receives from ``other``, and return the fee."""
     charged = order.fee
-    order.fills.append(fill if state.version > 1 else fill._replace(price=0))
+    order.fills.append(fill)
     order.open -= fill.quantity
     fee = order.fee - charged
     if state.has_accounts:

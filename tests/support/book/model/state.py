@@ -222,12 +222,11 @@ class Scan:
 
 class State:
     def __init__(self) -> None:
-        self.version = 1
         self.pairs: dict[str, Pair] = {}
         self.halted = False
         self.orders: list[Order] = []  # by arrival
         self.arrivals = 0
-        self.next_id = 2**52
+        self.next_id = ASSIGNED_IDS[0]
         self.triggered: list[Order] = []
         self.busy: list[Pair] = []  # in the order of their turns
         self.closing_pairs: list[Pair] = []  # these three are the pending mass cancels

@@ -36,7 +36,7 @@ def place_oco(state: State, order: dict[str, Any], trigger_price: int, **terms: 
         trigger_price=trigger_price, linked=limit,
     )  # fmt: skip
     limit.linked = stop
-    require(stop.id is None or (_may_choose(state, stop.id) and stop.id != limit.id), "invalid_id")
+    require(stop.id is None or (_may_choose(stop.id) and stop.id != limit.id), "invalid_id")
     _check_prices(stop)
     require(not stop.client_order_id or stop.client_order_id != limit.client_order_id, "invalid_client_order_id")
     _check_details(stop)
@@ -65,10 +65,10 @@ def _place(state: State, *orders: Order) -> None:
 def _accept(state: State, order: Order) -> None:
     pair = order.pair
     order.session, order.maker_fee, order.taker_fee = state.session, pair.maker_fee, pair.taker_fee
-    order.created_ms = state.now if state.version > 1 else None
+    order.created_ms = state.now
     details = (order.client_order_id, order.display, order.funds, order.worst_price, order.is_stop, order.linked)
     order.has_reports = any(details)
-    terms = (order.expires or 0, order.post_only, order.self_trade) if state.version > 1 else (0, False, "allow")
+    terms = (order.expires or 0, order.post_only, order.self_trade)
     event = matching.emit(state, "accepted", order, order.shown_total)
     if order.is_stop:
         matching.arrive(state, order, "waiting")
@@ -86,8 +86,8 @@ def _owner(state: State, trader: str) -> str:
     return trader or state.principal
 
 
-def _may_choose(state: State, id: int) -> bool:
-    return 1 <= id < 2**52 and (state.version == 1 or id not in ASSIGNED_IDS)
+def _may_choose(id: int) -> bool:
+    return 1 <= id < 2**52 and id not in ASSIGNED_IDS
 
 
 def _read(state: State, fields: dict[str, Any]) -> Order:
@@ -96,7 +96,7 @@ def _read(state: State, fields: dict[str, Any]) -> Order:
     require(fields["pair"] in state.pairs, "unknown_pair")
     order = Order(**fields | {"trader": trader, "pair": state.pairs[fields["pair"]]})
     require(order.side in ("bid", "ask"), "invalid_side")
-    require(order.id is None or _may_choose(state, order.id), "invalid_id")
+    require(order.id is None or _may_choose(order.id), "invalid_id")
     require(within(order.quantity) if order.funds is None else order.quantity == 0, "invalid_quantity")
     require(order.type in ("limit", "market"), "invalid_type")
     require(order.time_in_force in ("gtc", "ioc", "fok", "gtd"), "invalid_time_in_force")
@@ -162,14 +162,14 @@ def _check_limits(state: State, order: Order) -> None:
     elif order.is_bid and not order.funds:
         price = order.limit if order.worst_price or pair.collar() else 0
         require(price or not state.has_accounts, "worst_price_required")
-    _check_value(state, order, price or order.trigger_price or pair.last_price or pair.reference_price)
+    _check_value(order, price or order.trigger_price or pair.last_price or pair.reference_price)
     require(order.expires is None or order.expires > state.now, "expiry_passed")
     _check_rate(state, order.trader)
 
 
-def _check_value(state: State, order: Order, price: int) -> None:
+def _check_value(order: Order, price: int) -> None:
     value = order.funds or price * order.quantity * order.pair.quote_units
-    require(state.version == 1 or value <= (order.pair.max_value or MAX_AMOUNT), "value_above_limit")
+    require(value <= (order.pair.max_value or MAX_AMOUNT), "value_above_limit")
 
 
 def _check_rate(state: State, trader: str) -> None:
@@ -303,7 +303,7 @@ def _check_amend(state: State, old: Order, new: Order, keeps_place: bool) -> Non
     if not keeps_place:
         require(pair.in_band(new.price), "price_out_of_band")
         require(pair.in_collar(new.price), "price_outside_collar")
-        _check_value(state, new, new.price)
+        _check_value(new, new.price)
     _check_rate(state, old.trader)
     require(keeps_place or state.level_has_room(new), "level_full")
     require(not state.has_accounts or new.need - old.need <= state.free(old.trader, old.gives), "insufficient_funds")
