@@ -117,7 +117,7 @@ def _from_json(name: str, hint: Any, value: Any) -> Any:
     return int(value) if name in AMOUNT_FIELDS else value
 
 
-# --- who may see an event ---------------------------------------------------------------------------------------------
+# --- visibility -------------------------------------------------------------------------------------------------------
 
 BID_TRADER: Final = position_of(Fill, "bid_trader")
 ASK_TRADER: Final = position_of(Fill, "ask_trader")
