@@ -70,9 +70,9 @@ class Order:
                 object.__setattr__(self, field, enum.parse(value, field))
 
     def __str__(self) -> str:
-        who = f"{self.trader} " if self.trader else ""
+        owner = f"{self.trader} " if self.trader else ""
         price = "market" if self.price is None else self.price
-        return f"{who}{self.side.name} {self.pair}@{price} qty={self.quantity}"
+        return f"{owner}{self.side.name} {self.pair}@{price} qty={self.quantity}"
 
 
 @dataclass(frozen=True, slots=True)

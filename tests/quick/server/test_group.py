@@ -26,7 +26,7 @@ async def test_the_status_of_a_single_member(http: CheckedClient) -> None:
             "progress": None,
         }
     ]
-    assert (status["machine"], status["version"]) == ("orderbook", 2)
+    assert (status["machine"], status["version"]) == ("orderbook", 1)
 
 
 async def test_only_the_leader_reports_the_lag(trio: Trio) -> None:
