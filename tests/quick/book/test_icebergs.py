@@ -68,7 +68,7 @@ def test_the_market_and_the_counterparty_see_the_same_whatever_is_hidden():
         ]
         events = market.machine.apply(market.context, market.machine.encode(commands), len(commands))
         of_bob = [private(event, "bob") for event in events]
-        assert list(market.machine.visible(events, 2, "bob", Role.TRADER)) == of_bob[2:]
+        assert list(market.machine.visible(events, 2, "bob", Role.WRITER)) == of_bob[2:]
         return of_bob, [public(event) for event in events]
 
     assert seen(50) == seen(900, client_order_id="secret", self_trade=SelfTrade.CANCEL_BOTH)

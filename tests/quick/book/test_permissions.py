@@ -19,8 +19,8 @@ from orderbook.book import (
     ResumePair,
     Role,
     Side,
+    constants,
 )
-from raftgroup.roles import Role as WireRole
 from support.book.market import PAIR, Market
 
 TRADING: list[Command] = [
@@ -41,7 +41,7 @@ ADMINISTRATION: list[Command] = [
 
 
 def test_roles_are_those_of_the_envelope() -> None:
-    assert [Role.OBSERVER, Role.TRADER, Role.ADMIN] == [WireRole.OBSERVER, WireRole.WRITER, WireRole.ADMIN]
+    assert (constants.TRADER, constants.ADMIN) == (Role.WRITER, Role.ADMIN)
 
 
 @pytest.mark.parametrize("command", ADMINISTRATION)

@@ -17,7 +17,7 @@ from support.book.streams import Stream
 
 LONG_NAME = "é" * 20
 RENAMED = {"carol": LONG_NAME, "dave": "bobby"}
-READERS = [("root", Role.ADMIN), *((name, Role.TRADER) for name in ("bob", LONG_NAME, PAIR, ""))]
+READERS = [("root", Role.ADMIN), *((name, Role.WRITER) for name in ("bob", LONG_NAME, PAIR, ""))]
 
 
 def events_with_unusual_names() -> Iterator[Sequence[RawEvent]]:

@@ -94,7 +94,7 @@ class Market:
 
     def as_trader(self, name: str) -> Market:
         """Send the following commands as a trader."""
-        return self._as(name, Role.TRADER)
+        return self._as(name, Role.WRITER)
 
     def as_observer(self, name: str) -> Market:
         return self._as(name, Role.OBSERVER)
