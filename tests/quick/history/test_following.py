@@ -103,8 +103,9 @@ def crossing(price: int) -> list[dict[str, Any]]:
 
 @pytest.fixture
 def database_name(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
-    for timeout in ("queries.ANSWER_SECONDS", "database.READ_SECONDS"):  # the database's threads can stall
-        monkeypatch.setattr(f"orderbook.addons.history.{timeout}", SECONDS)
+    # The threads of the database can stall.
+    for timeout in ("protocol.history_queries.ANSWER_SECONDS", "addons.history.database.READ_SECONDS"):
+        monkeypatch.setattr(f"orderbook.{timeout}", SECONDS)
     return str(tmp_path / "history.sqlite")
 
 
