@@ -83,10 +83,9 @@ class FeedReaderStatistics:
 
 
 class Feed(Generic[T]):
-    """A stream of fills, events or changes of the book. ``consume`` creates it:
+    """A stream of fills, events or changes of the book, in ticks and lots. ``AsyncClient.open_feed`` creates it.
 
-        async for fill in network.streams.consume(Fill, pair="ETH/USDC"):
-            print(fill)
+    Its items are ``Fill``, ``LoggedEvent``, or ``BookSnapshot`` and ``BookDelta``, depending on ``kind``.
 
     The feed reads in the background until ``close``. To continue after a restart of your program, store ``token`` and
     pass it as ``start``.

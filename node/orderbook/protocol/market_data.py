@@ -1,4 +1,4 @@
-"""What ``consume`` returns besides ``Fill``: events, snapshots and changes of the book, and errors."""
+"""What feeds contain besides ``Fill``: events, snapshots and changes of the book, and errors."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ EventSequence = tuple[int, int]  # log index, ordinal of the event in its entry
 
 
 class ResumeToken(NamedTuple):
-    """Where to resume a feed, at any node. Store it, and pass it as ``start`` to ``consume``."""
+    """Where to resume a feed, at any node. Store it, and pass it as ``start``."""
 
     incarnation: bytes
     next: EventSequence
@@ -68,15 +68,7 @@ class BookDelta(NamedTuple):
 
 
 class Depth:
-    """The price levels of one or more pairs.
-
-    Pass all items of a ``BookDelta`` stream to ``apply``:
-
-        depth = Depth()
-        async for item in network.streams.consume(BookDelta, pair="ETH/USDC"):
-            depth.apply(item)
-            print(depth.side("ETH/USDC", Side.BID)[:5])
-    """
+    """The price levels of one or more pairs. Pass all items of a feed of the book to ``apply``."""
 
     def __init__(self) -> None:
         self._levels: defaultdict[tuple[str, Side], SortedDict] = defaultdict(SortedDict)  # price: (quantity, orders)
