@@ -6,6 +6,7 @@ python examples/market_maker.py --live     # the group of `orderbook local --acc
 
 import argparse
 from decimal import Decimal
+from typing import Literal
 
 from orderbook import Client, CommandRejected, Exchange, Trading
 
@@ -33,7 +34,7 @@ def make_market(venue: Trading, seconds: float, half_spread: Decimal = Decimal("
     venue.cancel_all(PAIR)
 
 
-def quote(venue: Trading, side: str, size: Decimal, price: Decimal) -> None:
+def quote(venue: Trading, side: Literal["bid", "ask"], size: Decimal, price: Decimal) -> None:
     try:
         venue.place(side, PAIR, size, price, post_only=True)
     except CommandRejected as error:

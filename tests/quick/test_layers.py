@@ -32,7 +32,7 @@ WITHOUT_IO = {  # and all that they may import
     "raftgroup.raft": {"packing"},
     "raftgroup.sessions": {"backoff", "packing", "runtime", "state_machine", "tracing"},
 }
-NOT_IN_A_CLIENT = r"orderbook\.(server|addons|cli|bench)|raftgroup\.(groups|raft|storage|archive|api)|pydantic|uvloop"
+NOT_IN_A_CLIENT = r"orderbook\.(server|addons|cli|bench)\b|raftgroup\.(groups|raft|storage|archive|api)|pydantic|uvloop"
 
 
 @cache

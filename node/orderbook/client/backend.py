@@ -127,7 +127,7 @@ class Converting:
         order, index = await self._ask(FindOrder(id, trader or self.trader), "strong")
         if order is None:
             number, reason = id if isinstance(id, int) else 0, RejectReason.UNKNOWN_ORDER
-            rejected = Rejected(number, reason, trader or self.trader, "", self.time_ms(), sequence=(index, 0))
+            rejected = Rejected(number, reason, trader or self.trader, "", self._backend.time_ms(), sequence=(index, 0))
             raise CommandRejected(CommandResult([rejected]))
         return await self._pair(order.pair)
 

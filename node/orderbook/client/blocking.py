@@ -39,7 +39,7 @@ def _streaming(
 def _with_arguments_of(
     model: Callable[Concatenate[Any, P], None],
 ) -> Callable[[Any], Callable[Concatenate[Any, P], None]]:
-    return wraps(model)  # type: ignore[return-value]
+    return wraps(model)
 
 
 class Trading:

@@ -79,7 +79,7 @@ class Step:
 MILLIONTH = Step(Decimal("0.000001"), "a millionth", 1_000_000)  # of fee rates
 
 
-def decimal_of(value: Amount, what: str) -> Decimal:
+def decimal_of(value: object, what: str) -> Decimal:
     """Return a finite decimal. Raises TypeError or ValueError, which name ``what``."""
     if isinstance(value, Decimal) and value.is_finite():
         return value
@@ -194,7 +194,7 @@ class Listing:
 
         Return False, and change nothing, if its pair or its asset is not listed.
         """
-        units = _units_of(type(record))
+        units = _units_of(record.__class__)
         if type(record) is Rejected:
             return self._convert_message(record)
         if not units:

@@ -125,15 +125,15 @@ class AsyncTrading(Converting):
             order = Order(
                 id=id,
                 pair=pair,
-                side=side,
+                side=Side.parse(side, "side"),
                 price=_count(found.tick, price, "price"),
                 quantity=_count(found.lot, quantity, "quantity") or 0,
                 trader=trader or self.trader,
                 type=OrderType.MARKET if price is None else OrderType.LIMIT,
-                time_in_force=time_in_force,
+                time_in_force=TimeInForce.parse(time_in_force, "time_in_force"),
                 expires=expires,
                 post_only=post_only,
-                self_trade=self_trade,
+                self_trade=SelfTrade.parse(self_trade, "self_trade"),
                 client_order_id=client_order_id,
                 display=_count(found.lot, display, "display"),
                 funds=_count(found.quote_unit, funds, "funds"),
@@ -177,12 +177,20 @@ class AsyncTrading(Converting):
 
         async def command() -> Command:
             found = await self._pair(pair)
-            ticks, lots = found.tick.count(price, "price"), found.lot.count(quantity, "quantity")
             order = Order(
-                id, pair, side, ticks, lots, trader or self.trader, time_in_force=time_in_force, expires=expires,
-                post_only=post_only, self_trade=self_trade, client_order_id=client_order_id,
+                id=id,
+                pair=pair,
+                side=Side.parse(side, "side"),
+                price=found.tick.count(price, "price"),
+                quantity=found.lot.count(quantity, "quantity"),
+                trader=trader or self.trader,
+                time_in_force=TimeInForce.parse(time_in_force, "time_in_force"),
+                expires=expires,
+                post_only=post_only,
+                self_trade=SelfTrade.parse(self_trade, "self_trade"),
+                client_order_id=client_order_id,
                 display=_count(found.lot, display, "display"),
-            )  # fmt: skip
+            )
             return PlaceOco(
                 order,
                 found.tick.count(trigger_price, "trigger_price"),
@@ -245,7 +253,7 @@ class AsyncTrading(Converting):
     ) -> OrderState[Decimal] | None:
         """Return an open order, or a finished one that the group keeps, or None. A string is a client order id."""
         found, _ = await self._ask(FindOrder(id, trader or self.trader), consistency)
-        return None if found is None else await self._in_decimals(found)  # type: ignore[no-any-return]
+        return None if found is None else await self._in_decimals(found)
 
     async def orders(
         self, pair: str | None = None, *, trader: str = "", consistency: Consistency = "strong"
