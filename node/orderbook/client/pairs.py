@@ -83,7 +83,7 @@ def decimal_of(value: object, what: str) -> Decimal:
     """Return a finite decimal. Raises TypeError or ValueError, which name ``what``."""
     if isinstance(value, Decimal) and value.is_finite():
         return value
-    if isinstance(value, Integral) and not isinstance(value, bool):
+    if type(value) is not bool and isinstance(value, Integral):
         return Decimal(int(value))
     if not isinstance(value, str | Decimal):
         advice = "; a float is not exact, so write it as a string or round it" if isinstance(value, float) else ""
