@@ -6,10 +6,11 @@ The methods are the coroutines of ``client.trading``. Their backend here never w
 from __future__ import annotations
 
 import logging
-from bisect import bisect_left
-from collections import deque
+from bisect import bisect_left, bisect_right
+from collections import defaultdict, deque
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from copy import copy, deepcopy
+from operator import attrgetter
 from typing import Any, NamedTuple, TypeVar
 
 from orderbook.addons.history import records
@@ -27,10 +28,12 @@ from orderbook.book import (
     TopOfBook,
     typed,
 )
+from orderbook.book.constants import MAX_EXPIRY
 from orderbook.client.backend import Consistency, Document, Start
 from orderbook.client.batches import BATCH_COMMANDS, results_of
 from orderbook.client.blocking import Trading
 from orderbook.client.errors import ApiRejected
+from orderbook.client.http import checked_key
 from orderbook.client.order_stream import BatchAnswer
 from orderbook.client.pairs import Amount, Listing
 from orderbook.client.streams import Items
@@ -45,6 +48,7 @@ START_MS = 1_735_689_600_000  # 2025-01-01 00:00 UTC
 PRINCIPAL = "admin"  # as in a group without authentication
 MEMORY_BYTES = 4 << 30  # the limit of the book
 _INCARNATION = bytes(16)
+_TIME = attrgetter("time_ms")
 
 T = TypeVar("T")
 logger = logging.getLogger("orderbook.exchange")
@@ -76,6 +80,8 @@ class Exchange(Trading):
         trader: str = "",
         start_ms: int = START_MS,
     ) -> None:
+        if type(start_ms) is not int or not 0 < start_ms <= MAX_EXPIRY:
+            raise ValueError(f"start_ms must be an integer of milliseconds since 1970, not {start_ms!r}")
         self._use(_Engine(start_ms), trader)
         if accounts:
             self.execute(EnableAccounts())
@@ -148,7 +154,7 @@ class _Engine:
 
     def submit(self, commands: Sequence[Command], key: str | None) -> Awaitable[list[CommandResult[int]]]:
         if key is not None:
-            return _ready(results_of(self._once(commands[0], key), 1))
+            return _ready(results_of(self._once(commands[0], checked_key(key)), 1))
         batches = [commands[start : start + BATCH_COMMANDS] for start in range(0, len(commands), BATCH_COMMANDS)]
         bodies = [(self.machine.encode(batch), len(batch)) for batch in batches]
         return _ready([result for body, count in bodies for result in results_of(self._apply(body, count), count)])
@@ -161,7 +167,7 @@ class _Engine:
 
     async def advance(self, seconds: float, is_over: Callable[[], bool]) -> None:
         """Go from one step or deadline to the next, until the time has passed or ``is_over()``."""
-        end_ms = self.now_ms + round(seconds * 1000)
+        end_ms = self.now_ms + (max(round(seconds * 1000), 1) if seconds else 0)
         while not is_over():
             due = [end_ms + 1, *(each.next_ms for each in self.simulations), *self._deadlines()]
             self.now_ms = min(*due, end_ms)
@@ -225,13 +231,14 @@ class _Engine:
         self._history.follow(self.entries)
         start_ms, end_ms = parameters["start_ms"], parameters["end_ms"]
         first_ms, last_ms = start_ms or 0, self.now_ms if end_ms is None else min(end_ms, self.now_ms)
+        selected = slice(None) if limit is None else slice(-limit, None) if start_ms is None else slice(limit)
         if table == "candles":
-            rows = self._history.candles(parameters["pair"], parameters["interval"], first_ms, last_ms)
-        else:
-            trader = parameters["trader"] or PRINCIPAL if "trader" in parameters else None
-            read = self._history.trades if table == "fills" else self._history.orders
-            rows = read(parameters["pair"], trader, first_ms, last_ms)
-        return rows if limit is None else rows[-limit:] if start_ms is None else rows[:limit]
+            return self._history.candles(parameters["pair"], parameters["interval"], first_ms, last_ms, selected)
+        trader = parameters["trader"] or PRINCIPAL if "trader" in parameters else None
+        wanted = parameters["pair"], trader, first_ms, last_ms
+        if table == "fills":
+            return [trade.document(None) for trade in self._history.trades(*wanted)[selected]]
+        return [order.document() for order in self._history.orders(*wanted)[selected]]
 
     async def subscribe(self, kind: FeedKind, pair: str | None, start: Start) -> Items:
         if kind is FeedKind.BOOK:
@@ -249,53 +256,55 @@ class _History:
 
     def __init__(self) -> None:
         self._index = 0
-        self._trades: list[records.Trade] = []
+        self._trades: defaultdict[str, list[records.Trade]] = defaultdict(list)  # by pair
         self._by_id: dict[int, records.Order] = {}
         self._orders: dict[EventSequence, records.Order] = {}
 
     def follow(self, entries: list[_Entry]) -> None:
         for index, (time_ms, events) in enumerate(entries[self._index :], self._index + 1):
             entry = records.Entry(index, time_ms, list(events))
-            self._trades += records.trades_of(entry)
+            for trade in records.trades_of(entry):
+                self._trades[trade.pair].append(trade)
             self._orders |= {order.sequence: order for order in records.apply(self._by_id, [entry])}
         self._index = len(entries)
 
-    def trades(self, pair: str, trader: str | None, first_ms: int, last_ms: int) -> list[Document]:
-        found = self._trades[bisect_left(self._trades, first_ms, key=lambda trade: trade.time_ms) :]
-        return [
-            trade.document(None)
-            for trade in found
-            if trade.pair == pair and trader in (None, trade.bid_trader, trade.ask_trader) and trade.time_ms <= last_ms
-        ]
+    def trades(self, pair: str, trader: str | None, first_ms: int, last_ms: int) -> list[records.Trade]:
+        trades = self._trades[pair]
+        found = trades[bisect_left(trades, first_ms, key=_TIME) : bisect_right(trades, last_ms, key=_TIME)]
+        return found if trader is None else [each for each in found if trader in (each.bid_trader, each.ask_trader)]
 
-    def orders(self, pair: str | None, trader: str | None, first_ms: int, last_ms: int) -> list[Document]:
+    def orders(self, pair: str | None, trader: str | None, first_ms: int, last_ms: int) -> list[records.Order]:
         return [
-            order.document()
+            order
             for order in self._orders.values()
             if pair in (None, order.pair) and order.trader == trader and first_ms <= order.time_ms <= last_ms
         ]
 
-    def candles(self, pair: str, name: str, first_ms: int, last_ms: int) -> list[Document]:
-        interval = INTERVALS[name]
+    def candles(self, pair: str, name: str, first_ms: int, last_ms: int, selected: slice) -> list[Document]:
+        interval, trades = INTERVALS[name], self._trades[pair]
+        first = max(interval.number(trades[0].time_ms), interval.number(first_ms - 1) + 1) if trades else 0
+        numbers = range(first, interval.number(last_ms) + 1 if trades else 0)[selected]
+        if not numbers:
+            return []
+        start_ms, end_ms = interval.start(numbers.start), interval.start(numbers.stop) - 1
         parts = [
             (trade.time_ms, Candle.of_trade(trade.id, trade.price, trade.quantity, trade.taker_side == "bid"))
-            for trade in self._trades
-            if trade.pair == pair
+            for trade in self.trades(pair, None, start_ms, end_ms)
         ]
-        numbers = range(interval.number(parts[0][0]), interval.number(last_ms) + 1) if parts else range(0)
+        last_price = trades[max(bisect_left(trades, start_ms, key=_TIME) - 1, 0)].price
         return [
             {"start_ms": interval.start(number), "end_ms": interval.start(number + 1) - 1, **candle._asdict()}
-            for number, candle in series(interval, numbers, parts, 0)
-            if interval.start(number) >= first_ms
+            for number, candle in series(interval, numbers, parts, last_price)
         ]
 
 
 class _Feed:
     """The ``Items`` of a stream. A subclass appends to ``_items`` what is new in the engine."""
 
-    def __init__(self, engine: _Engine, index: int) -> None:
+    def __init__(self, engine: _Engine, start: EventSequence) -> None:
         self._engine = engine
-        self._index = index  # of the last entry that was read
+        self._start = start
+        self._index = max(start[0] - 1, 0)  # of the last entry that was read
         self._items: deque[Any] = deque()
         self._is_closed = False
 
@@ -308,7 +317,8 @@ class _Feed:
 
     @property
     def token(self) -> ResumeToken | None:
-        return ResumeToken(_INCARNATION, self._items[0].sequence if self._items else (self._index + 1, 0))
+        position = self._items[0].sequence if self._items else max(self._start, (self._index + 1, 0))
+        return ResumeToken(_INCARNATION, position)
 
     async def __anext__(self) -> Any:
         if not self.buffered:
@@ -316,8 +326,8 @@ class _Feed:
         return self._items.popleft()
 
     async def wait(self, timeout: float) -> None:
-        await self._engine.advance(timeout, lambda: self.buffered > 0)
-        if not self.buffered:
+        await self._engine.advance(timeout, lambda: self.buffered > 0 or self._is_closed)
+        if not self.buffered and not self._is_closed:
             raise TimeoutError(f"waited {timeout} s for an item")
 
     async def close(self) -> None:
@@ -329,8 +339,8 @@ class _Feed:
 
 class _Events(_Feed):
     def __init__(self, engine: _Engine, kind: FeedKind, pair: str | None, start: EventSequence) -> None:
-        super().__init__(engine, max(start[0] - 1, 0))
-        self._kind, self._pair, self._start = kind, pair, tuple(start)
+        super().__init__(engine, start)
+        self._kind, self._pair = kind, pair
 
     def _read(self) -> None:
         for index, (time_ms, events) in enumerate(self._engine.entries[self._index :], self._index + 1):
@@ -346,7 +356,7 @@ class _Events(_Feed):
 
 class _Books(_Feed):
     def __init__(self, engine: _Engine, pair: str) -> None:
-        super().__init__(engine, 0)
+        super().__init__(engine, (0, 0))
         self._pair = pair
         self._last = None
 

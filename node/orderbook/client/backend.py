@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import secrets
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from decimal import Decimal
 from typing import Any, Literal, Protocol
@@ -14,7 +15,7 @@ from orderbook.book import (
     Rejected,
     RejectReason,
 )
-from orderbook.client.errors import CommandRejected, GroupError, OutcomeUnknown
+from orderbook.client.errors import CommandRejected, GroupError, OutcomeUnknown, Unavailable, Unreachable, advice_for
 from orderbook.client.pairs import Listing, Pair, Step
 from orderbook.client.streams import Items
 from orderbook.protocol.feed_frames import FeedKind
@@ -54,6 +55,30 @@ class Backend(Protocol):
     def time_ms(self) -> int: ...
 
 
+class _Turn:
+    """A fair lock, so that commands keep their order while one of them waits for a read or for its answer.
+
+    If that one finds the group unavailable, those behind it fail too. Otherwise each would use up the patience again.
+    """
+
+    def __init__(self) -> None:
+        self._lock = asyncio.Lock()
+        self._outages = 0
+        self._problem = ""  # of the last outage
+
+    async def __aenter__(self) -> None:
+        known = self._outages
+        await self._lock.acquire()
+        if self._outages != known:
+            self._lock.release()
+            raise Unreachable({"not sent, because an earlier call has failed": self._problem}, "")
+
+    async def __aexit__(self, kind: object, error: BaseException | None, trace: object) -> None:
+        if isinstance(error, Unavailable | OutcomeUnknown):
+            self._outages, self._problem = self._outages + 1, str(error)
+        self._lock.release()
+
+
 class Converting:
     """Calls a backend, and converts its answers to decimals. It reads the pairs again when it meets an unknown one."""
 
@@ -61,7 +86,7 @@ class Converting:
         self.trader = trader
         self._backend = backend
         self._listing = Listing()
-        self._turn = asyncio.Lock()  # it is fair, so commands keep their order while one of them waits for a read
+        self._turn = _Turn()
 
     async def pairs(self, *, consistency: Consistency = "strong") -> dict[str, Pair]:
         """Return all pairs by name, in the order of their definition."""
@@ -72,7 +97,22 @@ class Converting:
         """Execute a command, or the one that a function creates in its turn. Raises CommandRejected."""
         async with self._turn:
             results = self._backend.submit([await command() if callable(command) else command], key)
-        result: Any = (await results)[0]
+        return await self._converted((await results)[0])
+
+    async def _run_alone(self, command: Command, advice: str = "") -> Result:
+        """Execute a command after all earlier ones. The caller must have the turn.
+
+        With a key of its own it needs no session, so it also works while the group admits no further one.
+        """
+        await self._backend.settle()
+        key = secrets.token_hex(16)
+        try:
+            [result] = await self._backend.submit([command], key)
+        except OutcomeUnknown as error:
+            raise OutcomeUnknown(str(error).removesuffix(advice_for(key)) + advice) from error
+        return await self._converted(result)
+
+    async def _converted(self, result: Any) -> Result:
         for event in result.events:
             if not self._listing.convert(event):
                 await self._convert_after_change(event)

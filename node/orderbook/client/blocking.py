@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import threading
 import weakref
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterable
+from contextlib import suppress
 from functools import wraps
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
 
+from orderbook.book import Command, CommandResult
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.streams import AsyncStream
 from orderbook.client.trading import AsyncTrading
@@ -42,6 +45,10 @@ def _with_arguments_of(
     return wraps(model)
 
 
+class ClientClosed(RuntimeError):
+    """A blocking call can't run, because the thread of the client has ended."""
+
+
 class Trading:
     """The methods of ``Client`` and ``Exchange``. Use it as the type of an argument that can be either."""
 
@@ -57,7 +64,6 @@ class Trading:
     orders = _blocking(AsyncTrading.orders)
     finished_orders = _blocking(AsyncTrading.finished_orders)
     execute = _blocking(AsyncTrading.execute)
-    execute_many = _blocking(AsyncTrading.execute_many)
     query = _blocking(AsyncTrading.query)
     pairs = _blocking(AsyncTrading.pairs)
     pair = _blocking(AsyncTrading.pair)
@@ -81,6 +87,10 @@ class Trading:
     suspend = _blocking(AsyncTrading.suspend)
     reinstate = _blocking(AsyncTrading.reinstate)
     sleep = _blocking(AsyncTrading.sleep)
+
+    def execute_many(self, commands: Iterable[Command]) -> list[CommandResult[int]]:
+        """Execute commands in ticks and lots, in order; see ``AsyncClient.execute_many``."""
+        return self._wait(self._async.execute_many(list(commands)))  # a generator may call this client
 
     @property
     def trader(self) -> str:
@@ -114,11 +124,7 @@ class Stream(Generic[T]):
     @property
     def token(self) -> ResumeToken | None:
         """The position after the last item that was returned. To continue there later, pass it as ``start``."""
-
-        async def read() -> ResumeToken | None:
-            return self._async.token
-
-        return self._client._wait(read())
+        return self._async.token
 
     def next(self, timeout: float) -> T:
         """Return the next item, or raise TimeoutError after ``timeout`` seconds. An ``Exchange`` advances its clock."""
@@ -129,7 +135,8 @@ class Stream(Generic[T]):
         return self._client._wait(self._async.available())
 
     def close(self) -> None:
-        self._client._wait(self._async.close())
+        with suppress(ClientClosed):  # it has closed its streams
+            self._client._wait(self._async.close())
 
     def __next__(self) -> T:
         try:
@@ -193,15 +200,21 @@ class _Background:
         self._stopping = asyncio.Event()
         self._lock = threading.RLock()  # no call may be scheduled after the stop
         self._is_stopped = False
+        self._pid = os.getpid()
         self._thread = threading.Thread(target=self._serve, args=(client,), name="orderbook client", daemon=True)
         self._thread.start()
 
     def run(self, coroutine: Coroutine[Any, Any, T]) -> T:
-        with self._lock:
-            if self._is_stopped:
-                coroutine.close()
-                raise RuntimeError("this client is closed")
-            future = asyncio.run_coroutine_threadsafe(coroutine, self._loop)
+        try:
+            if os.getpid() != self._pid or threading.current_thread() is self._thread:
+                raise RuntimeError("a client can't be used in a forked process, or by its own function for tokens")
+            with self._lock:
+                if self._is_stopped:
+                    raise ClientClosed("this client is closed")
+                future = asyncio.run_coroutine_threadsafe(coroutine, self._loop)
+        except RuntimeError:
+            coroutine.close()
+            raise
         try:
             return future.result()
         except KeyboardInterrupt:
@@ -209,6 +222,8 @@ class _Background:
             raise
 
     def stop(self) -> None:
+        if os.getpid() != self._pid:  # the loop and its sockets belong to the parent
+            return
         with self._lock:
             self._is_stopped = True
             self._loop.call_soon_threadsafe(self._stopping.set)

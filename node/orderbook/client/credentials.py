@@ -8,6 +8,7 @@ A session and its orders belong to the subject (``sub``) of the token. They cont
 
 from __future__ import annotations
 
+import logging
 import ssl
 from collections.abc import Callable
 from contextlib import suppress
@@ -16,6 +17,8 @@ from pathlib import Path
 from typing import Any
 
 MAX_TOKEN_BYTES = 16 << 10
+
+logger = logging.getLogger("orderbook.client")
 
 
 class ClientCredentials:
@@ -95,7 +98,10 @@ class ClientCredentials:
             with suppress(ValueError):  # keep the last token
                 self._token = _read(self._file)
         if self._mint is not None:
-            self._token = self._mint()
+            try:
+                self._token = self._mint()
+            except Exception:  # it must not hide the outcome of an earlier attempt, or end a stream
+                logger.exception("the function for tokens has failed; using the last token")
         return {} if self._token is None else {"Authorization": f"Bearer {self._token}"}
 
 

@@ -45,6 +45,9 @@ class CommandRejected(RequestRejected):
         self.reason: RejectReason = result.rejected.reason
         self.result = result
 
+    def __reduce__(self) -> tuple[Any, ...]:  # so that it can leave a worker process
+        return type(self), (self.result,)
+
 
 class ApiRejected(RequestRejected):
     """A node rejected a request.
@@ -62,6 +65,9 @@ class ApiRejected(RequestRejected):
         self.reason = str(document.get("reason", ""))
         self.document = document
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (self.status, self.document)
+
 
 class NotAuthorized(ApiRejected):
     """The client's token is missing or invalid (status 401), or its role does not permit the request (403)."""
@@ -76,3 +82,11 @@ class Unreachable(Unavailable):
 
     def __str__(self) -> str:
         return "; ".join(f"{address}: {problem}" for address, problem in self.problems.items())
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (self.problems, self.reason)
+
+
+def advice_for(key: str | None) -> str:
+    """Return the end of the message of an OutcomeUnknown."""
+    return f". Repeat it only with the key {key}"

@@ -132,6 +132,7 @@ class Feed(Generic[T]):
         self._closed = False
         self._conditions = Conditions()
         self._task = runtime.spawn(self._run(), f"{kind} feed")
+        self._task.add_done_callback(self._on_end)
 
     # --- for applications ---------------------------------------------------------------------------------------------
 
@@ -225,6 +226,12 @@ class Feed(Generic[T]):
                 backoff.reset()
             elif turn % len(self._source.addresses) == 0 and not self._oldest_at:
                 await asyncio.sleep(backoff.next())
+
+    def _on_end(self, task: asyncio.Future[None]) -> None:
+        """After a bug, the reader must get the error instead of waiting for ever."""
+        if not task.cancelled() and (error := task.exception()) is not None:
+            self._closed = True
+            self._put(error, self._next)
 
     def _request(self) -> FeedRequest:
         return FeedRequest(self._kind, self._pair, self._next, self._incarnation, oldest=bool(self._oldest_at))

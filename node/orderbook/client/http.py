@@ -23,10 +23,10 @@ from typing import Any
 import aiohttp
 
 from orderbook.client.credentials import ANONYMOUS, ClientCredentials
-from orderbook.client.errors import UNAUTHORIZED, ApiRejected, NotAuthorized, Unreachable
+from orderbook.client.errors import UNAUTHORIZED, ApiRejected, NotAuthorized, Unreachable, advice_for
 from raftgroup.backoff import Backoff
 from raftgroup.runtime import Runtime
-from raftgroup.sessions.errors import OutcomeUnknown
+from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
 from raftgroup.sessions.idempotency_keys import MAX_KEY_BYTES, is_key
 
 Document = dict[str, Any]
@@ -131,6 +131,8 @@ class HttpConnection:
         unauthorized: ApiRejected | None = None
         attempts = 0
         while True:
+            if self._http.closed:
+                raise _outcome_unknown("the client was closed", request) if maybe_executed else Unavailable("stopped")
             leader, pause = None, 0.0
             try:
                 document = await self._send(node, request)
@@ -204,7 +206,10 @@ class HttpConnection:
         """Return the address of the member with this name, or None if no known node has it."""
         request = _Request("GET", "/v1/group", {"consistency": "weak"}, None, None, self._attempt_timeout)
         asked: set[str] = set()
-        while (address := next((each for each in self.addresses if each not in asked), None)) is not None:
+        while (
+            not self._http.closed
+            and (address := next((each for each in self.addresses if each not in asked), None)) is not None
+        ):
             asked.add(address)
             try:
                 status = await self._send(address, request)
@@ -281,7 +286,7 @@ class _Request:
 
 def _outcome_unknown(why: str, request: _Request) -> OutcomeUnknown:
     """Return an error that includes the idempotency key, which the caller needs for a safe retry."""
-    return OutcomeUnknown(f"{why}; the request may have been executed. Repeat it only with the key {request.key}")
+    return OutcomeUnknown(f"{why}; the request may have been executed{advice_for(request.key)}")
 
 
 async def _send_once(request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType) -> aiohttp.ClientResponse:

@@ -19,7 +19,7 @@ Amount = Decimal | str | int
 """A price, a quantity or an amount of an asset, in the units that people use. A float is not allowed."""
 
 # Exact for any product of two steps and an integer. The context of the thread belongs to the user's program.
-_EXACT = Context(prec=150, Emin=MIN_EMIN)
+EXACT = Context(prec=150, Emin=MIN_EMIN)
 _AVERAGE_PLACES = 6  # an average price has so many more than the tick
 
 
@@ -39,7 +39,7 @@ class Step:
 
     def times(self, steps: int) -> Decimal:
         """Return so many steps as a decimal."""
-        return _EXACT.multiply(self.size, steps)
+        return EXACT.multiply(self.size, steps)
 
     def count(self, value: Amount, what: str, *, may_be_zero: bool = False) -> int:
         """Return ``value`` in steps. ``what`` names it in errors.
@@ -47,7 +47,7 @@ class Step:
         Raises TypeError for a float, and ValueError unless it is a positive multiple of the step within the range.
         """
         number = self._within_range(value, what)
-        steps, rest = _EXACT.divmod(number, self.size)
+        steps, rest = EXACT.divmod(number, self.size)
         if rest:
             nearest = ", ".join(f"{self.times(near):f}" for near in (int(steps), int(steps) + 1) if near)
             raise ValueError(f"{what} {value} is not a multiple of {self._name}, {self.size:f}; nearest: {nearest}")
@@ -57,12 +57,12 @@ class Step:
 
     def floor(self, value: Amount | float) -> Decimal:
         """Round down to a multiple of the step. A float counts as the decimal that it prints as."""
-        return self.times(int(_EXACT.divide_int(self._within_range(_printed(value), "the value"), self.size)))
+        return self.times(int(EXACT.divide_int(self._within_range(_printed(value), "the value"), self.size)))
 
     def ceil(self, value: Amount | float) -> Decimal:
         """Round up to a multiple of the step."""
         below = self.floor(value)
-        return below if below == Decimal(_printed(value)) else _EXACT.add(below, self.size)
+        return below if below == Decimal(_printed(value)) else EXACT.add(below, self.size)
 
     def _within_range(self, value: Amount, what: str) -> Decimal:
         number = decimal_of(value, what)
@@ -129,13 +129,13 @@ class Pair:
     def of(cls, view: PairView, all_halted: bool = False) -> Pair:
         base, _, quote = view.pair.partition("/")
         tick, lot = steps_of(view.pair, view.tick, view.lot)
-        quote_size = _EXACT.divide(_EXACT.multiply(tick.size, lot.size), view.quote_units)
+        quote_size = EXACT.divide(EXACT.multiply(tick.size, lot.size), view.quote_units)
         quote_unit = Step.of_asset(quote, quote_size)
         return cls(
             name=view.pair,
             tick=tick,
             lot=lot,
-            base_unit=Step.of_asset(base, _EXACT.divide(lot.size, view.base_units)),
+            base_unit=Step.of_asset(base, EXACT.divide(lot.size, view.base_units)),
             quote_unit=quote_unit,
             halted=view.halted or all_halted,
             last_price=tick.times(view.last_price) or None,
@@ -159,7 +159,7 @@ class Pair:
 
     def value(self, ticks_times_lots: int) -> Decimal:
         """Return a sum of prices times quantities in the quote asset."""
-        return _EXACT.multiply(self.tick.times(ticks_times_lots), self.lot.size)
+        return EXACT.multiply(self.tick.times(ticks_times_lots), self.lot.size)
 
 
 def steps_of(pair: str, tick: Amount, lot: Amount) -> tuple[Step, Step]:
@@ -212,7 +212,7 @@ class Listing:
             if (number := getattr(record, name)) is None:
                 continue
             if unit == "average":
-                setattr(record, name, _EXACT.multiply(Decimal(f"{number:.{_AVERAGE_PLACES}f}"), pair.tick.size))
+                setattr(record, name, EXACT.multiply(Decimal(f"{number:.{_AVERAGE_PLACES}f}"), pair.tick.size))
                 continue
             if unit == "received":
                 unit = "base_unit" if record.side == Side.BID else "quote_unit"
@@ -240,4 +240,4 @@ def _units_of(kind: type[Any]) -> tuple[tuple[str, str], ...]:
 
 def plain(number: Decimal) -> str:
     """Write a decimal without an exponent and without trailing zeros."""
-    return f"{number.normalize(_EXACT):f}"
+    return f"{number.normalize(EXACT):f}"

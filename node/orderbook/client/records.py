@@ -14,7 +14,7 @@ from html import escape
 from typing import Any, Generic, NamedTuple
 
 from orderbook.book import Number, Side
-from orderbook.client.pairs import Pair, plain
+from orderbook.client.pairs import EXACT, Pair, plain
 
 
 class Level(NamedTuple, Generic[Number]):
@@ -55,7 +55,9 @@ class Book:
     @property
     def mid(self) -> Decimal | None:
         """The mean of the best prices, or None if a side is empty."""
-        return (self.bids[0].price + self.asks[0].price) / 2 if self.bids and self.asks else None
+        if not self.bids or not self.asks:
+            return None
+        return EXACT.divide(EXACT.add(self.bids[0].price, self.asks[0].price), 2)
 
     def __str__(self) -> str:
         rows = [(self.pair, "price", "quantity", "orders")]
@@ -87,8 +89,8 @@ class Balance(Generic[Number]):
     held: Number
 
     @property
-    def total(self) -> Number:
-        return self.free + self.held
+    def total(self) -> Decimal:
+        return EXACT.add(self.free, self.held)
 
     def __str__(self) -> str:
         return f"{plain(Decimal(self.free))} {self.asset} free, {plain(Decimal(self.held))} held"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Awaitable, Callable
 from typing import Any, Generic, Protocol, Self, TypeVar
 
@@ -33,54 +34,45 @@ class AsyncStream(Generic[T]):
     """Fills, events or books, in order and each once. If its node fails, the stream continues at another one.
 
     Iterating waits for the next item. It raises ``Gap`` if no node has the next items any more, and ``Reset`` if the
-    group was recovered from a lost majority; the iteration can be continued after both. A stream is a context manager,
-    and it is also closed with its client.
+    group was recovered from a lost majority; the iteration can be continued after both. A call that fails or is
+    cancelled loses no item. A stream has one reader at a time. It is a context manager, and is closed with its client.
     """
 
     def __init__(self, items: Items, convert: Callable[[Any], Awaitable[T]]) -> None:
         self._items = items
         self._convert = convert
-        # An item or an error that has left the feed but has not reached the caller, and the token before it
-        self._held: tuple[Any, ResumeToken | None] | None = None
+        # Items and errors that have left the feed but have not reached the caller, each with the token before it
+        self._converted: deque[tuple[T | FeedBroken, ResumeToken | None]] = deque()
+        self._unconverted: tuple[Any, ResumeToken | None] | None = None
+        self._is_reading = False
 
     @property
     def token(self) -> ResumeToken | None:
         """The position after the last item that was returned. To continue there later, pass it as ``start``."""
-        return self._items.token if self._held is None else self._held[1]
+        first = self._converted[0] if self._converted else self._unconverted
+        return self._items.token if first is None else first[1]
 
     async def __anext__(self) -> T:
-        if self._held is None:
-            await self._take()
-        assert self._held is not None
-        item, _ = self._held
-        if isinstance(item, FeedBroken):
-            self._held = None
-            raise item
-        converted = await self._convert(item)  # if this fails or is cancelled, the next call converts the item again
-        self._held = None
-        return converted
+        if not self._converted:
+            await self._read()
+        return self._pop()
 
     async def next(self, timeout: float) -> T:
-        """Return the next item. Raises TimeoutError if there is none within ``timeout`` seconds."""
-        if self._held is None:
-            await self._items.wait(timeout)
-        return await anext(self)
+        """Return the next item. Raises TimeoutError after ``timeout`` seconds, and EOFError if the stream is closed."""
+        if not self._converted and self._unconverted is None:
+            await self._items.wait(max(timeout, 0))
+        try:
+            return await anext(self)
+        except StopAsyncIteration:
+            raise EOFError("this stream is closed") from None
 
     async def available(self) -> list[T]:
         """Return the items that have arrived, without waiting for more."""
+        while self._unconverted is not None or self._items.buffered:
+            await self._read()
         found: list[T] = []
-        while self._held is not None or self._items.buffered:
-            if self._held is None:
-                await self._take()
-            assert self._held is not None
-            if found and isinstance(self._held[0], FeedBroken):
-                break  # the next call raises it
-            try:
-                found.append(await anext(self))
-            except Exception:
-                if not found:
-                    raise
-                break  # the item is still held, so the next call meets the error again
+        while self._converted and not (found and isinstance(self._converted[0][0], FeedBroken)):
+            found.append(self._pop())
         return found
 
     async def close(self) -> None:
@@ -95,12 +87,25 @@ class AsyncStream(Generic[T]):
     async def __aexit__(self, *error: object) -> None:
         await self.close()
 
-    async def _take(self) -> None:
-        token = self._items.token
+    async def _read(self) -> None:
+        """Move one item from the feed to ``_converted``."""
+        if self._is_reading:
+            raise RuntimeError("another task or thread is reading this stream")
+        self._is_reading, token = True, self._items.token
         try:
-            self._held = await self._items.__anext__(), token
+            item, token = self._unconverted = self._unconverted or (await self._items.__anext__(), token)
+            self._converted.append((await self._convert(item), token))
+            self._unconverted = None
         except FeedBroken as error:
-            self._held = error, token
+            self._converted.append((error, token))
+        finally:
+            self._is_reading = False
+
+    def _pop(self) -> T:
+        item, _ = self._converted.popleft()
+        if isinstance(item, FeedBroken):
+            raise item
+        return item
 
 
 class LiveBook:

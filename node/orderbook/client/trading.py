@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import secrets
 from collections.abc import Iterable
 from dataclasses import fields
 from decimal import Decimal
@@ -56,13 +55,14 @@ from orderbook.client.routes import order_of
 from orderbook.client.streams import AsyncStream, LiveBook
 from orderbook.protocol.candles import INTERVALS
 from orderbook.protocol.feed_frames import FeedKind
-from orderbook.protocol.market_data import LoggedEvent
+from orderbook.protocol.market_data import LoggedEvent, ResumeToken
 
 SideName = Side | Literal["bid", "ask"]
 TimeInForceName = TimeInForce | Literal["gtc", "ioc", "fok", "gtd"]
 SelfTradeName = SelfTrade | Literal["allow", "cancel_newest", "cancel_oldest", "cancel_both", "decrement"]
 
 MAX_DEPTH = 1000
+MARKET = "market"  # not None, because an empty book has that as its best price
 
 
 class AsyncTrading(Converting):
@@ -83,7 +83,7 @@ class AsyncTrading(Converting):
         side: SideName,
         pair: str,
         quantity: Amount | None = None,
-        price: Amount | None = None,
+        price: Amount = MARKET,
         *,
         time_in_force: TimeInForceName = "gtc",
         expires: int | None = None,
@@ -101,7 +101,7 @@ class AsyncTrading(Converting):
         trader: str = "",
         key: str | None = None,
     ) -> Result:
-        """Place an order: ``place("ask", "ETH/USDC", "2", "3005.00")``. Without a price it is a market order.
+        """Place an order: ``place("ask", "ETH/USDC", "2", "3005.00")``. The price "market" makes a market order.
 
         expires: the time at which an order with the time in force "gtd" ends.
         display: the visible quantity of an iceberg.
@@ -126,10 +126,10 @@ class AsyncTrading(Converting):
                 id=id,
                 pair=pair,
                 side=Side.parse(side, "side"),
-                price=_count(found.tick, price, "price"),
+                price=None if price == MARKET else found.tick.count(price, "price"),
                 quantity=_count(found.lot, quantity, "quantity") or 0,
                 trader=trader or self.trader,
-                type=OrderType.MARKET if price is None else OrderType.LIMIT,
+                type=OrderType.MARKET if price == MARKET else OrderType.LIMIT,
                 time_in_force=TimeInForce.parse(time_in_force, "time_in_force"),
                 expires=expires,
                 post_only=post_only,
@@ -320,7 +320,7 @@ class AsyncTrading(Converting):
         The stream begins with the next fill. ``start`` is the ``token`` of an earlier stream, or a sequence; ``(0, 0)``
         is the beginning of the log. Raises SubscriptionRejected.
         """
-        items = await self._backend.subscribe(FeedKind.FILLS, await self._known(pair), start)
+        items = await self._backend.subscribe(FeedKind.FILLS, await self._known(pair), _position(start))
         return AsyncStream(items, self._in_decimals)
 
     async def events(self, pair: str | None = None, *, start: Start = None) -> AsyncStream[Event[Decimal]]:
@@ -329,7 +329,9 @@ class AsyncTrading(Converting):
         async def convert(logged: LoggedEvent) -> Event[Decimal]:
             return await self._in_decimals(logged.typed)  # type: ignore[no-any-return]
 
-        return AsyncStream(await self._backend.subscribe(FeedKind.EVENTS, await self._known(pair), start), convert)
+        return AsyncStream(
+            await self._backend.subscribe(FeedKind.EVENTS, await self._known(pair), _position(start)), convert
+        )
 
     async def live_book(self, pair: str, depth: int = 10) -> AsyncStream[Book]:
         """Subscribe to the book of a pair. The first item is the present book, and each further one the newest."""
@@ -453,21 +455,22 @@ class AsyncTrading(Converting):
         taker_fee: Amount | None = None,
     ) -> Result:
         """Change limits and fees of a pair; see ``Pair``. From ``max_value`` on, 0 means none."""
-        found = await self._pair(pair)
-        command = ChangePair(
-            pair,
-            min_price=_count(found.tick, min_price, "min_price"),
-            max_price=_count(found.tick, max_price, "max_price"),
-            max_quantity=_count(found.lot, max_quantity, "max_quantity"),
-            max_value=_count(found.quote_unit, max_value, "max_value", may_be_zero=True),
-            collar_bps=collar_bps,
-            reference_price=_count(found.tick, reference_price, "reference_price", may_be_zero=True),
-            maker_fee=_count(MILLIONTH, maker_fee, "maker_fee", may_be_zero=True),
-            taker_fee=_count(MILLIONTH, taker_fee, "taker_fee", may_be_zero=True),
-        )
-        if command == ChangePair(pair):
-            raise ValueError("change_pair needs at least one limit or fee")
-        return await self._administer(command)
+        async with self._turn:
+            found = await self._pair(pair)
+            command = ChangePair(
+                pair,
+                min_price=_count(found.tick, min_price, "min_price"),
+                max_price=_count(found.tick, max_price, "max_price"),
+                max_quantity=_count(found.lot, max_quantity, "max_quantity"),
+                max_value=_count(found.quote_unit, max_value, "max_value", may_be_zero=True),
+                collar_bps=collar_bps,
+                reference_price=_count(found.tick, reference_price, "reference_price", may_be_zero=True),
+                maker_fee=_count(MILLIONTH, maker_fee, "maker_fee", may_be_zero=True),
+                taker_fee=_count(MILLIONTH, taker_fee, "taker_fee", may_be_zero=True),
+            )
+            if command == ChangePair(pair):
+                raise ValueError("change_pair needs at least one limit or fee")
+            return await self._run_alone(command)
 
     async def halt(self, pair: str | None = None, *, cancel: bool = False) -> Result:
         """Reject new orders in a pair, or in all pairs (the kill switch). ``cancel`` also cancels the open orders."""
@@ -500,24 +503,27 @@ class AsyncTrading(Converting):
     # --- internals ----------------------------------------------------------------------------------------------------
 
     async def _administer(self, command: Command) -> Result:
-        """With a key the command needs no session, so it also works while the group admits no further one."""
-        return await self._run(command, secrets.token_hex(16))
+        async with self._turn:
+            return await self._run_alone(command)
 
     async def _transfer(
         self, kind: type[Deposit | Withdraw], trader: str, amount: Amount, asset: str, number: int | None
     ) -> Transferred[Decimal]:
-        units = (await self._asset(asset)).count(amount, "amount")
-        while True:
-            chosen = number if number is not None else (await self.query(Balances(trader))).next_transfer
-            try:
-                event = (await self._administer(kind(trader, asset, units, chosen))).events[0]
-            except CommandRejected as error:
-                if number is None and error.reason == RejectReason.TRANSFER_NUMBER_USED:
-                    continue  # another client has taken the number
-                raise
-            assert isinstance(event, Transferred)
-            if event.is_new or number is not None:
-                return event
+        async with self._turn:
+            units = (await self._asset(asset)).count(amount, "amount")
+            await self._backend.settle()
+            while True:
+                chosen = number if number is not None else (await self.query(Balances(trader))).next_transfer
+                command, advice = kind(trader, asset, units, chosen), f". Repeat it only with the number {chosen}"
+                try:
+                    event = (await self._run_alone(command, advice)).events[0]
+                except CommandRejected as error:
+                    if number is None and error.reason == RejectReason.TRANSFER_NUMBER_USED:
+                        continue  # another client has taken the number
+                    raise
+                assert isinstance(event, Transferred)
+                if event.is_new or number is not None:
+                    return event
 
     async def _history(
         self, table: str, pair: str | None, start_ms: int | None, end_ms: int | None, limit: int | None, more: Document
@@ -529,6 +535,18 @@ class AsyncTrading(Converting):
 
 def _count(step: Step, value: Amount | None, what: str, *, may_be_zero: bool = False) -> int | None:
     return None if value is None else step.count(value, what, may_be_zero=may_be_zero)
+
+
+def _position(start: Start) -> Start:
+    """Check the start of a stream. After a trip through JSON, its tuples are lists."""
+    match start:
+        case None:
+            return None
+        case ResumeToken(bytes(incarnation), (int(index), int(ordinal))):
+            return ResumeToken(incarnation, (index, ordinal))
+        case (int(index), int(ordinal)):
+            return index, ordinal
+    raise ValueError(f"start must be a ResumeToken(bytes, (index, ordinal)) or (index, ordinal), not {start!r:.80}")
 
 
 def _depth(depth: int) -> int:

@@ -65,6 +65,39 @@ async def test_commands_keep_their_order_while_the_first_waits_for_a_read(tmp_pa
         assert len({result.index for result in together}) == 1
 
 
+async def test_the_commands_of_admins_keep_their_place_among_orders(tmp_path):
+    async with Nodes(tmp_path) as nodes:
+        client = nodes.client(trader="bob")
+        calls = (client.place("ask", PAIR, 1, 300), client.suspend("bob"), client.place("ask", PAIR, 1, 300))
+        before, _, after = await asyncio.gather(*calls, return_exceptions=True)
+        assert (before.rejected, after.reason) == (None, "trader_suspended")
+
+
+async def test_calls_behind_one_that_finds_no_node_fail_with_it():
+    async with AsyncClient("http://127.0.0.1:1", patience=0) as client:
+        errors = await asyncio.gather(client.amend(1, price=1), client.cancel(1), return_exceptions=True)
+    assert [isinstance(error, Unavailable) for error in errors] == [True, True]
+    assert str(errors[1]).startswith("not sent, because an earlier call has failed: http://127.0.0.1:1")
+
+
+async def test_a_cancelled_read_loses_no_fill(tmp_path):
+    async with Nodes(tmp_path) as nodes:
+        client, admin = nodes.client(), nodes.client()
+        fills = await client.fills()
+        await client.pairs()
+        await admin.define_pair("BTC/USDC", 1, 1)
+        for pair in (PAIR, "BTC/USDC"):
+            await asyncio.gather(admin.place("ask", pair, 1, 9), admin.place("bid", pair, 1, 9))
+        while fills._items.buffered < 2:  # noqa: ASYNC110
+            await asyncio.sleep(0.005)
+        token, reading = fills.token, asyncio.ensure_future(fills.available())
+        await asyncio.sleep(0)  # it now waits for the new pair
+        reading.cancel()
+        await asyncio.wait([reading])
+        assert (reading.cancelled(), fills.token) == (True, token)
+        assert [fill.pair for fill in await fills.available()] == [PAIR, "BTC/USDC"]
+
+
 async def test_a_pair_that_is_newer_than_a_stream_is_converted(tmp_path):
     async with Nodes(tmp_path) as nodes:
         fills, admin = await nodes.client("bea").fills(), nodes.client("ada")
@@ -144,6 +177,8 @@ async def test_several_threads_use_a_blocking_client(tmp_path):
             assert reading.result() == []
         with pytest.raises(RuntimeError, match="this client is closed"):
             client.pairs()
+        fills.close()
+        assert fills.token is not None
 
     async with Nodes(tmp_path) as nodes:
         await asyncio.to_thread(trade, list(nodes.urls.values()))

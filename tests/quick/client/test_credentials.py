@@ -147,3 +147,9 @@ def test_invalid_credentials_are_rejected(tmp_path: Path) -> None:
         ClientCredentials(token_file=tmp_path / "none")
     with pytest.raises(ValueError, match="No such file"):
         ClientCredentials(ca=tmp_path / "none")
+
+
+def test_the_last_token_is_used_while_its_function_fails(caplog: pytest.LogCaptureFixture) -> None:
+    credentials = ClientCredentials(["first"].pop)
+    assert credentials.request_options()["headers"] == {"Authorization": "Bearer first"}
+    assert "pop from empty list" in caplog.text

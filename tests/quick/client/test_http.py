@@ -13,6 +13,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestServer, unused_port
 
+from orderbook import AsyncClient
 from orderbook.client.credentials import ClientCredentials
 from orderbook.client.errors import ApiRejected, Unreachable
 from orderbook.client.http import KEY_HEADER, HttpConnection
@@ -345,3 +346,23 @@ async def test_a_list_of_nodes_is_used_only_if_it_contains_its_source(nodes) -> 
     assert client.addresses == [own]
     client.learn_nodes(own, {"nodes": ["http://b:1", own]})
     assert client.addresses == ["http://b:1", own]
+
+
+async def test_closing_during_a_change_leaves_its_outcome_unknown(nodes) -> None:
+    node = FakeNode("a", "breaks")
+    await nodes(node)
+    async with AsyncClient(node.url) as client:
+        cancelling = asyncio.ensure_future(client.cancel_all(key="k"))
+        while not node.got:  # noqa: ASYNC110
+            await asyncio.sleep(0.005)
+    with pytest.raises(OutcomeUnknown, match=r"the client was closed.* with the key k$"):
+        await cancelling
+
+
+async def test_an_unanswered_deposit_names_its_number(nodes) -> None:
+    pairs, account = {"pairs": [], "decimals": {"ETH": 8}, "halted": False}, {"trader": "bob", "balances": []}
+    node = FakeNode("a", (200, pairs), (200, {"index": 1, "next_transfer": 7, **account}), "breaks")
+    await nodes(node)
+    async with AsyncClient(node.url, patience=0) as client:
+        with pytest.raises(OutcomeUnknown, match=r"may have been executed\. Repeat it only with the number 7$"):
+            await client.deposit("bob", 1, "ETH")

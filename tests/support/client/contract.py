@@ -6,6 +6,7 @@ can use one group.
 
 from __future__ import annotations
 
+import pickle
 import secrets
 from decimal import Decimal, localcontext
 from typing import NamedTuple
@@ -123,9 +124,13 @@ class TradingContract:
             venue.place("ask", market.pair, 0.1, "3005", trader=market.alice)
         with pytest.raises(ValueError, match=f"amount 0.0000001 is not a multiple of the unit of {market.quote}"):
             venue.deposit(market.bob, "0.0000001", market.quote)
+        with pytest.raises(TypeError, match="price must be a Decimal, a string or an int, not None"):
+            venue.place("ask", market.pair, "1", venue.book(market.pair).best_ask, trader=market.alice)
         with localcontext(prec=3):
             venue.place("ask", market.pair, "12.345", "123456.78", trader=market.alice)
             assert venue.book(market.pair).asks == [(*decimals("123456.78", "12.345"), 1)]
+            venue.deposit(market.alice, "0.001", market.base)
+            assert venue.balances(trader=market.alice)[market.base].total == Decimal("100.001")
 
     def test_typos_name_what_is_allowed(self, venue: Trading, market: Market) -> None:
         with pytest.raises(ValueError, match=f"unknown pair ETH/USCD; the group has: .*{market.pair}"):
@@ -146,7 +151,8 @@ class TradingContract:
         def rejection(quantity: str, price: str, trader: str = bob) -> str:
             with pytest.raises(CommandRejected) as rejected:
                 venue.place("bid", pair, quantity, price, trader=trader)
-            return f"{rejected.value.reason} ({rejected.value})"
+            error = pickle.loads(pickle.dumps(rejected.value))  # as it leaves a worker process
+            return f"{error.reason} ({error})"
 
         assert rejection("1", "3000", alice) == "insufficient_funds (insufficient funds)"
         venue.change_pair(pair, collar_bps=100, reference_price="3000", max_value="5000.5")
@@ -173,7 +179,7 @@ class TradingContract:
         assert [result.sequence for result in results] == sorted(result.sequence for result in results)
         assert venue.query(TopOfBook(market.pair)).asks == [(300_000, 834, 834)]
         assert [order.id for order in venue.orders(trader=market.alice)] == [each.order_id for each in results[:-1]]
-        assert venue.execute_many([]) == []
+        assert venue.execute_many(command for command in asks[:1] if not venue.book(market.pair).asks) == []
 
     def test_streams_begin_at_once_and_can_be_resumed(self, venue: Trading, market: Market) -> None:
         pair, _, _, alice, bob = market
@@ -187,10 +193,15 @@ class TradingContract:
             found = [events.next(SECONDS) for _ in range(4)]
             assert [type(event) for event in found] == [Accepted, Accepted, Fill, Report]
             assert found[2] == first
-        with venue.fills(pair, start=token) as fills:
+        with venue.fills(pair, start=token._replace(next=list(token.next))) as fills:  # as JSON stores it
+            assert fills.token.next >= token.next
             assert fills.next(SECONDS) == second
+            before = venue.time_ms()
             with pytest.raises(TimeoutError):
-                fills.next(0.01)
+                fills.next(-60)
+            assert venue.time_ms() >= before
+        with pytest.raises(EOFError, match="this stream is closed"):
+            fills.next(SECONDS)
 
     def test_time_ends_orders(self, venue: Trading, market: Market) -> None:
         venue.place("ask", market.pair, "1", "3005", trader=market.alice)
@@ -222,3 +233,4 @@ class TradingContract:
         [candle] = [candle for candle in venue.candles(pair, "1s") if candle.trades]
         assert (candle.open, candle.high, candle.quantity) == decimals("3000", "3011.99", "12")
         assert candle.value == sum(trade.price * trade.quantity for trade in trades)
+        assert venue.candles(pair, "1s", start_ms=candle.start_ms, limit=1) == [candle]
