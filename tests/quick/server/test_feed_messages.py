@@ -13,7 +13,6 @@ import pytest_asyncio
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, FeedFrameKind
 from support.server.feeding import client_with_feeds
 from support.server.http_client import CheckedClient
-from support.server.json_schema import Schema
 from support.server.members import PAIR, SECONDS, Members
 from support.server.tokens import Minter
 
@@ -26,7 +25,7 @@ class Reader:
 
     def __init__(self, http: CheckedClient, feed: str, socket: aiohttp.ClientWebSocketResponse) -> None:
         described = http.described["paths"][f"/v1/streams/{feed}"]["get"]["x-websocket"]
-        self.schema = Schema(http.described, described["node"])
+        self.schema = http.validator(described["node"])
         self.socket = socket
 
     @classmethod
@@ -38,7 +37,7 @@ class Reader:
 
     async def next(self) -> Any:
         message = await self.socket.receive_json()
-        self.schema.check(message)
+        self.schema.validate(message)
         return message
 
     async def until(self, index: int) -> list[Any]:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from functools import reduce
+from operator import getitem
 from typing import Any
 
 import pytest
@@ -18,10 +20,11 @@ from orderbook.server.api.routes import ROUTES
 from orderbook.server.feeds.publisher import Feeds
 from raftgroup.sessions.errors import Unavailable
 from support.server.http_client import CheckedClient
-from support.server.json_schema import Schema
+from support.server.json_schema import validator_of
 from support.server.members import Members
 
 DESCRIBED = document(ROUTES)
+VALIDATOR = validator_of(DESCRIBED)
 
 
 def operations() -> Iterator[tuple[str, str, dict[str, Any]]]:
@@ -30,15 +33,23 @@ def operations() -> Iterator[tuple[str, str, dict[str, Any]]]:
             yield path, method, operation
 
 
-def references(node: Any) -> Iterator[str]:
+def values_of(key: str, node: Any) -> Iterator[Any]:
+    """Yield the values of ``key`` at any depth."""
     if isinstance(node, dict):
-        if isinstance(node.get("$ref"), str):
-            yield node["$ref"]
-        for value in node.values():
-            yield from references(value)
-    elif isinstance(node, list):
+        if key in node:
+            yield node[key]
+        node = list(node.values())
+    if isinstance(node, list):
         for value in node:
-            yield from references(value)
+            yield from values_of(key, value)
+
+
+def keywords(schema: dict[str, Any]) -> Iterator[str]:
+    yield from schema
+    parts = [*schema.get("properties", {}).values(), *schema.get("anyOf", ()), *schema.get("oneOf", ())]
+    for part in parts + [schema.get(key) for key in ("items", "not", "additionalProperties")]:
+        if isinstance(part, dict):
+            yield from keywords(part)
 
 
 async def test_the_document_contains_exactly_the_served_routes(alone: Members) -> None:
@@ -69,9 +80,17 @@ def test_it_is_a_valid_openapi_document() -> None:
 
 
 def test_every_reference_exists() -> None:
-    schema = Schema(DESCRIBED, {})
-    for reference in references(DESCRIBED):
-        assert isinstance(schema.resolve(reference), dict)
+    for reference in values_of("$ref", DESCRIBED):
+        assert isinstance(reduce(getitem, reference.removeprefix("#/").split("/"), DESCRIBED), dict)
+
+
+def test_the_schemas_have_no_keyword_that_validators_ignore() -> None:
+    schemas = [*DESCRIBED["components"]["schemas"].values(), *values_of("schema", DESCRIBED["paths"])]
+    for messages in values_of("x-websocket", DESCRIBED):
+        schemas += [messages[sender] for sender in ("client", "node") if sender in messages]
+    used = {keyword for schema in schemas for keyword in keywords(schema)}
+    checked = VALIDATOR.VALIDATORS.keys() - {"format"}
+    assert used - checked <= {"title", "description", "default", "discriminator"}
 
 
 def test_path_parameters_match_the_templates() -> None:
@@ -112,7 +131,7 @@ def test_every_error_has_the_same_schema() -> None:
 )  # fmt: skip
 def test_bodies_are_validated_as_described(route: Any, value: Any) -> None:
     """Only rules that JSON Schema can't express may reject a body that the document allows."""
-    described = Schema(DESCRIBED, {"$ref": f"#/components/schemas/{route.body.__name__}"}).allows(value)
+    described = VALIDATOR.evolve(schema={"$ref": f"#/components/schemas/{route.body.__name__}"}).is_valid(value)
     try:
         route.body.model_validate_json(json.dumps(value))
         checked, beyond = True, False
@@ -126,17 +145,16 @@ def test_all_events_match_their_description() -> None:
     for code, layout in LAYOUTS.items():
         event = (code, 0, *[examples.get(hint, 1) for hint in layout.types.values()])
         schema = EVENT_MODELS[code].model_json_schema(mode="serialization")
-        Schema(schema, schema).check(to_json(event, sequence=(5, 0)))
+        validator_of(schema).validate(to_json(event, sequence=(5, 0)))
 
 
 def test_rules_about_several_keys_are_described() -> None:
-    schemas = document(ROUTES)["components"]["schemas"]
     for model, good, bad in (
         ("Amendment", [{"price": 5}, {"price": None, "quantity": 5}], [{}, {"price": None}, {"trader": "alice"}]),
         ("PairLimits", [{"min_price": 5}], [{}, {"max_price": None}]),
         ("Configuration", [{"limits": {}}, {"settings": {}, "limits": None}], [{}, {"settings": {}, "limits": {}}]),
         ("MemberIdentity", [{"name": "a", "id": 1}, {"name": "a", "id": "1"}], [{"name": "a", "id": 0}]),
     ):
-        schema = Schema({"components": {"schemas": schemas}}, schemas[model])
-        assert [schema.allows(each) for each in good] == [True] * len(good), model
-        assert [schema.allows(each) for each in bad] == [False] * len(bad), model
+        schema = VALIDATOR.evolve(schema=DESCRIBED["components"]["schemas"][model])
+        assert [schema.is_valid(each) for each in good] == [True] * len(good), model
+        assert [schema.is_valid(each) for each in bad] == [False] * len(bad), model

@@ -14,7 +14,6 @@ from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL
 from orderbook.protocol.order_frames import SUBPROTOCOL
 from support.server.feeding import client_with_feeds
 from support.server.http_client import CheckedClient
-from support.server.json_schema import Schema
 from support.server.members import PAIR, Members
 from support.server.tokens import Minter
 
@@ -29,8 +28,8 @@ class Page:
     def __init__(self, http: CheckedClient, socket: aiohttp.ClientWebSocketResponse) -> None:
         described = http.described["paths"][PATH]["get"]["x-websocket"]
         self.socket = socket
-        self.client = Schema(http.described, described["client"])
-        self.node = Schema(http.described, described["node"])
+        self.client = http.validator(described["client"])
+        self.node = http.validator(described["node"])
 
     @classmethod
     async def open(cls, http: CheckedClient, name: str, role: str = "trader") -> Page:
@@ -40,10 +39,10 @@ class Page:
 
     async def ask(self, type: str, **fields: Any) -> Any:
         request = {"type": type, "request": 7, **fields}
-        self.client.check(request)
+        self.client.validate(request)
         await self.socket.send_json(request)
         reply = await self.socket.receive_json()
-        self.node.check(reply)
+        self.node.validate(reply)
         assert reply["request"] == 7
         return reply
 
@@ -189,7 +188,7 @@ async def test_each_reply_to_requests_that_wait_together_is_a_message(http: Chec
     sequences = []
     for n in numbers:
         reply = await page.socket.receive_json()
-        page.node.check(reply)
+        page.node.validate(reply)
         [[event]] = reply["results"]
         assert reply["request"] == event["order_id"] == n
         sequences.append(tuple(event["sequence"]))

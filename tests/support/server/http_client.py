@@ -11,7 +11,7 @@ from aiohttp.test_utils import TestClient, TestServer
 
 from orderbook.protocol.responses import ERROR_CODES
 from raftgroup.network.http_server import use_direct_routes
-from support.server.json_schema import Schema
+from support.server.json_schema import validator_of
 from support.server.members import SECONDS
 
 
@@ -32,6 +32,7 @@ class CheckedClient:
         self.client = client
         self.described = described
         self.seen: set[tuple[str, str, int]] = set()
+        self._validator = validator_of(described)
 
     @classmethod
     async def open(cls, application: web.Application) -> CheckedClient:
@@ -56,18 +57,17 @@ class CheckedClient:
         return Reply(answer.status, document, answer.headers)
 
     def check(self, method: str, path: str, status: int, headers: Any, document: Any) -> None:
-        failure = Schema(self.described, {"$ref": "#/components/schemas/ErrorResponse"})
         template = self.template(path.split("?")[0])
         described = self.described["paths"].get(template, {}).get(method.lower())
         if described is None:
             assert status in (404, 405, 413), (method, path, status)
-            failure.check(document)
+            self.validator({"$ref": "#/components/schemas/ErrorResponse"}).validate(document)
             return
         self.seen.add((method, template, status))
         fitting = [key for key in (str(status), f"{status // 100}XX") if key in described["responses"]]
         assert fitting, f"status {status} of {method} {template} is not documented"
         response = described["responses"][fitting[0]]
-        Schema(self.described, response["content"]["application/json"]["schema"]).check(document)
+        self.validator(response["content"]["application/json"]["schema"]).validate(document)
         if status < 400 and "index" in document:
             assert int(headers["Orderbook-Index"]) == document["index"]
         if status == 503:
@@ -75,6 +75,10 @@ class CheckedClient:
         if status >= 400:
             assert document["error"]["code"] in ERROR_CODES
             assert document["error"]["message"]
+
+    def validator(self, schema: dict[str, Any]) -> Any:
+        """Return the validator of a schema in the document."""
+        return self._validator.evolve(schema=schema)
 
     def template(self, path: str) -> str:
         fitting = [
