@@ -20,7 +20,8 @@ from raftgroup.groups.replica import Phase
 from raftgroup.raft import RawNode
 from raftgroup.raft.types import Member
 from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
-from support.server.members import SECONDS, Members, until
+from support.server.members import SECONDS, Members
+from support.waiting import until
 
 
 @pytest_asyncio.fixture

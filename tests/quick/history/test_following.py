@@ -30,8 +30,9 @@ from raftgroup.groups.member import GroupMember
 from support.faults.bucket import FaultyBucket
 from support.process.processes import free_ports
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, SECONDS, Members, until
+from support.server.members import PAIR, SECONDS, Members
 from support.server.tokens import Minter
+from support.waiting import until
 
 KEY = "the key of the tests"
 MINTER = Minter()

@@ -20,7 +20,7 @@ from orderbook_operator.controller.observe import Snapshot
 from orderbook_operator.controller.reconcile import Key, Reconciliation
 from orderbook_operator.policy.observation import Observation
 from support.operator import resources
-from support.operator.api_server import until
+from support.waiting import until
 
 ETH, BTC = ("trading", "eth"), ("trading", "btc")
 SNAPSHOT = Snapshot(Observation(0.0, resources.group(), "image"), {})

@@ -14,7 +14,8 @@ import pytest
 from orderbook_operator.controller.cluster import LEASE
 from orderbook_operator.controller.lease import Lease, Timing
 from support.operator import api_server
-from support.operator.api_server import ApiServer, Faults, until
+from support.operator.api_server import ApiServer, Faults
+from support.waiting import until
 
 BRISK = Timing(duration=1.5, hold=0.8, retry=0.1)
 PATIENT = Timing(duration=3600.0, hold=0.8, retry=0.1)

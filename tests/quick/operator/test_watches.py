@@ -21,7 +21,8 @@ from orderbook_operator.controller import watches
 from orderbook_operator.controller.cluster import Cluster
 from orderbook_operator.controller.watches import WATCHED, Watches
 from support.operator import api_server
-from support.operator.api_server import ApiServer, Faults, until
+from support.operator.api_server import ApiServer, Faults
+from support.waiting import until
 
 
 class Woken:

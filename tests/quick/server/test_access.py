@@ -25,8 +25,9 @@ from raftgroup.roles import Role
 from raftgroup.runtime import Runtime
 from support.groups.virtual_runtime import VirtualRuntime
 from support.server.http_client import CheckedClient, closed
-from support.server.members import PAIR, Members, until
+from support.server.members import PAIR, Members
 from support.server.tokens import Minter
+from support.waiting import until
 
 MINTER = Minter()
 

@@ -17,8 +17,9 @@ from orderbook.server.api.orders import NewOrder
 from orderbook.server.feeds.publisher import Feeds
 from support.cli.run import run
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, SECONDS, Members, until
+from support.server.members import PAIR, SECONDS, Members
 from support.server.tokens import Minter
+from support.waiting import until
 
 MINTER = Minter()
 ROLES = {"alice": "trader", "bob": "trader", "root": "admin", "eve": "observer"}

@@ -19,8 +19,8 @@ from orderbook.server.credentials import CredentialError, CredentialFiles, Crede
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.network.certificates import Issued, issue_peer, issue_server, new_authority
 from support.groups.virtual_runtime import ImmediateRuntime
-from support.server.members import until
 from support.server.tokens import Minter
+from support.waiting import until
 
 HOUR = 3600.0
 

@@ -13,8 +13,9 @@ from raftgroup.groups.administration import promote
 from raftgroup.groups.member import GroupMember
 from support.faults.bucket import FaultyBucket
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, SECONDS, Members, until
+from support.server.members import PAIR, SECONDS, Members
 from support.server.trio import Trio, identities
+from support.waiting import until
 
 
 async def test_every_successful_response_of_every_route(trio: Trio, tmp_path: Path) -> None:

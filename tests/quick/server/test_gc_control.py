@@ -15,7 +15,7 @@ from orderbook.server import gc_control
 from orderbook.server.gc_control import GcControl
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.groups.virtual_runtime import VirtualRuntime
-from support.server.members import until
+from support.waiting import until
 
 
 class Cycle:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from raftgroup.groups.replica import Phase
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, SECONDS, Members, until
+from support.server.members import PAIR, SECONDS, Members
 from support.server.trio import Trio, identities
+from support.waiting import until
 
 
 async def test_the_status_of_a_single_member(http: CheckedClient) -> None:

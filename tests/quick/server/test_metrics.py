@@ -23,7 +23,8 @@ from raftgroup.groups.statistics import SECONDS_BUCKETS, Histogram
 from raftgroup.network.peers import Peers
 from raftgroup.storage import OBSTACLES
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, Members, until
+from support.server.members import PAIR, Members
+from support.waiting import until
 
 BOUNDED = {  # pairs, members of the group, routes of the API, and fixed sets of words
     *("pair", "side", "outcome", "reason", "role", "phase", "member", "agreed", "result", "listener", "certificate"),

@@ -30,8 +30,8 @@ from raftgroup.groups.options import ReplicaOptions
 from raftgroup.raft import RaftConfig
 from raftgroup.storage import StoreOptions
 from support.server.http_client import closed
-from support.server.members import until
 from support.server.tokens import Minter
+from support.waiting import until
 
 SETTINGS: dict[str, Any] = {
     "name": "a",

@@ -11,8 +11,9 @@ import pytest
 
 from orderbook.server.state_logger import MemberState, StateLogger, changes, member_state
 from raftgroup.groups.leadership import VersionRaise
-from support.server.members import Members, until
+from support.server.members import Members
 from support.server.trio import Trio
+from support.waiting import until
 
 QUARANTINED = "quarantined: this member's state differs from the majority's"
 MEMBER = MemberState(incarnation="aa", id=1, leader="a", configuration=1, voters=("a", "b", "c"))

@@ -15,7 +15,7 @@ from orderbook.server.api import websockets
 from orderbook.server.api.websockets import WebSocketConnection
 from raftgroup.network.sockets import write_now
 from raftgroup.roles import Role
-from support.server.members import until
+from support.waiting import until
 
 
 class Socket:

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Callable
+from functools import partial
 from pathlib import Path
-from typing import Any
 
 from orderbook.book import OrderBook
 from raftgroup.asyncio_runtime import AsyncioRuntime
@@ -16,6 +14,7 @@ from raftgroup.groups.options import ReplicaOptions
 from raftgroup.groups.state import ReplicatedState
 from raftgroup.network.peers import Peers
 from raftgroup.storage import Disk, StoreOptions
+from support import waiting
 from support.network.members import NETWORK, QUICK
 
 KEY = b"the key of the tests"
@@ -36,15 +35,7 @@ STORE = StoreOptions(
 )
 SECONDS = 30.0  # limit for operations that normally take a moment
 
-
-async def until(condition: Callable[[], Any], what: str) -> None:
-    """Run the event loop until the condition is true."""
-    try:
-        async with asyncio.timeout(SECONDS):
-            while not condition():  # noqa: ASYNC110 - the condition has no event
-                await asyncio.sleep(0.005)
-    except TimeoutError:
-        raise AssertionError(f"timed out waiting for: {what}") from None
+until = partial(waiting.until, seconds=SECONDS)
 
 
 class RealMembers:

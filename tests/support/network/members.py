@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-import asyncio
 import logging
 import os
-from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.network.messages import NEWEST_VERSION, OLDEST_VERSION
 from raftgroup.network.peers import Peers
 from raftgroup.network.types import NetworkOptions
+from support import waiting
 
 QUICK = NetworkOptions(
     ping_every=0.5,
@@ -26,15 +26,7 @@ NETWORK = f"network {os.getpid()}"  # a member of a parallel test can get the po
 GROUP = b"the group"
 KEY = b"the key of the group"
 
-
-async def until(condition: Callable[[], Any], what: str = "") -> None:
-    """Run the loop until the condition is true."""
-    try:
-        async with asyncio.timeout(15):
-            while not condition():  # noqa: ASYNC110 - any condition
-                await asyncio.sleep(0.002)
-    except TimeoutError:
-        raise AssertionError(f"timeout: {what}") from None
+until = partial(waiting.until, seconds=15)  # tests rule out a timer by setting it to 30 seconds
 
 
 class Member:

@@ -27,6 +27,7 @@ from orderbook_operator.policy.actions import EvictPod
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.observability.prometheus_server import Prometheus, Target, running_prometheus
 from support.process.processes import SECONDS, STABLE_LEADER, end_group, finish, free_ports, raise_it, start_command
+from support.waiting import until
 
 PAIRS = ("ETH/USDC", "BTC/USDC")
 UNKNOWN_ORDER = 2**52 - 1
@@ -152,9 +153,4 @@ def _operator() -> Metrics:
 
 
 async def _until(prometheus: Prometheus, expr: str) -> None:
-    try:
-        async with asyncio.timeout(SECONDS):
-            while not await prometheus.query(expr):  # noqa: ASYNC110 - Prometheus must be polled
-                await asyncio.sleep(0.25)
-    except TimeoutError:
-        raise AssertionError(f"timed out, expected: {expr}") from None
+    await until(lambda: prometheus.query(expr), expr, seconds=SECONDS, every=0.25)

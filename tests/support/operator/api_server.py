@@ -252,16 +252,6 @@ async def client(server: ApiServer, name: str, **options: Any) -> AsyncIterator[
         yield Cluster(api, **options)
 
 
-async def until(condition: Callable[[], Any], what: str = "") -> None:
-    """Wait until the condition holds."""
-    try:
-        async with asyncio.timeout(60):
-            while not condition():  # noqa: ASYNC110 - any condition
-                await asyncio.sleep(0.002)
-    except TimeoutError:
-        raise AssertionError(f"timed out waiting for: {what}") from None
-
-
 def _collections_of(path: str) -> set[str]:
     """Return the paths of the collections that contain an object."""
     collection = path.rpartition("/")[0]

@@ -12,7 +12,7 @@ import socket
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping
 from contextlib import asynccontextmanager, suppress
-from functools import cache
+from functools import cache, partial
 from itertools import cycle, islice
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -29,6 +29,7 @@ from orderbook.client.websockets import WebSocketFeedSource
 from orderbook.server.local_group import LocalGroup, NodeProcess, last_lines
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import OutcomeUnknown
+from support import waiting
 
 SECONDS = 200.0  # timeout for steps that are quick on an idle machine
 KEY = f"the key of the tests {os.getpid()}"  # a node of a parallel test can get the peer port of a killed one
@@ -45,6 +46,8 @@ ORDERBOOK = (sys.executable, "-m", "orderbook")
 BATCH = 50
 PORTS = range(20_000, 32_000)  # below the ephemeral ports
 PORTS_PER_PROCESS = 200
+
+until = partial(waiting.until, seconds=SECONDS, every=0.02)
 
 
 class Running(NamedTuple):
@@ -246,15 +249,6 @@ async def local(directory: Path, *options: object, program: Iterable[object] = O
         with suppress(ProcessLookupError):
             running.process.send_signal(signal.SIGINT)
         running.ended = await finish(running.process)
-
-
-async def until(condition: Callable[[], object], what: str) -> None:
-    try:
-        async with asyncio.timeout(SECONDS):
-            while not condition():  # noqa: ASYNC110 - an arbitrary condition must be polled
-                await asyncio.sleep(0.02)
-    except TimeoutError:
-        raise AssertionError(f"timed out, expected: {what}") from None
 
 
 def free_ports(count: int) -> int:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 from orderbook.book import OrderBook, TopOfBook
 from raftgroup.asyncio_runtime import AsyncioRuntime
@@ -15,6 +14,7 @@ from raftgroup.groups.membership import GroupSetup
 from raftgroup.groups.options import ReplicaOptions
 from raftgroup.groups.source import Source
 from raftgroup.storage import Disk, StoreOptions
+from support.waiting import until
 
 PAIR = "ETH/USDC"
 SECONDS = 60.0  # timeout for operations that normally take a moment
@@ -141,13 +141,3 @@ class Members:
         for group in self.groups.values():
             await group.close()
         assert self.failures == []
-
-
-async def until(condition: Callable[[], Any], what: str) -> None:
-    """Wait until the condition is true."""
-    try:
-        async with asyncio.timeout(SECONDS):
-            while not condition():  # noqa: ASYNC110 - any condition
-                await asyncio.sleep(0.005)
-    except TimeoutError:
-        raise AssertionError(f"timed out waiting for: {what}") from None

@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from orderbook.client.feed import Feed
+from support import waiting
+
+SECONDS = 5
+
+until = partial(waiting.until, seconds=SECONDS)
 
 
 async def take(feed: Feed[Any], count: int) -> list[Any]:
-    return [await asyncio.wait_for(anext(feed), 5) for _ in range(count)]
-
-
-async def until(condition: Callable[[], bool]) -> None:
-    async with asyncio.timeout(5):
-        while not condition():  # noqa: ASYNC110 - not all changes have a notification
-            await asyncio.sleep(0.002)
+    return [await asyncio.wait_for(anext(feed), SECONDS) for _ in range(count)]
