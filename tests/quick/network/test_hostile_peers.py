@@ -330,7 +330,7 @@ async def test_both_sides_end_a_half_open_connection_and_reconnect(members):
     assert one.ended("silent") == other.ended("silent") == 1
     relay.flow()
     await until(lambda: one.channel.peers() and other.channel.peers(), "reconnected")
-    await relay.cut()
+    await relay.close()
 
 
 async def test_a_silent_peer_is_detected_while_others_send(members):

@@ -82,7 +82,7 @@ async def test_one_of_two_processes_that_start_together_gets_all_connections(mem
     await until(lambda: sorted(len(twin.channel.peers()) for twin in twins) == [0, 2], "one of them has both members")
     assert live(left, "twin").peer.process == live(right, "twin").peer.process
     for relay in relays:
-        await relay.cut()
+        await relay.close()
 
 
 def live(member: Member, name: str) -> Link:

@@ -56,7 +56,7 @@ async def test_a_peer_that_is_reached_at_two_addresses_at_once_gets_one_connecti
         await until(lambda one=one, other=other: len(one.peers._links) == len(other.peers._links) == 1)
         assert one.events == [("connected", "other")]
         assert other.events == [("connected", "one")]
-        await relay.cut()
+        await relay.close()
         await members.close()
 
 
@@ -80,7 +80,7 @@ async def test_a_peer_that_lost_its_connection_can_reconnect_at_once(members):
     await until(lambda: one.channel.peers() and other.channel.peers())
     assert not live(one, "other").dialled
     relay.flow()
-    await relay.cut()
+    await relay.close()
 
 
 async def test_pings_and_pongs_overtake_a_long_queue(members):
@@ -148,7 +148,7 @@ async def test_a_restarted_member_replaces_its_old_connection_that_is_still_open
     one.channel.send("other", b"to the new one")
     await until(lambda: restarted.frames("one") == [b"to the new one"])
     assert other.frames("one") == []
-    await relay.cut()
+    await relay.close()
 
 
 async def test_both_sides_report_a_lost_connection_and_one_reconnects(members):
@@ -156,7 +156,7 @@ async def test_both_sides_report_a_lost_connection_and_one_reconnects(members):
     relay = await Relay(one.peers.port).start()
     await other.peers.discovery.sync_with(f"127.0.0.1:{relay.port}")
     await until(one.channel.peers)
-    await relay.cut()
+    await relay.close()
     await until(lambda: ("disconnected", "other") in one.events and ("disconnected", "one") in other.events)
     await until(lambda: one.channel.peers() and other.channel.peers(), "reconnected without the relay")
     assert one.ended("lost") + other.ended("lost") >= 1

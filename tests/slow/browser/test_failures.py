@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from pathlib import Path
+from urllib.parse import urlsplit
 
 from playwright.async_api import Browser
 
@@ -16,7 +17,7 @@ from support.browser.browsing import (
     shown,
 )
 from support.browser.market import Exchange
-from support.browser.proxy import Proxy
+from support.network.relay import Relay
 from support.process.processes import ENVIRONMENT, STABLE_LEADER, running_group
 
 pytestmark = needs_chromium
@@ -121,25 +122,25 @@ async def test_the_page_catches_up_after_a_disconnection(tmp_path: Path) -> None
     environment = {**ENVIRONMENT, "ORDERBOOK_STREAMS__RETAINED_ENTRIES": str(RETAINED)}
     async with (
         market(tmp_path, 1, environment) as (exchange, browser, pair),
-        Proxy(exchange.running.group.addresses()[0]) as proxy,
-        shown(browser, f"{proxy.url}/#{pair}") as page,
+        Relay(urlsplit(exchange.running.group.addresses()[0]).port) as relay,
+        shown(browser, f"http://127.0.0.1:{relay.port}/#{pair}") as page,
     ):
         await exchange.shows_the_book(page, pair)
-        proxy.block()
+        relay.block()
         await has_text(page, "#state", "Disconnected")
         await exchange.place(pair, "ask", 3001, 300)
         await exchange.place(pair, "bid", 3000, 900)  # also causes a fill
-        proxy.unblock()
+        relay.flow()
         await exchange.shows_the_book(page, pair)
         await has_text(page, "#tape tbody", "▴ 30.00")
         assert await page.evaluate(RESTARTS) == 0, "the node retained all missed entries"
 
-        proxy.block()
+        relay.block()
         await has_text(page, "#state", "Disconnected")
         for number in range(RETAINED + 100):  # one at a time, so that each order has its own entry
             await exchange.place(pair, "bid", 1000 + number, 10)
         await exchange.place(pair, "ask", 3000, 950)
-        proxy.unblock()
+        relay.flow()
         await exchange.shows_the_book(page, pair)
         await has_text(page, "#tape tbody", "▾ 30.00")
         assert await page.evaluate(RESTARTS) > 0, "the feed restarted from a snapshot"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+from urllib.parse import urlsplit
 
 import pytest
 from playwright.async_api import Browser, Locator, Page, Route
@@ -20,7 +21,7 @@ from support.browser.browsing import (
     was_notified,
 )
 from support.browser.market import Exchange, base_of, choose_pair, choose_type, enter
-from support.browser.proxy import Proxy
+from support.network.relay import Relay
 
 pytestmark = [pytest.mark.asyncio(loop_scope="module"), needs_chromium]
 LOW_TARGETS = """["button", "input:not([type=radio], [type=checkbox])", "select", ".check", ".sides label"]
@@ -316,15 +317,15 @@ async def test_a_phone_trades_with_large_touch_targets(browser: Browser, exchang
 async def test_an_order_that_never_arrived_is_not_placed_late(browser: Browser, exchange: Exchange) -> None:
     pair = await exchange.pair()
     async with (
-        Proxy(exchange.running.group.addresses()[0]) as proxy,
-        shown(browser, f"{proxy.url}/#{pair}") as page,
+        Relay(urlsplit(exchange.running.group.addresses()[0]).port) as relay,
+        shown(browser, f"http://127.0.0.1:{relay.port}/#{pair}") as page,
     ):
         await is_live(page)
-        proxy.block()
+        relay.block()
         await enter(page, "buy", "30", "1")
         await page.evaluate(LOSE_PATIENCE)
         await has_text(page, "#entry-outcome", "no answer. It may have been placed.")
-        proxy.unblock()
+        relay.flow()
         await has_text(
             page, "#entry-outcome", "not placed. No node answered in time. Check your orders before you send it again."
         )

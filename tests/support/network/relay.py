@@ -1,75 +1,101 @@
-"""A TCP relay between two members that can stall or break their connection."""
+"""A TCP relay on loopback that can stall or break its connections."""
 
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from typing import Self
+
+Gate = Callable[[bytes], Awaitable[None]]  # returns when the data may pass; b"" is the end of the connection
 
 
 class Relay:
-    """Forwards to the port ``target``. ``stall`` keeps the connections open but forwards nothing."""
+    """Forwards from ``port`` to the port ``target``. Use ``start`` and ``close``, or ``async with``."""
 
     def __init__(self, target: int) -> None:
+        self.port = 0
         self._target = target
-        self._server: asyncio.Server | None = None
-        self._tasks: dict[asyncio.Task[None], None] = {}
-        self._writers: dict[asyncio.StreamWriter, None] = {}
-        self._to_target: list[asyncio.StreamWriter] = []
+        self._blocked = False
         self._flowing = asyncio.Event()
         self._flowing.set()
-        self.accepted = 0
-        self.port = 0
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._to_clients: set[asyncio.StreamWriter] = set()
+        self._to_target: set[asyncio.StreamWriter] = set()
 
-    async def start(self) -> Relay:
-        self._server = await asyncio.start_server(self._accept, "127.0.0.1", self.port)
+    async def start(self) -> Self:
+        self._server = await asyncio.start_server(self._accept, "127.0.0.1", 0)
         self.port = self._server.sockets[0].getsockname()[1]
         return self
 
+    async def close(self) -> None:
+        self._server.close()
+        self.block()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    async def __aenter__(self) -> Self:
+        return await self.start()
+
+    async def __aexit__(self, *_error: object) -> None:
+        await self.close()
+
     def stall(self) -> None:
+        """Keep the connections open, but forward neither their data nor their end."""
         self._flowing.clear()
 
-    def flow(self) -> None:
-        self._flowing.set()
-
     def lose_target(self) -> None:
-        """Break the connections to the target, and keep those to the diallers open and silent."""
+        """Break the connections to the target, and keep those to the clients open and silent."""
         self.stall()
         for writer in self._to_target:
             writer.transport.abort()
 
-    async def cut(self) -> None:
-        """Close all connections, and refuse new ones until ``start``."""
-        if self._server is not None:
-            self._server.close()
-            self._server = None
-        for writer in list(self._writers):
+    def block(self) -> None:
+        """Break all connections, and each new one at once."""
+        self._blocked = True
+        for writer in self._to_clients | self._to_target:
             writer.transport.abort()
-        for task in list(self._tasks):
+        for task in self._tasks:
             task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    async def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self.accepted += 1
-        try:
-            to_reader, to_writer = await asyncio.open_connection("127.0.0.1", self._target)
-        except OSError:
-            writer.close()
+    def flow(self) -> None:
+        """Forward again after ``stall``, ``lose_target`` or ``block``."""
+        self._blocked = False
+        self._flowing.set()
+
+    def route(self, client_port: int) -> tuple[int, Gate, Gate]:
+        """Return the target port of a new connection, the gate to the target, and the gate back to the client."""
+        return self._target, self._wait_for_flow, self._wait_for_flow
+
+    async def _wait_for_flow(self, data: bytes) -> None:
+        await self._flowing.wait()
+
+    def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        if self._blocked:
+            writer.transport.abort()
             return
-        self._writers[writer] = self._writers[to_writer] = None
-        self._to_target.append(to_writer)
-        for source, sink in ((reader, to_writer), (to_reader, writer)):
-            task = asyncio.get_running_loop().create_task(self._pump(source, sink))
-            self._tasks[task] = None
-            task.add_done_callback(self._tasks.pop)
+        self._to_clients.add(writer)
+        task = asyncio.create_task(self._forward(reader, writer))
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
 
-    async def _pump(self, source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> None:
+    async def _forward(self, from_client: asyncio.StreamReader, to_client: asyncio.StreamWriter) -> None:
+        target, there, back = self.route(to_client.get_extra_info("peername")[1])
         try:
-            while data := await source.read(1 << 16):
-                await self._flowing.wait()
-                sink.write(data)
-                await sink.drain()
-            await self._flowing.wait()
-        except ConnectionError:
-            await self._flowing.wait()
-        finally:
-            self._writers.pop(sink, None)
-            sink.transport.abort()
+            from_target, to_target = await asyncio.open_connection("127.0.0.1", target)
+        except OSError:
+            to_client.transport.abort()
+        else:
+            self._to_target.add(to_target)
+            await asyncio.gather(_copy(from_client, to_target, there), _copy(from_target, to_client, back))
+            self._to_target.discard(to_target)
+        self._to_clients.discard(to_client)
+
+
+async def _copy(source: asyncio.StreamReader, sink: asyncio.StreamWriter, gate: Gate) -> None:
+    with suppress(OSError):  # a broken connection is forwarded as its end
+        while data := await source.read(1 << 16):
+            await gate(data)
+            sink.write(data)
+            await sink.drain()
+    await gate(b"")
+    sink.transport.abort()

@@ -11,6 +11,7 @@ import asyncio
 import os
 from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager, suppress
+from functools import partial
 from pathlib import Path
 
 import aiohttp
@@ -19,6 +20,7 @@ from orderbook.client.api import ApiClient
 from orderbook.server.endpoints import Endpoints
 from orderbook.server.local_group import LocalGroup, NodeProcess, last_lines
 from raftgroup.asyncio_runtime import AsyncioRuntime
+from support.network.relay import Gate, Relay
 from support.process.processes import ENVIRONMENT, SECONDS, Running, end_group, free_ports, raise_it
 
 Link = tuple[str, str]  # from node, to node
@@ -38,6 +40,19 @@ class RelayedNode(NodeProcess):
         return int(found.peers.rpartition(":")[2]) if found is not None else 0
 
 
+class NodeRelay(Relay):
+    """The relay in front of a node, which has another peer port after each start."""
+
+    def __init__(self, node: RelayedNode, relays: Relays) -> None:
+        super().__init__(0)
+        self._node = node
+        self._relays = relays
+
+    def route(self, client_port: int) -> tuple[int, Gate, Gate]:
+        dialler, name, gate = self._relays.dialler(client_port, self.port), self._node.name, self._relays.gate
+        return self._node.peer_port(), partial(gate, (dialler, name)), partial(gate, (name, dialler))
+
+
 class Relays:
     """The relays of a group. Nodes are identified by name."""
 
@@ -45,34 +60,16 @@ class Relays:
         self._nodes = list(nodes)
         self._held: set[Link] = set()
         self._changed = asyncio.Condition()
-        self._servers: list[asyncio.Server] = []
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._relays = [NodeRelay(node, self) for node in self._nodes]
         self.bytes_held = 0  # bytes that were delayed on a held link
 
     async def start(self) -> None:
-        for node in self._nodes:
-
-            async def accept(
-                reader: asyncio.StreamReader, writer: asyncio.StreamWriter, node: RelayedNode = node
-            ) -> None:
-                task = asyncio.current_task()
-                assert task is not None
-                self._tasks.add(task)
-                try:
-                    await self._connect(node, reader, writer)
-                finally:
-                    self._tasks.discard(task)
-
-            server = await asyncio.start_server(accept, "127.0.0.1", 0)
-            node.relay_port = server.sockets[0].getsockname()[1]
-            self._servers.append(server)
+        for node, relay in zip(self._nodes, self._relays, strict=True):
+            node.relay_port = (await relay.start()).port
 
     async def close(self) -> None:
-        for server in self._servers:
-            server.close()
-        for task in list(self._tasks):
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        for relay in self._relays:
+            await relay.close()
 
     async def hold(self, *links: Link) -> None:
         """Stop forwarding on these links without closing their connections."""
@@ -88,37 +85,14 @@ class Relays:
         async with self._changed:
             self._changed.notify_all()
 
-    async def _connect(self, node: RelayedNode, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        dialler = self._dialler(writer.get_extra_info("peername")[1], node.relay_port)
-        try:
-            to_reader, to_writer = await asyncio.open_connection("127.0.0.1", node.peer_port())
-        except OSError:
-            writer.transport.abort()
-            return
-        pumps = [
-            asyncio.create_task(self._pump(reader, to_writer, (dialler, node.name))),
-            asyncio.create_task(self._pump(to_reader, writer, (node.name, dialler))),
-        ]
-        try:
-            await asyncio.wait(pumps, return_when=asyncio.FIRST_COMPLETED)
-        finally:
-            for pump in pumps:
-                pump.cancel()
-            await asyncio.gather(*pumps, return_exceptions=True)
-            for end in (writer, to_writer):
-                end.transport.abort()
+    async def gate(self, link: Link, data: bytes) -> None:
+        """Return when ``link`` is not held. The end of a connection passes at once."""
+        if data and link in self._held:
+            self.bytes_held += len(data)
+            async with self._changed:
+                await self._changed.wait_for(lambda: link not in self._held)
 
-    async def _pump(self, source: asyncio.StreamReader, sink: asyncio.StreamWriter, link: Link) -> None:
-        with suppress(ConnectionError):
-            while data := await source.read(1 << 16):
-                if link in self._held:
-                    self.bytes_held += len(data)
-                    async with self._changed:
-                        await self._changed.wait_for(lambda: link not in self._held)
-                sink.write(data)
-                await sink.drain()
-
-    def _dialler(self, port: int, relay_port: int) -> str:
+    def dialler(self, port: int, relay_port: int) -> str:
         """Return the name of the node that owns the socket between these ports."""
         inode = _inode_of(port, relay_port)
         for node in self._nodes:
