@@ -18,7 +18,7 @@ from orderbook.server.api.application import client_application
 from orderbook.server.api.websockets import ClientSockets
 from orderbook.server.feeds.publisher import Feeds
 from raftgroup.network.certificates import new_authority
-from support.server.members import PAIR, SECONDS, Members
+from support.groups.members import PAIR, SECONDS, Members
 from support.server.tokens import Minter
 from support.waiting import until
 

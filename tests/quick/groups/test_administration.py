@@ -20,7 +20,7 @@ from raftgroup.groups.replica import Phase
 from raftgroup.raft import RawNode
 from raftgroup.raft.types import Member
 from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
-from support.server.members import SECONDS, Members
+from support.groups.members import SECONDS, Members
 from support.waiting import until
 
 

@@ -65,7 +65,7 @@ async def test_a_new_member_stays_online_between_a_commit_and_its_application(tm
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(RawNode, "known_commit", replica.state.index + 1)
         assert replica.is_online
-    await members.close_all()
+    await members.close()
 
 
 def order(id: int) -> PlaceOrder:
@@ -118,7 +118,7 @@ async def test_a_member_is_online_only_while_every_condition_holds(tmp_path: Pat
             patch.setattr(holder, name, value)
             assert not replica.is_online, name
             assert replica._unavailable_reason() == reason, name
-    await members.close_all()
+    await members.close()
 
 
 async def test_a_member_that_was_online_accepts_requests_while_it_lags(tmp_path: Path) -> None:
@@ -133,7 +133,7 @@ async def test_a_member_that_was_online_accepts_requests_while_it_lags(tmp_path:
         assert replica._unavailable_reason() is None
         patch.setattr(replica.leadership, "unavailable_reason", "disk_full")
         assert replica._unavailable_reason() == "disk_full"
-    await members.close_all()
+    await members.close()
 
 
 async def test_a_restarted_member_is_online_when_it_has_caught_up(
@@ -143,8 +143,8 @@ async def test_a_restarted_member_is_online_when_it_has_caught_up(
     await members.start("a", "b", "c")
     await members.online()
     name = members.a_follower().identity.name
-    await members.close(name)
-    leader = members.leader()
+    await members.stop(name)
+    leader = members.the_leader()
     monkeypatch.setattr("raftgroup.groups.log_queue.JOINED_BYTES", 0)  # an entry for each order
     monkeypatch.setattr("raftgroup.groups.proposals.JOINED_BYTES", 0)
     await asyncio.gather(*(leader.execute(order(id)) for id in range(1, 1001)))
@@ -152,7 +152,7 @@ async def test_a_restarted_member_is_online_when_it_has_caught_up(
     again = await members.open(name)
     await again.when(real_members.SECONDS).online()
     assert again.replica is not None and again.replica.state.index >= committed
-    await members.close_all()
+    await members.close()
 
 
 async def test_a_member_with_a_slow_disk_is_online_under_load(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -160,17 +160,17 @@ async def test_a_member_with_a_slow_disk_is_online_under_load(tmp_path: Path, mo
     members = RealMembers(tmp_path, options=real_members.OPTIONS._replace(snapshot_entries=100_000))
     await members.start("a", "b", "c")
     await members.online()
-    while members.leader() is members.groups["c"]:
+    while members.the_leader() is members.groups["c"]:
         with suppress(NotTransferred):  # a write took longer than an election timeout
             await transfer_leadership(members.groups["c"], "a")
-    leader, ids, ended = members.leader(), iter(range(1, 1_000_000)), asyncio.Event()
+    leader, ids, ended = members.the_leader(), iter(range(1, 1_000_000)), asyncio.Event()
 
     async def load() -> None:
         while not ended.is_set():
             await leader.execute(order(next(ids)))
 
     loads = [asyncio.create_task(load()) for _ in range(5)]
-    await members.close("c")
+    await members.stop("c")
     slow = await members.open("c")
     looks = [0]  # consecutive checks that found it online
 
@@ -182,4 +182,4 @@ async def test_a_member_with_a_slow_disk_is_online_under_load(tmp_path: Path, mo
     assert await slow.execute(order(next(ids)))
     ended.set()
     await asyncio.gather(*loads)
-    await members.close_all()
+    await members.close()

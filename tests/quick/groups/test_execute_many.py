@@ -12,7 +12,7 @@ async def group(tmp_path):
     await members.start("a", size=1)
     await members.online()
     yield members.groups["a"]
-    await members.close_all()
+    await members.close()
 
 
 async def test_a_thousand_orders_with_the_longest_names_are_executed_in_order(group):

@@ -21,7 +21,7 @@ from support.groups.real_members import SECONDS, RealMembers, until
 async def members(tmp_path):
     members = RealMembers(tmp_path)
     yield members
-    await members.close_all()
+    await members.close()
 
 
 async def place(group: GroupMember, *ids: int) -> None:
@@ -35,7 +35,7 @@ async def orders(group: GroupMember) -> int:
 
 async def copy_of(members: RealMembers, name: str) -> None:
     """Copy the directory of a stopped member, and start it again."""
-    await members.close(name)
+    await members.stop(name)
     shutil.copytree(members.root / name, members.root / f"{name}, yesterday")
     await members.open(name)
     await members.online()
@@ -69,12 +69,12 @@ async def test_a_member_with_an_old_disk_is_replaced(members):
     await members.online()
     name = members.a_follower().identity.name
     await copy_of(members, name)
-    await place(members.leader(), 1, 2, 3)
+    await place(members.the_leader(), 1, 2, 3)
     old_id = members.groups[name].identity.member_id
-    leader = members.leader().replica
+    leader = members.the_leader().replica
     placed_at = leader.state.index
     await until(lambda: leader.known_logs.of(Member(name, old_id)).match >= placed_at, "it has acknowledged the orders")
-    await members.close(name)
+    await members.stop(name)
     restore(members, name)
     restored = await members.open(name)
     await until(lambda: restored.replica is not None and restored.identity.member_id != old_id, "it is a new member")
@@ -87,7 +87,7 @@ async def test_a_member_with_an_old_disk_is_replaced(members):
 async def test_without_the_leader_the_group_waits_for_the_member_with_the_missing_orders(members):
     await members.start("a", "b", "c")
     await members.online()
-    leader = members.leader()
+    leader = members.the_leader()
     has_them = leader.identity.name
     restored_name, lags = sorted({"a", "b", "c"} - {has_them})
     await copy_of(members, restored_name)
@@ -96,10 +96,10 @@ async def test_without_the_leader_the_group_waits_for_the_member_with_the_missin
     marks = members.groups[lags].replica.state.marks
     placed_at = leader.replica.state.last_change_index  # only a change causes another mark
     await until(lambda: marks.get(id, 0) >= placed_at, "the member that will lag has the other's log position")
-    await members.close(lags)
+    await members.stop(lags)
     await place(leader, *range(2, 12))
-    await members.close(restored_name)
-    await members.close(has_them)
+    await members.stop(restored_name)
+    await members.stop(has_them)
     restore(members, restored_name)
     await members.start(restored_name, lags)
     restored = members.groups[restored_name]
@@ -119,9 +119,9 @@ async def test_without_the_leader_the_group_waits_for_the_member_with_the_missin
 async def test_a_member_with_an_empty_disk_is_replaced(members):
     await members.start("a", "b", "c")
     await members.online()
-    await place(members.leader(), 1)
+    await place(members.the_leader(), 1)
     name = members.a_follower().identity.name
-    await members.close(name)
+    await members.stop(name)
     shutil.rmtree(members.root / name)
     new = await members.open(name)
     await new.when(SECONDS).online()
@@ -131,11 +131,11 @@ async def test_a_member_with_an_empty_disk_is_replaced(members):
 async def test_a_member_that_starts_alone_waits_and_can_be_recovered(members):
     await members.start("a", "b", "c")
     await members.online()
-    await place(members.leader(), 1)
-    placed_at, node = members.leader().replica.state.index, members.groups["a"].replica.node
+    await place(members.the_leader(), 1)
+    placed_at, node = members.the_leader().replica.state.index, members.groups["a"].replica.node
     await until(lambda: node.stable_index >= placed_at, "the order is on the disk of the later survivor")
     for name in ("a", "b", "c"):
-        await members.close(name)
+        await members.stop(name)
     alone = await members.open("a")
     assert alone.replica is not None and alone.replica.phase is Phase.VERIFYING
     assert alone.waits_for == "waiting for b, c to report how far this member's log reached"

@@ -13,14 +13,14 @@ from support.groups.real_members import OPTIONS, RealMembers, until
 async def members(tmp_path):
     members = RealMembers(tmp_path, options=OPTIONS._replace(mark_every=3600.0))
     yield members
-    await members.close_all()
+    await members.close()
 
 
 async def test_the_leader_continues_until_all_orders_are_cancelled(members):
     await members.start("a", "b", "c")
     await members.online()
     parts, cancelled = [], []
-    leader, follower = members.leader(), members.a_follower()
+    leader, follower = members.the_leader(), members.a_follower()
     await until(lambda: len(leader.replica.state.marks) == 3, "no more marks, which would also continue the cancel")
 
     def look(applied) -> None:

@@ -35,7 +35,7 @@ from support.groups.real_members import SECONDS, RealMembers, until
 async def members(tmp_path):
     members = RealMembers(tmp_path)
     yield members
-    await members.close_all()
+    await members.close()
 
 
 def order(id: int, side: Side = Side.BID, price: int = 100) -> PlaceOrder:
@@ -67,7 +67,7 @@ async def test_the_initial_commands_are_applied_before_anything_is_reported(memb
 
 
 async def set_voters(members: RealMembers, *names: str) -> None:
-    leader = members.leader()
+    leader = members.the_leader()
     known = {member.name: member for member in leader.replica.node.configuration.voters}
     await until(
         lambda: all(name in known or name in leader.unassigned_nodes for name in names), "the leader sees them all"
@@ -109,7 +109,7 @@ async def test_an_added_node_is_not_unassigned(members):
     await members.start("a", "b", "c")
     await members.online()
     await members.start("d")
-    leader = members.leader()
+    leader = members.the_leader()
     await until(lambda: "d" in leader.unassigned_nodes, "the leader sees the newcomer")
     await set_voters(members, *members.groups)
     await until(lambda: not leader.unassigned_nodes, "the newcomer is a member")
@@ -152,14 +152,14 @@ async def test_a_follower_restarts_in_an_idle_group(members):
     await members.start("a", "b", "c")
     await members.online()
     await members.equal()
-    leader, name = members.leader(), members.a_follower().identity.name
+    leader, name = members.the_leader(), members.a_follower().identity.name
     node, term = leader.replica.node, leader.replica.node.term
 
     def rests() -> bool:
         return not node.holds_commit() and not any(peer.inflight_appends for peer in node.progress())
 
     await until(rests, "the leader has nothing left to send")
-    await members.close(name)
+    await members.stop(name)
     again = await members.open(name)
     await until(lambda: again.is_online, "it follows the leader again")
     assert leader.replica.leads
@@ -175,7 +175,7 @@ async def test_a_removed_member_can_be_added_again(members):
     await set_voters(members, *stay)
     await until(lambda: gone.replica is None and gone.identity.member_id != old.id, "it comes back as a new member")
     assert (members.root / name / "aside-0001").is_dir()
-    await members.leader().execute_many([order(number) for number in range(1, 500)])
+    await members.the_leader().execute_many([order(number) for number in range(1, 500)])
     await set_voters(members, *stay, name)
     await until(lambda: gone.is_online, "the new member is online")
     await gone.execute(order(1000, Side.ASK, 100))
@@ -241,8 +241,8 @@ async def test_a_member_that_waits_for_a_snapshot_is_not_online(members):
     await members.start("a", "b", "c")
     await members.online()
     name = members.a_follower().identity.name
-    await members.close(name)
-    leader = members.leader()
+    await members.stop(name)
+    leader = members.the_leader()
     for number in range(1, 500):
         await leader.execute(order(number))
     await until(lambda: leader.replica.node.first_index > 1, "the log is compacted")
@@ -268,12 +268,12 @@ async def test_a_configured_incarnation_is_never_started_again(members):
 async def test_a_survivor_recovers_the_group(members):
     await members.start("a", "b", "c")
     await members.online()
-    await members.leader().execute_many([order(number) for number in range(1, 50)])
+    await members.the_leader().execute_many([order(number) for number in range(1, 50)])
     await members.equal()
     survivor = members.a_follower()
     name, old_incarnation = survivor.identity.name, survivor.identity.incarnation
     for other in [group for group in members.groups.values() if group is not survivor]:
-        await members.close(other.identity.name)
+        await members.stop(other.identity.name)
     await until(lambda: not survivor.replica.leader, "it has no leader any more")
     node = survivor.replica.node
     end, own = (node.last_term, node.last_index), member_of(survivor)
@@ -296,7 +296,7 @@ async def test_a_survivor_recovers_the_group(members):
     assert [each.proposals[0].principal for each in applied if each.type == EntryType.RECOVERY] == ["root"]
     assert (await survivor.query(OrderCount())).value == 49
     await survivor.execute(order(50))
-    await members.close(name)
+    await members.stop(name)
     again = await members.open(name)
     await again.when(SECONDS).online()
     assert (await again.query(OrderCount())).value == 50
@@ -316,7 +316,7 @@ async def test_stopping_during_a_recovery_raises_an_error(members, monkeypatch, 
     await members.equal()
     survivor = members.a_follower()
     for other in [group for group in members.groups.values() if group is not survivor]:
-        await members.close(other.identity.name)
+        await members.stop(other.identity.name)
     await until(lambda: not survivor.replica.leader, "it has no leader any more")
     node, own = survivor.replica.node, member_of(survivor)
     stopping = []
@@ -324,7 +324,7 @@ async def test_stopping_during_a_recovery_raises_an_error(members, monkeypatch, 
     done = getattr(where, step)
 
     def stopped_meanwhile(*arguments):
-        stopping.append(asyncio.ensure_future(members.close(own.name)))
+        stopping.append(asyncio.ensure_future(members.stop(own.name)))
         return done(*arguments)
 
     monkeypatch.setattr(where, step, stopped_meanwhile)
@@ -340,7 +340,7 @@ async def test_old_members_are_rejected_after_a_recovery(members):
     survivor = members.a_follower()
     others = [group.identity.name for group in members.groups.values() if group is not survivor]
     for other in others:
-        await members.close(other)
+        await members.stop(other)
     await until(lambda: not survivor.replica.leader, "it has no leader any more")
     node = survivor.replica.node
     await survivor.recover(member_of(survivor), node.last_term, node.last_index)
@@ -353,13 +353,13 @@ async def test_old_members_are_rejected_after_a_recovery(members):
 async def test_recovery_is_rejected_if_a_reachable_member_has_a_longer_log(members):
     await members.start("a", "b", "c")
     await members.online()
-    leader, behind = members.leader(), members.a_follower()
+    leader, behind = members.the_leader(), members.a_follower()
     gone = next(group for group in members.groups.values() if group not in (leader, behind))
     node = behind.replica.node
     end, own = (node.last_term, node.last_index), member_of(behind)
     with pytest.raises(RecoveryRefused, match="has a leader"):
         await behind.recover(own, *end)
-    await members.close(gone.identity.name)
+    await members.stop(gone.identity.name)
     await leader.execute(order(1))
     with pytest.raises(RecoveryRefused):
         await behind.recover(own, *end)
@@ -368,18 +368,18 @@ async def test_recovery_is_rejected_if_a_reachable_member_has_a_longer_log(membe
 async def test_recovery_is_rejected_if_a_reachable_learner_has_a_longer_log(members):
     await members.start("a", "b", "c")
     await members.online()
-    learner, leader, behind = await members.open("d"), members.leader(), members.a_follower()
+    learner, leader, behind = await members.open("d"), members.the_leader(), members.a_follower()
     await until(lambda: "d" in leader.unassigned_nodes, "the leader sees the new node")
     node = leader.replica.node
     await change_members(
         leader, node.configuration.voters, [leader.unassigned_nodes["d"]], node.configuration_index, SECONDS
     )
     await members.equal()
-    await members.close(behind.identity.name)
+    await members.stop(behind.identity.name)
     await leader.execute(order(1))
     await until(lambda: learner.replica and learner.replica.node.last_index == node.last_index, "the learner has it")
     for voter in [name for name in members.groups if name != "d"]:
-        await members.close(voter)
+        await members.stop(voter)
     behind = await members.open(behind.identity.name)
     await until(lambda: "d" in behind.setup.channel.peers(), "the two are connected")
     node = behind.replica.node
@@ -398,8 +398,8 @@ async def test_a_removed_member_never_starts_another_group(members):
     await until(lambda: first.replica is None, "it comes back as a new member")
     await until(lambda: "waiting to be added" in first.waits_for, "it waits to be added again")
     assert incarnation.hex() in first.waits_for
-    await members.close("a")
-    await members.close("b")
+    await members.stop("a")
+    await members.stop("b")
     again = await members.open("a", size=1)
     await until(
         lambda: again.replica is not None or "waiting for a member" in again.waits_for, "the node looks for a group"
@@ -477,7 +477,7 @@ async def test_a_member_learns_of_its_removal_after_a_restart(members):
     gone = members.a_follower()
     old, name = member_of(gone), gone.identity.name
     stay = [group.identity.name for group in members.groups.values() if group is not gone]
-    await members.close(name)
+    await members.stop(name)
     await set_voters(members, *stay)
     back = await members.open(name)
     await until(lambda: back.replica is None and back.identity.member_id != old.id, "it comes back as a new member")
@@ -488,13 +488,13 @@ async def test_a_learner_learns_of_its_removal_after_a_restart(members):
     await members.start("a", "b", "c")
     await members.online()
     learner = await members.open("d")
-    leader = members.leader()
+    leader = members.the_leader()
     await until(lambda: "d" in leader.unassigned_nodes, "the leader sees the new one")
     voters = list(leader.replica.node.configuration.voters)
     added = leader.unassigned_nodes["d"]
     await change_members(leader, voters, [added], leader.replica.node.configuration_index, SECONDS)
     await until(lambda: learner.replica is not None, "the learner takes part")
-    await members.close("d")
+    await members.stop("d")
     await change_members(leader, voters, [], leader.replica.node.configuration_index, SECONDS)
     back = await members.open("d")
     await until(lambda: back.replica is None and back.identity.member_id != added.id, "it comes back as a new member")

@@ -42,7 +42,7 @@ async def members(tmp_path: Path) -> AsyncIterator[RealMembers]:
     await members.start("a", size=1)
     await members.online()
     yield members
-    await members.close_all()
+    await members.close()
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from support.groups.real_members import RealMembers, until
 async def members(tmp_path):
     members = RealMembers(tmp_path)
     yield members
-    await members.close_all()
+    await members.close()
 
 
 def order(id: int) -> PlaceOrder:
@@ -28,7 +28,7 @@ async def recovered(members: RealMembers) -> tuple[str, list[str], bytes, bytes]
     name, old = survivor.identity.name, survivor.identity.incarnation
     others = [other for other in sorted(members.groups) if other != name]
     for other in others:
-        await members.close(other)
+        await members.stop(other)
     await until(lambda: not survivor.replica.leader, "it has no leader any more")
     node, own = survivor.replica.node, Member(name, survivor.identity.member_id)
     new = await survivor.recover(own, node.last_term, node.last_index)
@@ -39,7 +39,7 @@ async def recovered(members: RealMembers) -> tuple[str, list[str], bytes, bytes]
 
 async def test_a_majority_of_the_old_incarnation_takes_no_part(members):
     survivor, others, old, new = await recovered(members)
-    await members.close(survivor)
+    await members.stop(survivor)
     for other in others:
         await members.open(other, incarnation=new)
     first, second = (members.groups[other] for other in others)
@@ -65,7 +65,7 @@ async def test_old_directories_are_moved_aside_when_a_new_member_is_connected(me
 async def test_the_survivor_can_be_opened_with_the_old_incarnation(members):
     survivor, _, old, new = await recovered(members)
     for given in (old, new, b""):
-        await members.close(survivor)
+        await members.stop(survivor)
         again = await members.open(survivor, incarnation=given)
         await again.when().online()
         assert again.identity.incarnation == new
@@ -74,7 +74,7 @@ async def test_the_survivor_can_be_opened_with_the_old_incarnation(members):
 
 async def test_the_survivor_takes_no_part_with_an_unrelated_incarnation(members):
     survivor, _, _, _ = await recovered(members)
-    await members.close(survivor)
+    await members.stop(survivor)
     again = await members.open(survivor, incarnation=bytes(16))
     assert again.replica is None and bytes(16).hex() in again.waits_for
 

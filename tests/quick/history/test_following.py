@@ -28,9 +28,9 @@ from raftgroup.archive.target import Target
 from raftgroup.archive.writer import ArchiveOptions, Archiver
 from raftgroup.groups.member import GroupMember
 from support.faults.bucket import FaultyBucket
+from support.groups.members import PAIR, SECONDS, Members
 from support.process.processes import free_ports
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, SECONDS, Members
 from support.server.tokens import Minter
 from support.waiting import until
 

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest_asyncio
 
 from orderbook.server.api.application import client_application
+from support.groups.members import Members
 from support.server.http_client import CheckedClient
-from support.server.members import Members
 from support.server.trio import Trio
 
 

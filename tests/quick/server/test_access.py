@@ -23,9 +23,9 @@ from orderbook.server.api.websockets import ClientSockets
 from orderbook.server.feeds.publisher import Feeds
 from raftgroup.roles import Role
 from raftgroup.runtime import Runtime
+from support.groups.members import PAIR, Members
 from support.groups.virtual_runtime import VirtualRuntime
 from support.server.http_client import CheckedClient, closed
-from support.server.members import PAIR, Members
 from support.server.tokens import Minter
 from support.waiting import until
 

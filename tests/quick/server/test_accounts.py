@@ -16,8 +16,8 @@ from orderbook.server.api.application import client_application
 from orderbook.server.api.orders import NewOrder
 from orderbook.server.feeds.publisher import Feeds
 from support.cli.run import run
+from support.groups.members import PAIR, SECONDS, Members
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, SECONDS, Members
 from support.server.tokens import Minter
 from support.waiting import until
 

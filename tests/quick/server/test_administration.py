@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from raftgroup.groups.settings import Settings
+from support.groups.members import PAIR, Members
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, Members
 
 HOUR_MS = 3_600_000
 DAY_MS = 24 * HOUR_MS

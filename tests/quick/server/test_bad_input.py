@@ -20,8 +20,8 @@ from yarl import URL
 
 from orderbook.server.api.application import MAX_BODY_BYTES, HttpStatistics, client_application, outer_middleware
 from orderbook.server.api.routes import ROUTES
+from support.groups.members import PAIR, Members
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, Members
 
 GOOD = {"id": 1, "pair": PAIR, "side": "bid", "price": 100, "quantity": 10, "trader": "alice"}
 JSON = {"Content-Type": "application/json"}

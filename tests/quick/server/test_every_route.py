@@ -12,8 +12,8 @@ from raftgroup.archive.writer import ArchiveOptions, Archiver
 from raftgroup.groups.administration import promote
 from raftgroup.groups.member import GroupMember
 from support.faults.bucket import FaultyBucket
+from support.groups.members import PAIR, SECONDS, Members
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, SECONDS, Members
 from support.server.trio import Trio, identities
 from support.waiting import until
 

@@ -11,9 +11,9 @@ import pytest
 import pytest_asyncio
 
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, FeedFrameKind
+from support.groups.members import PAIR, SECONDS, Members
 from support.server.feeding import client_with_feeds
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, SECONDS, Members
 from support.server.tokens import Minter
 
 MINTER = Minter()

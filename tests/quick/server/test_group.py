@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from raftgroup.groups.replica import Phase
+from support.groups.members import PAIR, SECONDS, Members
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, SECONDS, Members
 from support.server.trio import Trio, identities
 from support.waiting import until
 

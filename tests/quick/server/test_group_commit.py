@@ -6,8 +6,8 @@ from orderbook.book import Order, PlaceOrder, Side, encode_commands
 from raftgroup.groups.group_commit import BUSY, MANY
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Request
+from support.groups.members import PAIR
 from support.groups.real_members import until
-from support.server.members import PAIR
 
 ORDER = Request(EntryType.PLAIN_COMMANDS, encode_commands([PlaceOrder(Order(None, PAIR, Side.BID, 9, 1, "bob"))]), 1)
 

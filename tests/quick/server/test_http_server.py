@@ -27,7 +27,7 @@ from raftgroup.network.http_server import (
     JsonResponse,
     room_for_connections,
 )
-from support.server.members import SECONDS, Members
+from support.groups.members import SECONDS, Members
 from support.server.tokens import Minter
 
 SLOTS = 4  # unauthenticated, and as many authenticated ones

@@ -9,8 +9,8 @@ import pytest
 import pytest_asyncio
 
 from orderbook.server.api.application import client_application
+from support.groups.members import PAIR, Members
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, Members
 from support.server.tokens import Minter
 
 MINTER = Minter()

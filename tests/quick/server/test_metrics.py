@@ -22,8 +22,8 @@ from orderbook.server.probes import probe_application
 from raftgroup.groups.statistics import SECONDS_BUCKETS, Histogram
 from raftgroup.network.peers import Peers
 from raftgroup.storage import OBSTACLES
+from support.groups.members import PAIR, Members
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, Members
 from support.waiting import until
 
 BOUNDED = {  # pairs, members of the group, routes of the API, and fixed sets of words

@@ -19,9 +19,9 @@ from orderbook.server.api.openapi import STREAMS, document
 from orderbook.server.api.routes import ROUTES
 from orderbook.server.feeds.publisher import Feeds
 from raftgroup.sessions.errors import Unavailable
+from support.groups.members import Members
 from support.server.http_client import CheckedClient
 from support.server.json_schema import validator_of
-from support.server.members import Members
 
 DESCRIBED = document(ROUTES)
 VALIDATOR = validator_of(DESCRIBED)

@@ -14,8 +14,8 @@ from orderbook.book import Order, PlaceOrder, Side, encode_commands
 from orderbook.protocol.order_frames import MAX_REQUEST_BYTES, SUBPROTOCOL, ReplyKind, RequestKind, pack
 from orderbook.server.api.application import client_application
 from raftgroup.sessions.state import Outcome
+from support.groups.members import PAIR, SECONDS, Members
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, SECONDS, Members
 
 PATH = "/v1/streams/orders"
 

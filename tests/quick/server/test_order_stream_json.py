@@ -12,9 +12,9 @@ import pytest_asyncio
 from orderbook.book.constants import FIRST_ASSIGNED_ID
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL
 from orderbook.protocol.order_frames import SUBPROTOCOL
+from support.groups.members import PAIR, Members
 from support.server.feeding import client_with_feeds
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, Members
 from support.server.tokens import Minter
 
 PATH = "/v1/streams/orders"

@@ -14,8 +14,8 @@ from orderbook.server.api import calls
 from orderbook.server.api.application import client_application
 from raftgroup.sessions.errors import OutcomeUnknown
 from raftgroup.storage import OBSTACLES
+from support.groups.members import PAIR, SECONDS, Members
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, SECONDS, Members
 from support.server.tokens import Minter
 
 

@@ -11,9 +11,9 @@ from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Request
 from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
 from raftgroup.sessions.state import Result
+from support.groups.members import PAIR, SECONDS
 from support.groups.real_members import until
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, SECONDS
 
 ORDERS = 5
 ORDER = Request(EntryType.PLAIN_COMMANDS, encode_commands([PlaceOrder(Order(None, PAIR, Side.BID, 9, 1, "bob"))]), 1)

@@ -12,7 +12,7 @@ from aiohttp.test_utils import TestClient, TestServer
 from orderbook.server.health import NodeHealth
 from orderbook.server.probes import STALLED_SECONDS, probe_application, why_not_ready
 from raftgroup.groups.replica import Phase
-from support.server.members import Members
+from support.groups.members import Members
 from support.waiting import until
 
 

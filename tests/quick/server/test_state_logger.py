@@ -11,7 +11,7 @@ import pytest
 
 from orderbook.server.state_logger import MemberState, StateLogger, changes, member_state
 from raftgroup.groups.leadership import VersionRaise
-from support.server.members import Members
+from support.groups.members import Members
 from support.server.trio import Trio
 from support.waiting import until
 

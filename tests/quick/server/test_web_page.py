@@ -14,8 +14,8 @@ from aiohttp.test_utils import TestClient, TestServer
 from orderbook.server.api.access import OpenAccess
 from orderbook.server.api.application import client_application
 from orderbook.server.api.web_page import add_page_routes, page_files
+from support.groups.members import PAIR, Members
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, Members
 from support.server.tokens import Minter
 
 NODES = ("http://127.0.0.1:8443", "https://node-2.example")

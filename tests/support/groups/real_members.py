@@ -5,19 +5,15 @@ from __future__ import annotations
 from functools import partial
 from pathlib import Path
 
-from orderbook.book import OrderBook
-from raftgroup.asyncio_runtime import AsyncioRuntime
-from raftgroup.groups.identity import group_id
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.membership import GroupSetup
 from raftgroup.groups.options import ReplicaOptions
 from raftgroup.groups.state import ReplicatedState
+from raftgroup.network.channel import Channel
 from raftgroup.network.peers import Peers
-from raftgroup.storage import Disk, StoreOptions
 from support import waiting
+from support.groups.members import KEY, Members
 from support.network.members import NETWORK, QUICK
 
-KEY = b"the key of the tests"
 OPTIONS = ReplicaOptions(
     tick=0.02,
     announce_every=0.02,
@@ -27,26 +23,16 @@ OPTIONS = ReplicaOptions(
     check_every=25,
     mark_every=0.1,
 )
-STORE = StoreOptions(
-    segment_bytes=1 << 20,
-    watermark_bytes=1 << 20,
-    ballast_snapshot_bytes=1 << 20,
-    stall_seconds=3600.0,  # a slow write must not cause a leader transfer
-)
 SECONDS = 30.0  # limit for operations that normally take a moment
 
 until = partial(waiting.until, seconds=SECONDS)
 
 
-class RealMembers:
-    """The members by name. ``failures`` must be empty at the end of a test."""
+class RealMembers(Members):
+    """Members that are connected over loopback, and can be stopped and opened again."""
 
-    def __init__(self, root: Path, pairs: tuple[str, ...] = ("ETH/USDC",), options: ReplicaOptions = OPTIONS) -> None:
-        self.root = root
-        self.groups: dict[str, GroupMember] = {}
-        self.failures: list[BaseException] = []
-        self.runtime = AsyncioRuntime(self.failures.append)
-        self._pairs = pairs
+    def __init__(self, root: Path, options: ReplicaOptions = OPTIONS) -> None:
+        super().__init__(root)
         self._options = options
         self._peers: dict[str, Peers] = {}
 
@@ -54,46 +40,30 @@ class RealMembers:
         for name in names:
             await self.open(name, size, incarnation)
 
-    async def open(self, name: str, size: int = 3, incarnation: bytes = b"") -> GroupMember:
+    async def _connect(self, name: str, group: bytes) -> Channel:
         peers = Peers(self.runtime, name, NETWORK, QUICK)
         await peers.start()
         for other in self._peers.values():
             peers.discovery.add(f"127.0.0.1:{other.port}")
-        machine = OrderBook(self._pairs)
-        group = group_id(KEY, machine.signature)
         self._peers[name] = peers
-        self.groups[name] = await GroupMember.open(
-            GroupSetup(
-                self.runtime,
-                Disk(),
-                str(self.root / name),
-                peers.channel(group, KEY),
-                machine,
-                group,
-                name,
-                self._options._replace(initial_size=size, incarnation=incarnation),
-                STORE,
-                self.failures.append,
-            )
-        )
-        return self.groups[name]
+        return peers.channel(group, KEY)
 
-    async def close(self, name: str) -> None:
+    async def stop(self, name: str) -> None:
         group, peers = self.groups.pop(name), self._peers.pop(name)
         await group.close()
         await peers.close()
 
-    async def close_all(self) -> None:
+    async def close(self) -> None:
         for name in list(self.groups):
-            await self.close(name)
-        assert not self.failures
+            await self.stop(name)
+        await super().close()
 
     async def online(self) -> None:
         for group in self.groups.values():
             await group.when(SECONDS).online()
 
-    def leader(self) -> GroupMember:
-        return next(group for group in self.groups.values() if group.replica is not None and group.replica.leads)
+    def the_leader(self) -> GroupMember:
+        return self.groups[self.leader()]
 
     def a_follower(self) -> GroupMember:
         return next(group for group in self.groups.values() if group.replica is not None and not group.replica.leads)

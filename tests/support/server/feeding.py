@@ -7,8 +7,8 @@ from contextlib import asynccontextmanager
 
 from orderbook.server.api.application import client_application
 from orderbook.server.feeds.publisher import Feeds
+from support.groups.members import Members
 from support.server.http_client import CheckedClient
-from support.server.members import Members
 from support.server.tokens import Minter
 
 

@@ -11,8 +11,8 @@ from aiohttp.test_utils import TestClient, TestServer
 
 from orderbook.protocol.responses import ERROR_CODES
 from raftgroup.network.http_server import use_direct_routes
+from support.groups.members import SECONDS
 from support.server.json_schema import validator_of
-from support.server.members import SECONDS
 
 
 class Reply(NamedTuple):

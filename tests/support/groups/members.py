@@ -13,10 +13,12 @@ from raftgroup.groups.member import GroupMember
 from raftgroup.groups.membership import GroupSetup
 from raftgroup.groups.options import ReplicaOptions
 from raftgroup.groups.source import Source
+from raftgroup.network.channel import Channel
 from raftgroup.storage import Disk, StoreOptions
 from support.waiting import until
 
 PAIR = "ETH/USDC"
+KEY = b"the key of the tests"
 SECONDS = 60.0  # timeout for operations that normally take a moment
 STORE = StoreOptions(
     segment_bytes=1 << 20,
@@ -87,32 +89,38 @@ class Members:
         self.failures: list[BaseException] = []
         self.runtime = AsyncioRuntime(self.failures.append)
         self._net: dict[str, LocalChannel] = {}
-        self._root = root
+        self.root = root
         self._pairs = pairs
         self._accounts = accounts
         self._options = ReplicaOptions(
             tick=tick, announce_every=0.02, snapshot_entries=200, tail_entries=20, check_every=25
         )
 
-    async def open(self, name: str, size: int, source: Source | None = None) -> GroupMember:
-        channel = self.channels[name] = LocalChannel(self._net, name)
-        channel.connect()
+    async def open(
+        self, name: str, size: int = 3, incarnation: bytes = b"", source: Source | None = None
+    ) -> GroupMember:
         machine = OrderBook(self._pairs, self._accounts)
+        identity = group_id(KEY, machine.signature)
         setup = GroupSetup(
             runtime=self.runtime,
             filesystem=Disk(),
-            directory=str(self._root / name),
-            channel=channel,
+            directory=str(self.root / name),
+            channel=await self._connect(name, identity),
             machine=machine,
-            group_id=group_id(b"the key of the tests", machine.signature),
+            group_id=identity,
             name=name,
-            options=self._options._replace(initial_size=size),
+            options=self._options._replace(initial_size=size, incarnation=incarnation),
             store_options=STORE,
             on_failure=self.failures.append,
             source=source,
         )
         group = self.groups[name] = await GroupMember.open(setup)
         return group
+
+    async def _connect(self, name: str, group: bytes) -> Channel:
+        channel = self.channels[name] = LocalChannel(self._net, name)
+        channel.connect()
+        return channel
 
     async def begin(self, *names: str) -> None:
         """Start a group of these members, and wait until all are online, have the pairs and are idle."""
