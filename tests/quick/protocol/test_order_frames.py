@@ -4,10 +4,12 @@ import msgpack
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec import Raw
 from msgspec.structs import astuple
 
 from orderbook.protocol.order_frames import (
     AnswerReply,
+    Batch,
     DoneReply,
     MalformedRequest,
     ReplyKind,
@@ -122,3 +124,8 @@ def test_several_replies_share_a_frame_without_nesting():
     assert unpack_replies(both) == [DoneReply(1), DoneReply(2)]
     with pytest.raises(ValueError, match="malformed reply"):
         unpack_replies(join_replies([both, first]))
+
+
+@pytest.mark.parametrize(("size", "kind"), [(8192, str), (8193, bytes)])
+def test_metadata_is_decoded_up_to_8192_bytes(size, kind):
+    assert type(Batch(1, 1, 1, 1, 0, b"", Raw(msgpack.packb("x" * (size - 3)))).trace_context()) is kind

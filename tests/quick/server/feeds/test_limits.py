@@ -1,18 +1,10 @@
-"""The limits of feeds, topics and order streams at their exact values, on a virtual clock."""
+"""The limits of feeds at their exact values, on a virtual clock."""
 
-from typing import NamedTuple
-from unittest.mock import Mock
-
-import msgpack
 import pytest
-from msgspec import Raw
 
-from orderbook.client.order_stream import OrderStream
 from orderbook.protocol.feed_frames import FeedKind
-from orderbook.protocol.order_frames import Batch
 from orderbook.server.feeds.packets import PacketCache
 from orderbook.server.feeds.recent_events import RecentEvents
-from raftgroup.streams.frames import MessageCodec
 from support.streams.log_node import LogNode, ask
 
 MIB = 1 << 20
@@ -95,29 +87,3 @@ def test_beyond_16_mebibytes_the_oldest_excerpt_is_dropped():
     cache = PacketCache(recent_events([2000] * 33), MIB, False)
     excerpts = {index: cache.excerpt((index, 0), 33) for index in range(1, 34)}
     assert [index for index in reversed(excerpts) if cache.excerpt((index, 0), 33) is not excerpts[index]] == [1]
-
-
-@pytest.mark.parametrize(("size", "kind"), [(8192, str), (8193, bytes)])
-def test_metadata_is_decoded_up_to_8192_bytes(size, kind):
-    assert type(Batch(1, 1, 1, 1, 0, b"", Raw(msgpack.packb("x" * (size - 3)))).trace_context()) is kind
-
-
-class Note(NamedTuple):
-    text: str
-
-
-def test_a_message_of_a_topic_has_up_to_a_mebibyte():
-    codec, largest = MessageCodec(Note), Note("x" * (MIB - 6))
-    assert codec.decode(codec.encode(largest)) == largest
-    with pytest.raises(ValueError, match=f"not {MIB + 1}"):
-        codec.encode(Note(largest.text + "x"))
-
-
-def test_a_request_expires_15_seconds_after_the_first_check_that_follows_it():
-    stream, ended = OrderStream(Mock(spawn=lambda coroutine, name: coroutine.close()), None, ["http://a"]), []
-    stream.is_connected = True
-    for now in (0, 1):
-        stream.keep_alive(5, 0, lambda _, error, now=now: ended.append(now))
-        stream._expire(now)
-    seen = [(stream._expire(now), ended[:]) for now in (14.9, 15, 15.9, 16)]
-    assert seen == [(False, []), (True, [0]), (False, [0]), (True, [0, 1])]

@@ -1,6 +1,7 @@
 """The order stream with nodes that don't reply, or reply only with errors."""
 
 import asyncio
+from unittest.mock import Mock
 
 import aiohttp
 import pytest
@@ -106,3 +107,13 @@ async def test_one_frame_answers_several_requests(start):
     stream = await start(Node(lambda number: several if number == 3 else None))
     first, second, third = await asyncio.gather(ask(stream), ask(stream), ask(stream))
     assert (first, second.reason, third) == (None, "quarantined", None)
+
+
+def test_a_request_expires_15_seconds_after_the_first_check_that_follows_it():
+    stream, ended = OrderStream(Mock(spawn=lambda coroutine, name: coroutine.close()), None, ["http://a"]), []
+    stream.is_connected = True
+    for now in (0, 1):
+        stream.keep_alive(5, 0, lambda _, error, now=now: ended.append(now))
+        stream._expire(now)
+    seen = [(stream._expire(now), ended[:]) for now in (14.9, 15, 15.9, 16)]
+    assert seen == [(False, []), (True, [0]), (False, [0]), (True, [0, 1])]

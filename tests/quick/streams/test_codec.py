@@ -100,3 +100,14 @@ def test_a_type_that_cannot_be_decoded_is_rejected():
 def test_encode_rejects_a_field_of_the_wrong_type():
     with pytest.raises(TypeError, match=r"Point\.x: expected int"):
         MessageCodec(Point).encode(Point("one"))
+
+
+class Note(NamedTuple):
+    text: str
+
+
+def test_a_message_of_a_topic_has_up_to_a_mebibyte():
+    codec, largest = MessageCodec(Note), Note("x" * ((1 << 20) - 6))
+    assert codec.decode(codec.encode(largest)) == largest
+    with pytest.raises(ValueError, match=f"not {(1 << 20) + 1}"):
+        codec.encode(Note(largest.text + "x"))
