@@ -194,7 +194,7 @@ async def test_a_member_that_is_closed_while_it_comes_back_releases_its_director
         entering.clear()
         return membership
 
-    await members.open("b", 1, first.identity.incarnation)
+    await members.open("b", 1, incarnation=first.identity.incarnation)
     monkeypatch.setattr(Membership, "enter", enter_and_tell)
     removal = asyncio.create_task(set_voters(members, "b"))
     await entering.wait()
@@ -393,7 +393,7 @@ async def test_a_removed_member_never_starts_another_group(members):
     await members.online()
     first = members.groups["a"]
     incarnation = first.identity.incarnation
-    await members.open("b", 1, incarnation)
+    await members.open("b", 1, incarnation=incarnation)
     await set_voters(members, "b")
     await until(lambda: first.replica is None, "it comes back as a new member")
     await until(lambda: "waiting to be added" in first.waits_for, "it waits to be added again")

@@ -95,7 +95,7 @@ async def promote_a_standby_of(group: GroupMember, root: Path) -> set[tuple[str,
     archiver = Archiver(group, bucket, ArchiveOptions())
     await until(lambda: group.state.archive.position.index, "an archive")
     archiver.close()
-    standby = await members.open("standby", 1, ArchiveSource(members.runtime, bucket, group.machine, None))
+    standby = await members.open("standby", 1, source=ArchiveSource(members.runtime, bucket, group.machine, None))
     http = await CheckedClient.open(client_application(members.runtime, standby))
     try:
         await until(lambda: standby.standby_state, "the state of the standby")

@@ -12,6 +12,8 @@ from hypothesis import strategies as st
 from orderbook.book import Order, OrderType, SelfTrade, Side, TimeInForce
 from raftgroup.streams.frames import MessageCodec
 
+MIB = 1 << 20
+
 
 class Socket:
     """The codec doesn't support this type."""
@@ -107,7 +109,7 @@ class Note(NamedTuple):
 
 
 def test_a_message_of_a_topic_has_up_to_a_mebibyte():
-    codec, largest = MessageCodec(Note), Note("x" * ((1 << 20) - 6))
+    codec, largest = MessageCodec(Note), Note("x" * (MIB - 6))
     assert codec.decode(codec.encode(largest)) == largest
-    with pytest.raises(ValueError, match=f"not {(1 << 20) + 1}"):
+    with pytest.raises(ValueError, match=f"not {MIB + 1}"):
         codec.encode(Note(largest.text + "x"))

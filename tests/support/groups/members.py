@@ -97,7 +97,7 @@ class Members:
         )
 
     async def open(
-        self, name: str, size: int = 3, incarnation: bytes = b"", source: Source | None = None
+        self, name: str, size: int = 3, *, incarnation: bytes = b"", source: Source | None = None
     ) -> GroupMember:
         machine = OrderBook(self._pairs, self._accounts)
         identity = group_id(KEY, machine.signature)

@@ -38,7 +38,7 @@ class RealMembers(Members):
 
     async def start(self, *names: str, size: int = 3, incarnation: bytes = b"") -> None:
         for name in names:
-            await self.open(name, size, incarnation)
+            await self.open(name, size, incarnation=incarnation)
 
     async def _connect(self, name: str, group: bytes) -> Channel:
         peers = Peers(self.runtime, name, NETWORK, QUICK)
