@@ -156,7 +156,7 @@ async def test_a_restarted_member_is_online_when_it_has_caught_up(
 
 
 async def test_a_member_with_a_slow_disk_is_online_under_load(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(real_members, "Disk", SlowForOne)
+    monkeypatch.setattr("support.groups.members.Disk", SlowForOne)
     members = RealMembers(tmp_path, options=real_members.OPTIONS._replace(snapshot_entries=100_000))
     await members.start("a", "b", "c")
     await members.online()
