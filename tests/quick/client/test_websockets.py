@@ -114,7 +114,7 @@ async def test_browsers_get_json(site, http, protocols):
         assert fills[0] | {"time_ms": 0} == {
             "event": "fill", "sequence": [2, 2], "bid_order_id": 2, "ask_order_id": 1, "pair": PAIR, "price": 300,
             "quantity": 4, "taker_side": "bid", "bid_open": 0, "ask_open": 6, "time_ms": 0, "bid_trader": "bob",
-            "ask_trader": "alice",
+            "ask_trader": "alice", "trade_id": 1,
         }  # fmt: skip
 
 
