@@ -12,9 +12,10 @@ from raftgroup.archive.writer import ArchiveOptions, Archiver
 from raftgroup.groups.administration import promote
 from raftgroup.groups.member import GroupMember
 from support.faults.bucket import FaultyBucket
+from support.groups.members import PAIR, SECONDS, Members
 from support.server.http_client import CheckedClient
-from support.server.members import PAIR, SECONDS, Members, until
 from support.server.trio import Trio, identities
+from support.waiting import until
 
 
 async def test_every_successful_response_of_every_route(trio: Trio, tmp_path: Path) -> None:
@@ -94,7 +95,7 @@ async def promote_a_standby_of(group: GroupMember, root: Path) -> set[tuple[str,
     archiver = Archiver(group, bucket, ArchiveOptions())
     await until(lambda: group.state.archive.position.index, "an archive")
     archiver.close()
-    standby = await members.open("standby", 1, ArchiveSource(members.runtime, bucket, group.machine, None))
+    standby = await members.open("standby", 1, source=ArchiveSource(members.runtime, bucket, group.machine, None))
     http = await CheckedClient.open(client_application(members.runtime, standby))
     try:
         await until(lambda: standby.standby_state, "the state of the standby")

@@ -12,6 +12,8 @@ from hypothesis import strategies as st
 from orderbook.book import Order, OrderType, SelfTrade, Side, TimeInForce
 from raftgroup.streams.frames import MessageCodec
 
+MIB = 1 << 20
+
 
 class Socket:
     """The codec doesn't support this type."""
@@ -100,3 +102,14 @@ def test_a_type_that_cannot_be_decoded_is_rejected():
 def test_encode_rejects_a_field_of_the_wrong_type():
     with pytest.raises(TypeError, match=r"Point\.x: expected int"):
         MessageCodec(Point).encode(Point("one"))
+
+
+class Note(NamedTuple):
+    text: str
+
+
+def test_a_message_of_a_topic_has_up_to_a_mebibyte():
+    codec, largest = MessageCodec(Note), Note("x" * (MIB - 6))
+    assert codec.decode(codec.encode(largest)) == largest
+    with pytest.raises(ValueError, match=f"not {MIB + 1}"):
+        codec.encode(Note(largest.text + "x"))
