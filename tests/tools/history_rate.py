@@ -16,12 +16,11 @@ from typing import Any, NamedTuple
 import uvloop
 from orderbook.client.network import connect
 
-from orderbook import Order
+from orderbook import AsyncClient, Order
 from orderbook.addons.history.database import Database
 from orderbook.addons.history.follower import Follower
 from orderbook.addons.history.source import Source
 from orderbook.bench.order_flow import PAIRS, OrderFlow
-from orderbook.client.websockets import WebSocketFeedSource
 from support.process.postgresql import running_postgresql
 from support.process.processes import SECONDS, Running, running_group
 
@@ -50,7 +49,7 @@ async def trade(running: Running) -> int:
 
 
 async def catch_up(running: Running, name: str, last: int) -> str:
-    source = Source(running.runtime, running.api, WebSocketFeedSource(running.http, running.api.addresses), None)
+    source = Source(running.runtime, AsyncClient(running.api.addresses, http=running.http), None)
     with closing(Database(name)) as database:
         follower, began = Follower(running.runtime, source, database), time.monotonic()
         following = running.runtime.spawn(follower.run(), "follow")

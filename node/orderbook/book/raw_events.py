@@ -37,6 +37,7 @@ class Layout:
         self.types = {field.name: hints[field.name] for field in fields(event_class) if not field.kw_only}
         self.positions = {name: position for position, name in enumerate(self.types, FIRST_FIELD)}
         self.to_json = [(name, _json_converter(name, hint)) for name, hint in self.types.items()]
+        self.from_json = [(name, read) for name, hint in self.types.items() if (read := _json_reader(name, hint))]
         converters = enumerate(map(_typed_converter, self.types.values()))
         self.to_typed = [(index, convert) for index, convert in converters if convert is not None]
 
@@ -57,6 +58,12 @@ def _json_converter(name: str, hint: Any) -> Converter | None:
     if enum := enum_in(hint):
         return {0: None, **{member.code: member.value for member in enum}}.__getitem__
     return str if name in AMOUNT_FIELDS else _typed_converter(hint)
+
+
+def _json_reader(name: str, hint: Any) -> Converter | None:
+    if enum := enum_in(hint):
+        return lambda value: None if value is None else enum.parse(value, name)
+    return int if name in AMOUNT_FIELDS else None
 
 
 _CLASSES = [get_origin(member) or member for member in get_args(Event)]
@@ -101,7 +108,10 @@ def from_json(document: Mapping[str, Any]) -> Event[int]:
     layout = _BY_NAME.get(document.get("event", ""))
     if layout is None:
         raise ValueError(f"event must be one of {', '.join(_BY_NAME)}, not {document.get('event')!r}")
-    values = {name: _from_json(name, hint, document[name]) for name, hint in layout.types.items() if name in document}
+    values = {name: document[name] for name in layout.types if name in document}
+    for name, read in layout.from_json:
+        if name in values:
+            values[name] = read(values[name])
     if "sequence" in document:
         values["sequence"] = tuple(document["sequence"])
     try:
@@ -109,12 +119,6 @@ def from_json(document: Mapping[str, Any]) -> Event[int]:
     except TypeError as error:
         raise ValueError(f"incomplete event {layout.name}: {error}") from error
     return event
-
-
-def _from_json(name: str, hint: Any, value: Any) -> Any:
-    if value is not None and (enum := enum_in(hint)):
-        return enum.parse(value, name)
-    return int(value) if name in AMOUNT_FIELDS else value
 
 
 # --- visibility -------------------------------------------------------------------------------------------------------

@@ -157,7 +157,7 @@ async def _run(
             await _print_leader(group, ApiClient(runtime, http, group.addresses(), patience=ONLINE_SECONDS))
             _print_addresses(group)
             if gateway_port is not None:
-                await start_gateway(runtime, group, directory, gateway_port)
+                await start_gateway(group, directory, gateway_port)
             for name, arguments in services.items():
                 await group.start_service(name, arguments)
             await _supervise(group, ApiClient(runtime, http, group.addresses(), patience=RESTART_SECONDS / 2))

@@ -5,17 +5,18 @@ from __future__ import annotations
 import asyncio
 import secrets
 from contextlib import suppress
+from decimal import Decimal
 from pathlib import Path
 
 import aiohttp
 import typer
 
 from orderbook.addons.binance.keys import Keys
+from orderbook.book import Assets
 from orderbook.book.constants import MAX_AMOUNT
-from orderbook.client.api import ApiClient
+from orderbook.client.async_client import AsyncClient
 from orderbook.server.local_group import START_SECONDS, LocalGroup, NodeDied, last_lines
 from orderbook.server.local_tls import write_private
-from raftgroup.runtime import Runtime
 
 KEYS_FILE = "keys.toml"
 TRADER = "admin"  # the web page and the commands act under this name too, so they show the program's orders
@@ -23,7 +24,7 @@ FUNDS = 1_000_000  # of each asset
 _POLL_SECONDS = 0.1
 
 
-async def start_gateway(runtime: Runtime, group: LocalGroup, directory: Path, port: int) -> None:
+async def start_gateway(group: LocalGroup, directory: Path, port: int) -> None:
     """Start the gateway, and print its address and the key. Raises NodeDied and GroupError."""
     file, port = directory / KEYS_FILE, port or group.reserve_port()
     if not file.exists():
@@ -37,7 +38,8 @@ async def start_gateway(runtime: Runtime, group: LocalGroup, directory: Path, po
             if not gateway.running:
                 raise NodeDied(f"the gateway did not start: {last_lines(gateway.log_file, 1)}")
             await asyncio.sleep(_POLL_SECONDS)
-        await _fund(ApiClient(runtime, http, group.addresses(), patience=START_SECONDS))
+        async with AsyncClient(group.addresses(), trader=TRADER, patience=START_SECONDS, http=http) as client:
+            await _fund(client)
     typer.echo(f"gateway: {url}, probes http://127.0.0.1:{probe_port}, keys in {file}")
     for found in Keys.parse(file.read_text()):
         if found.trader == TRADER and found.secret:
@@ -51,11 +53,11 @@ async def _is_ready(http: aiohttp.ClientSession, probe_port: int) -> bool:
     return False
 
 
-async def _fund(api: ApiClient) -> None:
+async def _fund(client: AsyncClient) -> None:
     """Deposit each asset of which the trader has had no transfer yet."""
-    while not (market := await api.pairs())["pairs"]:  # noqa: ASYNC110 - a new group is still defining them
+    while not await client.pairs():  # noqa: ASYNC110 - a new group is still defining them
         await asyncio.sleep(_POLL_SECONDS)
-    funded = {transfer["asset"] for transfer in (await api.transfers(TRADER))["transfers"]}
-    missing = sorted(market["decimals"].keys() - funded)
-    for number, asset in enumerate(missing, (await api.balances(TRADER))["next_transfer"]):
-        await api.deposit(TRADER, asset, min(FUNDS * 10 ** market["decimals"][asset], MAX_AMOUNT // 4), number)
+    funded = {transfer.asset for transfer in await client.transfers()}
+    for asset, decimals, _ in sorted(await client.query(Assets())):
+        if asset not in funded:
+            await client.deposit(TRADER, min(Decimal(FUNDS), Decimal(f"{MAX_AMOUNT // 4}E-{decimals}")), asset)

@@ -139,6 +139,12 @@ class Feed(Generic[T]):
     def __aiter__(self) -> Self:
         return self
 
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *error: object) -> None:
+        await self.close()
+
     async def __anext__(self) -> T:
         """Return the next item.
 

@@ -41,6 +41,10 @@ class Step:
         """Return so many steps as a decimal."""
         return EXACT.multiply(self.size, steps)
 
+    def text(self, steps: int) -> str:
+        """Write so many steps with the decimal places of the step, and never with an exponent."""
+        return f"{self.times(steps):f}"
+
     def count(self, value: Amount, what: str, *, may_be_zero: bool = False) -> int:
         """Return ``value`` in steps. ``what`` names it in errors.
 
@@ -49,7 +53,7 @@ class Step:
         number = self._within_range(value, what)
         steps, rest = EXACT.divmod(number, self.size)
         if rest:
-            nearest = ", ".join(f"{self.times(near):f}" for near in (int(steps), int(steps) + 1) if near)
+            nearest = ", ".join(self.text(near) for near in (int(steps), int(steps) + 1) if near)
             raise ValueError(f"{what} {value} is not a multiple of {self._name}, {self.size:f}; nearest: {nearest}")
         if not steps and not may_be_zero:
             raise ValueError(f"{what} must be above 0, not {value}")

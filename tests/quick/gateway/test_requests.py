@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from decimal import localcontext
+from fractions import Fraction
 from typing import Any
 from unittest.mock import Mock
 
@@ -14,8 +16,8 @@ from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.rate_limits import RateLimit
 from orderbook.addons.binance.symbols import Symbols
 from orderbook.addons.binance.venue import Issuer
-from orderbook.book import RejectReason
-from orderbook.client.api import ApiRejected, Unreachable
+from orderbook.book import CommandResult, Order, Rejected, RejectReason
+from orderbook.client.errors import ApiRejected, CommandRejected, Unreachable
 from orderbook.protocol.tokens import TokenKeys, private_pem
 from raftgroup.roles import Role
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
@@ -26,9 +28,9 @@ from support.server.tokens import Minter
 LIMIT = "side=BUY&type=LIMIT&timeInForce=GTC&quantity=1&price=100"
 
 
-def translated(query: str, form: str = "") -> dict[str, Any]:
+def translated(query: str, form: str = "") -> Order:
     parameters = Parameters.parse(query, form)
-    order = new_orders.new_order(parameters, SYMBOL, "id")
+    order = new_orders.new_order(parameters, SYMBOL, "alice", "id")
     parameters.reject_unread()
     return order
 
@@ -37,7 +39,7 @@ def translated(query: str, form: str = "") -> dict[str, Any]:
     ("query", "terms"),
     [
         ("type=LIMIT_MAKER&quantity=1.001&price=0.15000000", {"quantity": 1001, "price": 3, "post_only": True}),
-        ("type=MARKET&quoteOrderQty=1.5", {"type": "market", "funds": "1500000"}),
+        ("type=MARKET&quoteOrderQty=1.5", {"type": "market", "funds": 1_500_000}),
         ("type=STOP_LOSS&quantity=1&trailingDelta=30", {"type": "market", "quantity": 1000, "trailing_bps": 30}),
         (
             "type=TAKE_PROFIT_LIMIT&quantity=1&price=1&stopPrice=2&timeInForce=IOC",
@@ -47,7 +49,9 @@ def translated(query: str, form: str = "") -> dict[str, Any]:
 )
 def test_orders_are_translated_exactly(query: str, terms: dict[str, Any]) -> None:
     shared = {"pair": "ETH/USDC", "side": "bid", "self_trade": "cancel_oldest", "client_order_id": "id"}
-    assert translated(query, "side=BUY") == shared | terms
+    assert translated(query, "side=BUY") == Order(
+        None, trader="alice", **{"price": None, "quantity": 0} | shared | terms
+    )
 
 
 @pytest.mark.parametrize(
@@ -92,8 +96,24 @@ def test_filters_come_from_the_settings_of_the_pair() -> None:
     assert filters["NOTIONAL"]["maxNotional"] == "100000.000000"
 
 
+def test_numbers_are_exact_and_have_no_exponent_in_any_decimal_context() -> None:
+    fine = PAIR._replace(tick="0.000000005", lot="200", base_units=200, quote_units=10**12)
+    with localcontext(prec=2):
+        symbol = Symbols([fine], {"ETH": 0, "USDC": 18}).named("ETHUSDC")
+        assert symbol.levels([(0, 0), (123_457, 12_345)]) == [("0.000000000", "0"), ("0.000617285", "2469000")]
+        assert symbol.value(10**30 + 1) == f"{10**24}.000001000000000000"
+        assert symbol.average_price(Fraction(1001, 2)) == "0.000002502"
+        assert symbol.read_price(Parameters({"price": "0.000617285"}), "price") == 123_457
+
+
+def test_a_rejection_by_the_book_keeps_its_details() -> None:
+    rejected = Rejected(1, RejectReason.VALUE_ABOVE_LIMIT, "alice", "ETH/USDC", 0, "at most 5 units", sequence=(1, 0))
+    found = errors.translate(CommandRejected(CommandResult([rejected])))
+    assert (found.code, found.data) == (-1013, {"detail": "rejected: value above limit: at most 5 units"})
+
+
 def test_pairs_with_the_same_symbol_are_not_offered() -> None:
-    pairs = [PAIR | {"pair": name} for name in ("A/BC", "AB/C", "A/C")]
+    pairs = [PAIR._replace(pair=name) for name in ("A/BC", "AB/C", "A/C")]
     assert list(Symbols(pairs, dict.fromkeys(("A", "AB", "BC", "C"), 8)).by_name) == ["AC"]
 
 

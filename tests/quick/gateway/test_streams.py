@@ -122,8 +122,8 @@ async def test_a_gateway_that_is_cut_off_serves_no_old_book(lost: str) -> None:
     feed = MagicMock(live=True, token=ResumeToken(bytes(16), (1, 0)))
     feed.__aenter__.return_value, feed.__anext__ = feed, AsyncMock(side_effect=asyncio.Event().wait)
     runtime = Mock(monotonic=clock, wall_ms=lambda: int(clock() * 1000))
-    venue = AsyncMock(runtime=runtime, symbols=SYMBOLS, patience=0.2, feed=Mock(return_value=feed))
-    venue.api = Mock(return_value=AsyncMock())
+    venue = AsyncMock(runtime=runtime, symbols=SYMBOLS, patience=0.2)
+    venue.client = Mock(return_value=AsyncMock(open_feed=Mock(return_value=feed)))
     market = Market(venue)
     dispatcher = Dispatcher(venue, market, 100, 1, CollectorRegistry())
     (ticker,) = (endpoint for endpoint in ENDPOINTS if endpoint.route.endswith("bookTicker"))
@@ -137,13 +137,13 @@ async def test_a_gateway_that_is_cut_off_serves_no_old_book(lost: str) -> None:
         assert not closed.is_set()
 
         feed.live = lost != "feed"
-        venue.api().group.side_effect = Unavailable("no_leader") if lost == "leader" else None
+        venue.client().request.side_effect = Unavailable("no_leader") if lost == "leader" else None
         await closed.wait()
         sent.clear()
         assert (await dispatcher.answer(ticker, request)).result.status == 503
         assert not sent.is_set()
 
-        feed.live, venue.api().group.side_effect, venue.patience = True, None, 30
+        feed.live, venue.client().request.side_effect, venue.patience = True, None, 30
         assert (await dispatcher.answer(ticker, request)).result[0]["symbol"] == "ETHUSDC"
         for job in jobs:
             job.cancel()

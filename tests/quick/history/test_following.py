@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 from aiohttp.test_utils import TestServer
 
+from orderbook import AsyncClient
 from orderbook.addons.history.database import LOST_TRADES, Database
 from orderbook.addons.history.follower import Follower
 from orderbook.addons.history.process import probe_application, query_application
@@ -18,7 +19,6 @@ from orderbook.addons.history.source import Source
 from orderbook.client.api import ApiClient
 from orderbook.client.credentials import ClientCredentials
 from orderbook.client.history import HistoryClient
-from orderbook.client.websockets import WebSocketFeedSource
 from orderbook.server.api.application import client_application
 from orderbook.server.api.history import HISTORY_ROUTES
 from orderbook.server.api.history_link import HistoryLink
@@ -73,9 +73,9 @@ class Venue(Members):
     async def following(
         self, database: Database, bucket: FaultyBucket | None = None, role: str = "admin", key: str = KEY
     ) -> AsyncIterator[Follower]:
-        connection = self._connection(role)
-        source = Source(self.runtime, ApiClient(self.runtime, *connection), WebSocketFeedSource(*connection), bucket)
-        follower = Follower(self.runtime, source, database)
+        http, nodes, credentials = self._connection(role)
+        client = AsyncClient(nodes, credentials=credentials, http=http)
+        follower = Follower(self.runtime, Source(self.runtime, client, bucket), database)
         async with TestServer(query_application(follower, database, key), port=self._port):
             task = self.runtime.spawn(follower.run(), "follow")
             try:

@@ -19,8 +19,11 @@ import aiohttp
 import pytest
 import pytest_asyncio
 
+from orderbook import AsyncClient
 from orderbook.addons.binance import service
 from orderbook.addons.binance.endpoints import ENDPOINTS
+from orderbook.addons.binance.venue import Venue
+from orderbook.book import PlaceOrder
 from orderbook.client.api import ApiClient
 from orderbook.client.credentials import ClientCredentials, trusting
 from orderbook.client.feed import Feed
@@ -220,14 +223,16 @@ async def test_a_cancel_replace_with_a_used_id_changes_nothing_and_returns_that_
 
 
 async def test_an_unknown_outcome_has_the_id_for_the_repeat(spot: Spot, monkeypatch: pytest.MonkeyPatch) -> None:
-    place = ApiClient.place
+    execute = AsyncClient.execute
 
-    async def lose_answer(api: ApiClient, order: Any) -> None:
-        await place(api, order)
+    async def lose_answer(client: AsyncClient, command: Any, key: str) -> Any:
+        result = await execute(client, command, key=key)
+        if result.rejected or not isinstance(command, PlaceOrder):
+            return result
         raise OutcomeUnknown("no answer")
 
     replacing = {"route": "POST order/cancelReplace", "cancelOrderId": 1, "cancelReplaceMode": "ALLOW_FAILURE"}
-    monkeypatch.setattr(ApiClient, "place", lose_answer)
+    monkeypatch.setattr(AsyncClient, "execute", lose_answer)
     for terms in ({}, replacing):
         unknown = await spot.alice.limit("BUY", 1, 100, **terms)
         check(unknown, code=-1007)
@@ -238,7 +243,7 @@ async def test_an_unknown_outcome_has_the_id_for_the_repeat(spot: Spot, monkeypa
 async def test_an_order_that_ended_in_a_gap_is_not_open(spot: Spot, monkeypatch: pytest.MonkeyPatch) -> None:
     order = await spot.admin.order((await spot.alice.limit("BUY", 1, 100))["orderId"])
     outdated = order | {"id": 1, "complete": False}
-    monkeypatch.setattr(HistoryClient, "orders", AsyncMock(return_value={"orders": [outdated]}))
+    monkeypatch.setattr(Venue, "history", AsyncMock(return_value=[outdated]))
     check(await spot.alice("GET order", orderId=1), code=-2026)
 
 

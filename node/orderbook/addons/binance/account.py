@@ -8,15 +8,19 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Mapping
+from decimal import Decimal
 
 from orderbook.addons.binance import reports
 from orderbook.addons.binance.calls import Call
-from orderbook.addons.binance.errors import Code, SpotError
+from orderbook.addons.binance.errors import NO_HISTORY, Code, SpotError
 from orderbook.addons.binance.parameters import Parameters
-from orderbook.addons.binance.symbols import Step, decimal_text
+from orderbook.book import Balances, FindOrder, Orders, OrderState
 from orderbook.book.constants import MAX_INTEGER
-from orderbook.client.api import ApiRejected, Document
-from orderbook.client.history import NO_HISTORY
+from orderbook.book.queries import AccountView
+from orderbook.client.backend import Document
+from orderbook.client.errors import ApiRejected
+from orderbook.client.pairs import MILLIONTH, Step
+from orderbook.client.routes import order_of
 
 _DERIVED_ID = re.compile(rf"{reports.DERIVED_ID}([0-9]{{1,16}})")
 _NO_SUCH_ORDER = "Order does not exist."  # clients compare this text
@@ -26,50 +30,47 @@ _NO_RATES = {"maker": "0", "taker": "0", "buyer": "0", "seller": "0"}
 async def order(call: Call) -> Document:
     symbol = call.symbol()
     found = await _find(call, order_id(call.parameters, "orderId", "origClientOrderId"))
-    if found["pair"] != symbol.pair:
+    if found.pair != symbol.pair:
         raise SpotError(Code.UNKNOWN_ORDER, _NO_SUCH_ORDER)
     return reports.order_document(symbol, found)
 
 
 async def order_list(call: Call) -> Document:
     found = await _find(call, order_id(call.parameters, "orderListId", "origClientOrderId"))
-    symbol = call.venue.symbols.by_pair.get(found["pair"])
-    if symbol is None or not found["linked_order_id"]:
+    symbol = call.venue.symbols.by_pair.get(found.pair)
+    if symbol is None or not found.linked_order_id:
         raise SpotError(Code.UNKNOWN_ORDER, "the order is not a part of an order list")
-    return reports.list_document(symbol, [found, await _find(call, found["linked_order_id"])])
+    return reports.list_document(symbol, [found, await _find(call, found.linked_order_id)])
 
 
 async def open_orders(call: Call) -> list[Document]:
     symbols = call.venue.symbols.by_pair
     found = await read_open_orders(call, call.symbol().pair if "symbol" in call.parameters else None)
-    return [reports.order_document(symbols[one["pair"]], one) for one in found.values() if one["pair"] in symbols]
+    return [reports.order_document(symbols[one.pair], one) for one in found.values() if one.pair in symbols]
 
 
 async def open_order_lists(call: Call) -> list[Document]:
     """Return the lists of which both orders are open."""
     symbols = call.venue.symbols.by_pair
-    lists: defaultdict[int, list[Document]] = defaultdict(list)
+    lists: defaultdict[int, list[OrderState[int]]] = defaultdict(list)
     for one in (await read_open_orders(call, None)).values():
-        if one["linked_order_id"] and one["pair"] in symbols:
+        if one.linked_order_id and one.pair in symbols:
             lists[reports.list_id_of(one)].append(one)
-    return [reports.list_document(symbols[both[0]["pair"]], both) for both in lists.values() if len(both) == 2]
+    return [reports.list_document(symbols[both[0].pair], both) for both in lists.values() if len(both) == 2]
 
 
 async def all_orders(call: Call) -> list[Document]:
-    symbol, trader = call.symbol(), call.key.trader
-    history = call.venue.history(trader)
-    found = await history.orders(trader=trader, pair=symbol.pair, consistency="strong", **call.page("orderId"))
-    return [reports.order_document(symbol, one) for one in found["orders"]]
+    symbol = call.symbol()
+    rows = await call.own_history("orders", {"pair": symbol.pair, **call.page("orderId")})
+    return [reports.order_document(symbol, order_of(row)) for row in rows]
 
 
 async def trades(call: Call) -> list[Document]:
     symbol, trader, id = call.symbol(), call.key.trader, call.parameters.optional_integer("orderId")
-    found = await call.venue.history(trader).fills(
-        symbol.pair, own=True, trader=trader, order_id=id, consistency="strong", **call.page("fromId")
-    )
+    fills = await call.own_history("fills", {"pair": symbol.pair, "own": "true", "order_id": id, **call.page("fromId")})
     return [
         reports.own_trade(symbol, fill, side)
-        for fill in found["fills"]
+        for fill in fills
         for side in ("bid", "ask")
         if fill[f"{side}_trader"] == trader and id in (None, fill[f"{side}_order_id"])
     ]
@@ -79,17 +80,15 @@ async def status(call: Call) -> Document:
     """Return the balances. Fees depend on the pair, so the rates of the account are the highest ones."""
     symbols = call.venue.symbols
     also = {} if call.parameters.flag("omitZeroBalances") else symbols.units
-    balances = balances_of(await call.api.balances(call.key.trader, consistency="strong"), also)
-    maker, taker = (
-        max((symbol.settings[fee] for symbol in symbols.by_pair.values()), default=0)
-        for fee in ("maker_fee", "taker_fee")
-    )
+    balances = balances_of(await call.venue.read(Balances(call.key.trader), call.key.trader), also)
+    maker = max((symbol.settings.maker_fee for symbol in symbols.by_pair.values()), default=0)
+    taker = max((symbol.settings.taker_fee for symbol in symbols.by_pair.values()), default=0)
     return {
         "makerCommission": maker // 100,  # basis points
         "takerCommission": taker // 100,
         "buyerCommission": 0,
         "sellerCommission": 0,
-        "commissionRates": _NO_RATES | {"maker": decimal_text(maker, 6), "taker": decimal_text(taker, 6)},
+        "commissionRates": _NO_RATES | {"maker": MILLIONTH.text(maker), "taker": MILLIONTH.text(taker)},
         "canTrade": "trade" in call.key.rights,
         "canWithdraw": False,
         "canDeposit": False,
@@ -129,12 +128,13 @@ async def check_listen_key(call: Call) -> Document:
     return {}
 
 
-def balances_of(account: Document, also: Mapping[str, Step]) -> dict[str, tuple[str, ...]]:
+def balances_of(account: AccountView, also: Mapping[str, Step]) -> dict[str, tuple[str, str]]:
     """Return the free and the held amount by asset. The assets of ``also`` are included even if they are 0."""
-    return {asset: (unit.text(0), unit.text(0)) for asset, unit in also.items()} | {
-        balance["asset"]: tuple(decimal_text(int(balance[part]), balance["decimals"]) for part in ("free", "held"))
-        for balance in account["balances"]
-    }
+    found = {asset: (unit.text(0), unit.text(0)) for asset, unit in also.items()}
+    for balance in account.balances:  # its asset can be newer than the symbols
+        unit = Step.of_asset(balance.asset, Decimal(f"1E-{balance.decimals}"))
+        found[balance.asset] = unit.text(balance.free), unit.text(balance.held)
+    return found
 
 
 def order_id(parameters: Parameters, id_name: str, client_id_name: str) -> int | str:
@@ -148,42 +148,30 @@ def order_id(parameters: Parameters, id_name: str, client_id_name: str) -> int |
     return min(int(derived[1]), MAX_INTEGER) if derived else client_id
 
 
-async def read_order(call: Call, id: int | str) -> Document | None:
+async def read_order(call: Call, id: int | str) -> OrderState[int] | None:
     """Return an order of the caller, if the group still has it."""
-    try:
-        found = await call.api.order(id, trader=call.key.trader, consistency="strong")
-    except ApiRejected as error:
-        if error.code == "unknown_order":
-            return None
-        raise
-    return found if found["trader"] == call.key.trader else None
+    found: OrderState[int] | None = await call.client.query(FindOrder(id, call.key.trader))
+    return found if found and found.trader == call.key.trader else None
 
 
-async def read_open_orders(call: Call, pair: str | None) -> dict[int, Document]:
-    """Return the caller's open orders by id, from all pages."""
-    found: dict[int, Document] = {}
-    after = None
-    while True:
-        page = await call.api.orders(call.key.trader, pair, after=after, consistency="strong")
-        found |= {one["id"]: one for one in page["orders"]}
-        if not page["more"]:
-            return found
-        after = "{id},{arrival}".format_map(page["orders"][-1])
+async def read_open_orders(call: Call, pair: str | None) -> reports.OrdersById:
+    """Return the caller's open orders by id."""
+    return {one.id: one for one in await call.client.query(Orders(call.key.trader, pair))}
 
 
-async def _find(call: Call, id: int | str) -> Document:
+async def _find(call: Call, id: int | str) -> OrderState[int]:
     """Return an order of the caller from the group, or else from the history."""
     if found := await read_order(call, id):
         return found
-    wanted = {"id" if isinstance(id, int) else "client_order_id": id, "trader": call.key.trader}
     try:
-        older = (await call.venue.history(call.key.trader).orders(**wanted, limit=1, consistency="strong"))["orders"]
+        older = await call.own_history("orders", {"id" if isinstance(id, int) else "client_order_id": id, "limit": 1})
     except ApiRejected as error:
         if error.code != NO_HISTORY:
             raise
         older = []
     if not older:
         raise SpotError(Code.UNKNOWN_ORDER, _NO_SUCH_ORDER)
-    if reports.is_open(older[0]) and not older[0]["complete"]:
+    found = order_of(older[0])
+    if reports.is_open(found) and not older[0]["complete"]:
         raise SpotError(Code.ORDER_ARCHIVED, "the order has ended during a gap of the history; its result is unknown")
-    return dict(older[0])
+    return found

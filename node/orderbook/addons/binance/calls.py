@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+import secrets
+from typing import Any, NamedTuple
 
 from orderbook.addons.binance.keys import ApiKey
 from orderbook.addons.binance.market import Market
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.symbols import Symbol
 from orderbook.addons.binance.venue import Venue
-from orderbook.client.api import ApiClient, Document
+from orderbook.book import Command, CommandResult
+from orderbook.client.async_client import AsyncClient
+from orderbook.client.backend import Document
+from orderbook.client.errors import CommandRejected
 
 
 class Call(NamedTuple):
@@ -27,9 +31,20 @@ class Call(NamedTuple):
         return self.caller
 
     @property
-    def api(self) -> ApiClient:
-        """The group's API with the rights of the caller."""
-        return self.venue.api(self.caller.trader if self.caller else None)
+    def client(self) -> AsyncClient:
+        return self.venue.client(self.key.trader)
+
+    async def execute(self, command: Command) -> CommandResult[int]:
+        """Execute a command under a new idempotency key. Raises CommandRejected, with a result in ticks and lots."""
+        result: CommandResult[Any] = await self.client.execute(command, key=secrets.token_hex(16))
+        if result.rejected:
+            raise CommandRejected(result)
+        return result
+
+    async def own_history(self, table: str, parameters: Document) -> list[Document]:
+        """Return the caller's rows, including all that were acknowledged before."""
+        trader = self.key.trader
+        return await self.venue.history(table, parameters | {"trader": trader, "consistency": "strong"}, trader)
 
     def symbol(self) -> Symbol:
         return self.venue.symbols.named(self.parameters.text("symbol"))

@@ -15,11 +15,12 @@ from __future__ import annotations
 from enum import IntEnum
 from typing import Any
 
-from orderbook.client.api import ApiRejected, Document
-from orderbook.client.history import NO_HISTORY
+from orderbook.client.backend import Document
+from orderbook.client.errors import ApiRejected, CommandRejected
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
 
 RETRY_MS = 1_000
+NO_HISTORY = "no_history"
 
 
 class Code(IntEnum):
@@ -107,6 +108,8 @@ def translate(error: GroupError) -> SpotError:
         if error.reason == "over_budget":
             return SpotError(Code.TOO_MANY_REQUESTS, "the trader's budget is used up", 429, retry_ms=RETRY_MS)
         return unavailable(error.reason)
+    if isinstance(error, CommandRejected):
+        return _rejection(error.reason, f"rejected: {error}")
     if isinstance(error, ApiRejected) and error.status == 422:
         return _rejection(error.reason, str(error))
     if isinstance(error, ApiRejected) and error.status == 400:

@@ -20,8 +20,10 @@ from orderbook.addons.binance.symbols import Symbol, Symbols
 from orderbook.addons.binance.venue import UnsuitableGroup, Venue
 from orderbook.book import EventKind, Fill, Side
 from orderbook.book.levels import level_changes
-from orderbook.client.api import ApiRejected, Document
+from orderbook.client.backend import Document
+from orderbook.client.errors import ApiRejected
 from orderbook.client.feed import Feed
+from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import BookDelta, Depth, FeedBroken, LoggedEvent, ResumeToken, SubscriptionRejected
 from raftgroup.sessions.errors import GroupError, Unavailable
 
@@ -177,7 +179,7 @@ class Market:
     async def _confirm_leader(self) -> None:
         """Make a strong read, because a node that is cut off from its group still lets a feed resume."""
         try:
-            await self._venue.api().group(consistency="strong")
+            await self._venue.client().request("GET", "/v1/group", {"consistency": "strong"})
         except GroupError:
             self._has_leader = False
             raise
@@ -197,7 +199,7 @@ class Market:
 
     async def _load_books(self) -> ResumeToken:
         depth = Depth()
-        async with self._venue.feed(BookDelta) as feed:
+        async with self._venue.client().open_feed(FeedKind.BOOK) as feed:
             while (token := feed.token) is None:
                 if (item := await _next_or_none(feed)) is not None:
                     depth.apply(item)
@@ -213,7 +215,7 @@ class Market:
 
     async def _follow(self, start: ResumeToken) -> None:
         entry: list[LoggedEvent] = []
-        async with self._venue.feed(LoggedEvent, start=start) as feed:
+        async with self._venue.client().open_feed(FeedKind.EVENTS, start=start) as feed:
             self._events = feed
             while True:
                 if (event := await _next_or_none(feed)) is not None:

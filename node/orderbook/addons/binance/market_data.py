@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from typing import Any
+from urllib.parse import quote
 
 from orderbook.addons.binance import summaries
 from orderbook.addons.binance.calls import Call
 from orderbook.addons.binance.errors import Code, SpotError
-from orderbook.client.api import Document
+from orderbook.client.backend import Document
 from orderbook.protocol.candles import DAY, HOUR, INTERVALS, MINUTE
 
 AVERAGE_MINUTES = 5
@@ -27,7 +28,7 @@ async def time(call: Call) -> Document:
 
 
 async def system_status(call: Call) -> Document:
-    is_halted = (await call.api.pairs())["halted"]
+    is_halted = (await call.venue.client().request("GET", "/v1/pairs"))["halted"]
     return {"status": int(is_halted), "msg": "system_maintenance" if is_halted else "normal"}
 
 
@@ -44,13 +45,16 @@ async def exchange_info(call: Call) -> Document:
 async def depth(call: Call) -> Document:
     """Return a snapshot. It is a strong read, so no gateway has sent a later update before the request."""
     symbol = call.symbol()
-    book = await call.api.book(symbol.pair, call.parameters.limit(100), consistency="strong")
+    parameters = {"depth": call.parameters.limit(100), "consistency": "strong"}
+    book = await call.venue.client().request(
+        "GET", f"/v1/book/{quote(symbol.pair)}", parameters
+    )  # a query has no index
     return {"lastUpdateId": book["index"], "bids": symbol.levels(book["bids"]), "asks": symbol.levels(book["asks"])}
 
 
 async def trades(call: Call) -> list[Document]:
     symbol = call.symbol()
-    found = await call.venue.history().fills(symbol.pair, **call.page("fromId"))
+    found = await call.venue.history("fills", {"pair": symbol.pair, **call.page("fromId")})
     return [
         {
             "id": fill["trade_id"],
@@ -61,13 +65,13 @@ async def trades(call: Call) -> list[Document]:
             "isBuyerMaker": fill["taker_side"] == "ask",
             "isBestMatch": True,
         }
-        for fill in found["fills"]
+        for fill in found
     ]
 
 
 async def aggregate_trades(call: Call) -> list[Document]:
     symbol = call.symbol()
-    found = await call.venue.history().aggregates(symbol.pair, **call.page("fromId"))
+    found = await call.venue.history("aggregates", {"pair": symbol.pair, **call.page("fromId")})
     return [
         {
             "a": row["first_id"],
@@ -79,7 +83,7 @@ async def aggregate_trades(call: Call) -> list[Document]:
             "m": row["taker_side"] == "ask",
             "M": True,
         }
-        for row in found["aggregates"]
+        for row in found
     ]
 
 
@@ -87,8 +91,8 @@ async def klines(call: Call) -> list[list[Any]]:
     symbol = call.symbol()
     interval = call.parameters.choice("interval", INTERVALS, code=Code.INVALID_INTERVAL)
     call.parameters.choice("timeZone", ("0",), "0")
-    found = await call.venue.history().candles(symbol.pair, interval, **call.page())
-    return [summaries.kline(symbol, candle) for candle in found["candles"]]
+    found = await call.venue.history("candles", {"pair": symbol.pair, "interval": interval, **call.page()})
+    return [summaries.kline(symbol, candle) for candle in found]
 
 
 async def average_price(call: Call) -> Document:

@@ -1,4 +1,4 @@
-"""Translate the parameters of a new order into an order of the group's API. This module has no I/O."""
+"""Translate the parameters of a new order into an order of the book. This module has no I/O."""
 
 from __future__ import annotations
 
@@ -12,21 +12,23 @@ from orderbook.addons.binance.symbols import (
     ORDER_TYPES,
     SELF_TRADE_MODES,
     Symbol,
+    read_steps,
 )
+from orderbook.book import Order, PlaceOco
 from orderbook.book.constants import MAX_ICEBERG_PARTS
-from orderbook.client.api import Document
+from orderbook.client.backend import Document
 
 SLIPPAGE_BPS = 500
 _SIDES = {"BUY": "bid", "SELL": "ask"}
 
 
-def new_order(parameters: Parameters, symbol: Symbol, default_id: str) -> Document:
+def new_order(parameters: Parameters, symbol: Symbol, trader: str, default_id: str) -> Order:
     """Return an order. A market bid by quantity still needs its worst price, and an ask by amount its quantity."""
     kind = parameters.choice("type", ORDER_TYPES, code=Code.INVALID_TYPE)
-    order = _shared_terms(parameters, symbol)
+    order = _shared_terms(parameters, symbol, trader)
     order["client_order_id"] = parameters.client_id("newClientOrderId") or default_id
     if kind == "MARKET" and "quoteOrderQty" in parameters:
-        order["funds"] = str(symbol.quote_unit.read(parameters, "quoteOrderQty", "NOTIONAL", 1, symbol.max_value))
+        order["funds"] = read_steps(symbol.quote_unit, parameters, "quoteOrderQty", "NOTIONAL", 1, symbol.max_value)
     else:
         order["quantity"] = symbol.read_quantity(parameters, "quantity")
     if "LIMIT" in kind:
@@ -41,12 +43,12 @@ def new_order(parameters: Parameters, symbol: Symbol, default_id: str) -> Docume
         order["time_in_force"] = parameters.choice("timeInForce", allowed, code=Code.INVALID_TIME_IN_FORCE).lower()
     if kind.startswith(("STOP_LOSS", "TAKE_PROFIT")):
         order |= _trigger(parameters, symbol, kind)
-    return order
+    return Order(**order)
 
 
-def new_order_list(parameters: Parameters, symbol: Symbol, default_ids: tuple[str, str]) -> Document:
+def new_order_list(parameters: Parameters, symbol: Symbol, trader: str, default_ids: tuple[str, str]) -> PlaceOco:
     """Return a post-only limit order and a stop, of which one cancels the other. Raises SpotError."""
-    order = _shared_terms(parameters, symbol)
+    order = _shared_terms(parameters, symbol, trader)
     limit, stop = ("below", "above") if order["side"] == "bid" else ("above", "below")
     parameters.choice(f"{limit}Type", ("LIMIT_MAKER",), code=Code.INVALID_LIST_TYPE)
     kind = parameters.choice(f"{stop}Type", ("STOP_LOSS", "STOP_LOSS_LIMIT"), code=Code.INVALID_LIST_TYPE)
@@ -60,23 +62,18 @@ def new_order_list(parameters: Parameters, symbol: Symbol, default_ids: tuple[st
     if prices["above"] <= prices["below"]:
         raise SpotError(Code.ORDER_REJECTED, f"{limit}Price must be {limit} {stop}StopPrice")
     stop_id = parameters.client_id(f"{stop}ClientOrderId") or default_ids[1]
-    linked: Document = {"order": order, "trigger_price": trigger, "stop_client_order_id": stop_id}
+    stop_limit = stop_worst = None
     if kind == "STOP_LOSS_LIMIT":
-        linked["stop_limit_price"] = symbol.read_price(parameters, f"{stop}Price")
+        stop_limit = symbol.read_price(parameters, f"{stop}Price")
         parameters.choice(f"{stop}TimeInForce", ("GTC",), "GTC", Code.INVALID_TIME_IN_FORCE)
     elif order["side"] == "bid":
-        linked["stop_worst_price"] = raised(symbol, trigger, SLIPPAGE_BPS)
-    return linked
-
-
-def needs_worst_price(order: Document) -> bool:
-    """Whether the group needs a price to compute the hold of this order. The spot API has no parameter for it."""
-    return order["side"] == "bid" and "price" not in order and "funds" not in order
+        stop_worst = raised(symbol, trigger, SLIPPAGE_BPS)
+    return PlaceOco(Order(**order), trigger, stop_limit, stop_worst, stop_client_order_id=stop_id)
 
 
 def sweep_price(symbol: Symbol, asks: Iterable[Sequence[int]], quantity: int) -> int:
     """Return the last price at which a bid would trade with these levels, or the lowest price if there are none."""
-    price: int = symbol.settings["min_price"]
+    price = symbol.settings.min_price
     for level in asks:
         price, quantity = level[0], quantity - level[1]
         if quantity <= 0:
@@ -102,14 +99,14 @@ def worst_price(symbol: Symbol, expected: int, quantity: int, free: int) -> int:
 
 
 def raised(symbol: Symbol, price: int, basis_points: int) -> int:
-    highest: int = symbol.settings["max_price"]
-    return min(price + price * basis_points // BASIS_POINTS, highest)
+    return min(price + price * basis_points // BASIS_POINTS, symbol.settings.max_price)
 
 
-def _shared_terms(parameters: Parameters, symbol: Symbol) -> Document:
+def _shared_terms(parameters: Parameters, symbol: Symbol, trader: str) -> Document:
     side = parameters.choice("side", _SIDES, code=Code.INVALID_SIDE)
     mode = parameters.choice("selfTradePreventionMode", SELF_TRADE_MODES, DEFAULT_SELF_TRADE_MODE)
-    return {"pair": symbol.pair, "side": _SIDES[side], "self_trade": SELF_TRADE_MODES[mode]}
+    unset = {"id": None, "price": None, "quantity": 0}
+    return unset | {"pair": symbol.pair, "trader": trader, "side": _SIDES[side], "self_trade": SELF_TRADE_MODES[mode]}
 
 
 def _limit_terms(parameters: Parameters, symbol: Symbol, quantity: int, price: str, display: str) -> Document:
@@ -119,7 +116,7 @@ def _limit_terms(parameters: Parameters, symbol: Symbol, quantity: int, price: s
         raise filter_failure("NOTIONAL", f"{price} times quantity must be at most {most}")
     if display in parameters and parameters.decimal(display):
         least = -(-quantity // MAX_ICEBERG_PARTS)
-        terms["display"] = symbol.lot.read(parameters, display, "ICEBERG_PARTS", least, quantity)
+        terms["display"] = read_steps(symbol.lot, parameters, display, "ICEBERG_PARTS", least, quantity)
     return terms
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Mapping
-from fractions import Fraction
+from decimal import Decimal
 from urllib.parse import parse_qsl
 
 import msgspec
@@ -72,8 +72,8 @@ class Parameters:
         """Return the parameter ``limit``, reduced to ``most``."""
         return min(self.optional_integer("limit") or default, most)
 
-    def decimal(self, name: str) -> Fraction:
-        return Fraction(self._matching(name, _DECIMAL, "a decimal number such as 12.5"))
+    def decimal(self, name: str) -> Decimal:
+        return Decimal(self._matching(name, _DECIMAL, "a decimal number such as 12.5"))
 
     def client_id(self, name: str) -> str | None:
         return self._matching(name, _CLIENT_ID, "1 to 36 of A-Z a-z 0-9 . : / _ -") if name in self else None

@@ -1,15 +1,16 @@
-"""Describe the group's orders in the terms of the spot API. This module has no I/O.
-
-An *order* here is a document of the group's API or of the history. ``order_of`` makes one from an execution report.
-"""
+"""Describe the group's orders in the terms of the spot API. This module has no I/O."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import fields
 from fractions import Fraction
 
 from orderbook.addons.binance.symbols import SELF_TRADE_MODES, Symbol
-from orderbook.client.api import Document
+from orderbook.book import Event, OrderState, Report
+from orderbook.client.backend import Document
+
+OrdersById = dict[int, OrderState[int]]
 
 NO_LIST = -1
 DERIVED_ID = "_id:"  # followed by the order id, for an order that was placed without a client order id
@@ -44,136 +45,140 @@ _SHORT_NAMES = {
     "V": "selfTradePreventionMode",
     "d": "trailingDelta",
 }
+_REPORTED = {field.name for field in fields(OrderState)} & {field.name for field in fields(Report)}
 
 
-def order_of(report: Document) -> Document:
-    return report | {"id": report["order_id"], "updated_ms": report["time_ms"]}
+def order_of(report: Report[int]) -> OrderState[int]:
+    """Return the order after a report. A term that it lacks is 0, not None."""
+    shared = {name: getattr(report, name) for name in _REPORTED}
+    return OrderState(id=report.order_id, updated_ms=report.time_ms, average_price=None, **shared)
 
 
-def reports_in(events: Iterable[Document]) -> list[Document]:
-    return [order_of(event) for event in events if event["event"] == "report"]
+def orders_in(events: Iterable[Event[int]]) -> OrdersById:
+    """Return the last state of each order that has a report, by id."""
+    return {event.order_id: order_of(event) for event in events if isinstance(event, Report)}
 
 
-def is_open(order: Document) -> bool:
-    return order["status"] in ("open", "waiting")
+def is_open(order: OrderState[int]) -> bool:
+    return order.status in ("open", "waiting")
 
 
-def status_of(order: Document) -> str:
+def status_of(order: OrderState[int]) -> str:
     if is_open(order):
-        return "PARTIALLY_FILLED" if order["filled"] else "NEW"
-    if order["status"] == "cancelled":
-        return _STATUS_BY_REASON.get(order["reason"], "CANCELED")
-    return str(order["status"]).upper()
+        return "PARTIALLY_FILLED" if order.filled else "NEW"
+    if order.status == "cancelled":
+        return _STATUS_BY_REASON.get(order.reason or "", "CANCELED")
+    return order.status.upper()
 
 
-def client_id_of(order: Document) -> str:
-    return order["client_order_id"] or f"{DERIVED_ID}{order['id']}"
+def client_id_of(order: OrderState[int]) -> str:
+    return order.client_order_id or f"{DERIVED_ID}{order.id}"
 
 
-def list_id_of(order: Document) -> int:
+def list_id_of(order: OrderState[int]) -> int:
     """Return the id of the order's list, which is the id of its limit order."""
-    if not order["linked_order_id"]:
+    if not order.linked_order_id:
         return NO_LIST
-    return int(order["linked_order_id" if order["trigger_price"] else "id"])
+    return order.linked_order_id if order.trigger_price else order.id
 
 
-def _type_of(order: Document) -> str:
-    if order["trigger_price"] or order["trailing_ticks"] or order["trailing_bps"]:
-        return ("TAKE_PROFIT" if order["take_profit"] else "STOP_LOSS") + ("_LIMIT" if order["price"] else "")
-    return "LIMIT_MAKER" if order["post_only"] else str(order["type"]).upper()
+def _type_of(order: OrderState[int]) -> str:
+    if order.trigger_price or order.trailing_ticks or order.trailing_bps:
+        return ("TAKE_PROFIT" if order.take_profit else "STOP_LOSS") + ("_LIMIT" if order.price else "")
+    return "LIMIT_MAKER" if order.post_only else order.type.upper()
 
 
-def order_document(symbol: Symbol, order: Document) -> Document:
-    is_immediate = order["type"] == "limit" and order["time_in_force"] in ("ioc", "fok")
+def order_document(symbol: Symbol, order: OrderState[int]) -> Document:
+    is_immediate = order.type == "limit" and order.time_in_force in ("ioc", "fok")
     document = {
         "symbol": symbol.name,
-        "orderId": order["id"],
+        "orderId": order.id,
         "orderListId": list_id_of(order),
         "clientOrderId": client_id_of(order),
-        "price": symbol.tick.text(order["price"] or 0),
-        "origQty": symbol.lot.text(order["quantity"] or order["filled"]),  # a bid by amount has no quantity
-        "executedQty": symbol.lot.text(order["filled"]),
-        "origQuoteOrderQty": symbol.quote_unit.text(int(order["funds"] or 0)),
-        "cummulativeQuoteQty": symbol.quote_unit.text(int(order["value"])),
+        "price": symbol.tick.text(order.price or 0),
+        "origQty": symbol.lot.text(order.quantity or order.filled),  # a bid by amount has no quantity
+        "executedQty": symbol.lot.text(order.filled),
+        "origQuoteOrderQty": symbol.quote_unit.text(order.funds or 0),
+        "cummulativeQuoteQty": symbol.quote_unit.text(order.value),
         "status": status_of(order),
-        "timeInForce": order["time_in_force"].upper() if is_immediate else "GTC",
+        "timeInForce": order.time_in_force.upper() if is_immediate else "GTC",
         "type": _type_of(order),
-        "side": "BUY" if order["side"] == "bid" else "SELL",
-        "stopPrice": symbol.tick.text(order["trigger_price"] or 0),
-        "icebergQty": symbol.lot.text(order["display"] or 0),
-        "time": order["created_ms"],
-        "updateTime": order["updated_ms"],
-        "isWorking": order["status"] != "waiting",
-        "workingTime": -1 if order["status"] == "waiting" else order["created_ms"],
-        "selfTradePreventionMode": _MODES[order["self_trade"]],
+        "side": "BUY" if order.side == "bid" else "SELL",
+        "stopPrice": symbol.tick.text(order.trigger_price or 0),
+        "icebergQty": symbol.lot.text(order.display or 0),
+        "time": order.created_ms,
+        "updateTime": order.updated_ms,
+        "isWorking": order.status != "waiting",
+        "workingTime": -1 if order.status == "waiting" else order.created_ms,
+        "selfTradePreventionMode": _MODES[order.self_trade],
     }
-    if order["filled"]:  # not a field of the spot API, but NautilusTrader needs it for a fill that it has missed
-        document["avgPrice"] = symbol.average_price(Fraction(int(order["value"]), order["filled"] * symbol.quote_units))
-    return document | ({"trailingDelta": order["trailing_bps"]} if order["trailing_bps"] else {})
+    if order.filled:  # not a field of the spot API, but NautilusTrader needs it for a fill that it has missed
+        document["avgPrice"] = symbol.average_price(Fraction(order.value, order.filled * symbol.quote_units))
+    return document | ({"trailingDelta": order.trailing_bps} if order.trailing_bps else {})
 
 
-def changed_document(symbol: Symbol, order: Document) -> Document:
+def changed_document(symbol: Symbol, order: OrderState[int]) -> Document:
     """Return the answer to a request that has placed or cancelled the order."""
-    return order_document(symbol, order) | {"transactTime": order["updated_ms"]}
+    return order_document(symbol, order) | {"transactTime": order.updated_ms}
 
 
-def cancelled_document(symbol: Symbol, order: Document) -> Document:
+def cancelled_document(symbol: Symbol, order: OrderState[int]) -> Document:
     return changed_document(symbol, order) | {"origClientOrderId": client_id_of(order)}
 
 
-def placed_document(symbol: Symbol, reports: Sequence[Document]) -> Document:
+def placed_document(symbol: Symbol, reports: Sequence[Report[int]]) -> Document:
     """Return the answer to a new order, from all its reports."""
     fills = []
     for report in reports:
-        if report["execution"] == "trade":
-            fee, asset = symbol.fee(report["side"], int(report["last_fee"]))
-            price, quantity = symbol.tick.text(report["last_price"]), symbol.lot.text(report["last_quantity"])
-            trade = {"tradeId": report["trade_id"], "price": price, "qty": quantity}
+        if report.execution == "trade":
+            fee, asset = symbol.fee(report.side, report.last_fee)
+            price, quantity = symbol.tick.text(report.last_price), symbol.lot.text(report.last_quantity)
+            trade = {"tradeId": report.trade_id, "price": price, "qty": quantity}
             fills.append(trade | {"commission": fee, "commissionAsset": asset})
-    return changed_document(symbol, reports[-1]) | {"fills": fills}
+    return changed_document(symbol, order_of(reports[-1])) | {"fills": fills}
 
 
-def list_document(symbol: Symbol, orders: Iterable[Document]) -> Document:
+def list_document(symbol: Symbol, orders: Iterable[OrderState[int]]) -> Document:
     """Return the state of two linked orders."""
-    stop, limit = sorted(orders, key=lambda order: not order["trigger_price"])
+    stop, limit = sorted(orders, key=lambda order: not order.trigger_price)
     is_done = not is_open(stop) and not is_open(limit)
     documents = [changed_document(symbol, order) for order in (stop, limit)]
     return {
         "symbol": symbol.name,
-        "orderListId": limit["id"],
+        "orderListId": limit.id,
         "listClientOrderId": client_id_of(limit),
         "contingencyType": "OCO",
         "listStatusType": "ALL_DONE" if is_done else "EXEC_STARTED",
         "listOrderStatus": "ALL_DONE" if is_done else "EXECUTING",
-        "transactionTime": max(stop["updated_ms"], limit["updated_ms"]),
+        "transactionTime": max(stop.updated_ms or 0, limit.updated_ms or 0),
         "orders": [{name: order[name] for name in ("symbol", "orderId", "clientOrderId")} for order in documents],
         "orderReports": documents,
     }
 
 
-def execution_report(symbol: Symbol, report: Document) -> Document:
+def execution_report(symbol: Symbol, report: Report[int]) -> Document:
     """Return the event of the user data stream."""
     order = order_document(symbol, order_of(report))
     end = "TRADE_PREVENTION" if order["status"] == "EXPIRED_IN_MATCH" else order["status"]
     # A bid by amount can end as filled without a further fill. Then its unspent rest expires.
-    execution = _EXECUTIONS.get(report["execution"], "EXPIRED" if end == "FILLED" else end)
-    fee, asset = symbol.fee(report["side"], int(report["last_fee"]))
+    execution = _EXECUTIONS.get(report.execution, "EXPIRED" if end == "FILLED" else end)
+    fee, asset = symbol.fee(report.side, report.last_fee)
     return {
         "e": "executionReport",
-        "E": report["time_ms"],
+        "E": report.time_ms,
         **{short: order[name] for short, name in _SHORT_NAMES.items() if name in order},
         "C": order["clientOrderId"] if execution == "CANCELED" else "",
         "x": execution,
         "r": "NONE",
-        "l": symbol.lot.text(report["last_quantity"]),
-        "L": symbol.tick.text(report["last_price"]),
-        "Y": symbol.value(report["last_price"] * report["last_quantity"]),
+        "l": symbol.lot.text(report.last_quantity),
+        "L": symbol.tick.text(report.last_price),
+        "Y": symbol.value(report.last_price * report.last_quantity),
         "n": fee,
         "N": asset if execution == "TRADE" else None,
-        "t": report["trade_id"] or -1,
-        "I": report["sequence"][0],
-        "w": report["status"] == "open",
-        "m": report["is_maker"],
+        "t": report.trade_id or -1,
+        "I": report.sequence[0],
+        "w": report.status == "open",
+        "m": report.is_maker,
         "M": execution == "TRADE",
     }
 

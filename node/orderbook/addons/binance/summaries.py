@@ -4,19 +4,22 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from decimal import Decimal
 from fractions import Fraction
 from typing import Any
 
 from orderbook.addons.binance.market import Books, Market
-from orderbook.addons.binance.symbols import Symbol, decimal_text
+from orderbook.addons.binance.symbols import Symbol
 from orderbook.addons.binance.venue import Venue
-from orderbook.client.api import Document
+from orderbook.client.backend import Document
+from orderbook.client.pairs import Step
 from orderbook.protocol.candles import DAY, INTERVALS, NO_TRADES, SECOND
 from raftgroup.sessions.errors import GroupError
 
 STREAMS = {"ticker", "miniTicker", *(f"kline_{interval}" for interval in INTERVALS)}
 ALL_SYMBOL_STREAMS = {"!ticker@arr", "!miniTicker@arr"}
 SETTLE_MS = 250  # a trade gets its time before it is committed, so a kline is closed this long after its end
+_PERCENT_STEP = Step(Decimal("0.001"), "the step of a percentage")
 _KLINE_FIELDS = "tohlcvTqnVQB"
 _MINI_TICKER = {
     "s": "symbol",
@@ -70,7 +73,7 @@ def _ticker(symbol: Symbol, figures: Document) -> Document:
     average = Fraction(figures["value"], figures["quantity"]) if figures["trades"] else figures["close"]
     return {
         "priceChange": symbol.tick.text(change),
-        "priceChangePercent": decimal_text(round(Fraction(100_000 * change, figures["open"] or 1)), 3),
+        "priceChangePercent": _PERCENT_STEP.text(round(Fraction(100_000 * change, figures["open"] or 1))),
         "weightedAvgPrice": symbol.average_price(average),
         "prevClosePrice": symbol.tick.text(figures.get("previous_close") or figures["open"]),
         "lastPrice": symbol.tick.text(figures["close"]),
@@ -91,8 +94,8 @@ async def read_tickers(venue: Venue, market: Market, symbols: list[Symbol], wind
     books = await market.live_books()
     now = venue.runtime.wall_ms()
     pair = symbols[0].pair if len(symbols) == 1 else None
-    found = await venue.history().statistics(pair, start_ms=now - window_ms)
-    by_pair = {figures["pair"]: figures for figures in found["statistics"]}
+    found = await venue.history("statistics", {"pair": pair, "start_ms": now - window_ms})
+    by_pair = {figures["pair"]: figures for figures in found}
     times = {"openTime": now - window_ms, "closeTime": now}
     return [
         book_ticker(symbol, books) | _ticker(symbol, by_pair.get(symbol.pair) or NO_TRADES._asdict()) | times
@@ -129,9 +132,8 @@ class Summaries:
     async def _publish_klines(self, name: str, symbol: Symbol, interval: str, now_ms: int) -> None:
         settled_ms = now_ms - SETTLE_MS
         start_ms = self._unclosed_ms.setdefault(name, INTERVALS[interval].floor(settled_ms - SECOND))
-        history = self._venue.history()
-        found = await history.candles(symbol.pair, interval, start_ms=start_ms, end_ms=settled_ms, consistency="strong")
-        for candle in found["candles"]:
+        wanted = {"pair": symbol.pair, "interval": interval, "start_ms": start_ms, "end_ms": settled_ms}
+        for candle in await self._venue.history("candles", wanted | {"consistency": "strong"}):
             is_closed = candle["end_ms"] < settled_ms
             if is_closed:
                 self._unclosed_ms[name] = candle["end_ms"] + 1

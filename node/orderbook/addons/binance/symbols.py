@@ -1,15 +1,19 @@
-"""Pairs under their names in the spot API, and the conversion between decimals and the group's integers."""
+"""Pairs under their names in the spot API, with their filters and their numbers as text."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from decimal import Decimal
 from fractions import Fraction
 
 from orderbook.addons.binance.errors import Code, SpotError, filter_failure
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.book.constants import MAX_AMOUNT, MAX_ICEBERG_PARTS
-from orderbook.client.api import Document
+from orderbook.book.queries import PairView
+from orderbook.client.backend import Document
+from orderbook.client.pairs import MILLIONTH, Listing, Step
 
 ORDER_TYPES = ("LIMIT", "LIMIT_MAKER", "MARKET", "STOP_LOSS", "STOP_LOSS_LIMIT", "TAKE_PROFIT", "TAKE_PROFIT_LIMIT")
 SELF_TRADE_MODES = {
@@ -22,67 +26,56 @@ SELF_TRADE_MODES = {
 DEFAULT_SELF_TRADE_MODE = "EXPIRE_MAKER"
 BASIS_POINTS = 10_000
 MAX_ADVERTISED = 9_000_000_000  # larger limits overflow the fixed-point numbers of NautilusTrader
+_BASIS_POINT = Step(Decimal("0.0001"), "a basis point")
 
 
-def decimal_text(units: int, decimals: int) -> str:
-    """Return ``units`` times 10^-``decimals``, with exactly this many decimals."""
-    whole, part = divmod(abs(units), 10**decimals)
-    return f"{'-' if units < 0 else ''}{whole}" + (f".{part:0{decimals}}" if decimals else "")
+def read_steps(step: Step, parameters: Parameters, name: str, filter: str, least: int, most: int) -> int:
+    """Return a parameter in ticks, lots or units. It is never rounded."""
+    with suppress(ValueError):  # the filter's failure has the details
+        if least <= (steps := step.count(parameters.decimal(name), name)) <= most:
+            return steps
+    allowed = f"a multiple of {step.text(1)} from {step.text(least)} to {step.text(most)}"
+    raise filter_failure(filter, f"{name} must be {allowed}")
 
 
-class Step:
-    """A tick, a lot or the unit of an asset."""
+def _places(step: Step) -> int:
+    return len(step.text(1).partition(".")[2])
 
-    def __init__(self, size: str) -> None:
-        self.size = Fraction(size)
-        self.decimals = len(size.partition(".")[2])
-        self._units = int(self.size * 10**self.decimals)
 
-    def text(self, steps: int) -> str:
-        return decimal_text(steps * self._units, self.decimals)
-
-    def advertised(self, limit: int) -> str:
-        return self.text(min(limit, max(MAX_ADVERTISED // self.size, 1)))
-
-    def read(self, parameters: Parameters, name: str, filter: str, least: int, most: int) -> int:
-        """Return a parameter in steps. It is never rounded."""
-        steps = parameters.decimal(name) / self.size
-        if steps.denominator != 1 or not least <= steps.numerator <= most:
-            allowed = f"a multiple of {self.text(1)} from {self.text(least)} to {self.text(most)}"
-            raise filter_failure(filter, f"{name} must be {allowed}")
-        return steps.numerator
+def _advertised(step: Step, limit: int) -> str:
+    return step.text(min(limit, max(MAX_ADVERTISED // Fraction(step.size), 1)))
 
 
 class Symbol:
-    """A pair. ``settings`` is its document in the group's API, and ``units`` has the unit of each asset."""
+    """A pair. ``settings`` has its limits in ticks, lots and units."""
 
-    def __init__(self, settings: Document, units: Mapping[str, Step], group_is_halted: bool = False) -> None:
+    def __init__(self, settings: PairView, listing: Listing) -> None:
+        pair = listing.pairs[settings.pair]
         self.settings = settings
-        self.pair: str = settings["pair"]
-        self.base, self.quote = self.pair.split("/")
+        self.pair, self.base, self.quote, self.tick, self.lot = pair.name, pair.base, pair.quote, pair.tick, pair.lot
         self.name = (self.base + self.quote).upper()
-        self.tick, self.lot = Step(settings["tick"]), Step(settings["lot"])
-        self.base_unit, self.quote_unit = units[self.base], units[self.quote]
-        self.maker_rate, self.taker_rate = (decimal_text(settings[fee], 6) for fee in ("maker_fee", "taker_fee"))
-        self.max_value = int(settings["max_value"]) or MAX_AMOUNT
-        self.quote_units = int(settings["quote_units"])  # in a tick times a lot
-        self._is_halted = group_is_halted or settings["halted"]
+        self.base_unit, self.quote_unit = listing.assets[self.base], listing.assets[self.quote]
+        self.maker_rate, self.taker_rate = MILLIONTH.text(settings.maker_fee), MILLIONTH.text(settings.taker_fee)
+        self.max_value = settings.max_value or MAX_AMOUNT
+        self.quote_units = settings.quote_units  # in a tick times a lot
+        self._is_halted = pair.halted
+        self._average_step = Step(Decimal(f"1E-{max(_places(self.tick), 8)}"), "the step of an average price")
+        self._average_steps = Fraction(self.tick.size) / Fraction(self._average_step.size)  # in a tick
 
     def stream(self, kind: str) -> str:
         return f"{self.name.lower()}@{kind}"
 
     def read_price(self, parameters: Parameters, name: str) -> int:
-        return self.tick.read(parameters, name, "PRICE_FILTER", self.settings["min_price"], self.settings["max_price"])
+        return read_steps(self.tick, parameters, name, "PRICE_FILTER", self.settings.min_price, self.settings.max_price)
 
     def read_quantity(self, parameters: Parameters, name: str) -> int:
-        return self.lot.read(parameters, name, "LOT_SIZE", 1, self.settings["max_quantity"])
+        return read_steps(self.lot, parameters, name, "LOT_SIZE", 1, self.settings.max_quantity)
 
     def value(self, ticks_times_lots: int) -> str:
         return self.quote_unit.text(ticks_times_lots * self.quote_units)
 
     def average_price(self, ticks: Fraction | int) -> str:
-        decimals = max(self.tick.decimals, 8)
-        return decimal_text(round(ticks * self.tick.size * 10**decimals), decimals)
+        return self._average_step.text(round(ticks * self._average_steps))
 
     def levels(self, levels: Iterable[Sequence[int]]) -> list[tuple[str, str]]:
         return [(self.tick.text(level[0]), self.lot.text(level[1])) for level in levels]
@@ -97,12 +90,12 @@ class Symbol:
             "symbol": self.name,
             "status": "HALT" if self._is_halted else "TRADING",
             "baseAsset": self.base,
-            "baseAssetPrecision": self.base_unit.decimals,
-            "baseCommissionPrecision": self.base_unit.decimals,
+            "baseAssetPrecision": _places(self.base_unit),
+            "baseCommissionPrecision": _places(self.base_unit),
             "quoteAsset": self.quote,
-            "quotePrecision": self.quote_unit.decimals,
-            "quoteAssetPrecision": self.quote_unit.decimals,
-            "quoteCommissionPrecision": self.quote_unit.decimals,
+            "quotePrecision": _places(self.quote_unit),
+            "quoteAssetPrecision": _places(self.quote_unit),
+            "quoteCommissionPrecision": _places(self.quote_unit),
             "orderTypes": ORDER_TYPES,
             "icebergAllowed": True,
             "ocoAllowed": True,
@@ -122,11 +115,11 @@ class Symbol:
 
     def _filters(self) -> dict[str, Document]:
         tick, lot, settings = self.tick, self.lot, self.settings
-        sizes = {"minQty": lot.text(1), "maxQty": lot.advertised(settings["max_quantity"]), "stepSize": lot.text(1)}
+        sizes = {"minQty": lot.text(1), "maxQty": _advertised(lot, settings.max_quantity), "stepSize": lot.text(1)}
         filters: dict[str, Document] = {
             "PRICE_FILTER": {
-                "minPrice": tick.text(settings["min_price"]),
-                "maxPrice": tick.advertised(settings["max_price"]),
+                "minPrice": tick.text(settings.min_price),
+                "maxPrice": _advertised(tick, settings.max_price),
                 "tickSize": tick.text(1),
             },
             "LOT_SIZE": sizes,
@@ -139,17 +132,17 @@ class Symbol:
                 "maxTrailingBelowDelta": BASIS_POINTS - 1,
             },
             "NOTIONAL": {
-                "minNotional": self.value(settings["min_price"]),
+                "minNotional": self.value(settings.min_price),
                 "applyMinToMarket": True,
-                "maxNotional": self.quote_unit.advertised(self.max_value),
+                "maxNotional": _advertised(self.quote_unit, self.max_value),
                 "applyMaxToMarket": True,
                 "avgPriceMins": 0,  # the last price
             },
         }
-        if collar := settings["collar_bps"]:
+        if collar := settings.collar_bps:
             filters["PERCENT_PRICE"] = {
-                "multiplierUp": decimal_text(BASIS_POINTS + collar, 4),
-                "multiplierDown": decimal_text(BASIS_POINTS - collar, 4),
+                "multiplierUp": _BASIS_POINT.text(BASIS_POINTS + collar),
+                "multiplierDown": _BASIS_POINT.text(BASIS_POINTS - collar),
                 "avgPriceMins": 0,
             }
         return filters
@@ -158,9 +151,10 @@ class Symbol:
 class Symbols:
     """The symbols of a group. Pairs that would share a name, such as A/BC and AB/C, are only in ``ambiguous``."""
 
-    def __init__(self, pairs: Iterable[Document], decimals: Mapping[str, int], halted: bool = False) -> None:
-        self.units = {asset: Step(decimal_text(1, places)) for asset, places in decimals.items()}
-        symbols = [Symbol(pair, self.units, halted) for pair in pairs]
+    def __init__(self, pairs: Sequence[PairView], decimals: Mapping[str, int], halted: bool = False) -> None:
+        listing = Listing(pairs, decimals, halted)
+        self.units = listing.assets
+        symbols = [Symbol(pair, listing) for pair in pairs]
         uses = Counter(symbol.name for symbol in symbols)
         self.ambiguous = [symbol.pair for symbol in symbols if uses[symbol.name] > 1]
         self.by_pair = {symbol.pair: symbol for symbol in symbols if uses[symbol.name] == 1}

@@ -1,8 +1,8 @@
 """The handlers that place and cancel orders.
 
-Two kinds of retries are safe. If a node fails, ``ApiClient`` repeats the request under its idempotency key, and the
-client notices nothing. If the gateway fails, the client repeats the order under its client order id, at any gateway;
-the group rejects a second one, and the error contains the first.
+Two kinds of retries are safe. If a node fails, ``AsyncClient`` repeats the request under its idempotency key, and
+the client notices nothing. If the gateway fails, the client repeats the order under its client order id, at any
+gateway; the group rejects a second one, and the error contains the first.
 
 Handlers read from the group before their change, because a failed read is reported as "not executed".
 """
@@ -12,13 +12,21 @@ from __future__ import annotations
 import logging
 import secrets
 from collections.abc import Awaitable
+from dataclasses import replace
 from typing import Any
 
 from orderbook.addons.binance import account, new_orders, reports
 from orderbook.addons.binance.calls import Call
 from orderbook.addons.binance.errors import DUPLICATE_ORDER, UNKNOWN_ORDER, Code, SpotError, translate
+from orderbook.addons.binance.reports import OrdersById
 from orderbook.addons.binance.symbols import Symbol
-from orderbook.client.api import ApiRejected, Document
+from orderbook.book.commands import CancelAll, CancelOrder, Order, PlaceOco, PlaceOrder
+from orderbook.book.enums import CancelReason, OrderStatus, RejectReason
+from orderbook.book.events import Cancelled
+from orderbook.book.queries import Balances, OrderState, TopOfBook
+from orderbook.book.results import CommandResult
+from orderbook.client.backend import Document
+from orderbook.client.errors import CommandRejected
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown
 
 SWEPT_LEVELS = 1000
@@ -43,12 +51,11 @@ async def check(call: Call) -> Document:
 
 async def place_list(call: Call) -> Document:
     symbol = call.symbol()
-    linked = new_orders.new_order_list(call.parameters, symbol, (_new_id(), _new_id()))
+    command = new_orders.new_order_list(call.parameters, symbol, call.key.trader, (_new_id(), _new_id()))
     _end_of_parameters(call)
-    linked["order"]["trader"] = call.key.trader
-    answer = await _answer_to(call, linked["order"], call.api.place_oco(linked))
-    orders = {report["id"]: report for report in reports.reports_in(answer["events"])}
-    return reports.list_document(symbol, [orders[answer["order_id"]], orders[answer["stop_order_id"]]])
+    result = await _submit(call, command)
+    orders, first = reports.orders_in(result.events), result.reports[0]
+    return reports.list_document(symbol, [orders[first.order_id], orders[first.linked_order_id]])
 
 
 async def cancel(call: Call) -> Document:
@@ -61,12 +68,12 @@ async def cancel(call: Call) -> Document:
 async def cancel_list(call: Call) -> Document:
     symbol = call.symbol()
     named = await account.read_order(call, account.order_id(call.parameters, "orderListId", "listClientOrderId"))
-    other = await account.read_order(call, named["linked_order_id"]) if named and named["linked_order_id"] else None
-    if named is None or other is None or named["pair"] != symbol.pair:
+    other = await account.read_order(call, named.linked_order_id) if named and named.linked_order_id else None
+    if named is None or other is None or named.pair != symbol.pair:
         raise SpotError(Code.CANCEL_REJECTED, UNKNOWN_ORDER)
-    answer = await call.api.cancel((named if reports.is_open(named) else other)["id"], trader=call.key.trader)
-    cancelled = _cancelled_orders(call, answer, {})
-    return reports.list_document(symbol, [cancelled.get(order["id"], order) for order in (named, other)])
+    result = await call.execute(CancelOrder((named if reports.is_open(named) else other).id, trader=call.key.trader))
+    cancelled = _cancelled_orders(call, result, {})
+    return reports.list_document(symbol, [cancelled.get(order.id, order) for order in (named, other)])
 
 
 async def cancel_all(call: Call) -> list[Document]:
@@ -74,8 +81,8 @@ async def cancel_all(call: Call) -> list[Document]:
     before = await account.read_open_orders(call, symbol.pair)
     if not before:
         raise SpotError(Code.CANCEL_REJECTED, UNKNOWN_ORDER)
-    answer = await call.api.cancel_all(call.key.trader, symbol.pair)
-    return [reports.cancelled_document(symbol, order) for order in _cancelled_orders(call, answer, before).values()]
+    result = await call.execute(CancelAll(call.key.trader, symbol.pair))
+    return [reports.cancelled_document(symbol, order) for order in _cancelled_orders(call, result, before).values()]
 
 
 async def cancel_replace(call: Call) -> Document:
@@ -87,7 +94,7 @@ async def cancel_replace(call: Call) -> Document:
     mode = call.parameters.choice("cancelReplaceMode", ("STOP_ON_FAILURE", "ALLOW_FAILURE"))
     call.parameters.client_id("cancelNewClientOrderId")
     order = _new_order(call, symbol)
-    if "newClientOrderId" in call.parameters and (first := await account.read_order(call, order["client_order_id"])):
+    if "newClientOrderId" in call.parameters and (first := await account.read_order(call, order.client_order_id)):
         raise _duplicate(call, first)
     cancel_result, cancelled = await _step(_cancel(call, symbol, id), is_first=True)
     place_result, placed = "NOT_ATTEMPTED", None
@@ -120,10 +127,10 @@ async def _step(step: Awaitable[Document], *, is_first: bool) -> tuple[str, Any]
         return "FAILURE", translate(error).document()
 
 
-def _new_order(call: Call, symbol: Symbol) -> Document:
-    order = new_orders.new_order(call.parameters, symbol, _new_id())
+def _new_order(call: Call, symbol: Symbol) -> Order:
+    order = new_orders.new_order(call.parameters, symbol, call.key.trader, _new_id())
     _end_of_parameters(call)
-    return order | {"trader": call.key.trader}
+    return order
 
 
 def _end_of_parameters(call: Call) -> None:
@@ -136,77 +143,70 @@ def _new_id() -> str:
     return secrets.token_hex(11)
 
 
-async def _place(call: Call, symbol: Symbol, order: Document) -> Document:
-    if new_orders.needs_worst_price(order):
-        order["worst_price"] = await _worst_price(call, symbol, order)
-    elif order["side"] == "ask" and "funds" in order:  # the group only buys by amount
-        book = await call.api.book(symbol.pair, SWEPT_LEVELS, consistency="strong")
-        order["quantity"] = new_orders.quantity_to_sell(symbol, book["bids"], int(order.pop("funds")))
-        if not order["quantity"]:
-            order |= _terms_of_expiring_ask(symbol)
-    answer = await _answer_to(call, order, call.api.place(order))
-    own = [report for report in reports.reports_in(answer["events"]) if report["id"] == answer["order_id"]]
-    return reports.placed_document(symbol, own)
+async def _place(call: Call, symbol: Symbol, order: Order) -> Document:
+    if order.side == "bid" and not order.price and not order.funds:  # the group needs a price to compute the hold
+        order = replace(order, worst_price=await _worst_price(call, symbol, order))
+    elif order.side == "ask" and order.funds:  # the group only buys by amount
+        book = await call.venue.read(TopOfBook(symbol.pair, SWEPT_LEVELS), order.trader)
+        order = replace(order, funds=None, quantity=new_orders.quantity_to_sell(symbol, book.bids, order.funds))
+        if not order.quantity:
+            # There are no bids, or the amount is below the value of one lot. The gateway can't answer "expired" itself:
+            # the request may repeat an order that has traded, and only the group knows that. The group accepts no
+            # quantity of 0, so the nearest order is one lot at the highest price of the pair.
+            order = replace(order, quantity=1, worst_price=symbol.settings.max_price)
+    return reports.placed_document(symbol, (await _submit(call, PlaceOrder(order))).reports)
 
 
-def _terms_of_expiring_ask(symbol: Symbol) -> Document:
-    """Return the terms for a sale by amount that finds no bids, or whose amount is below the value of one lot.
-
-    The gateway can't answer "expired" itself: the request may repeat an order that has traded, and only the group
-    knows that. The group accepts no quantity of 0, so the nearest order is one lot at the highest price of the pair.
-    """
-    return {"quantity": 1, "worst_price": symbol.settings["max_price"]}
-
-
-async def _worst_price(call: Call, symbol: Symbol, order: Document) -> int:
+async def _worst_price(call: Call, symbol: Symbol, order: Order) -> int:
     """Return the worst price of a market bid, from the price that it can expect and from the balance."""
-    if "trigger_price" in order:
-        expected = order["trigger_price"]
-    elif "trailing_bps" in order:
+    if order.trigger_price:
+        expected = order.trigger_price
+    elif order.trailing_bps:
         expected = (await call.venue.last_prices())[symbol.pair]
         if not expected:
             raise SpotError(Code.ORDER_REJECTED, "before the first trade, a trailing stop to buy needs a limit price")
-        expected = new_orders.raised(symbol, expected, order["trailing_bps"])
+        expected = new_orders.raised(symbol, expected, order.trailing_bps)
     else:
-        book = await call.api.book(symbol.pair, SWEPT_LEVELS, consistency="strong")
-        expected = new_orders.sweep_price(symbol, book["asks"], order["quantity"])
-    balances = (await call.api.balances(call.key.trader, consistency="strong"))["balances"]
-    free = sum(int(balance["free"]) for balance in balances if balance["asset"] == symbol.quote)
-    return new_orders.worst_price(symbol, expected, order["quantity"], free)
+        book = await call.venue.read(TopOfBook(symbol.pair, SWEPT_LEVELS), order.trader)
+        expected = new_orders.sweep_price(symbol, book.asks, order.quantity)
+    balances = (await call.venue.read(Balances(order.trader), order.trader)).balances
+    free = sum(balance.free for balance in balances if balance.asset == symbol.quote)
+    return new_orders.worst_price(symbol, expected, order.quantity, free)
 
 
-async def _answer_to(call: Call, order: Document, placing: Awaitable[Document]) -> Document:
-    """Return the group's answer to a new order. Errors contain what a client needs to avoid a second order."""
+async def _submit(call: Call, command: PlaceOrder | PlaceOco) -> CommandResult[int]:
+    """Return the result of a new order. Errors contain what a client needs to avoid a second order."""
     try:
-        return await placing
+        return await call.execute(command)
     except OutcomeUnknown as error:
-        logger.warning("the outcome of the order %s is unknown: %s", order["client_order_id"], error)
+        logger.warning("the outcome of the order %s is unknown: %s", command.order.client_order_id, error)
         unknown = translate(error)
-        unknown.data = {"clientOrderId": order["client_order_id"]}  # the gateway may have chosen it
+        unknown.data = {"clientOrderId": command.order.client_order_id}  # the gateway may have chosen it
         raise unknown from error
-    except ApiRejected as error:
-        if error.reason != "duplicate_client_order_id":
+    except CommandRejected as error:
+        if error.reason is not RejectReason.DUPLICATE_CLIENT_ORDER_ID:
             raise
-        raise _duplicate(call, reports.reports_in(error.document["events"])[-1]) from error
+        first: Any = error.result.reports[-1]
+        raise _duplicate(call, reports.order_of(first)) from error
 
 
-def _duplicate(call: Call, first: Document) -> SpotError:
-    symbol = call.venue.symbols.by_pair.get(first["pair"])
+def _duplicate(call: Call, first: OrderState[int]) -> SpotError:
+    symbol = call.venue.symbols.by_pair.get(first.pair)
     document = reports.order_document(symbol, first) if symbol else None
     return SpotError(Code.ORDER_REJECTED, DUPLICATE_ORDER, data=document)
 
 
 async def _cancel(call: Call, symbol: Symbol, id: int | str) -> Document:
     order = await account.read_order(call, id)
-    if order is None or order["pair"] != symbol.pair:
+    if order is None or order.pair != symbol.pair:
         raise SpotError(Code.CANCEL_REJECTED, UNKNOWN_ORDER)
-    answer = await call.api.cancel(order["id"], trader=call.key.trader)
-    return reports.cancelled_document(symbol, _cancelled_orders(call, answer, {order["id"]: order})[order["id"]])
+    result = await call.execute(CancelOrder(order.id, trader=call.key.trader))
+    return reports.cancelled_document(symbol, _cancelled_orders(call, result, {order.id: order})[order.id])
 
 
-def _cancelled_orders(call: Call, answer: Document, before: dict[int, Document]) -> dict[int, Document]:
+def _cancelled_orders(call: Call, result: CommandResult[int], before: OrdersById) -> OrdersById:
     """Return the orders that a request has cancelled. One without a report has no fills, and is taken from before."""
-    end = {"status": "cancelled", "reason": "requested", "updated_ms": call.venue.runtime.wall_ms()}
-    ids = [event["order_id"] for event in answer["events"] if event["event"] == "cancelled"]
-    unreported = {id: before[id] | end for id in ids if id in before}
-    return unreported | {report["id"]: report for report in reports.reports_in(answer["events"])}
+    now, status, reason = call.venue.runtime.wall_ms(), OrderStatus.CANCELLED, CancelReason.REQUESTED
+    ids = [event.order_id for event in result.events if isinstance(event, Cancelled)]
+    unreported = {id: replace(before[id], status=status, reason=reason, updated_ms=now) for id in ids if id in before}
+    return unreported | reports.orders_in(result.events)

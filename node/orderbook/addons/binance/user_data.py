@@ -11,9 +11,10 @@ from orderbook.addons.binance.keys import ApiKey
 from orderbook.addons.binance.reports import execution_report
 from orderbook.addons.binance.streams import Streams, Subscriber
 from orderbook.addons.binance.venue import Venue
+from orderbook.book import Balances, Event, Execution, Rejected, Report, Transferred
 from orderbook.book.raw_events import traders_of
-from orderbook.client.api import Document
-from orderbook.protocol.market_data import FeedBroken, LoggedEvent, SubscriptionRejected
+from orderbook.protocol.feed_frames import FeedKind
+from orderbook.protocol.market_data import FeedBroken, SubscriptionRejected
 from raftgroup.sessions.errors import GroupError, Unavailable
 
 BALANCE_SECONDS = 0.05  # between two reads of a trader's balances
@@ -79,28 +80,30 @@ class _Follower:
             await asyncio.sleep(_RETRY_SECONDS)
 
     async def _follow_events(self) -> None:
-        async with self._venue.feed(LoggedEvent, self._trader) as feed:
+        async with self._venue.client(self._trader).open_feed(FeedKind.EVENTS) as feed:
             await feed.when().subscribed()
             self.is_subscribed.set()
             async for event in feed:
                 if self._trader in traders_of(event.fields):  # without authentication, the feed has those of all
-                    await self._publish(event.document())
+                    await self._publish(event.typed)
 
-    async def _publish(self, event: Document) -> None:
-        if event["event"] == "rejected" or event.get("execution") == "duplicate" or event.get("is_new") is False:
+    async def _publish(self, event: Event[int]) -> None:
+        is_repeat = getattr(event, "execution", None) is Execution.DUPLICATE or not getattr(event, "is_new", True)
+        if isinstance(event, Rejected) or is_repeat:
             return
-        if not self._venue.symbols.includes(event.get("pair"), event.get("asset")):
+        pair = getattr(event, "pair", None)
+        if not self._venue.symbols.includes(pair, getattr(event, "asset", None)):
             await self._venue.load_symbols()  # this feed is ahead of the market's
         symbols = self._venue.symbols
-        if event["event"] == "transferred":
-            change = symbols.units[event["asset"]].text(int(event["amount"]) * (1 if event["is_deposit"] else -1))
-            times = {"E": event["time_ms"], "T": event["time_ms"]}
-            self._streams.publish(self._trader, {"e": "balanceUpdate", "a": event["asset"], "d": change, **times})
-            self._changed(event["asset"])
-        elif event.get("pair"):
-            if event["event"] == "report" and event["pair"] in symbols.by_pair:
-                self._streams.publish(self._trader, execution_report(symbols.by_pair[event["pair"]], event))
-            self._changed(*event["pair"].split("/"))
+        if isinstance(event, Transferred):
+            change = symbols.units[event.asset].text(event.amount if event.is_deposit else -event.amount)
+            times = {"E": event.time_ms, "T": event.time_ms}
+            self._streams.publish(self._trader, {"e": "balanceUpdate", "a": event.asset, "d": change, **times})
+            self._changed(event.asset)
+        elif pair:
+            if isinstance(event, Report) and pair in symbols.by_pair:
+                self._streams.publish(self._trader, execution_report(symbols.by_pair[pair], event))
+            self._changed(*pair.split("/"))
 
     def _changed(self, *assets: str) -> None:
         self._changed_assets.update(assets)
@@ -111,7 +114,7 @@ class _Follower:
             self._has_changes.clear()
             assets, self._changed_assets = self._changed_assets, set()
             try:
-                account = await self._venue.api(self._trader).balances(self._trader, consistency="strong")
+                account = await self._venue.read(Balances(self._trader), self._trader)
             except Unavailable as error:
                 logger.warning("no balances of %s; retrying: %s", self._trader, error)
                 self._changed(*assets)

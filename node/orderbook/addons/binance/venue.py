@@ -4,21 +4,19 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
 import aiohttp
 
 from orderbook.addons.binance.symbols import Symbols
-from orderbook.client.api import ApiClient
+from orderbook.book import Pairs
+from orderbook.client.async_client import AsyncClient
+from orderbook.client.backend import Document
 from orderbook.client.credentials import ClientCredentials
-from orderbook.client.feed import Feed, open_feed
-from orderbook.client.history import HistoryClient
-from orderbook.client.websockets import WebSocketFeedSource
+from orderbook.client.routes import pairs_of
 from orderbook.protocol import tokens
-from orderbook.protocol.market_data import ResumeToken
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.errors import GroupError
 
@@ -59,7 +57,7 @@ class Venue:
     """Clients of the group for each trader; the trader None is the observer.
 
     Without an ``issuer``, the group has no authentication and every client is an admin. Requests therefore always name
-    their trader.
+    their trader. They are in ticks and lots, so no client reads or holds the list of pairs.
     """
 
     def __init__(
@@ -79,55 +77,46 @@ class Venue:
         self._nodes = nodes
         self._trust = trust
         self._issuer = issuer
-        self._apis: dict[str | None, ApiClient] = {}
+        self._clients: dict[str | None, AsyncClient] = {}
 
-    def api(self, trader: str | None = None) -> ApiClient:
-        if trader not in self._apis:
-            self._apis[trader] = ApiClient(
-                self.runtime,
-                self._http,
-                self._shuffled_nodes(),
-                self._credentials(trader),
-                attempt_timeout=ATTEMPT_SECONDS,
+    def client(self, trader: str | None = None) -> AsyncClient:
+        """Return a trader's client. It needs no closing: it shares the pool, and commands with keys open no session."""
+        if trader not in self._clients:
+            trust, issuer = self._trust, self._issuer
+            self._clients[trader] = AsyncClient(
+                self.runtime.random.sample(self._nodes, len(self._nodes)),  # spreads the traders over the nodes
+                credentials=trust if issuer is None else trust.with_token(partial(issuer.token, trader)),
                 patience=self.patience,
+                attempt_timeout=ATTEMPT_SECONDS,
+                http=self._http,
             )
-        return self._apis[trader]
+        return self._clients[trader]
 
-    def history(self, trader: str | None = None) -> HistoryClient:
-        return HistoryClient(self.api(trader))
+    async def read(self, query: Any, trader: str | None = None) -> Any:
+        """Answer a query for a book or for balances. Raises GroupError if a recovery has removed them."""
+        if (found := await self.client(trader).query(query)) is None:
+            raise GroupError(f"the group has no answer to {query}")
+        return found
 
-    @asynccontextmanager
-    async def feed(
-        self, item_type: type[Any], trader: str | None = None, start: ResumeToken | None = None
-    ) -> AsyncIterator[Feed[Any]]:
-        source = WebSocketFeedSource(self._http, self._shuffled_nodes(), self._credentials(trader))
-        feed = open_feed(self.runtime, source, item_type, start=start)
-        try:
-            yield feed
-        finally:
-            await feed.close()
+    async def history(self, table: str, parameters: Document, trader: str | None = None) -> list[Document]:
+        """Return one page. The client's methods for the history can't select by id, or read weakly."""
+        rows: list[Document] = (await self.client(trader).request("GET", f"/v1/history/{table}", parameters))[table]
+        return rows
 
     async def load_symbols(self) -> None:
         """Replace ``symbols``. Raises GroupError and UnsuitableGroup."""
         async with self._loading:  # an older answer must not replace a newer one
-            found = await self.api().pairs(consistency="strong")
+            found = await self.client().request("GET", "/v1/pairs", {"consistency": "strong"})
         if found.get("accounts") != "spot":
             if not found["pairs"]:  # a new group enables its accounts directly before its first pair
                 raise GroupError("the group has neither accounts nor pairs yet; the gateway needs accounts: spot")
             raise UnsuitableGroup(
                 "the group has no accounts; the gateway needs one that was created with accounts: spot"
             )
-        self.symbols = Symbols(found["pairs"], found["decimals"], found["halted"])
+        self.symbols = Symbols(pairs_of(found), found["decimals"], found["halted"])
         if self.symbols.ambiguous:
             logger.warning("not offered, because their symbols are equal: %s", ", ".join(self.symbols.ambiguous))
 
     async def last_prices(self) -> dict[str, int]:
         """Return the price of the last trade of each pair, or 0."""
-        return {pair["pair"]: pair["last_price"] for pair in (await self.api().pairs(consistency="strong"))["pairs"]}
-
-    def _shuffled_nodes(self) -> list[str]:
-        """Spread the traders over the nodes, since a client begins with its first address."""
-        return self.runtime.random.sample(self._nodes, len(self._nodes))
-
-    def _credentials(self, trader: str | None) -> ClientCredentials:
-        return self._trust if self._issuer is None else self._trust.with_token(partial(self._issuer.token, trader))
+        return {view.pair: view.last_price for view in await self.client().query(Pairs())}

@@ -15,7 +15,7 @@ from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.sockets import MAX_SUBSCRIPTIONS, ClientSocket
 from orderbook.addons.binance.streams import Subscriber
 from orderbook.addons.binance.user_data import UserData
-from orderbook.client.api import Document
+from orderbook.client.backend import Document
 from raftgroup.runtime import Runtime
 
 

@@ -21,8 +21,10 @@ from orderbook.addons.history import writer
 from orderbook.addons.history.database import Database, DatabaseError
 from orderbook.addons.history.records import Batch, Position
 from orderbook.addons.history.source import Source
-from orderbook.client.api import ApiRejected, Document
+from orderbook.book import Assets, Fills
+from orderbook.client.errors import ApiRejected
 from orderbook.protocol.market_data import Reset, SubscriptionRejected
+from orderbook.protocol.responses import GroupResponse
 from raftgroup.archive.bucket import ArchiveError
 from raftgroup.archive.catalog import lineage
 from raftgroup.archive.reader import read_branches
@@ -69,10 +71,10 @@ class Follower:
     async def _follow(self) -> None:
         self.position = await self._database.write(writer.prepare)
         status = await self._status()
-        incarnation = status["incarnation"]
+        incarnation = status.incarnation
         if self.position.incarnation != incarnation:
             await self._change_incarnation(status)
-        if status["origin"] is not None and status["origin"]["index"] == self.position.log_index:
+        if status.origin is not None and status.origin.index == self.position.log_index:
             unused = self.position.log_index + 1  # the first snapshot of a restored group has this index, and no entry
             self.position = await self._database.write(writer.append, incarnation, Batch(unused, unused, []))
         async with aclosing(self._source.batches(incarnation, self.position.log_index)) as batches:
@@ -88,10 +90,10 @@ class Follower:
                 self._backoff.reset()
                 self.progress.check()
 
-    async def _status(self) -> Document:
+    async def _status(self) -> GroupResponse:
         """Return the status of the group. Raises GroupError, also for a token whose feed would lack events."""
-        status = await self._source.api.group(consistency="strong")
-        if not status["incarnation"]:
+        status = await self._source.client.status(consistency="strong")
+        if not status.incarnation:
             raise Unavailable("standby")
         await self._require_admin()
         return status
@@ -99,25 +101,24 @@ class Follower:
     async def _require_admin(self) -> None:
         """Try a read that only admins may make. The feed accepts other roles too, but leaves out private events."""
         try:
-            await self._source.api.assets()
+            await self._source.client.query(Assets())
         except ApiRejected as error:
-            if error.code != "no_accounts":  # the role is checked first
-                raise GroupError(f"the history needs a token with the role admin: {error}") from error
+            raise GroupError(f"the history needs a token with the role admin: {error}") from error
 
-    async def _change_incarnation(self, status: Document) -> None:
+    async def _change_incarnation(self, status: GroupResponse) -> None:
         old = self.position
         shared = await self._last_shared_index(status) if old.log_index else 0
-        self.position = await self._database.write(writer.rewind, old.incarnation, status["incarnation"], shared)
+        self.position = await self._database.write(writer.rewind, old.incarnation, status.incarnation, shared)
         if old.incarnation:
-            fields = {"new": status["incarnation"], "shared_index": shared, "undone_entries": old.log_index - shared}
+            fields = {"new": status.incarnation, "shared_index": shared, "undone_entries": old.log_index - shared}
             logger.warning("continuing with a new incarnation of the group", extra={"fields": fields})
 
-    async def _last_shared_index(self, status: Document) -> int:
-        old, new, origin = self.position.incarnation, status["incarnation"], status["origin"]
-        end: int = min(self.position.log_index, status["index"])
-        if origin is not None and origin["incarnation"] == old:
-            return min(end, int(origin["index"]))
-        fills = (await self._source.api.fills(limit=10_000))["fills"]
+    async def _last_shared_index(self, status: GroupResponse) -> int:
+        old, new, origin = self.position.incarnation, status.incarnation, status.origin
+        end = min(self.position.log_index, status.index)
+        if origin is not None and origin.incarnation == old:
+            return min(end, origin.index)
+        fills = await self._source.client.query(Fills(None))
         shared = await self._database.write(writer.last_shared_fill, fills)
         if self._source.archive is not None:
             shared = max(shared, lineage(await read_branches(self._source.archive), new).get(old, 0))

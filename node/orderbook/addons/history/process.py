@@ -13,7 +13,6 @@ from collections.abc import Iterator
 from contextlib import AsyncExitStack, suppress
 from typing import NamedTuple
 
-import aiohttp
 import msgspec
 from aiohttp import hdrs, web
 from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, Metric, ProcessCollector, generate_latest
@@ -23,16 +22,14 @@ from orderbook.addons.history import reader
 from orderbook.addons.history.database import Database, DatabaseError
 from orderbook.addons.history.follower import Follower
 from orderbook.addons.history.source import Source
-from orderbook.client.api import ApiClient
+from orderbook.client.async_client import AsyncClient
 from orderbook.client.credentials import ClientCredentials
-from orderbook.client.websockets import WebSocketFeedSource
 from orderbook.protocol import history_queries as queries
 from orderbook.server import logs
 from orderbook.server.credentials import CredentialFiles, CredentialWatcher, load
 from raftgroup.archive.bucket import Bucket
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.network.http_server import HttpServer, JsonResponse, mark_authenticated
-from raftgroup.network.sockets import DialledSocket
 from raftgroup.runtime import Runtime
 
 logger = logging.getLogger("orderbook.history")
@@ -144,10 +141,8 @@ async def run(setup: HistorySetup) -> bool:
         certificates = CredentialWatcher(runtime, setup.tls, load(setup.tls))
         stack.callback(certificates.close)
         certificates.start()
-        http = await stack.enter_async_context(aiohttp.ClientSession(ws_response_class=DialledSocket))
-        api = ApiClient(runtime, http, setup.nodes, setup.credentials)
-        feeds = WebSocketFeedSource(http, setup.nodes, setup.credentials)
-        follower = Follower(runtime, Source(runtime, api, feeds, setup.archive), database)
+        client = await stack.enter_async_context(AsyncClient(setup.nodes, credentials=setup.credentials))
+        follower = Follower(runtime, Source(runtime, client, setup.archive), database)
         logs.set_up("auto", "history", lambda: {"index": follower.position.log_index})
         nodes = HttpServer(runtime, query_application(follower, database, setup.group_key), certificates.peer_server)
         probes = HttpServer(runtime, probe_application(runtime, follower, database))

@@ -13,8 +13,8 @@ from itertools import groupby
 
 from orderbook.addons.history.records import Batch, Entry
 from orderbook.book import OrderBook
-from orderbook.client.api import ApiClient
-from orderbook.client.feed import Feed, FeedSource
+from orderbook.client.async_client import AsyncClient
+from orderbook.client.feed import Feed
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import Gap, LoggedEvent, ResumeToken
 from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
@@ -38,11 +38,10 @@ Batches = AsyncGenerator[Batch, None]
 class Source:
     """A group, as an admin sees it, and its archive if it has one."""
 
-    def __init__(self, runtime: Runtime, api: ApiClient, feeds: FeedSource, archive: Bucket | None) -> None:
-        self.api = api
+    def __init__(self, runtime: Runtime, client: AsyncClient, archive: Bucket | None) -> None:
+        self.client = client
         self.archive = archive
         self._runtime = runtime
-        self._feeds = feeds
         self._replay: Replay | None = None  # kept while the feed is out of reach, since a snapshot can be far back
 
     async def batches(self, incarnation: str, after: int) -> Batches:
@@ -68,10 +67,9 @@ class Source:
 
     async def _from_feed(self, incarnation: str, after: int) -> Batches:
         start = ResumeToken(bytes.fromhex(incarnation), (after + 1, 0))
-        feed: Feed[LoggedEvent] = Feed(self._runtime, self._feeds, FeedKind.EVENTS, start=start)
         events: list[LoggedEvent] = []
         heartbeat_at = self._runtime.monotonic()
-        try:
+        async with self.client.open_feed(FeedKind.EVENTS, start=start) as feed:
             while True:
                 gap = await _receive(feed, events)
                 next_index = (feed.token or start).next[0]
@@ -87,17 +85,15 @@ class Source:
                     raise GroupError(f"no node has served the feed of events for {SILENCE_SECONDS:g} s")
                 if feed.buffered < BATCH_EVENTS:
                     await asyncio.sleep(GATHER_SECONDS)
-        finally:
-            await feed.close()
 
     async def _from_archive(self, incarnation: str, after: int, dropped: int) -> Batches:
         """Yield what the archive has after an index. The nodes have dropped the entries through ``dropped``."""
         assert self.archive is not None
-        status = (await self.api.group(consistency="strong"))["archive"]
+        status = (await self.client.status(consistency="strong")).archive
         catalog = await read_catalog(self.archive, incarnation)
         chain = next((chain for chain in catalog.chains if chain.last > after), None)
         if chain is None:
-            if status is None or status["lag_entries"] or status["index"] > after:
+            if status is None or status.lag_entries or status.index > after:
                 message = f"the entries from {after + 1} to {dropped} are no longer on a node, and not yet archived"
                 raise ArchiveError(Reason.OUT_OF_RANGE, message)
             yield Batch(after + 1, dropped, [])  # the archive ends with the last change

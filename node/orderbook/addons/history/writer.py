@@ -29,6 +29,7 @@ from orderbook.addons.history.database import (
     store,
 )
 from orderbook.addons.history.records import Batch, Entry, Order, Position, Trade
+from orderbook.book import Fill
 from orderbook.protocol.candles import DAY, STORED, Candle
 from raftgroup.state_machine import RawEvent
 
@@ -110,14 +111,15 @@ def _chunks(items: Sequence[T]) -> Iterator[Sequence[T]]:
 # --- a new incarnation ------------------------------------------------------------------------------------------------
 
 
-def last_shared_fill(connection: Connection, fills: list[dict[str, Any]]) -> int:
-    """Return the index of the last of these fills of /v1/fills that the history has too, or 0."""
+def last_shared_fill(connection: Connection, fills: list[Fill[int]]) -> int:
+    """Return the index of the last of these fills that the history has too, or 0."""
     compared = ("time_ms", "pair", "price", "quantity", "bid_order_id", "ask_order_id")
     for fill in reversed(fills):
-        index, ordinal = fill["sequence"]
-        same = TRADES.select().filter_by(log_index=index, ordinal=ordinal, **{name: fill[name] for name in compared})
+        index, ordinal = fill.sequence
+        terms = {name: getattr(fill, name) for name in compared}
+        same = TRADES.select().filter_by(log_index=index, ordinal=ordinal, **terms)
         if connection.execute(same).first() is not None:
-            return int(index)
+            return index
     return 0
 
 
