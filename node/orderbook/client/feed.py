@@ -23,7 +23,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Any, Generic, Protocol, Self, TypeVar
 
-from orderbook.book import Fill, Side
+from orderbook.book import Side
 from orderbook.book.levels import LevelChange
 from orderbook.book.raw_events import typed
 from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind, FeedRequest, MalformedFeedFrame, unpack_feed_frame
@@ -83,9 +83,11 @@ class FeedReaderStatistics:
 
 
 class Feed(Generic[T]):
-    """A stream of fills, events or changes of the book, in ticks and lots. ``AsyncClient.open_feed`` creates it.
+    """A stream of fills, events or changes of the book. ``AsyncClient.open_feed`` creates it:
 
-    Its items are ``Fill``, ``LoggedEvent``, or ``BookSnapshot`` and ``BookDelta``, depending on ``kind``.
+        async with client.open_feed(FeedKind.FILLS, "ETH/USDC") as feed:
+            async for fill in feed:
+                print(fill)
 
     The feed reads in the background until ``close``. To continue after a restart of your program, store ``token`` and
     pass it as ``start``.
@@ -378,20 +380,3 @@ _ON_FRAME: dict[int, Callable[..., None]] = {
     FeedFrameKind.GAP: Feed._on_gap,
     FeedFrameKind.RESET: Feed._on_reset,
 }
-
-
-FEEDS: dict[type, FeedKind] = {Fill: FeedKind.FILLS, LoggedEvent: FeedKind.EVENTS, BookDelta: FeedKind.BOOK}
-"""The feed that contains each type."""
-
-
-def open_feed(
-    runtime: Runtime,
-    source: FeedSource,
-    item_type: type[Any],
-    *,
-    pair: str | None = None,
-    start: ResumeToken | EventSequence | None = None,
-    patience: float = 10.0,
-) -> Feed[Any]:
-    """Open the feed of ``Fill``, ``LoggedEvent`` or ``BookDelta``."""
-    return Feed(runtime, source, FEEDS[item_type], pair=pair, start=start, patience=patience)
