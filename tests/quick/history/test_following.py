@@ -50,8 +50,8 @@ class Venue(Members):
         self._port = free_ports(1)
         stack.push_async_callback(self.close)
 
-    async def open(self, name: str, size: int, source: Any = None) -> GroupMember:
-        group = await super().open(name, size, source)
+    async def open(self, name: str, size: int = 3, **options: Any) -> GroupMember:
+        group = await super().open(name, size, **options)
         self.feeds[name] = Feeds(self.runtime, group, self._feed_options)
         return group
 
@@ -269,7 +269,7 @@ async def test_a_restore_removes_the_later_trades(tmp_path: Path, stack: AsyncEx
         assert await venue.prices() == [1, 2, 3]
     restored = Venue(tmp_path / "new", stack)
     source = ArchiveSource(restored.runtime, bucket, venue.groups["a"].machine, Target(index))
-    await (await restored.open("a", 1, source)).when(SECONDS).online()
+    await (await restored.open("a", 1, source=source)).when(SECONDS).online()
     await restored.serve("a", new_bucket)
     await restored.trade(4)
     async with restored.following(database):
