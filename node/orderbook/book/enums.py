@@ -97,7 +97,7 @@ class Execution(CodedEnum):
 
 
 class CancelReason(CodedEnum):
-    """The reason for a cancellation. From IOC_REMAINDER on, the order was not resting.
+    """The reason for a cancellation. ``raw_events.NOT_RESTING_REASONS`` has those of orders that were not resting.
 
     WHILE_MATCHING means that an unfinished order was cancelled or expired between two entries. WHILE_WAITING means the
     same for a waiting stop. In both cases, reports and queries have the actual reason.

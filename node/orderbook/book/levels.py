@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from orderbook.book import constants as c
 from orderbook.book.enums import Side, by_code
-from orderbook.book.raw_events import KIND
+from orderbook.book.raw_events import KIND, NOT_RESTING_REASONS
 from raftgroup.state_machine import RawEvent
 
 _SIDES = by_code(Side)
@@ -35,9 +35,9 @@ def level_changes(event: RawEvent) -> tuple[LevelChange, ...]:
         return (LevelChange(pair, _SIDES[maker_side], price, -quantity, 0 if maker_open else -1),)
     if kind == c.CANCELLED:
         _, _, _, pair, side, price, quantity, open, _, reason = event
-        return (
-            () if reason >= c.IOC_REMAINDER else (LevelChange(pair, _SIDES[side], price, -quantity, 0 if open else -1),)
-        )
+        if reason in NOT_RESTING_REASONS:
+            return ()
+        return (LevelChange(pair, _SIDES[side], price, -quantity, 0 if open else -1),)
     if kind == c.EXPIRED:
         _, _, _, pair, side, price, quantity, _ = event
         return (LevelChange(pair, _SIDES[side], price, -quantity, -1),)

@@ -23,6 +23,10 @@ OFFSET: Final = 1
 FIRST_FIELD: Final = 2
 # Fields that count units of an asset. JSON has them as strings of digits, because they can exceed 2^53.
 AMOUNT_FIELDS = frozenset(("value", "fee", "last_fee", "funds", "amount", "free", "held", "max_value"))
+# The reasons for the cancellation of an order that was not resting, and so was in no price level.
+NOT_RESTING_REASONS = frozenset(
+    (c.IOC_REMAINDER, c.MARKET_REMAINDER, c.SELF_TRADE_TAKER, c.WHILE_MATCHING, c.WHILE_WAITING, c.PRICE_LIMIT)
+)
 
 Converter = Callable[[Any], Any]
 
@@ -131,6 +135,7 @@ _ACCEPTED_TERMS = position_of(Accepted, "expires")  # the fields from here on ar
 _CONTINUED_RESTING = position_of(Continued, "resting")
 _CANCELLED_QUANTITY = position_of(Cancelled, "quantity")
 _CANCELLED_REASON = position_of(Cancelled, "reason")
+_PRIVATE_REASONS = {c.LINKED_ORDER, c.TIMER, c.SUSPENSION}  # they would reveal a stop, or the trader's state
 _PRIVATE = {c.REJECTED, c.CANCELLED_ALL, c.REPORT, c.TIMER_SET, c.SUSPENDED, c.REINSTATED, c.TRANSFERRED}
 
 
@@ -160,8 +165,8 @@ def public(event: RawEvent) -> RawEvent | None:
         return None
     if kind == c.CANCELLED:
         reason = event[_CANCELLED_REASON]
-        if reason >= c.IOC_REMAINDER or event[_CANCELLED_QUANTITY] == 0:
+        if reason in NOT_RESTING_REASONS or event[_CANCELLED_QUANTITY] == 0:
             return None
-        if reason >= c.LINKED_ORDER:  # these reasons would reveal a stop, or the trader's state
+        if reason in _PRIVATE_REASONS:
             return (*event[:trader], "", c.REQUESTED)
     return (*event[:trader], "", *event[trader + 1 :])

@@ -9,9 +9,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orderbook.book import PlaceOrder
+from orderbook.book import Order, PlaceOrder
 from orderbook.book.codec import encode_commands
 from orderbook.book.constants import MAX_CHOSEN_ID, MAX_INTEGER, MAX_TRADER
+from orderbook.book.enums import CodedEnum
 from orderbook.protocol.strict import reject_repeated_keys
 from orderbook.server.api.orders import NewOrder, plain_order
 
@@ -49,3 +50,15 @@ def test_a_repeated_key_is_left_to_the_model(field: str) -> None:
 def test_both_agree_on_changed_bytes(at: int, removed: int, inserted: bytes) -> None:
     body = json.dumps(FULL).encode()
     check(body[:at] + inserted + body[at + removed :])
+
+
+def test_the_model_passes_each_term_to_its_field_without_the_slow_parsing_of_enums(monkeypatch) -> None:
+    terms = FULL | {"type": "market", "time_in_force": "gtd", "expires": 11, "post_only": True, "display": 2}
+    terms |= {"self_trade": "decrement", "client_order_id": "x", "worst_price": 12, "trigger_price": 13}
+    terms |= {"trailing_ticks": 14, "trailing_bps": 15}
+    expected = Order(**terms), Order(None, "A/B", "bid", None, 0, funds=9, take_profit=True)
+    monkeypatch.delattr(CodedEnum, "parse")
+    assert (
+        NewOrder(**terms).order(),
+        NewOrder(pair="A/B", side="bid", funds="9", take_profit=True).order(),
+    ) == expected

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import fields
 from typing import Annotated, Any, Self
 
 import msgspec
@@ -20,9 +19,12 @@ from orderbook.book import (
     FinishedOrders,
     Order,
     Orders,
+    OrderType,
     PlaceOco,
     PlaceOrder,
+    SelfTrade,
     Side,
+    TimeInForce,
     to_json,
 )
 from orderbook.book.commands import Row
@@ -46,7 +48,7 @@ from raftgroup.roles import Role
 MAX_ORDERS = 4096
 _ORDERS_A_TURN = 1000
 _SIDE_CODES = {side.value: side.code for side in Side}
-_ORDER_FIELDS = [field.name for field in fields(Order)]
+_MEMBERS: dict[str, Any] = {each.value: each for enum in (Side, OrderType, TimeInForce, SelfTrade) for each in enum}
 
 
 class NewOrder(f.Document):
@@ -90,10 +92,12 @@ class NewOrder(f.Document):
         return PlaceOrder(self.order())
 
     def order(self) -> Order:
-        terms = {name: value for name in _ORDER_FIELDS if (value := getattr(self, name)) is not None}
-        if self.funds is not None:
-            terms |= {"funds": int(self.funds), "quantity": 0}
-        return Order(**{"id": None, "price": None, **terms})
+        return Order(  # positional arguments and members of enums take less than half the time of names and strings
+            self.id, self.pair, _MEMBERS[self.side], self.price, self.quantity or 0, self.trader or "",
+            _MEMBERS[self.type], _MEMBERS[self.time_in_force], self.expires, self.post_only, _MEMBERS[self.self_trade],
+            self.client_order_id or "", self.display, None if self.funds is None else int(self.funds), self.worst_price,
+            self.trigger_price, self.take_profit, self.trailing_ticks, self.trailing_bps,
+        )  # fmt: skip
 
 
 class PlainOrder(Struct, forbid_unknown_fields=True, gc=False):

@@ -1,0 +1,28 @@
+"""The reason of a cancellation decides what the public sees, and whether a price level changes."""
+
+import pytest
+
+from orderbook.book import constants as c
+from orderbook.book.enums import CancelReason
+from orderbook.book.levels import level_changes
+from orderbook.book.raw_events import public
+
+SHOWN = {"requested", "self_trade", "session_closed", "trading_halted"}
+DISGUISED = {"linked_order", "timer", "suspension"}
+
+
+def seen(code: int) -> tuple[int | None, int]:
+    """Return the public reason, and the number of changed levels."""
+    event = (c.CANCELLED, 0, 1, "A/B", c.BID, 100, 5, 0, "ada", code)
+    shown = public(event)
+    return shown and shown[-1], len(level_changes(event))
+
+
+@pytest.mark.parametrize("reason", CancelReason)
+def test_only_the_cancellation_of_a_resting_order_is_public(reason: CancelReason) -> None:
+    expected = (reason.code, 1) if reason in SHOWN else (c.REQUESTED, 1) if reason in DISGUISED else (None, 0)
+    assert seen(reason.code) == expected
+
+
+def test_the_size_of_a_code_has_no_meaning() -> None:
+    assert seen(99) == (99, 1)
