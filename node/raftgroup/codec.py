@@ -1,20 +1,21 @@
 """Encodes values as msgpack by their declared type: commands, results and states of machines, and messages of streams.
 
-Types are checked in both directions, so a decoded value is equal to the original and has the same types. Equal values
-give equal bytes in every process, if their dicts have the same sequence of keys.
+Types are checked in both directions, so a decoded value is equal to the original and has the same types. An int in the
+place of a float remains an int. A time keeps its offset, but not ``fold`` or the name of the offset. The bytes of a
+value are the same in every process.
 
 ==================================================  ==============================================================
 annotation                                          encoding
 ==================================================  ==============================================================
 None, bool, int, float, str, bytes, Literal         the value; an integer beyond 64 bits as hexadecimal text
 Decimal, UUID, datetime, date, time, timedelta      text
-Enum                                                the value of the member
+Enum                                                the name of the member; for a Flag, its value
 list, tuple, deque, SortedList                      an array
 set, frozenset                                      an array, sorted by the encodings of the elements
 dict, SortedDict                                    an array of two arrays: the keys and the values
 dataclass, msgspec.Struct                           a map by field name; missing fields get their defaults
 NamedTuple                                          an array; missing fields get their defaults
-a union                                             [name of the value's class, value]
+a union                                             a map from the name of the class, as bytes, to the value
 ==================================================  ==============================================================
 
 msgspec's own decoder is not used, because it needs tags for a union of classes, and its encoder checks no types.
@@ -26,10 +27,14 @@ import dataclasses
 import typing
 from collections import deque
 from collections.abc import Callable, Iterable
-from enum import Enum
+from datetime import date, datetime, time, timedelta, timezone  # noqa: TID251 - only the classes, not the clock
+from decimal import Decimal
+from enum import Enum, Flag
+from functools import cached_property
 from reprlib import repr as shown
 from types import NoneType, UnionType
 from typing import Annotated, Any, Generic, Literal, NamedTuple, TypeVar, Union, get_args, get_origin, get_type_hints
+from uuid import UUID  # noqa: TID251 - only the class
 
 import msgpack
 import msgspec
@@ -39,7 +44,7 @@ T = TypeVar("T")
 Convert = Callable[[Any], Any]
 
 _PLAIN = (NoneType, bool, str, bytes)
-_AS_TEXT = ("decimal", "uuid", "datetime")  # modules
+_AS_TEXT = (Decimal, UUID, date, timedelta)
 _COLLECTIONS = (list, deque, SortedList, set, frozenset)
 _SUPPORTED = (
     "None, bool, int, float, str, bytes, Decimal, UUID, dates and times, enums, Literal, dataclasses, msgspec structs, "
@@ -52,12 +57,15 @@ class Codec(Generic[T]):
 
     With ``tagged``, the encoding names the value's class even if the annotation isn't a union, so that it can become
     one later. Raises TypeError if the annotation is not supported.
+
+    ``schema`` describes the classes and fields. If a change of the annotation changes the bytes of a value, it differs.
     """
 
     def __init__(self, annotation: Any, name: str, *, tagged: bool = False) -> None:
         self._name = name
         builder = _Builder()
         self._form = builder.union([annotation], name) if tagged else builder.form(annotation, name)
+        self.schema = " ".join(builder.names)
 
     def encode(self, value: T) -> bytes:
         """Raises TypeError if the value, or a part of it, doesn't have its declared type."""
@@ -110,18 +118,24 @@ class _Builder:
 
     def __init__(self) -> None:
         self._records: dict[Any, _Form] = {}  # a record may contain itself
+        self.names: list[str] = []  # of all classes and fields, in the order of their declarations
 
     def form(self, annotation: Any, where: str) -> _Form:
         annotation = _resolved(annotation)
         cls, arguments = get_origin(annotation) or annotation, get_args(annotation)
         if cls in (Union, UnionType, Literal):
             return self.union([annotation], where)
+        self.names.append(getattr(cls, "__name__", ""))
         if cls in _PLAIN:
             return _Form(cls, _checking(cls), _checking(cls))
         if cls is int:
             return _Form(int, _dump_int, _load_int)
         if cls is float:
-            return _Form(float, _as_float, _as_float)
+            return _Form(float, _dump_float, _load_float)
+        if cls in (datetime, time):
+            return _time(cls)
+        if cls in _AS_TEXT:
+            return _by_msgspec(cls)
         if cls is tuple and arguments and arguments[-1] is not ...:
             return _tuple(tuple, [self.form(argument, where) for argument in arguments])
         if cls in (*_COLLECTIONS, tuple) and arguments:
@@ -129,14 +143,15 @@ class _Builder:
         if cls in (dict, SortedDict) and len(arguments) == 2:
             return _mapping(cls, *(_collection(list, self.form(argument, where)) for argument in arguments))
         if isinstance(cls, type):
-            if issubclass(cls, Enum) or cls.__module__ in _AS_TEXT:
-                return _by_msgspec(cls)
+            if issubclass(cls, Enum):
+                return _flag(cls) if issubclass(cls, Flag) else _enum(cls)
             if fields_of(cls) is not None or (issubclass(cls, tuple) and hasattr(cls, "_fields")):
                 return self._records.get(annotation) or self._record(annotation, cls)
         raise TypeError(f"{where}: the annotation {_name(annotation)} is not supported; use {_SUPPORTED}")
 
     def union(self, annotations: Iterable[Any], where: str) -> _Form:
         choices = list(_choices(annotations))
+        self.names.append(f"union[{len(choices)}]")
         literals = [value for choice in choices if get_origin(choice) is Literal for value in get_args(choice)]
         forms = [self.form(choice, where) for choice in choices if get_origin(choice) is not Literal]
         for cls in dict.fromkeys(map(type, literals)):
@@ -148,11 +163,14 @@ class _Builder:
         return _union(forms)
 
     def _record(self, annotation: Any, cls: Any) -> _Form:
+        if issubclass(cls, msgspec.Struct) and hasattr(cls, "__post_init__"):
+            raise TypeError(f"{_name(cls)} has __post_init__, which decoding would run again; make it a dataclass")
         names, hints = fields_of(cls), annotations_of(cls)
         fields: dict[str, _Form] = {}
         form = self._records[annotation] = _named_tuple(cls, fields) if names is None else _record(cls, fields)
         variables = dict(zip(getattr(cls, "__parameters__", ()), get_args(annotation), strict=False))
         for name in cls._fields if names is None else names:
+            self.names.append(f".{name}")
             fields[name] = self.form(_substituted(hints.get(name, Any), variables), f"{cls.__qualname__}.{name}")
         return form
 
@@ -209,7 +227,7 @@ def _checking(cls: type) -> Convert:
     return check
 
 
-_check_int, _check_list, _check_dict = _checking(int), _checking(list), _checking(dict)
+_check_int, _check_float, _check_list, _check_dict = map(_checking, (int, float, list, dict))
 
 
 def _dump_int(value: Any) -> int | str:
@@ -220,10 +238,39 @@ def _load_int(value: Any) -> Any:
     return int(value, 16) if type(value) is str and value.startswith(("0x", "-0x")) else _check_int(value)
 
 
-def _as_float(value: Any) -> float:
-    if type(value) is not float and type(value) is not int:  # type checkers accept an int as a float
-        raise _expected("float", value)
-    return float(value)
+def _dump_float(value: Any) -> Any:
+    return _dump_int(value) if type(value) is int else _check_float(value)  # type checkers accept an int as a float
+
+
+def _load_float(value: Any) -> Any:
+    return value if type(value) is float else _load_int(value)
+
+
+def _time(cls: Any) -> _Form:
+    check = _checking(cls)
+
+    def dump(value: Any) -> Any:
+        if type(zone := check(value).tzinfo) not in (NoneType, timezone):  # its rules can differ between machines
+            raise _Mismatch(f"the time zone must be UTC or a fixed offset, not a {_name(type(zone))}")
+        return value.isoformat()
+
+    return _Form(cls, dump, cls.fromisoformat)
+
+
+def _enum(cls: type[Enum]) -> _Form:
+    check = _checking(cls)
+
+    def load(name: Any) -> Enum:
+        if name not in cls.__members__:
+            raise _Mismatch(f"{_name(cls)} has no member {shown(name)}")
+        return cls[name]
+
+    return _Form(cls, lambda value: check(value)._name_, load)
+
+
+def _flag(cls: type[Flag]) -> _Form:
+    check = _checking(cls)
+    return _Form(cls, lambda value: _dump_int(check(value).value), lambda value: cls(_load_int(value)))
 
 
 def _by_msgspec(cls: type) -> _Form:
@@ -321,9 +368,13 @@ def _named_tuple(cls: type, fields: dict[str, _Form]) -> _Form:
 
 def _record(cls: type, fields: dict[str, _Form]) -> _Form:
     check = _checking(cls)
+    cached = (name for name in dir(cls) if isinstance(getattr(cls, name, None), cached_property))
+    known = {*(fields_of(cls) or ()), *cached, "__orig_class__"}
 
     def dump(value: Any) -> dict[str, Any]:
-        check(value)
+        if not known.issuperset(attributes := getattr(check(value), "__dict__", ())):
+            lost = f"{_name(cls)}.{min(set(attributes) - known)}"
+            raise _Mismatch(f"{lost} is not a field and would be lost; declare it, for example with field(init=False)")
         return {name: _at(f".{name}", form.dump, getattr(value, name)) for name, form in fields.items()}
 
     def load(values: Any) -> Any:
@@ -353,18 +404,23 @@ def _union(forms: list[_Form]) -> _Form:
     by_class = {form.cls: form for form in forms}
     if float in by_class:
         by_class.setdefault(int, by_class[float])
-    by_name = {form.cls.__name__: form for form in forms}
+    by_name = {form.cls.__name__.encode(): form for form in forms}
+    not_none = [form for form in forms if form.cls is not NoneType]
     allowed = " or ".join(_name(form.cls) for form in forms)
 
-    def dump(value: Any) -> list[Any]:
+    def dump(value: Any) -> dict[bytes, Any]:
         if (form := by_class.get(type(value))) is None:
             raise _expected(allowed, value)
-        return [form.cls.__name__, form.dump(value)]
+        return {form.cls.__name__.encode(): form.dump(value)}
 
     def load(tagged: Any) -> Any:
-        name, value = _check_list(tagged)
-        if name not in by_name:
-            raise _Mismatch(f"expected {allowed}, not {shown(name)}")
-        return by_name[name].load(value)
+        if type(tagged) is dict and [*map(type, tagged)] == [bytes]:  # the keys of a record are text
+            ((name, value),) = tagged.items()
+            if name not in by_name:
+                raise _Mismatch(f"expected {allowed}, not {shown(name.decode())}")
+            return by_name[name].load(value)
+        if len(not_none) != 1:
+            raise _expected(allowed, tagged)
+        return not_none[0].load(tagged)  # it was encoded before the annotation got `| None`
 
     return _Form(object, dump, load)

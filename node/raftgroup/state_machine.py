@@ -14,7 +14,7 @@ Return them as a list, or as ``packing.PackedEvents``, which saves creating the 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Any, Protocol, Self
+from typing import Any, Protocol, Self, runtime_checkable
 
 import msgpack
 
@@ -127,4 +127,21 @@ class ByteStateMachine(Protocol):
 
     def restore(self, chunks: Iterable[bytes]) -> Iterator[None]:
         """Replace the state by a snapshot. Yield at least every 10 ms, so that the event loop can continue."""
+        ...
+
+
+@runtime_checkable
+class SelfChecking(Protocol):
+    """A machine whose encoding may change with its code, so that ``state_hash`` can't be compared with the log."""
+
+    def check_hash(self) -> int:
+        """Return the hash that a consistency check compares, 0 .. 2^62-1."""
+        ...
+
+    def is_comparable(self, check_hash: int) -> bool:
+        """Report whether a hash in the log was computed in the same way as this code computes it."""
+        ...
+
+    def check_rules(self) -> None:
+        """Raise an exception if a snapshot would not restore this machine. The member then stops."""
         ...

@@ -26,13 +26,15 @@ class Group(Generic[Command, Result]):
         """Execute a command exactly once, and return its result.
 
         It returns when a majority has the command on disk and this member has applied it. Any member accepts commands.
-        Without a leader, the command is retried for ``timeout`` seconds.
+
+        A timeout (in seconds) or a cancellation ends only the waiting. This member still sends the command until the
+        group answers, or until it is closed. A strong query of this member waits for that, and so shows the outcome.
 
         Raises:
             TypeError, ValueError: the command doesn't have the declared type, or exceeds 1 MiB. It was not sent.
             CommandFailed: ``apply`` raised an exception.
             NotBootstrapped, Unavailable, RequestRejected: the command was not executed.
-            OutcomeUnknown, MemberStopped: the command may have been executed.
+            OutcomeUnknown, MemberStopped: the command may have been executed, or may be executed later.
         """
         result: Result = await self._member.execute(command, timeout=timeout)
         return result
@@ -40,8 +42,9 @@ class Group(Generic[Command, Result]):
     async def execute_many(self, commands: Iterable[Command], *, timeout: float = 30.0) -> list[Result]:
         """Execute commands in order, and return their results. They share log entries, but are not a transaction.
 
-        Raises the errors of ``execute``. After TypeError or ValueError no command was sent. Otherwise the first error
-        is raised when all commands have ended, and the others may have been executed.
+        Raises the errors of ``execute``. After TypeError or ValueError no command was sent. After CommandFailed all
+        were applied: it has the ``position`` of the first that failed, and the ``results`` of all. After other errors,
+        some of the commands may have been executed.
         """
         return await self._member.execute_many(list(commands), timeout=timeout)
 
@@ -55,9 +58,10 @@ class Group(Generic[Command, Result]):
     ) -> QueryResult:
         """Call ``query`` of this member's state machine. Return its value, and the log index of the state.
 
-        A strong query first waits until the state contains every command that has returned on any member. A weak one
-        only waits until the entry at ``min_index`` is applied. Raises Unavailable after ``timeout`` seconds,
-        NotBootstrapped, and the exceptions of the machine's ``query``.
+        A strong query first waits until the state contains every command that has returned on any member, and for the
+        commands of this member whose calls have timed out or were cancelled. A weak one only waits until the entry at
+        ``min_index`` is applied. Raises Unavailable after ``timeout`` seconds, NotBootstrapped, and the exceptions of
+        the machine's ``query``.
         """
         if not isinstance(consistency, Consistency):
             raise TypeError(f"consistency must be Consistency.STRONG or Consistency.WEAK, not {consistency!r}")

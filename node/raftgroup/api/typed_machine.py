@@ -16,13 +16,16 @@ from sortedcontainers import SortedList
 
 from raftgroup.codec import Codec, annotations_of, fields_of
 from raftgroup.sessions.errors import CommandFailed
+from raftgroup.sessions.state import EVENT_BYTES
 from raftgroup.state_machine import ApplyContext, ByteStateMachine, RawEvent
 
 CHUNK_BYTES = 64 << 10
-CHECKED_BATCHES = frozenset(1 << power for power in range(8))  # 1, 2, 4, ... 128: the state is probably still small
+MAX_RESULT_BYTES = 1 << 20
 
 _RETURNED, _RAISED = "returned", "raised"
-_NOT_DETERMINISTIC = (MemoryError, RecursionError, OSError, ImportError)  # other members may not raise them
+_NOT_DETERMINISTIC = (MemoryError, RecursionError, ImportError)  # other members may not raise them
+_MISSPELLED = (NameError, AttributeError)  # the corrected code would execute a command that was reported as failed
+_STATE_BITS = 40  # of a check's hash; the 22 bits above them identify the schema
 _MUTABLE = (list, set, dict, deque, SortedList)
 
 
@@ -58,8 +61,9 @@ class StateMachine:
         ``context``, no randomness, no I/O, and no iteration over a set.
 
         If it raises an exception, the caller gets CommandFailed and the group continues. Changes that were made before
-        the exception remain, so check a command first. MemoryError, RecursionError, OSError and ImportError depend on
-        the process, and stop the member instead.
+        the exception remain, so check a command first. Some exceptions stop the member instead: NameError and
+        AttributeError are mistakes in the code, and MemoryError, RecursionError, ImportError and an OSError with an
+        ``errno`` depend on the process. The encoded result can have 1 MiB.
         """
         raise NotImplementedError(f"{type(self).__qualname__} must define apply(self, command, context)")
 
@@ -71,9 +75,12 @@ class StateMachine:
 class TypedMachine(ByteStateMachine):
     """Runs a copy of a ``StateMachine``. Raises TypeError for a mistake in its declarations.
 
-    A body is an array of encoded commands. Each command has one event: (returned, offset, encoded result) or (raised,
-    offset, message, traceback). Commands and results exist as bytes in between, so callers share no objects with the
+    A body is an array of encoded commands. A command has the event (raised, offset, message, traceback), or the events
+    (returned, offset, part of the encoded result). The parts are small, because the limits for kept results count
+    ``EVENT_BYTES`` for each event. Commands and results exist as bytes in between, so callers share no objects with the
     state.
+
+    It is ``SelfChecking`` and has no ``state_hash``, so its log and its snapshots remain valid if the classes change.
     """
 
     def __init__(self, machine: StateMachine) -> None:
@@ -83,6 +90,7 @@ class TypedMachine(ByteStateMachine):
         self._commands: Codec[Any] = Codec(command, "command", tagged=True)
         self._results: Codec[Any] = Codec(result, "result", tagged=True)
         self._states: Codec[Any] = Codec(_declared_state(machine), f"{self._name}.state")
+        self._schema = _hash(self._states.schema.encode(), 62 - _STATE_BITS) | 1  # 0: the state is not compared
         self._original = deepcopy(machine)
         self._initial = self._states.encode(machine.state)
         _check_unshared(machine.state, self._name)
@@ -92,7 +100,6 @@ class TypedMachine(ByteStateMachine):
         self._machine = deepcopy(self._original)
         self._machine.state = self._states.decode(self._initial)
         self._attributes = self._other_attributes()
-        self._encoded: bytes | None = self._initial  # the state, until it changes
         self._batches = 0
 
     def fresh(self) -> Self:
@@ -110,29 +117,32 @@ class TypedMachine(ByteStateMachine):
     def apply(self, context: ApplyContext, body: bytes, count: int) -> list[RawEvent]:
         """Apply a batch. A command that this code can't decode stops the member, because others may execute it."""
         commands = [self._commands.decode(command) for command in msgpack.unpackb(body)]
-        self._encoded = None
-        events = [self._apply_one(command, context, offset) for offset, command in enumerate(commands)]
+        events = [event for offset, each in enumerate(commands) for event in self._apply_one(each, context, offset)]
         self._batches += 1
-        if self._batches in CHECKED_BATCHES:
-            self._check_rules()
+        if self._batches.bit_count() == 1:  # 1, 2, 4, ...: a check takes time in proportion to the state
+            self.check_rules()
         return events
 
-    def _apply_one(self, command: Any, context: ApplyContext, offset: int) -> RawEvent:
+    def _apply_one(self, command: Any, context: ApplyContext, offset: int) -> list[RawEvent]:
         try:
             result = self._machine.apply(command, context)
-        except _NOT_DETERMINISTIC:
-            raise
-        except Exception as error:  # noqa: BLE001 - the caller of execute gets it
+        except Exception as error:
+            if _stops_the_member(error):
+                raise
             return _raised(offset, f"{self._name}.apply raised {error!r:.1000}", traceback.format_exc(-5)[-4000:])
         try:
-            return _RETURNED, offset, self._results.encode(result)
+            encoded = self._results.encode(result)
         except (TypeError, ValueError) as error:
             return _raised(offset, f"{self._name}.apply executed the command, but returned an invalid {error}", "")
+        if len(encoded) > MAX_RESULT_BYTES:
+            limit = f"a result can have at most {MAX_RESULT_BYTES} bytes, not {len(encoded)}"
+            return _raised(offset, f"{self._name}.apply executed the command, but {limit}", "")
+        return [(_RETURNED, offset, part) for part in _parts(encoded, EVENT_BYTES)]
 
     def result(self, events: Sequence[tuple[tuple[int, int], RawEvent]]) -> Any:
-        ((_sequence, (outcome, _offset, *fields)),) = events
+        _sequence, (outcome, _offset, *fields) = events[0]
         if outcome == _RETURNED:
-            return self._results.decode(*fields)
+            return self._results.decode(b"".join(part for _, (_, _, part) in events))
         message, trace = fields
         error = CommandFailed(message)
         if trace:
@@ -142,28 +152,28 @@ class TypedMachine(ByteStateMachine):
     def query(self, query: Any) -> Any:
         return deepcopy(self._machine.query(query))
 
-    @property
-    def state_hash(self) -> int:
+    def check_hash(self) -> int:
         if not self._machine.compare_state:
             return 0
-        return int.from_bytes(blake2b(self._encoded_state(), digest_size=8).digest()) >> 1
+        return self._schema << _STATE_BITS | _hash(self._encoded_state(), _STATE_BITS)
+
+    def is_comparable(self, check_hash: int) -> bool:
+        return check_hash >> _STATE_BITS == (self._schema if self._machine.compare_state else 0)
 
     def snapshot(self) -> Iterator[bytes]:
-        encoded = self._encoded_state()
-        for start in range(0, len(encoded), CHUNK_BYTES):
-            yield encoded[start : start + CHUNK_BYTES]
+        return _parts(self._encoded_state(), CHUNK_BYTES)
 
     def restore(self, chunks: Iterable[bytes]) -> Iterator[None]:
-        # The hash is that of these bytes, so it matches the snapshot even if a class has got a new field since then.
-        self._encoded = b"".join(chunks)
-        self._machine.state = self._states.decode(self._encoded)
-        self._batches = max(CHECKED_BATCHES)
+        self._machine.state = self._states.decode(b"".join(chunks))
+        self._batches = 0
         yield
 
     def _encoded_state(self) -> bytes:
-        if self._encoded is None:
-            self._encoded = self._states.encode(self._machine.state)
-        return self._encoded
+        try:
+            return self._states.encode(self._machine.state)
+        except TypeError as error:
+            advice = "correct the annotation, or the code that stores this value, and start all members again"
+            raise TypeError(f"{error}; {advice}") from None
 
     def _other_attributes(self) -> dict[str, Any]:
         attributes = vars(self._machine).items()
@@ -171,7 +181,7 @@ class TypedMachine(ByteStateMachine):
             name: copy(value) if isinstance(value, _MUTABLE) else value for name, value in attributes if name != "state"
         }
 
-    def _check_rules(self) -> None:
+    def check_rules(self) -> None:
         """Raise TypeError if a snapshot would not restore this machine. Otherwise that shows only after a restart."""
         self._encoded_state()
         _check_unshared(self._machine.state, self._name)
@@ -183,9 +193,22 @@ class TypedMachine(ByteStateMachine):
                 )
 
 
-def _raised(offset: int, *texts: str) -> RawEvent:
-    """Return the event of a failure. Snapshots contain it, so its texts must be valid UTF-8."""
-    return _RAISED, offset, *(text.encode(errors="replace").decode() for text in texts)
+def _stops_the_member(error: Exception) -> bool:
+    is_from_system = isinstance(error, OSError) and error.errno is not None
+    return is_from_system or isinstance(error, (*_NOT_DETERMINISTIC, *_MISSPELLED))
+
+
+def _raised(offset: int, *texts: str) -> list[RawEvent]:
+    """Return the events of a failure. Snapshots contain them, so the texts must be valid UTF-8."""
+    return [(_RAISED, offset, *(text.encode(errors="replace").decode() for text in texts))]
+
+
+def _parts(data: bytes, size: int) -> Iterator[bytes]:
+    return (data[start : start + size] for start in range(0, len(data), size))
+
+
+def _hash(data: bytes, bits: int) -> int:
+    return int.from_bytes(blake2b(data, digest_size=8).digest()) >> (64 - bits)
 
 
 def _declared_by_apply(machine: StateMachine) -> tuple[Any, Any]:

@@ -30,7 +30,14 @@ from raftgroup.raft import Configuration, HardState, Member, encode_configuratio
 from raftgroup.runtime import Conditions, run_on
 from raftgroup.sessions.client import SessionClient
 from raftgroup.sessions.envelope import MAX_BODY_BYTES
-from raftgroup.sessions.errors import GroupError, MemberStopped, NotBootstrapped, OutcomeUnknown, Unavailable
+from raftgroup.sessions.errors import (
+    CommandFailed,
+    GroupError,
+    MemberStopped,
+    NotBootstrapped,
+    OutcomeUnknown,
+    Unavailable,
+)
 from raftgroup.sessions.state import Result
 from raftgroup.state_machine import ByteStateMachine, RawEvent
 from raftgroup.storage import Health, Identity, StorageStatistics, Store, add_ancestor, ancestors, set_aside
@@ -63,6 +70,7 @@ class GroupMember:
         self._runtime = setup.runtime
         self._conditions = Conditions()
         self._session: SessionClient | None = None
+        self._unanswered: set[asyncio.Future[list[Sequenced]]] = set()  # batches; cancelled if the call has ended
         self._membership: Membership | None = None
         self._reentering = asyncio.Lock()  # held while the old membership ends, and the next one isn't there yet
         self._recovering: tuple[Member, int, int] | None = None  # the request in progress
@@ -360,6 +368,8 @@ class GroupMember:
         The commands are sent in batches. If several batches fail, the first error is raised when all have ended. Raises
         RequestRejected, Unavailable, and OutcomeUnknown after ``timeout`` seconds without an answer. If a command is
         too large for a log entry, it raises ValueError and executes nothing.
+
+        After the timeout or a cancellation, the batches are still sent until the group answers.
         """
         if self._closed:
             raise self._why_stopped()
@@ -373,24 +383,26 @@ class GroupMember:
                 answers = await asyncio.gather(*futures, return_exceptions=True)
         except TimeoutError as error:
             raise OutcomeUnknown(f"no answer within {timeout} s") from error
-        results: list[Any] = []
+        events: list[Sequenced] = []
         for answer in answers:
             if isinstance(answer, BaseException):
                 raise self._with_cause(answer)
-            results += map(machine.result, answer)
-        return results
+            events += answer
+        return _results(machine, events)
 
     def _submit(self, session: SessionClient, count: int, body: bytes) -> asyncio.Future[list[Sequenced]]:
         future: asyncio.Future[list[Sequenced]] = asyncio.get_running_loop().create_future()
 
         def done(answer: Result | None, error: GroupError | None) -> None:
+            self._unanswered.discard(future)
             if future.done():
-                return
-            if error is not None:
+                self._conditions.check()
+            elif error is not None:
                 future.set_exception(error)
             elif answer is not None:
                 future.set_result(_by_command(answer, count))
 
+        self._unanswered.add(future)
         session.submit(count, body, done)
         return future
 
@@ -399,12 +411,15 @@ class GroupMember:
     ) -> QueryResult:
         """Query the state machine.
 
-        A strong query asks the leader for its commit index first. A weak query returns at once, or when this member has
-        applied ``min_index``. Pass the index of your own write to read it. Raises Unavailable after ``timeout``
-        seconds, and ValueError if the state machine doesn't know the query.
+        A strong query waits for the commands whose calls have timed out or were cancelled, and then asks the leader for
+        its commit index. A weak query returns at once, or when this member has applied ``min_index``. Pass the index of
+        your own write to read it. Raises Unavailable after ``timeout`` seconds, and ValueError if the state machine
+        doesn't know the query.
 
         A standby answers every query like a weak one, but doesn't wait for ``min_index``.
         """
+        if self._unanswered and consistency is Consistency.STRONG:
+            timeout -= await self._wait_for_abandoned(timeout)
         if self._closed:
             raise self._why_stopped()
         if self.setup.source is not None and (state := self.standby_state) is not None and state.index >= min_index:
@@ -423,6 +438,15 @@ class GroupMember:
         if replica.phase is Phase.RESTORING or replica.state.is_within_entry:
             raise self._with_cause(Unavailable(replica.phase.value))
         return QueryResult(replica.state.machine.query(query), replica.state.index)
+
+    async def _wait_for_abandoned(self, timeout: float) -> float:
+        """Wait until the batches of ended calls are answered. Return the seconds that this took."""
+        abandoned, began = {batch for batch in self._unanswered if batch.cancelled()}, self._runtime.monotonic()
+        try:
+            await self._conditions.until(lambda: abandoned.isdisjoint(self._unanswered), timeout, "earlier commands")
+        except TimeoutError as error:
+            raise Unavailable("deadline") from error
+        return self._runtime.monotonic() - began
 
     async def between_entries(self) -> None:
         """Wait until no entry is partly applied. ``machine`` can then be read until the caller's next ``await``."""
@@ -515,6 +539,24 @@ def _batches(machine: ByteStateMachine, commands: Sequence[Any], most: int) -> I
             yield from _batches(machine, batch, len(batch) // 2)
         else:
             raise ValueError(f"a command can have at most {MAX_BODY_BYTES} bytes, not {len(body)}")
+
+
+def _results(machine: ByteStateMachine, commands: list[Sequenced]) -> list[Any]:
+    """Return the result of each command. If some have failed, raise the first failure with all results."""
+    results: list[Any] = []
+    first: CommandFailed | None = None
+    for position, events in enumerate(commands):
+        try:
+            results.append(machine.result(events))
+        except CommandFailed as error:
+            error.position, error.results = position, results
+            results.append(error)
+            first = first or error
+    if first is not None:
+        if len(results) > 1:
+            first.add_note(f"The command is at position {first.position}; see `results` for the others.")
+        raise first
+    return results
 
 
 def _by_command(result: Result, count: int) -> list[Sequenced]:

@@ -27,7 +27,7 @@ from raftgroup.raft import (
 )
 from raftgroup.runtime import Runtime, Worker, run_forked, run_on
 from raftgroup.sessions.errors import Unavailable
-from raftgroup.state_machine import ByteStateMachine
+from raftgroup.state_machine import ByteStateMachine, SelfChecking
 from raftgroup.storage import SnapshotInfo, StorageError, Store
 
 HELD_SNAPSHOTS = 2
@@ -159,6 +159,8 @@ class Snapshots:
             info = await self._write()
         except Exception as error:  # noqa: BLE001 - returned to the caller
             self.failed += 1
+            if not self._stopped and isinstance(machine := self._owner.state.machine, SelfChecking):
+                machine.check_rules()  # if the state is the cause, all later snapshots would fail too
             return error
         finally:
             self._taking = None

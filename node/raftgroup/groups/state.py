@@ -39,7 +39,7 @@ from raftgroup.sessions.state import (
     Sessions,
     mix,
 )
-from raftgroup.state_machine import ApplyContext, ByteStateMachine, RawEvent
+from raftgroup.state_machine import ApplyContext, ByteStateMachine, RawEvent, SelfChecking
 
 SNAPSHOT_FORMAT = 1
 RECOVERY_SHIFT = 43  # session id = recovery number << 43 | log index of the OPEN_SESSION entry
@@ -299,7 +299,10 @@ class ReplicatedState:
 
     def _consistency_check(self, request: Request) -> Result:
         self._skip_as_change()
-        self.checks[self._context.index] = self.state_hash
+        machine = self.machine
+        self.checks[self._context.index] = (
+            machine.check_hash() if isinstance(machine, SelfChecking) else self.state_hash
+        )
         while len(self.checks) > KEPT_CHECKS:
             del self.checks[next(iter(self.checks))]
         return self._result()
@@ -320,7 +323,9 @@ class ReplicatedState:
         fields = _unpacked(request.body)
         if type(fields) is not list or [*map(type, fields)] not in ([int, int], [int, type(None)]):
             return self._result(Outcome.MALFORMED)
-        self.check_result = CheckResult(*fields)
+        index, hash = self.check_result = CheckResult(*fields)
+        if hash is not None and isinstance(self.machine, SelfChecking) and not self.machine.is_comparable(hash):
+            self.checks.pop(index, None)
         return self._result()
 
     def _configure(self, request: Request) -> Result:

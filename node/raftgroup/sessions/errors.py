@@ -12,6 +12,9 @@ GroupError
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from typing import Any
+
 from raftgroup.sessions.state import Outcome
 
 
@@ -67,7 +70,14 @@ class OutcomeUnknown(GroupError):
 
 
 class CommandFailed(GroupError):
-    """``StateMachine.apply`` raised an exception, or returned an invalid result. Its changes of the state remain."""
+    """``StateMachine.apply`` raised an exception, or returned an invalid result. Its changes of the state remain.
+
+    ``position`` is the index of the command among those of the call. ``results`` has an element for each of them: its
+    result, or its CommandFailed.
+    """
+
+    position: int = 0
+    results: Sequence[Any] = ()
 
 
 class MemberStopped(GroupError):

@@ -2,9 +2,10 @@
 
 from collections import defaultdict, deque
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
+from datetime import UTC, datetime, time, timedelta, timezone, tzinfo
 from decimal import Decimal
-from enum import StrEnum
+from enum import Enum, Flag, StrEnum
+from functools import cached_property
 from typing import Annotated, Any, Generic, Literal, NamedTuple, NewType, TypeVar
 
 import msgspec
@@ -18,6 +19,39 @@ N = TypeVar("N", int, Decimal)
 
 class Colour(StrEnum):
     RED = "red"
+
+
+class Mixed(Enum):
+    PAIR = (1, 2)
+    HALF = 0.5
+    TEXT = "text"
+
+
+class Access(Flag):
+    READ = 1
+    WRITE = 2
+
+
+class Zone(tzinfo):
+    """Like ZoneInfo, it is not a fixed offset."""
+
+    def utcoffset(self, moment):
+        return timedelta(hours=moment.month)
+
+
+class Scaled(msgspec.Struct):
+    value: int
+
+    def __post_init__(self) -> None:
+        self.value *= 100
+
+
+@dataclass
+class Indexed:
+    key: str
+
+    def __post_init__(self) -> None:
+        self.index = {}
 
 
 @dataclass
@@ -44,6 +78,10 @@ class Amount(Generic[N]):
     value: N
     limit: N | None = None
 
+    @cached_property
+    def text(self) -> str:
+        return str(self.value)
+
 
 @dataclass
 class Doubled:
@@ -67,6 +105,9 @@ class Doubled:
         (Amount, Amount(Decimal(1), Decimal(2))),
         (Amount[int], Amount(1, 2)),
         (Doubled, Doubled(1)),
+        (list[Mixed | Access], [*Mixed, Access(0), Access.READ | Access.WRITE]),
+        (list[float], [0, 0.0, 2**53 + 1, 10**400]),
+        (time, time(1, 2, tzinfo=timezone(timedelta(seconds=90)))),
     ],
 )
 def test_a_decoded_value_has_the_same_contents_and_types(annotation, value):
@@ -93,6 +134,8 @@ def test_equal_sets_have_equal_encodings():
         (dict[str, int], defaultdict(int), "expected dict, not defaultdict"),
         (deque[int], deque(maxlen=2), "maxlen= is not supported"),
         (SortedDict[int, int], SortedDict(abs), "key= is not supported"),
+        (datetime, datetime(2030, 1, 2, tzinfo=Zone()), "the time zone must be UTC or a fixed offset, not a Zone"),
+        (Indexed, Indexed("a"), "Indexed.index is not a field"),
     ],
 )
 def test_a_value_of_another_type_is_rejected_with_its_path(annotation, value, message):
@@ -112,3 +155,21 @@ def test_a_later_program_can_add_classes_and_fields_with_defaults():
     assert new.decode(old.encode(Get("a"))) == later("a", 1)
     with pytest.raises(ValueError, match="Get has no field 'count'"):
         old.decode(new.encode(later("a", 2)))
+
+
+def test_a_struct_that_decoding_would_initialize_again_is_rejected():
+    with pytest.raises(TypeError, match="Scaled has __post_init__"):
+        Codec(Scaled, "value")
+
+
+def test_attributes_that_python_maintains_are_not_mistaken_for_lost_ones():
+    codec, amount = Codec(Amount[int], "value"), Amount[int](1)
+    assert amount.text == codec.decode(codec.encode(amount)).text
+
+
+@pytest.mark.parametrize(("annotation", "value"), [(str, "a"), (list[str], ["list", "a"]), (Get, Get("a"))])
+def test_a_later_program_can_allow_none_and_then_further_classes(annotation, value):
+    old, optional, wide = (Codec(each, "value") for each in (annotation, annotation | None, int | annotation | None))
+    assert optional.decode(old.encode(value)) == wide.decode(optional.encode(value)) == value
+    with pytest.raises(ValueError, match="expected int or"):
+        wide.decode(old.encode(value))

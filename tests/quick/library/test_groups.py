@@ -1,8 +1,9 @@
 """The public API with real sockets and directories: state machines, their mistakes, and members that stop."""
 
 import asyncio
+import errno
 from contextlib import AsyncExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, field, make_dataclass
 from typing import Any
 
 import pytest
@@ -14,6 +15,7 @@ from raftgroup import (
     MemberStopped,
     Network,
     NotBootstrapped,
+    OutcomeUnknown,
     ReplicaOptions,
     StateMachine,
     Unavailable,
@@ -67,8 +69,8 @@ async def network(tmp_path):
         yield network
 
 
-async def alone(network, machine):
-    group = await network.join(machine, key="key", initial_size=1, options=QUICK)
+async def alone(network, machine, options=QUICK):
+    group = await network.join(machine, key="key", initial_size=1, options=options)
     await group.when(SECONDS).online()
     return group
 
@@ -143,6 +145,124 @@ async def test_an_invalid_result_fails_its_command(network):
         await group.execute(Pop("a"))
 
 
+async def test_a_failure_among_many_commands_has_its_position_and_all_results(network):
+    group = await alone(network, Lists(""))
+    with pytest.raises(CommandFailed, match="'b'") as raised:
+        await group.execute_many([Put("a", [1]), Pop("b"), Pop("c"), Pop("a")])
+    first, failed, also_failed, last = raised.value.results
+    assert (raised.value.position, first, failed, also_failed.position, last) == (1, [1], raised.value, 2, [1])
+
+
+@pytest.mark.parametrize("error", [PermissionError("not the owner"), TimeoutError()])
+async def test_an_os_error_without_a_number_fails_only_its_command(network, error):
+    def reject(self):
+        raise error
+
+    with pytest.raises(CommandFailed, match=type(error).__name__):
+        await (await alone(network, doing(reject))).execute(Pop("a"))
+
+
+@pytest.mark.parametrize("typo", [lambda self: amount, lambda self: self.stat])  # noqa: F821
+async def test_a_misspelled_name_stops_the_member_because_its_correction_executes_the_command(network, typo):
+    with pytest.raises(MemberStopped, match=r"NameError|AttributeError"):
+        await (await alone(network, doing(typo))).execute(Pop("a"))
+
+
+async def test_a_result_is_limited_and_counts_with_its_size(network):
+    def apply(self, command: int, context: ApplyContext) -> bytes:
+        return bytes(command)
+
+    group = await alone(network, changed(apply=apply))
+    assert await group.execute(500_000) == bytes(500_000)
+    assert 500_000 < group._member.state.sessions.kept_bytes < 510_000
+    with pytest.raises(CommandFailed, match="a result can have at most 1048576 bytes"):
+        await group.execute(1 << 20)
+
+
+@pytest.mark.parametrize("is_cancelled", [False, True])
+async def test_a_strong_query_waits_for_the_commands_that_execute_has_abandoned(network, monkeypatch, is_cancelled):
+    group = await alone(network, Lists(""))
+    await group.execute(Put("a", [1]))
+    with monkeypatch.context() as patch:
+        patch.setattr(
+            "raftgroup.groups.local.LocalTransport._submit",
+            lambda self, request, done, context=None: done(None, Unavailable("no_leader")),
+        )
+        call = asyncio.ensure_future(group.execute(Pop("a"), timeout=SECONDS if is_cancelled else 0.01))
+        await asyncio.sleep(0)
+        if is_cancelled:
+            call.cancel()
+        with pytest.raises(asyncio.CancelledError if is_cancelled else OutcomeUnknown):
+            await call
+        with pytest.raises(Unavailable, match="deadline"):
+            await group.query(timeout=0.05)
+        assert (await group.query(None, Consistency.WEAK)).value == {"a": [1]}
+    assert (await group.query()).value == {}
+
+
+def noting(*more_fields, note=str, compare_state=True):
+    """Return a machine that stores its last command, and None for an empty one."""
+    notes = make_dataclass("Notes", [("last", note, field(default="")), *more_fields])
+
+    def apply(self, command: str, context: ApplyContext) -> None:
+        self.state.last = command or None
+
+    body = {"signature": "notes", "state": notes(), "compare_state": compare_state, "apply": apply}
+    return type("Noting", (StateMachine,), {**body, "__annotations__": {"state": notes}})()
+
+
+@pytest.mark.parametrize("has_snapshot", [False, True])
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        (noting(), noting(("count", int, field(default=0)))),
+        (noting(), noting(note=str | None)),
+        (noting(), noting(compare_state=False)),
+        (noting(compare_state=False), noting()),
+    ],
+    ids=["field", "optional", "comparison off", "comparison on"],
+)
+async def test_a_changed_class_continues_with_the_data_of_the_old_one(network, old, new, has_snapshot):
+    for machine, last in ((old, ""), (new, "7")):
+        group = await alone(network, machine, QUICK._replace(snapshot_entries=1000))
+        assert (await group.query()).value.last == last
+        statistics = group._member.replica.statistics
+        for number in range(8):
+            await group.execute(str(number))
+            if has_snapshot and number == 1:
+                assert await group._member.replica.snapshots.take() is None
+        await group._member.until(lambda: statistics.checks_equal > 0, SECONDS, "a check")  # noqa: B023
+        await group.close()
+
+
+@pytest.mark.parametrize(
+    ("batches", "is_restored", "compare_state", "takes_snapshot"),
+    [(255, False, False, False), (3, True, False, False), (4, False, True, False), (4, False, False, True)],
+    ids=["late", "after a restore", "at a comparison", "at a snapshot"],
+)
+async def test_a_value_of_another_type_is_reported_and_the_corrected_class_continues(
+    tmp_path, batches, is_restored, compare_state, takes_snapshot
+):
+    options = QUICK._replace(snapshot_entries=1000, check_every=1 if compare_state else 1000)
+    async with Network("test", tmp_path / "ada") as network:
+        group = await alone(network, noting(compare_state=compare_state), options)
+        if is_restored:
+            await group.execute("a")
+            await group._member.replica.snapshots.take()
+            await group.close()
+            group = await alone(network, noting(compare_state=compare_state), options)
+        for _ in range(batches):
+            await group.execute("a")
+        with pytest.raises(MemberStopped, match=r"state.last: expected str, not None; correct the annotation"):
+            await group.execute("")
+            if takes_snapshot:
+                group._member.replica.snapshots.take()
+            await group.when(SECONDS).committed().reaches(10_000)
+    async with Network("test", tmp_path / "ada") as network:
+        group = await alone(network, noting(note=str | None, compare_state=compare_state), options)
+        assert (await group.query()).value.last is None
+
+
 async def _asynchronous(self, command: Pop, context: ApplyContext) -> None: ...
 
 
@@ -184,7 +304,7 @@ async def test_a_state_that_a_snapshot_would_not_restore_stops_the_member_early(
 
 async def test_a_member_that_stops_fails_all_waiting_and_later_calls_with_the_cause(network):
     def fail(self):
-        raise OSError("no disk")
+        raise OSError(errno.EIO, "no disk")
 
     group = await alone(network, doing(fail))
     consumer, producer = network.streams.consume(Put), network.streams.produce(Pop)
@@ -200,7 +320,7 @@ async def test_a_member_that_stops_fails_all_waiting_and_later_calls_with_the_ca
         errors = await asyncio.gather(*(call() for call in calls), return_exceptions=True)
         calls += [group.when().online, group.when().leader, group.query, lambda: producer.send(Pop("a"))]
         errors += await asyncio.gather(*(call() for call in calls), return_exceptions=True)
-    assert str(network.failure) == "no disk"
+    assert network.failure.strerror == "no disk"
     assert [(type(error), error.__cause__) for error in errors] == [(MemberStopped, network.failure)] * 16
 
 
