@@ -132,7 +132,7 @@ class ByteStateMachine(Protocol):
 
 @runtime_checkable
 class SelfChecking(Protocol):
-    """A machine whose encoding may change with its code, so that ``state_hash`` can't be compared with the log."""
+    """A machine that computes the hashes of consistency checks, because its encoding may change with its code."""
 
     def check_hash(self) -> int:
         """Return the hash that a consistency check compares, 0 .. 2^62-1."""

@@ -59,7 +59,7 @@ class Group(Generic[Command, Result]):
         """Call ``query`` of this member's state machine. Return its value, and the log index of the state.
 
         A strong query first waits until the state contains every command that has returned on any member, and for the
-        commands of this member whose calls have timed out or were cancelled. A weak one only waits until the entry at
+        commands of this member's calls that have timed out or were cancelled. A weak one only waits until the entry at
         ``min_index`` is applied. Raises Unavailable after ``timeout`` seconds, NotBootstrapped, and the exceptions of
         the machine's ``query``.
         """

@@ -411,7 +411,7 @@ class GroupMember:
     ) -> QueryResult:
         """Query the state machine.
 
-        A strong query waits for the commands whose calls have timed out or were cancelled, and then asks the leader for
+        A strong query waits for the commands of calls that timed out or were cancelled, and then asks the leader for
         its commit index. A weak query returns at once, or when this member has applied ``min_index``. Pass the index of
         your own write to read it. Raises Unavailable after ``timeout`` seconds, and ValueError if the state machine
         doesn't know the query.
