@@ -22,6 +22,7 @@ class CommandResult(Generic[Number]):
     """
 
     events: list[Event[Number]]
+    events_omitted: int = 0  # the answer to a command with an idempotency key has a limited size
 
     @property
     def sequence(self) -> tuple[int, int]:

@@ -41,7 +41,8 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
     "Accounts": (("accounts", ("balances", "deposit", "withdraw", "assets")),),
     "Market data": (("market", ("book", "fills", "pairs")), ("watch.command", ("watch",))),
     "Administer a group": (
-        ("admin", ("status", "members", "halt", "resume", "transfer", "snapshot", "recover", "set-log-time-back")),
+        ("status", ("status",)),
+        ("admin", ("members", "halt", "resume", "transfer", "snapshot", "recover", "set-log-time-back")),
         ("configuration", ("configuration", "suspend", "reinstate")),
         ("archive.command", ("archive",)),
     ),
@@ -61,6 +62,7 @@ _CLIENTS = (
     "market",
     "watch.command",
     "admin",
+    "status",
     "configuration",
     "soak",
     "history",

@@ -1,22 +1,22 @@
-"""``orderbook balances``, ``deposit``, ``withdraw`` and ``assets``. Amounts are decimals, in JSON units."""
+"""``orderbook balances``, ``deposit``, ``withdraw`` and ``assets``. Amounts are decimals."""
 
 from __future__ import annotations
 
-import json
 from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime
+from decimal import Decimal
 from functools import partial
-from typing import Annotated
+from typing import Annotated, Any
 
 import typer
 
-from orderbook.cli.connection import DEFAULT_NODES, AsJson, Connection, Nodes, Patience, run
-from orderbook.cli.increments import Unit
-from orderbook.cli.orders import TraderName
-from orderbook.cli.tables import PlainTable, printable, show
-from orderbook.client.api import ApiClient, Document
-from orderbook.server.initial_market import parse_asset
-from raftgroup.sessions.errors import OutcomeUnknown
+from orderbook.book import Assets, Balances, Transferred
+from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
+from orderbook.cli.options import TraderName
+from orderbook.cli.tables import PlainTable, print_json, print_result, show
+from orderbook.client.async_client import AsyncClient
+from orderbook.client.errors import ApiRejected, OutcomeUnknown
+from orderbook.client.pairs import Listing, plain
 
 Owner = Annotated[str, typer.Argument(help="Owner of the account.")]
 Amount = Annotated[str, typer.Argument(help="Amount, such as 12.5.")]
@@ -41,25 +41,25 @@ def balances(
     Example: orderbook balances --trader bob
     """
 
-    async def job(connection: Connection) -> tuple[Document, dict[str, Unit]]:
-        read = connection.api.transfers if transfers else connection.api.balances
-        return await read(trader), await _units(connection)
+    async def job(client: AsyncClient) -> list[Any]:
+        await _query_accounts(client, Balances(trader or ""))
+        if transfers:
+            return await client.transfers(trader=trader or "")
+        return list((await client.balances(trader=trader or "")).values())
 
-    document, units = run(node, job, patience=patience, as_json=as_json)
+    rows = run(node, job, patience=patience, as_json=as_json)
     if as_json:
-        typer.echo(json.dumps(document))
+        print_json({"transfers" if transfers else "balances": rows})
         return
     if transfers:
         table = PlainTable("number", "time", "amount")
-        for one in document["transfers"]:
-            time = datetime.fromtimestamp(one["time_ms"] // 1000, UTC).isoformat()
-            sign = "+" if one["is_deposit"] else "-"
-            table.add_row(str(one["number"]), time, sign + units[one["asset"]].named(one["amount"]))
+        for one in rows:
+            time = datetime.fromtimestamp(one.time_ms // 1000, UTC).isoformat()
+            table.add_row(str(one.number), time, f"{'+' if one.is_deposit else '-'}{plain(one.amount)} {one.asset}")
     else:
         table = PlainTable("asset", "free", "held")
-        for one in document["balances"]:
-            unit = units[one["asset"]]
-            table.add_row(unit.asset, unit.amount(one["free"]), unit.amount(one["held"]))
+        for one in rows:
+            table.add_row(one.asset, plain(one.free), plain(one.held))
     show(table)
 
 
@@ -78,8 +78,8 @@ def deposit(
 
     Example: orderbook deposit bob 2500.50 USDC
     """
-    job = partial(_transfer, ApiClient.deposit, trader, amount, asset, number)
-    _print_transfer(*run(node, job, patience=patience, as_json=as_json), as_json)
+    job = partial(_transfer, AsyncClient.deposit, trader, amount, asset, number)
+    _print_transfer(run(node, job, patience=patience, as_json=as_json), as_json)
 
 
 def withdraw(
@@ -97,8 +97,8 @@ def withdraw(
 
     Example: orderbook withdraw bob 2500.50 USDC
     """
-    job = partial(_transfer, ApiClient.withdraw, trader, amount, asset, number)
-    _print_transfer(*run(node, job, patience=patience, as_json=as_json), as_json)
+    job = partial(_transfer, AsyncClient.withdraw, trader, amount, asset, number)
+    _print_transfer(run(node, job, patience=patience, as_json=as_json), as_json)
 
 
 def assets(
@@ -115,53 +115,58 @@ def assets(
 
     Example: orderbook assets --define USDC:6
     """
+    from orderbook.server.initial_market import parse_asset  # the other commands start faster without the server
+
     try:
         wanted = None if define is None else parse_asset(define)
     except ValueError as error:
         raise typer.BadParameter(str(error)) from error
 
-    async def job(connection: Connection) -> Document:
+    async def job(client: AsyncClient) -> list[Any]:
         if wanted is not None:
-            await connection.api.define_asset(*wanted)
-        return await connection.api.assets()
+            await client.define_asset(*wanted)
+        return list(await _query_accounts(client, Assets()))
 
-    document = run(node, job, patience=patience, as_json=as_json)
+    found = run(node, job, patience=patience, as_json=as_json)
+    units = Listing(decimals={one.asset: one.decimals for one in found}).assets
+    rows = [one._asdict() | {"supply": units[one.asset].times(one.supply)} for one in found]
     if as_json:
-        typer.echo(json.dumps(document))
+        print_json({"assets": rows})
         return
     table = PlainTable("asset", "decimals", "supply")
-    for one in document["assets"]:
-        table.add_row(one["asset"], str(one["decimals"]), Unit.of(one["asset"], one["decimals"]).amount(one["supply"]))
+    for row in rows:
+        table.add_row(row["asset"], str(row["decimals"]), plain(row["supply"]))
     show(table)
 
 
-async def _units(connection: Connection) -> dict[str, Unit]:
-    return {asset: Unit.of(asset, decimals) for asset, decimals in (await connection.api.pairs())["decimals"].items()}
+async def _query_accounts(client: AsyncClient, query: Assets | Balances) -> Any:
+    """Return the answer to a query. Raises ApiRejected if the group has no accounts."""
+    if (found := await client.query(query)) is None:
+        raise ApiRejected(404, {"code": "no_accounts", "message": "this group was created with accounts = none"})
+    return found
 
 
 async def _transfer(
-    send: Callable[[ApiClient, str, str, int, int], Awaitable[Document]],
+    send: Callable[..., Awaitable[Transferred[Decimal]]],
     trader: str,
     amount: str,
     asset: str,
     number: int | None,
-    connection: Connection,
-) -> tuple[Document, Unit]:
-    account, units = await connection.api.balances(trader), await _units(connection)
-    if asset not in units:
-        raise typer.BadParameter(f"unknown asset {asset}; the group has: {', '.join(units) or 'none'}")
-    chosen = number or account["next_transfer"]
+    client: AsyncClient,
+) -> Transferred[Decimal]:
+    """The number is chosen here, so that an error can tell the user how to repeat the transfer."""
+    account = await _query_accounts(client, Balances(trader))
+    chosen = number or account.next_transfer
     try:
-        document = await send(connection.api, trader, asset, units[asset].count(amount), chosen)
+        event = await send(client, trader, amount, asset, number=chosen)
     except OutcomeUnknown as error:
         raise OutcomeUnknown(f"the transfer may have been executed; repeat it only with --number {chosen}") from error
-    if number is None and not document["events"][0]["is_new"]:
+    if number is None and not event.is_new:
         raise OutcomeUnknown(f"an equal transfer got the number {chosen} meanwhile; check balances --transfers")
-    return document, units[asset]
+    return event
 
 
-def _print_transfer(document: Document, unit: Unit, as_json: bool) -> None:
-    [event] = document["events"]
-    verb = ("" if event["is_new"] else "already ") + ("deposited" if event["is_deposit"] else "withdrew")
-    text = f"transfer {event['number']} of {event['trader']}: {verb} {unit.named(event['amount'])}"
-    typer.echo(json.dumps(document) if as_json else printable(text))
+def _print_transfer(event: Transferred[Decimal], as_json: bool) -> None:
+    verb = ("" if event.is_new else "already ") + ("deposited" if event.is_deposit else "withdrew")
+    text = f"transfer {event.number} of {event.trader}: {verb} {plain(event.amount)} {event.asset}"
+    print_result(event, text, as_json)

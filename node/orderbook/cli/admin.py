@@ -1,146 +1,32 @@
-"""Administer a group: ``orderbook status``, ``members``, ``halt``, ``transfer``, ``recover`` and others."""
+"""``orderbook admin``: change the members and the leader of a group, halt trading, recover a group, and more."""
 
 from __future__ import annotations
 
 import asyncio
-import json
-from collections.abc import Iterable
-from datetime import UTC, datetime, timedelta
-from typing import Annotated, Any
+import time
+from contextlib import suppress
+from datetime import UTC, datetime
+from typing import Annotated
 
 import typer
-from rich.text import Text
 
+from orderbook.book import Cancelled
 from orderbook.book.administration import is_pair_name
-from orderbook.cli.connection import (
-    DEFAULT_NODES,
-    EXIT_REJECTED,
-    EXIT_UNAVAILABLE,
-    AsJson,
-    Connection,
-    Nodes,
-    Patience,
-    run,
-)
-from orderbook.cli.output import make_output_optional
-from orderbook.cli.tables import PlainTable, printable, show
-from orderbook.client.api import ApiRejected
-from orderbook.installation import INTERPRETED
-from raftgroup.network.admission import Place
+from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
+from orderbook.cli.status import duration
+from orderbook.cli.tables import PlainTable, print_json, print_result, show
+from orderbook.client.async_client import AsyncClient
+from orderbook.client.backend import Result
+from orderbook.client.errors import ApiRejected, GroupError, Unavailable
+from orderbook.protocol.responses import GroupResponse
 from raftgroup.raft.errors import TransferReason
-from raftgroup.sessions.errors import GroupError, Unavailable
 
 CATCH_UP_SECONDS = 60.0
 POLL_SECONDS = 0.1
-NORMAL_DRIFT_MS = 1_000  # between the times of two leaders: each is within 500 ms of the median of the clocks
 _AFTER_RECOVERY = (
     "the data of the other members belongs to the previous incarnation: stop them, delete their data, start them, "
     "and add each one with: orderbook members --add NAME"
 )
-
-ALMOST_FULL = 0.8  # the threshold of the alert OrderBookFilling
-
-
-def status(
-    node: Nodes = DEFAULT_NODES,
-    patience: Annotated[float, typer.Option(help="Wait this long for each node.", min=0.0)] = 2.0,
-    as_json: AsJson = False,
-) -> None:
-    """Show the state of each node, and check the laws of accounts if the group has any.
-
-    Exit codes: 0 all nodes are online, 1 some are not, they belong to different groups, or a law is broken, 2 invalid
-    arguments, 3 no node answers.
-
-    Example: orderbook status --node http://127.0.0.1:8443,http://127.0.0.1:8444
-    """
-
-    async def ask(connection: Connection, address: str) -> dict[str, Any]:
-        try:
-            return {"address": address, **await connection.api.group(address, consistency="weak")}
-        except GroupError as error:
-            return {"address": address, "online": False, "error": str(error)}
-
-    async def job(connection: Connection) -> list[dict[str, Any]]:
-        found = list(await asyncio.gather(*(ask(connection, address) for address in connection.api.addresses)))
-        await _check_laws(connection, found)
-        return found
-
-    found = run(node, job, patience=patience)
-    make_output_optional()  # the exit code is the result
-    if as_json:
-        typer.echo(json.dumps(found))
-    else:
-        _print_status(found)
-    if all("error" in one for one in found):
-        raise typer.Exit(EXIT_UNAVAILABLE)
-    if any(one.get("auth") == "none" for one in found):
-        typer.echo("warning: auth is none, so every client that reaches these nodes is an admin", err=True)
-    split = _different_groups(found)
-    conflicts = sorted({line for one in found for line in _name_conflicts(one)})
-    checks = (log_time_problem, full_book_problem, version_problem, engine_problem)
-    for problem in (*(check(found) for check in checks), split, *conflicts):
-        if problem:
-            typer.echo(f"warning: {problem}", err=True)
-    broken = any(one.get("laws", {}).get("violations") for one in found)
-    raise typer.Exit(0 if all(one["online"] for one in found) and not split and not broken else EXIT_REJECTED)
-
-
-async def _check_laws(connection: Connection, found: list[dict[str, Any]]) -> None:
-    """Add ``laws`` to the status of one node. The check pauses that node, so a follower is preferred."""
-    able = [one for one in found if one["online"] and one.get("accounts") == "spot"]
-    if able:
-        one = min(able, key=lambda one: one["role"] == "leader")
-        try:
-            one["laws"] = await connection.api.laws(one["address"], consistency="weak")
-        except GroupError as error:
-            one["laws"] = {"error": str(error)}
-
-
-def _laws_text(laws: dict[str, Any]) -> str:
-    if "error" in laws:
-        return f"not checked: {laws['error']}"
-    return f"BROKEN: {'; '.join(laws['violations'])}" if laws["violations"] else "all hold"
-
-
-def _name_conflicts(one: dict[str, Any]) -> list[str]:
-    return [
-        f"two processes use the name {conflict['name']}: the one at {_place(conflict['kept'])} keeps it, the one at "
-        f"{_place(conflict['refused'])} is rejected; stop one of them"
-        for conflict in one.get("name_conflicts", ())
-    ]
-
-
-def _place(place: dict[str, str]) -> str:
-    return str(Place(**place))
-
-
-def _different_groups(found: list[dict[str, Any]]) -> str:
-    """Return the group of each node if they belong to several, otherwise an empty text."""
-    groups: dict[str, list[str]] = {}
-    for one in found:
-        if one.get("incarnation"):
-            groups.setdefault(one["incarnation"], []).append(one["name"])
-    if len(groups) < 2:
-        return ""
-    members = "; ".join(f"{', '.join(names)}: incarnation {incarnation}" for incarnation, names in groups.items())
-    return f"these nodes belong to different groups, or to different incarnations of one: {members}"
-
-
-def _print_status(found: list[dict[str, Any]]) -> None:
-    table = PlainTable("node", "address", "role", "term", "leader", "applied", "state hash", "log end", "phase", "id")
-    for one in found:
-        if "error" in one:
-            table.add_row("", one["address"], "", "", "", "", "", "", Text("no answer", style="red"))
-            continue
-        absent = one["name_refused"] or one["waits_for"] or one["phase"] + ", not online"
-        phase = Text(one["phase"]) if one["online"] else Text(printable(absent), style="yellow")
-        if one["disk"] != "ok":
-            phase.append(f", disk: {printable(one['disk'])}", style="yellow")
-        state = (one["role"], str(one["term"]), one["leader"] or "none", str(one["applied"]), one["state_hash"])
-        table.add_row(one["name"], one["address"], *state, f"{one['last_term']}/{one['last_index']}", phase, one["id"])
-    show(table)
-    for laws in (one["laws"] for one in found if "laws" in one):
-        typer.echo(printable(f"laws of accounts: {_laws_text(laws)}"))
 
 
 def members(
@@ -159,97 +45,86 @@ def members(
     Example: orderbook members --add node-4 --node http://127.0.0.1:8443
     """
 
-    async def job(connection: Connection) -> dict[str, Any]:
+    async def job(client: AsyncClient) -> GroupResponse:
         if add is not None:
-            await _add(connection, add)
+            await _add_learner(client, add, patience)
+            await _make_voter(client, add)
         if remove is not None:
-            await _remove(connection, remove)
-        return await _leader_status(connection)
+            await _remove(client, remove)
+        return await _leader_status(client)
 
-    document = run(node, job, patience=patience, as_json=as_json)
+    seen = run(node, job, patience=patience, as_json=as_json)
     if as_json:
-        keys = ("leader", "term", "configuration", "unassigned_nodes")
-        typer.echo(json.dumps({key: document[key] for key in keys}))
+        print_json(seen.model_dump(mode="json", include={"leader", "term", "configuration", "unassigned_nodes"}))
         return
     table = PlainTable("member", "id", "role", "match", "lag", "state")
-    for member in document["configuration"]["members"]:
-        lag = ["" if member[key] is None else str(member[key]) for key in ("match", "lag")]
-        table.add_row(member["name"], member["id"], member["role"], *lag, "leader" if member["leader"] else "")
-    for node_found in document["unassigned_nodes"]:
-        table.add_row(node_found["name"], node_found["id"], "none", "", "", "unassigned")
+    for member in seen.configuration.members:
+        lag = ["" if number is None else str(number) for number in (member.match, member.lag)]
+        table.add_row(member.name, member.id, member.role, *lag, "leader" if member.leader else "")
+    for unassigned in seen.unassigned_nodes:
+        table.add_row(unassigned.name, unassigned.id, "none", "", "", "unassigned")
     show(table)
 
 
-async def _leader_status(connection: Connection) -> dict[str, Any]:
+async def _leader_status(client: AsyncClient) -> GroupResponse:
     """Return the group's status as reported by the leader, which alone knows the lag of each member."""
-    document = await connection.api.group(consistency="strong")
-    for address in connection.api.addresses:
-        if document["role"] == "leader":
-            break
-        try:
-            seen = await connection.api.group(address, consistency="strong")
-        except GroupError:
-            continue
-        document = seen if seen["role"] == "leader" else document
-    return document
+    status = await client.status(consistency="strong")
+    if status.role != "leader":
+        for address, other in (await client.statuses()).items():
+            if not isinstance(other, GroupError) and other.role == "leader":
+                with suppress(GroupError):  # it has just failed; the answer of the follower is still valid
+                    return await client.status(address, consistency="strong")
+    return status
 
 
-async def _change(connection: Connection, seen: dict[str, Any], voters: list[Any], learners: list[Any]) -> None:
-    def named(rows: list[Any]) -> list[dict[str, str]]:
-        return [{"name": row["name"], "id": row["id"]} for row in rows]
-
-    await connection.api.change_members(named(voters), named(learners), seen["configuration"]["index"])
+def _by_role(seen: GroupResponse, role: str) -> dict[str, str]:
+    """Return the ids of the members with this role, by name."""
+    return {member.name: member.id for member in seen.configuration.members if member.role == role}
 
 
-def _by_role(seen: dict[str, Any], role: str) -> list[Any]:
-    return [member for member in seen["configuration"]["members"] if member["role"] == role]
-
-
-async def _add(connection: Connection, name: str) -> None:
-    """Add a node as a learner, and make it a voter when it has caught up."""
-    await _add_learner(connection, name)
-    until = connection.runtime.monotonic() + CATCH_UP_SECONDS
+async def _add_learner(client: AsyncClient, name: str, patience: float) -> None:
+    """Add a node as a learner. If it has just been started, wait until the leader has discovered it."""
+    until = time.monotonic() + patience
     while True:
-        seen = await _leader_status(connection)
+        seen = await _leader_status(client)
+        roles = {member.name: member.role for member in seen.configuration.members}
+        if roles.get(name) == "learner":
+            return
+        if name in roles:
+            raise typer.BadParameter(f"{name} is already a {roles[name]}")
+        unassigned = {node.name: node.id for node in seen.unassigned_nodes}
+        if name in unassigned:
+            learners = _by_role(seen, "learner") | {name: unassigned[name]}
+            await client.change_members(_by_role(seen, "voter").items(), learners.items(), seen.configuration.index)
+            return
+        if time.monotonic() > until:
+            raise typer.BadParameter(f"unknown node {name}; unassigned nodes: {', '.join(unassigned) or 'none'}")
+        await asyncio.sleep(POLL_SECONDS)
+
+
+async def _make_voter(client: AsyncClient, name: str) -> None:
+    """Make a learner a voter when it has caught up."""
+    until = time.monotonic() + CATCH_UP_SECONDS
+    while True:
+        seen = await _leader_status(client)
         learners = _by_role(seen, "learner")
-        learner = next((row for row in learners if row["name"] == name), None)
-        if learner is None:
+        if name not in learners:
             raise typer.BadParameter(f"{name} was removed while it was catching up")
-        if learner["caught_up"]:
+        if any(member.name == name and member.caught_up for member in seen.configuration.members):
             break
-        if connection.runtime.monotonic() > until:
+        if time.monotonic() > until:
             raise Unavailable("deadline")
         await asyncio.sleep(POLL_SECONDS)
-    others = [row for row in learners if row["name"] != name]
-    await _change(connection, seen, [*_by_role(seen, "voter"), learner], others)
+    voters = _by_role(seen, "voter") | {name: learners.pop(name)}
+    await client.change_members(voters.items(), learners.items(), seen.configuration.index)
 
 
-async def _add_learner(connection: Connection, name: str) -> None:
-    """Add a node as a learner. If it has just been started, wait until the leader has discovered it."""
-    until = connection.runtime.monotonic() + connection.api.patience
-    while True:
-        seen = await _leader_status(connection)
-        members = {row["name"]: row["role"] for row in seen["configuration"]["members"]}
-        if members.get(name) == "learner":
-            return
-        if name in members:
-            raise typer.BadParameter(f"{name} is already a {members[name]}")
-        found = next((row for row in seen["unassigned_nodes"] if row["name"] == name), None)
-        if found is not None:
-            await _change(connection, seen, _by_role(seen, "voter"), [*_by_role(seen, "learner"), found])
-            return
-        if connection.runtime.monotonic() > until:
-            names = ", ".join(row["name"] for row in seen["unassigned_nodes"]) or "none"
-            raise typer.BadParameter(f"unknown node {name}; unassigned nodes: {names}")
-        await asyncio.sleep(POLL_SECONDS)
-
-
-async def _remove(connection: Connection, name: str) -> None:
-    seen = await _leader_status(connection)
-    voters, learners = ([row for row in _by_role(seen, role) if row["name"] != name] for role in ("voter", "learner"))
-    if len(voters) + len(learners) == len(_by_role(seen, "voter")) + len(_by_role(seen, "learner")):
+async def _remove(client: AsyncClient, name: str) -> None:
+    seen = await _leader_status(client)
+    voters, learners = _by_role(seen, "voter"), _by_role(seen, "learner")
+    if voters.pop(name, None) is None and learners.pop(name, None) is None:
         raise typer.BadParameter(f"{name} is not a member of the group")
-    await _change(connection, seen, voters, learners)
+    await client.change_members(voters.items(), learners.items(), seen.configuration.index)
 
 
 def halt(
@@ -269,10 +144,8 @@ def halt(
     Example: orderbook halt ETH/USDC --cancel
     """
     _one_or_all(pair, every)
-    document = run(
-        node, lambda connection: connection.api.halt(pair, cancel=cancel), patience=patience, as_json=as_json
-    )
-    _print_executed(document, f"halted {pair or 'all pairs'}", as_json)
+    result = run(node, lambda client: client.halt(pair, cancel=cancel), patience=patience, as_json=as_json)
+    _print_executed(result, f"halted {pair or 'all pairs'}", as_json)
 
 
 def resume(
@@ -291,8 +164,8 @@ def resume(
     Example: orderbook resume ETH/USDC
     """
     _one_or_all(pair, every)
-    document = run(node, lambda connection: connection.api.resume(pair), patience=patience, as_json=as_json)
-    _print_executed(document, f"resumed {pair or 'trading'}", as_json)
+    result = run(node, lambda client: client.resume(pair), patience=patience, as_json=as_json)
+    _print_executed(result, f"resumed {pair or 'trading'}", as_json)
 
 
 def transfer(
@@ -308,21 +181,21 @@ def transfer(
     Example: orderbook transfer node-2 --node http://127.0.0.1:8443,http://127.0.0.1:8444
     """
 
-    async def job(connection: Connection) -> dict[str, Any]:
+    async def job(client: AsyncClient) -> str:
         try:
-            return await connection.api.transfer(to)
+            return await client.transfer_leadership(to)
         except ApiRejected as error:
             if error.reason != TransferReason.ALREADY_LEADER:
                 raise
-            return {"leader": to}
+            return to
 
-    document = run(node, job, patience=patience, as_json=as_json)
-    typer.echo(json.dumps(document) if as_json else f"leader: {document['leader']}")
+    leader = run(node, job, patience=patience, as_json=as_json)
+    print_result({"leader": leader}, f"leader: {leader}", as_json)
 
 
 def snapshot(
     node: Nodes = DEFAULT_NODES,
-    every: Annotated[bool, typer.Option("--all", help="Use all given nodes, not only the first that answers.")] = False,
+    every: Annotated[bool, typer.Option("--all", help="Use all nodes, not only the first that answers.")] = False,
     patience: Patience = 15.0,
     as_json: AsJson = False,
 ) -> None:
@@ -333,15 +206,15 @@ def snapshot(
     Example: orderbook snapshot --node http://127.0.0.1:8443
     """
 
-    async def job(connection: Connection) -> list[dict[str, Any]]:
+    async def job(client: AsyncClient) -> dict[str, int]:
         if every:
-            return [{"address": one, **await connection.api.snapshot(one)} for one in connection.api.addresses]
-        document = await connection.api.snapshot()
-        return [{"address": connection.api.address, **document}]
+            await client.status()  # finds the other nodes of a local group
+            return {address: await client.snapshot(address) for address in client.nodes}
+        index = await client.snapshot()
+        return {client.nodes[0]: index}
 
-    for document in run(node, job, patience=patience, as_json=as_json):
-        done = f"{document['address']}: snapshot at index {document['index']}"
-        typer.echo(json.dumps(document) if as_json else done)
+    for address, index in run(node, job, patience=patience, as_json=as_json).items():
+        print_result({"address": address, "index": index}, f"{address}: snapshot at index {index}", as_json)
 
 
 def recover(
@@ -366,13 +239,12 @@ def recover(
     name, _, id = survivor.rpartition("/")
     if not name or not id.isdecimal():
         raise typer.BadParameter(f"a member has the form NAME/ID, not {survivor!r}")
-    document = run(
-        node,
-        lambda connection: connection.api.recover(connection.api.addresses[0], name, id, last_term, last_index),
-        patience=patience,
-        as_json=as_json,
-    )
-    typer.echo(json.dumps(document) if as_json else f"incarnation: {document['incarnation']}")
+
+    async def job(client: AsyncClient) -> str:
+        return await client.recover(client.nodes[0], name, id, last_term, last_index)
+
+    incarnation = run(node, job, patience=patience, as_json=as_json)
+    print_result({"incarnation": incarnation}, f"incarnation: {incarnation}", as_json)
     if not as_json:
         typer.echo(_AFTER_RECOVERY, err=True)
 
@@ -388,54 +260,14 @@ def set_log_time_back(node: Nodes = DEFAULT_NODES, patience: Patience = 15.0, as
 
     Example: orderbook set-log-time-back --node http://127.0.0.1:8443
     """
-    document = run(node, lambda connection: connection.api.set_log_time_back(), patience=patience, as_json=as_json)
+    done = run(node, lambda client: client.set_log_time_back(), patience=patience, as_json=as_json)
     if as_json:
-        typer.echo(json.dumps(document))
+        print_json(done)
         return
-    typer.echo(f"log time: {_date(document['log_time_ms'])}, set back by {_duration(document['set_back_ms'])}")
-    orders, first_ms = document["orders_with_expiry"], document["first_expiry_ms"]
+    typer.echo(f"log time: {_date(done.log_time_ms)}, set back by {duration(done.set_back_ms)}")
+    orders, first_ms = done.orders_with_expiry, done.first_expiry_ms
     first = f"; the first one expires at {_date(first_ms)}" if first_ms is not None else ""
     typer.echo(f"open orders with an expiry: {orders}{first}")
-
-
-def log_time_problem(documents: Iterable[dict[str, Any]]) -> str:
-    """Return a warning if the leader's answer to /v1/group shows log time ahead of the clocks, otherwise ""."""
-    ahead_ms = max((document.get("log_time_ahead_ms") or 0 for document in documents), default=0)
-    if ahead_ms <= NORMAL_DRIFT_MS:
-        return ""
-    return (
-        f"log time is {_duration(ahead_ms)} ahead of the members' clocks and stands still until they reach it; "
-        "to correct it: set-log-time-back"
-    )
-
-
-def full_book_problem(documents: Iterable[dict[str, Any]]) -> str:
-    """Return a warning if an answer to /v1/group shows that the order book is almost full, otherwise ""."""
-    filled = max((document.get("book_filled") or 0.0 for document in documents), default=0.0)
-    if filled <= ALMOST_FULL:
-        return ""
-    return f"open orders use {filled:.0%} of their memory; a full order book rejects new orders"
-
-
-def version_problem(documents: Iterable[dict[str, Any]]) -> str:
-    """Return a warning if the leader's answer to /v1/group announces new matching rules, otherwise ""."""
-    for document in documents:
-        if coming := document.get("version_raise"):
-            return (
-                f"the rules version will be raised to {coming['version']} in {_duration(coming['in_ms'])}; after that, "
-                "older programs can't run this group; to postpone it: configuration hold_machine_version=1"
-            )
-    return ""
-
-
-def engine_problem(documents: Iterable[dict[str, Any]]) -> str:
-    """Return a warning if answers to /v1/group show an interpreted matching engine, otherwise ""."""
-    names = [document["name"] for document in documents if document.get("engine") == "interpreted"]
-    return f"{printable(', '.join(names))}: {INTERPRETED}" if names else ""
-
-
-def _duration(milliseconds: int) -> str:
-    return str(timedelta(seconds=round(milliseconds / 1000)))
 
 
 def _date(milliseconds: int) -> str:
@@ -449,8 +281,7 @@ def _one_or_all(pair: str | None, every: bool) -> None:
         raise typer.BadParameter(f"a pair has the form BASE/QUOTE, not {pair!r}")
 
 
-def _print_executed(document: dict[str, Any], done: str, as_json: bool) -> None:
-    cancelled = sum(event["event"] == "cancelled" for event in document["events"])
-    bound = "at least " if document["events_omitted"] else ""
-    text = f"{done}; orders cancelled: {bound}{cancelled}" if cancelled else done
-    typer.echo(json.dumps(document) if as_json else text)
+def _print_executed(result: Result, done: str, as_json: bool) -> None:
+    cancelled = sum(isinstance(event, Cancelled) for event in result.events)
+    bound = "at least " if result.events_omitted else ""
+    print_result(result, f"{done}; orders cancelled: {bound}{cancelled}" if cancelled else done, as_json)

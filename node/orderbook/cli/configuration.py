@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import json
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
-from orderbook.cli.connection import DEFAULT_NODES, AsJson, Connection, Nodes, Patience, run
-from orderbook.cli.tables import printable, show_values
+from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
+from orderbook.cli.tables import print_json, print_result, show_values
+from orderbook.client.async_client import AsyncClient
+from orderbook.protocol.responses import ConfigurationResponse
 from orderbook.protocol.strict import whole_number
 
 LIMITS = ("max_open_orders", "rate_commands", "rate_window_ms", "max_stops", "finished_kept")
@@ -36,21 +37,19 @@ def configuration(
     if settings and (trader is not None or len(settings) < len(wanted)):
         raise typer.BadParameter(f"{settings[0]} is a setting of the group: change it without limits of traders")
 
-    async def job(connection: Connection) -> dict[str, Any]:
+    async def job(client: AsyncClient) -> ConfigurationResponse:
         if not wanted:
-            return await connection.api.configuration(trader)
+            return await client.configuration(trader)
         if settings:
-            return await connection.api.configure({"settings": wanted})
-        return await connection.api.configure({"limits": {**wanted, "trader": trader}})
+            return await client.configure(settings=wanted)
+        return await client.configure(limits=wanted if trader is None else {**wanted, "trader": trader})
 
-    document = run(node, job, patience=patience, as_json=as_json)
+    found = run(node, job, patience=patience, as_json=as_json)
     if as_json:
-        typer.echo(json.dumps(document))
-    else:
-        show_values(
-            document["limits"]
-            | ({"suspended": document.get("suspended", False)} if trader is not None else document["settings"])
-        )
+        print_json(found)
+        return
+    document = found.model_dump()
+    show_values(document["limits"] | (document["settings"] if trader is None else {"suspended": found.suspended}))
 
 
 def suspend(
@@ -68,11 +67,8 @@ def suspend(
 
     Example: orderbook suspend bob --cancel
     """
-    document = run(
-        node, lambda connection: connection.api.suspend(trader, cancel=cancel), patience=patience, as_json=as_json
-    )
-    text = f"suspended {printable(trader)}" + (" and cancelled its orders" if cancel else "")
-    typer.echo(json.dumps(document) if as_json else text)
+    result = run(node, lambda client: client.suspend(trader, cancel=cancel), patience=patience, as_json=as_json)
+    print_result(result, f"suspended {trader}" + (" and cancelled its orders" if cancel else ""), as_json)
 
 
 def reinstate(
@@ -87,8 +83,8 @@ def reinstate(
 
     Example: orderbook reinstate bob
     """
-    document = run(node, lambda connection: connection.api.reinstate(trader), patience=patience, as_json=as_json)
-    typer.echo(json.dumps(document) if as_json else f"reinstated {printable(trader)}")
+    result = run(node, lambda client: client.reinstate(trader), patience=patience, as_json=as_json)
+    print_result(result, f"reinstated {trader}", as_json)
 
 
 def _change(text: str) -> tuple[str, int]:

@@ -7,30 +7,37 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-import json
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import wraps
 from pathlib import Path
-from typing import Annotated, Any, NamedTuple, NoReturn, TypeVar
+from typing import Annotated, Any, NoReturn, TypeVar
 from urllib.parse import urlsplit
 
-import aiohttp
 import typer
 
+from orderbook.book import Command, CommandResult
 from orderbook.cli.output import EXIT_OUTCOME_UNKNOWN, make_output_optional
-from orderbook.client.addresses import node_urls
-from orderbook.client.api import ApiClient, ApiRejected
+from orderbook.cli.tables import print_json
+from orderbook.client.addresses import LOCAL_NODES, node_urls
+from orderbook.client.async_client import AsyncClient
+from orderbook.client.backend import Document, Result
 from orderbook.client.credentials import ANONYMOUS, ClientCredentials
-from orderbook.server.configuration import LOOPBACK
-from raftgroup.asyncio_runtime import AsyncioRuntime
-from raftgroup.network.sockets import DialledSocket
-from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
+from orderbook.client.errors import (
+    ApiRejected,
+    CommandRejected,
+    GroupError,
+    OutcomeUnknown,
+    RequestRejected,
+    Unavailable,
+)
+from orderbook.protocol.patterns import LOOPBACK
 
 EXIT_REJECTED = 1
 EXIT_USAGE = 2
 EXIT_UNAVAILABLE = 3
-DEFAULT_NODES = "127.0.0.1:8443"
+DEFAULT_NODES = LOCAL_NODES
 
 T = TypeVar("T")
 
@@ -65,30 +72,34 @@ _CREDENTIAL_OPTIONS: dict[str, Any] = {
 _credentials: ContextVar[ClientCredentials] = ContextVar("credentials", default=ANONYMOUS)
 
 
-class CommandClient(ApiClient):
-    """The API client of one command. After its first change, a failure to print no longer ends the command."""
+class _CommandClient(AsyncClient):
+    """The client of one command. After its first change, a failure to print no longer ends the command."""
 
     may_have_changed = False  # whether a change was executed, or its outcome is unknown
 
-    async def call(self, method: str, path: str, **options: Any) -> dict[str, Any]:
+    async def request(self, method: str, *arguments: Any, **options: Any) -> Document:
         if method == "GET":
-            return await super().call(method, path, **options)
+            return await super().request(method, *arguments, **options)
+        with self._changing():
+            return await super().request(method, *arguments, **options)
+
+    async def execute(self, command: Command, *, key: str | None = None) -> CommandResult[int]:
+        with self._changing():
+            return await super().execute(command, key=key)
+
+    async def _run(self, command: Command | Callable[[], Awaitable[Command]], key: str | None) -> Result:
+        with self._changing():
+            return await super()._run(command, key)
+
+    @contextmanager
+    def _changing(self) -> Iterator[None]:
         make_output_optional()
         before, self.may_have_changed = self.may_have_changed, True
         try:
-            return await super().call(method, path, **options)
-        except (ApiRejected, Unavailable):
+            yield
+        except (RequestRejected, Unavailable, ValueError):
             self.may_have_changed = before
             raise
-
-
-class Connection(NamedTuple):
-    """What a command uses to reach the group. Streams that it opens need ``http`` and ``credentials``."""
-
-    runtime: AsyncioRuntime
-    http: aiohttp.ClientSession
-    api: ApiClient
-    credentials: ClientCredentials
 
 
 def parse_nodes(nodes: str, *, mints_tokens: bool = False) -> list[str]:
@@ -135,27 +146,29 @@ def used_credentials() -> ClientCredentials:
     return _credentials.get()
 
 
-async def connect(addresses: list[str], job: Callable[[Connection], Awaitable[T]], *, patience: float = 15.0) -> T:
-    """Run ``job`` with a client for these nodes.
+async def connect(addresses: list[str], job: Callable[[AsyncClient], Awaitable[T]], **options: Any) -> T:
+    """Run ``job`` with a client for these nodes. ``options`` are those of ``AsyncClient``.
 
-    Raises OutcomeUnknown if it fails after one of its changes was executed.
+    Raises typer.BadParameter if the client rejects an argument, and OutcomeUnknown if ``job`` fails after one of its
+    changes was executed.
     """
-    runtime = AsyncioRuntime(_raise)
-    credentials = _credentials.get()
-    async with aiohttp.ClientSession(ws_response_class=DialledSocket) as http:
-        api = CommandClient(runtime, http, addresses, credentials, patience=patience)
+    async with _CommandClient(addresses, credentials=_credentials.get(), **options) as client:
         try:
-            return await job(Connection(runtime, http, api, credentials))
-        except (ApiRejected, Unavailable, typer.BadParameter) as error:
-            if api.may_have_changed:
+            return await job(client)
+        except (RequestRejected, Unavailable, typer.BadParameter, ValueError) as error:
+            if isinstance(error, ValueError) and type(error) is not ValueError:
+                raise  # not about an argument: for example, an answer has an unknown format
+            if client.may_have_changed:
                 raise OutcomeUnknown(f"only a part was executed; then: {error}") from error
+            if isinstance(error, ValueError):
+                raise typer.BadParameter(str(error)) from error
             raise
 
 
-def run(nodes: str, job: Callable[[Connection], Awaitable[T]], *, patience: float = 15.0, as_json: bool = False) -> T:
-    """Run ``job`` against a group. If a request fails, print the error and exit with its code."""
+def run(nodes: str, job: Callable[[AsyncClient], Awaitable[T]], *, as_json: bool = False, **options: Any) -> T:
+    """Run ``job`` as ``connect`` does. If a request fails, print the error and exit with its code."""
     try:
-        return asyncio.run(connect(parse_nodes(nodes), job, patience=patience))
+        return asyncio.run(connect(parse_nodes(nodes), job, **options))
     except GroupError as error:
         fail(error, as_json=as_json)
     except UnicodeEncodeError as error:
@@ -167,9 +180,10 @@ def fail(error: GroupError, *, as_json: bool = False) -> NoReturn:
     code = exit_code_of(error)
     make_output_optional()
     if as_json:
-        typer.echo(json.dumps({"error": _document(error)}))
+        print_json({"error": _document(error)})
     else:
-        typer.echo(f"Error: {_PREFIXES[code]}{error}", err=True)
+        prefix = "rejected: " if isinstance(error, CommandRejected) else _PREFIXES[code]
+        typer.echo(f"Error: {prefix}{error}", err=True)
     raise typer.Exit(code) from error
 
 
@@ -189,7 +203,3 @@ def _document(error: GroupError) -> dict[str, Any]:
         return error.document
     code = _API_CODES[exit_code_of(error)]
     return {"code": code, "message": str(error), "reason": getattr(error, "reason", "")}
-
-
-def _raise(error: BaseException) -> None:
-    raise error

@@ -11,27 +11,22 @@ import secrets
 import sys
 import tempfile
 from collections.abc import Awaitable
-from contextlib import AsyncExitStack, suppress
+from contextlib import AsyncExitStack
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, TypeVar
+from typing import Annotated, Any, TypeVar
 
-import aiohttp
 import typer
 
-from orderbook.book import Fill, Order, Side
+from orderbook.book import CommandResult, Fill, Order, PlaceOrder, Side
 from orderbook.book.events import Accepted
 from orderbook.cli.connection import DEFAULT_NODES, EXIT_REJECTED
-from orderbook.client.api import ApiClient
+from orderbook.client.async_client import AsyncClient
 from orderbook.client.feed import Feed
+from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import LoggedEvent
 from orderbook.server.local_group import LocalGroup, NodeDied, NodeProcess
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import GroupError
-
-if TYPE_CHECKING:  # importing them takes long
-    from orderbook.book import CommandResult
-    from orderbook.client.network import ClientNetwork
-    from orderbook.client.producer import OrderProducer
 
 PAIR = "ETH/USDC"
 NODES = 3
@@ -70,7 +65,7 @@ def demo(
     program = "orderbook" if sys.argv[0].endswith(".py") else sys.argv[0]  # after `make demo`, it is not in PATH
     options = "--auth none --dir market --accounts spot --population 50"
     typer.echo(f"next, a market with simulated traders: {program} local {options}")
-    typer.echo(f"its web page: http://{DEFAULT_NODES}/")
+    typer.echo(f"its web page: http://{DEFAULT_NODES.partition(',')[0]}/")
 
 
 async def _run(directory: Path) -> None:
@@ -80,18 +75,22 @@ async def _run(directory: Path) -> None:
         stack.push_async_callback(group.stop)
         typer.echo("waiting for matching engine group to come online...")
         await group.start({"ORDERBOOK_KEY": secrets.token_hex(16), "ORDERBOOK_LOG": "human"})
-        http = await stack.enter_async_context(aiohttp.ClientSession())
-        show = Demo(group, ApiClient(runtime, http, group.addresses(), patience=WAIT_SECONDS), stack)
+        show = Demo(group, stack)
         await show.trade()
         await show.lose_the_leader()
 
 
 class Demo:
-    def __init__(self, group: LocalGroup, api: ApiClient, stack: AsyncExitStack) -> None:
+    """Has two traders and an observer, each connected to a different node."""
+
+    def __init__(self, group: LocalGroup, stack: AsyncExitStack) -> None:
         self._group = group
-        self._api = api
-        self._stack = stack
-        self._traders: dict[str, OrderProducer] = {}
+        addresses = group.addresses()
+        clients = [AsyncClient(addresses[n:] + addresses[:n], patience=WAIT_SECONDS) for n in range(NODES)]
+        for client in clients:
+            stack.push_async_callback(client.close)
+        alice, bob, self._observer = clients
+        self._traders = {"alice": alice, "bob": bob}
         self._events: Feed[LoggedEvent]
         self._fills: Feed[Fill[int]]
 
@@ -99,7 +98,7 @@ class Demo:
         """Run the tutorial."""
         leader = await self._leader()
         typer.echo(f"matching engine online, leader: {leader}")
-        await self._connect()
+        await self._subscribe()
         typer.echo("matcher subscribed to both trader order streams")
         typer.echo("submitting orders...")
         orders = [
@@ -129,8 +128,6 @@ class Demo:
         await self._group.kill(old)
         outcome = await self._send(Order(5, PAIR, Side.BID, 300_200, 3, "bob"))
         taken = asyncio.get_running_loop().time() - began
-        self._api.addresses = [address for node in self._others(old) if (address := _clients(node))]
-        self._api.address = self._api.addresses[0]
         leader = await self._leader()
         if leader == old.name:
             raise DemoFailed(f"{leader} was killed, but the group still reports it as its leader")
@@ -147,48 +144,32 @@ class Demo:
 
     # --- steps --------------------------------------------------------------------------------------------------------
 
-    async def _connect(self) -> None:
-        """Connect two traders and an observer, each to a different node."""
-        addresses = self._group.addresses()
-        for number, name in enumerate(("alice", "bob")):
-            network = await self._client(addresses[number:] + addresses[:number])
-            self._traders[name] = network.streams.produce(Order)
-        observer = await self._client(addresses[2:] + addresses[:2])
-        self._events = observer.streams.consume(LoggedEvent, pair=PAIR)
-        self._fills = observer.streams.consume(Fill, pair=PAIR)
-        for trader in self._traders.values():
-            await trader.when(WAIT_SECONDS).subscribed()
+    async def _subscribe(self) -> None:
+        self._events = self._observer.open_feed(FeedKind.EVENTS, PAIR)
+        self._fills = self._observer.open_feed(FeedKind.FILLS, PAIR)
         await self._events.when(WAIT_SECONDS).subscribed()
         await self._fills.when(WAIT_SECONDS).subscribed()
 
-    async def _client(self, addresses: list[str]) -> ClientNetwork:
-        from orderbook.client.network import connect
-
-        network = await connect(addresses)
-        self._stack.push_async_callback(network.close)
-        return network
-
     async def _send(self, order: Order) -> CommandResult[int]:
         """Send an order, print it when the observer has received it, and return its outcome."""
-        sent = self._traders[order.trader].send(order)
+        outcome = await self._traders[order.trader].execute(PlaceOrder(order))
+        if outcome.rejected is not None:
+            raise DemoFailed(f"{order} was rejected: {outcome.rejected}")
         while True:
             event = (await _within(anext(self._events), f"{order} at the observer")).typed
             if isinstance(event, Accepted):
                 seen = Order(event.order_id, event.pair, event.side, event.price, event.quantity, event.trader)
                 typer.echo(f"received order: {seen}")
                 break
-        outcome = await _within(sent, f"the outcome of {order}")
-        if outcome.rejected is not None:
-            raise DemoFailed(f"{order} was rejected: {outcome.rejected}")
         if seen != order:
             raise DemoFailed(f"the observer received {seen}, not {order}")
         return outcome
 
     async def _compare_a_follower(self, leader: str, index: int) -> None:
         follower = next(node for node in self._group.nodes if node.name != leader)
-        own = (await self._api.fills(PAIR))["fills"]
+        own = (await self._observer.request("GET", "/v1/fills", {"pair": PAIR}))["fills"]
         query: dict[str, Any] = {"pair": PAIR, "consistency": "weak", "min_index": index}
-        theirs = (await self._api.call("GET", "/v1/fills", query=query, address=_clients(follower)))["fills"]
+        theirs = (await self._observer.request("GET", "/v1/fills", query, node=_clients(follower)))["fills"]
         result = "consistent" if own == theirs else "NOT consistent"
         typer.echo(f"follower {follower.name} sees {len(theirs)} fills ({result} with leader)")
         if own != theirs:
@@ -198,27 +179,22 @@ class Demo:
         """Wait until all nodes have applied the same ``index`` or later. Return it, and the state hash of each node."""
         async with asyncio.timeout(WAIT_SECONDS):
             while True:
-                statuses = []
-                for node in self._group.nodes:
-                    with suppress(GroupError):
-                        statuses.append(await self._api.group(_clients(node), consistency="weak"))
-                applied = {status["applied"] for status in statuses}
+                answers = (await self._observer.statuses()).values()
+                statuses = [status for status in answers if not isinstance(status, GroupError)]
+                applied = {status.applied for status in statuses}
                 if len(statuses) == NODES and len(applied) == 1 and min(applied) >= index:
-                    hashes = {status["name"]: status["state_hash"] for status in statuses}
+                    hashes = {status.name: status.state_hash for status in sorted(statuses, key=lambda one: one.name)}
                     return {"index": applied.pop(), **hashes}
                 await asyncio.sleep(0.05)
 
     async def _leader(self) -> str:
         name = None
         while name is None:  # a node can lose its leader between the strong read and its answer
-            name = (await self._api.group(consistency="strong"))["leader"]
-        return str(name)
+            name = (await self._observer.status(consistency="strong")).leader
+        return name
 
     def _node(self, name: str) -> NodeProcess:
         return next(node for node in self._group.nodes if node.name == name)
-
-    def _others(self, one: NodeProcess) -> list[NodeProcess]:
-        return [node for node in self._group.nodes if node is not one]
 
 
 async def _within(awaitable: Awaitable[T], what: str) -> T:

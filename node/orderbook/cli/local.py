@@ -19,7 +19,7 @@ from orderbook.cli.connection import EXIT_REJECTED, EXIT_USAGE
 from orderbook.cli.local_gateway import start_gateway
 from orderbook.cli.node import AccountsOption, AssetsOption, PairsOption
 from orderbook.cli.output import make_output_optional
-from orderbook.client.api import ApiClient
+from orderbook.client.async_client import AsyncClient
 from orderbook.installation import INTERPRETED
 from orderbook.protocol import patterns
 from orderbook.server.initial_market import order_book
@@ -153,14 +153,15 @@ async def _run(
         log = os.environ.get("ORDERBOOK_LOG", "human")
         await group.start({"ORDERBOOK_KEY": _key(directory), "ORDERBOOK_LOG": log, **environment})
         _print_nodes(group)
-        async with group.http_session() as http:
-            await _print_leader(group, ApiClient(runtime, http, group.addresses(), patience=ONLINE_SECONDS))
-            _print_addresses(group)
-            if gateway_port is not None:
-                await start_gateway(group, directory, gateway_port)
-            for name, arguments in services.items():
-                await group.start_service(name, arguments)
-            await _supervise(group, ApiClient(runtime, http, group.addresses(), patience=RESTART_SECONDS / 2))
+        async with AsyncClient(group.addresses(), ca=group.ca, patience=ONLINE_SECONDS) as client:
+            await _print_leader(group, client)
+        _print_addresses(group)
+        if gateway_port is not None:
+            await start_gateway(group, directory, gateway_port)
+        for name, arguments in services.items():
+            await group.start_service(name, arguments)
+        async with AsyncClient(group.addresses(), ca=group.ca, patience=RESTART_SECONDS / 2) as client:
+            await _supervise(group, client)
 
     try:
         await _until_stopped(serve(), stop)
@@ -174,7 +175,7 @@ async def _run(
         await group.stop()
 
 
-async def _supervise(group: LocalGroup, api: ApiClient) -> None:
+async def _supervise(group: LocalGroup, client: AsyncClient) -> None:
     """Restart nodes that exit, and report services that exit. Return when no node can be started any more."""
     starting = asyncio.Lock()  # a node finds its peers through those that were started before it
 
@@ -182,7 +183,7 @@ async def _supervise(group: LocalGroup, api: ApiClient) -> None:
         while True:
             await _report_exit(node)
             typer.echo(f"restarting {node.name} in {RESTART_SECONDS:g} s")
-            await asyncio.gather(asyncio.sleep(RESTART_SECONDS), _print_leader(group, api))
+            await asyncio.gather(asyncio.sleep(RESTART_SECONDS), _print_leader(group, client))
             try:
                 async with starting:
                     await group.start_node(node)
@@ -190,7 +191,7 @@ async def _supervise(group: LocalGroup, api: ApiClient) -> None:
                 typer.echo(f"{node.name} stays down: {error}", err=True)
                 return
             typer.echo(f"{node.name} is running again")
-            await _print_leader(group, api)
+            await _print_leader(group, client)
 
     reports = [asyncio.create_task(_report_exit(service)) for service in group.services.values()]
     try:
@@ -213,20 +214,20 @@ async def _until_stopped(job: Coroutine[Any, Any, None], stop: asyncio.Event) ->
         await asyncio.wait([running])
 
 
-async def _print_leader(group: LocalGroup, api: ApiClient) -> None:
+async def _print_leader(group: LocalGroup, client: AsyncClient) -> None:
     spare_nodes = sum(node.running for node in group.nodes) - (len(group.nodes) // 2 + 1)
     if spare_nodes < 0:
         typer.echo("the group takes no orders until a majority of its nodes runs")
         return
     try:
-        status = await api.group(consistency="strong")
+        status = await client.status(consistency="strong")
     except GroupError as error:
         typer.echo(f"the group is not online: {error}", err=True)
         return
-    typer.echo("standby" if status["phase"] == "standby" else f"online, leader: {status['leader']}")
+    typer.echo("standby" if status.phase == "standby" else f"online, leader: {status.leader}")
     if spare_nodes:
         for node in group.nodes:
-            if node.name == status["leader"] and node.process is not None:
+            if node.name == status.leader and node.process is not None:
                 typer.echo(f"to see the group continue without its leader: kill -9 {node.process.pid}")
 
 

@@ -1,27 +1,33 @@
-"""``orderbook book``, ``fills`` and ``pairs``. Prices and quantities are decimals, in JSON ticks and lots."""
+"""``orderbook book``, ``fills`` and ``pairs``. Prices and quantities are decimals."""
 
 from __future__ import annotations
 
-import json
-from collections.abc import Callable
-from datetime import UTC, datetime
+from collections.abc import Iterable
+from decimal import Decimal
 from typing import Annotated, Any
 
 import typer
 from rich.table import Table
 
-from orderbook.cli.connection import DEFAULT_NODES, AsJson, Connection, Nodes, Patience, run
-from orderbook.cli.increments import Increments, all_increments, increments_of
-from orderbook.cli.tables import PlainTable, show
-from orderbook.client.api import ApiRejected
-from orderbook.client.history import MAX_ROWS, NO_HISTORY, HistoryClient
+from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
+from orderbook.cli.options import PairArgument, PairFilter, PairOption, one_pair
+from orderbook.cli.tables import PlainTable, print_json, show, time_of
+from orderbook.client.async_client import AsyncClient
+from orderbook.client.backend import Consistency, Document
+from orderbook.client.errors import ApiRejected
+from orderbook.client.pairs import Pair, plain
+from orderbook.client.records import Book
+from orderbook.client.routes import joined
 from orderbook.protocol.strict import whole_number
 
+HISTORY_ROWS = 1000  # in an answer
+_FILL_FIELDS = (  # those that the history and the nodes both have
+    "sequence", "time_ms", "pair", "trade_id", "taker_side", "bid_order_id", "ask_order_id", "bid_trader", "ask_trader",
+)  # fmt: skip
+_OPTIONAL_SETTINGS = ("max_value", "reference_price", "collar_bps", "maker_fee", "taker_fee")
+_SETTINGS = ("max_quantity", "min_price", "max_price", *_OPTIONAL_SETTINGS)
+
 Weak = Annotated[bool, typer.Option("--weak", help="Read the node's own state, which may be stale.")]
-Levels = list[list[int]]
-PairArgument = Annotated[str, typer.Argument(help="Pair, such as ETH/USDC.")]
-PairFilter = Annotated[str | None, typer.Argument(help="Show only this pair, such as ETH/USDC.")]
-PairOption = Annotated[str | None, typer.Option("--pair", help="The same as the argument.", hidden=True)]
 
 
 def book(
@@ -34,22 +40,19 @@ def book(
 ) -> None:
     """Show the best price levels of a pair.
 
-    With --json, prices are in ticks and quantities in lots.
-
     Exit codes: 0 done, 2 unknown pair or invalid arguments, 3 unavailable.
 
     Example: orderbook book ETH/USDC --depth 5
     """
 
-    async def job(connection: Connection) -> tuple[Increments, dict[str, Any]]:
-        units = await increments_of(connection, pair)
-        return units, await connection.api.book(pair, depth, consistency=consistency(weak))
+    async def job(client: AsyncClient) -> Book:
+        return await client.book(pair, depth, consistency=_consistency(weak))
 
-    units, document = run(node, job, patience=patience, as_json=as_json)
+    found = run(node, job, patience=patience, as_json=as_json)
     if as_json:
-        typer.echo(json.dumps(document))
+        print_json(found)
     else:
-        show(ladder(units, document["bids"], document["asks"]))
+        show(_ladder(found))
 
 
 def fills(
@@ -67,7 +70,7 @@ def fills(
 ) -> None:
     """List the latest fills, oldest first.
 
-    They come from the history if the group has one. With --json, prices are in ticks and quantities in lots.
+    They come from the history if the group has one.
 
     Exit codes: 0 done, 1 unknown pair, 2 invalid arguments, 3 unavailable.
 
@@ -76,43 +79,50 @@ def fills(
     pair = one_pair(pair, pair_option)
     after = None if since is None else _sequence(since)
 
-    async def job(connection: Connection) -> tuple[dict[str, Increments], dict[str, Any]]:
-        document = None if recent else await _from_history(connection, pair, after, limit, weak)
-        document = document or await connection.api.fills(pair, after, limit, consistency=consistency(weak))
-        return await all_increments(connection), document
+    async def job(client: AsyncClient) -> Document:
+        # The typed methods of the client can't continue after a sequence in the history, and don't report gaps.
+        query = {"pair": pair, "since": joined(after), "limit": limit, "consistency": _consistency(weak)}
+        answer = None if recent else await _from_history(client, query)
+        answer = answer or await client.request("GET", "/v1/fills", query)
+        names = {fill["pair"] for fill in answer["fills"]}
+        pairs = {name: await client.pair(name, consistency="weak") for name in names}
+        return answer | {"fills": [_in_decimals(fill, pairs[fill["pair"]]) for fill in answer["fills"]]}
 
-    known, document = run(node, job, patience=patience, as_json=as_json)
+    document = run(node, job, patience=patience, as_json=as_json)
     if as_json:
-        typer.echo(json.dumps(document))
+        print_json(document)
         return
     table = PlainTable("sequence", "time", "pair", "taker", "price", "quantity", "bid", "ask")
     for fill in document["fills"]:
-        units = known[fill["pair"]]
-        numbers = (units.price(fill["price"]), units.quantity(fill["quantity"]))
+        numbers = (f"{fill['price']:f}", f"{fill['quantity']:f}")
         sequence = ",".join(str(part) for part in fill["sequence"])
         ids = (str(fill["bid_order_id"]), str(fill["ask_order_id"]))
         table.add_row(sequence, time_of(fill["time_ms"]), fill["pair"], fill["taker_side"], *numbers, *ids)
     show(table)
 
 
-async def _from_history(
-    connection: Connection, pair: str | None, after: tuple[int, int] | None, limit: int, weak: bool
-) -> dict[str, Any] | None:
+def _in_decimals(fill: Document, pair: Pair) -> Document:
+    numbers = {"price": pair.tick.times(fill["price"]), "quantity": pair.lot.times(fill["quantity"])}
+    return {name: fill[name] for name in _FILL_FIELDS} | numbers
+
+
+async def _from_history(client: AsyncClient, query: Document) -> Document | None:
     """Read fills page by page. Return None if the group has no history."""
-    found: list[dict[str, Any]] = []
-    cursor = {"since": after}
+    found: list[Document] = []
+    is_forwards, limit = query["since"] is not None, query["limit"]
+    cursor: Document = {}
     while True:
-        size = min(limit - len(found), MAX_ROWS)
+        size = min(limit - len(found), HISTORY_ROWS)
         try:
-            page = await HistoryClient(connection.api).fills(pair, limit=size, consistency=consistency(weak), **cursor)
+            page = await client.request("GET", "/v1/history/fills", query | cursor | {"limit": size})
         except ApiRejected as error:
-            if error.code == NO_HISTORY:
+            if error.code == "no_history":
                 return None
             raise
-        found = page["fills"] + found if after is None else found + page["fills"]
+        found = found + page["fills"] if is_forwards else page["fills"] + found
         if len(found) == limit or not page["more"]:
             break
-        cursor = {"before": found[0]["sequence"]} if after is None else {"since": found[-1]["sequence"]}
+        cursor = {"since": joined(found[-1]["sequence"])} if is_forwards else {"before": joined(found[0]["sequence"])}
     if page["gaps"]:
         typer.echo("Warning: the history has gaps; GET /v1/history lists them", err=True)
     return {"index": page["index"], "fills": found, "more": page["more"], "gap": page["gaps"] > 0}
@@ -137,93 +147,70 @@ def pairs(
     """List the trading pairs, define one, or change one.
 
     The tick and lot of a pair can't be changed later. --set accepts max_quantity, min_price, max_price, max_value and
-    reference_price as decimals, collar_bps in basis points, and maker_fee and taker_fee in millionths.
+    reference_price as decimals, collar_bps in basis points, and maker_fee and taker_fee as fractions (0.001).
 
     Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
     Example: orderbook pairs --define ETH/USDC --tick 0.01 --lot 0.001
     """
-    steps = {name: step for name, step in (("tick", tick), ("lot", lot)) if step is not None}
-    if steps and define is None:
+    if (tick, lot) != (None, None) and define is None:
         raise typer.BadParameter("--tick and --lot require --define; they can't be changed later")
     if (change is None) != (not settings):
         raise typer.BadParameter("--change requires --set, and --set requires --change")
+    changes = dict(map(_setting, settings or ()))
 
-    async def job(connection: Connection) -> dict[str, Any]:
+    async def job(client: AsyncClient) -> tuple[list[Pair], bool]:
         if define is not None:
-            await connection.api.define_pair({"pair": define, **steps})
+            await client.define_pair(define, "1" if tick is None else tick, "1" if lot is None else lot)
         if change is not None:
-            units = await increments_of(connection, change)
-            await connection.api.change_pair(change, dict(_setting(text, units) for text in settings or ()))
-        return await connection.api.pairs()
+            await client.change_pair(change, **changes)
+        return list((await client.pairs()).values()), (await client.request("GET", "/v1/pairs"))["halted"]
 
-    document = run(node, job, patience=patience, as_json=as_json)
+    found, all_halted = run(node, job, patience=patience, as_json=as_json)
     if as_json:
-        typer.echo(json.dumps(document))
+        print_json({"pairs": found, "halted": all_halted})
         return
-    show(_pairs_table(document["pairs"]))
-    if document["halted"]:
+    show(_pairs_table(found))
+    if all_halted:
         typer.echo("the kill switch is on: all pairs reject new orders")
 
 
-def _setting(text: str, units: Increments) -> tuple[str, int | str]:
-    """Convert NAME=VALUE to a field of the API. Raises typer.BadParameter."""
-    parsers: dict[str, Callable[[str], int]] = {
-        "max_quantity": units.lots,
-        "max_value": units.quote.count,
-        **dict.fromkeys(("min_price", "max_price", "reference_price"), units.ticks),
-        **dict.fromkeys(("collar_bps", "maker_fee", "taker_fee"), whole_number),
-    }
+def _setting(text: str) -> tuple[str, Any]:
+    """Convert NAME=VALUE to an argument of ``change_pair``. Raises typer.BadParameter."""
     name, _, value = text.partition("=")
-    if name not in parsers:
-        raise typer.BadParameter(f"unknown setting {name!r}; expected {', '.join(parsers)}")
+    if name not in _SETTINGS:
+        raise typer.BadParameter(f"unknown setting {name!r}; expected {', '.join(_SETTINGS)}")
     try:
-        number = 0 if value == "0" else parsers[name](value)
+        return name, whole_number(value) if name == "collar_bps" else value
     except ValueError as error:
         raise typer.BadParameter(f"{name}: {error}") from error
-    return name, str(number) if name == "max_value" else number
 
 
-def _pairs_table(documents: list[dict[str, Any]]) -> PlainTable:
+def _pairs_table(pairs: Iterable[Pair]) -> PlainTable:
     table = PlainTable("pair", "tick", "lot", "prices", "max quantity", "state", "settings")
-    for pair in documents:
-        units = Increments.of(pair)
-        forms: dict[str, Callable[[Any], str]] = {"max_value": units.quote.amount, "reference_price": units.price}
-        forms |= dict.fromkeys(("collar_bps", "maker_fee", "taker_fee"), str)
-        settings = " ".join(f"{name}={form(pair[name])}" for name, form in forms.items() if int(pair.get(name, 0)))
-        prices = f"{units.price(pair['min_price'])} .. {units.price(pair['max_price'])}"
-        limits = (prices, units.quantity(pair["max_quantity"]))
-        table.add_row(
-            units.pair, pair["tick"], pair["lot"], *limits, "halted" if pair["halted"] else "trading", settings
-        )
+    for pair in pairs:
+        values = {name: getattr(pair, name) for name in _OPTIONAL_SETTINGS}
+        settings = " ".join(f"{name}={plain(Decimal(value))}" for name, value in values.items() if value)
+        steps = (f"{pair.tick.size:f}", f"{pair.lot.size:f}")
+        limits = (f"{pair.min_price:f} .. {pair.max_price:f}", f"{pair.max_quantity:f}")
+        table.add_row(pair.name, *steps, *limits, "halted" if pair.halted else "trading", settings)
     return table
 
 
-def consistency(weak: bool) -> str:
+def _consistency(weak: bool) -> Consistency:
     return "weak" if weak else "strong"
 
 
-def one_pair(argument: str | None, option: str | None) -> str | None:
-    if argument is not None and option is not None and argument != option:
-        raise typer.BadParameter(f"give one pair, not both {argument} and {option}")
-    return argument if argument is not None else option
-
-
-def ladder(units: Increments, bids: Levels, asks: Levels) -> Table:
+def _ladder(book: Book) -> Table:
     """Return a table with the asks above the bids, the best ones in the middle."""
-    table = Table(title=units.pair, box=None, title_justify="left")
+    table = Table(title=book.pair, box=None, title_justify="left")
     for name in ("orders", "bid", "price", "ask", "orders"):
         table.add_column(name, justify="center" if name == "price" else "right")
-    for price, quantity, count in reversed(asks):
-        table.add_row("", "", f"[red]{units.price(price)}[/red]", units.quantity(quantity), str(count))
-    for price, quantity, count in bids:
-        table.add_row(str(count), units.quantity(quantity), f"[green]{units.price(price)}[/green]", "", "")
+    for price, quantity, count in reversed(book.asks):
+        table.add_row("", "", f"[red]{price:f}[/red]", f"{quantity:f}", str(count))
+    for price, quantity, count in book.bids:
+        table.add_row(str(count), f"{quantity:f}", f"[green]{price:f}[/green]", "", "")
     return table
-
-
-def time_of(milliseconds: int) -> str:
-    """Format a time in UTC, with milliseconds."""
-    return datetime.fromtimestamp(milliseconds / 1000, UTC).strftime("%H:%M:%S.%f")[:-3]
 
 
 def _sequence(text: str) -> tuple[int, int]:

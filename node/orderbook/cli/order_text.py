@@ -1,121 +1,135 @@
-"""Describe orders and their events for the terminal, in decimals."""
+"""Describe orders and their events for the terminal."""
 
 from __future__ import annotations
 
-import json
+from collections.abc import Mapping
 from decimal import Decimal
 from itertools import pairwise
-from typing import Any
 
 import typer
 
-from orderbook.cli.increments import Increments
-from orderbook.cli.market import time_of
-from orderbook.cli.tables import PlainTable, printable
+from orderbook.book import (
+    Accepted,
+    Amended,
+    Cancelled,
+    CancelledAll,
+    Continued,
+    Event,
+    Execution,
+    Expired,
+    Fill,
+    OrderState,
+    OrderStatus,
+    Report,
+    Side,
+)
+from orderbook.cli.tables import PlainTable, print_json, printable, time_of
+from orderbook.client.backend import Result
+from orderbook.client.pairs import Pair, plain
 
 MARKET = "market"
-_REPEATED_BY_REPORT = ("accepted", "amended", "cancelled", "expired")
+
+Pairs = Mapping[str, Pair]
+AnyOrder = OrderState[Decimal] | Report[Decimal]
 
 
-def print_events(document: dict[str, Any], known: dict[str, Increments], as_json: bool) -> None:
+def print_events(result: Result, pairs: Pairs, as_json: bool) -> None:
     if as_json:
-        typer.echo(json.dumps(document))
+        print_json(result)
         return
-    for event, following in pairwise([*document["events"], {}]):
-        is_reported = following.get("event") == "report" and following["order_id"] == event.get("order_id")
-        if is_reported and event["event"] in _REPEATED_BY_REPORT:
-            continue
-        if event.get("execution") != "trade" or event["last_fee"] != "0":
-            typer.echo(printable(sentence(event, known)))
-    if document["events_omitted"]:
-        typer.echo(f"{document['events_omitted']} more events are not shown")
+    for event, following in pairwise([*result.events, None]):
+        if event is not None and _adds_information(event, following):
+            typer.echo(printable(sentence(event, pairs)))
+    if result.events_omitted:
+        typer.echo(f"{result.events_omitted} more events are not shown")
 
 
-def sentence(event: dict[str, Any], known: dict[str, Increments]) -> str:
-    """Describe an event of an order, in decimals."""
-    kind = event["event"]
-    units = known.get(event.get("pair", ""))
-    if kind == "cancelled_all":
-        rest = "; the others can't trade any more and are cancelled next" if event["more"] else ""
-        return f"cancelled orders of {event['trader']}: {event['orders']}{rest}"
-    if units is None:
-        return json.dumps(event)
-    if kind == "report":
-        return _report(event, units)
-    quantity = units.quantity(event["quantity"])
-    if kind == "fill":
-        ids = f"bid {event['bid_order_id']}, ask {event['ask_order_id']}"
-        return f"filled {quantity} {units.pair} at {units.price(event['price'])} ({ids})"
-    price = MARKET if event["price"] is None else units.price(event["price"])
-    order = f"order {event['order_id']}: {event['side']} {quantity} {units.pair} at {price}"
-    if kind == "cancelled":
-        return f"cancelled {order}, {units.quantity(event['open'])} open ({event['reason'].replace('_', ' ')})"
-    if kind == "continued" and event["resting"] == 0:
-        return f"continued order {event['order_id']}: {units.quantity(event['open'])} {units.pair} still to match"
-    if kind in ("accepted", "amended", "continued"):
-        return f"{kind} {order}, {units.quantity(event['resting'])} resting"
-    return f"{kind} {order}"
+def _adds_information(event: Event[Decimal], following: Event[Decimal] | None) -> bool:
+    """A report repeats the event of its order before it. The report of a trade adds only the fee to the fill."""
+    if isinstance(event, Accepted | Amended | Cancelled | Expired):
+        return not (isinstance(following, Report) and following.order_id == event.order_id)
+    return not (isinstance(event, Report) and event.execution == Execution.TRADE and not event.last_fee)
 
 
-def open_table(orders: list[dict[str, Any]], known: dict[str, Increments]) -> PlainTable:
+def sentence(event: Event[Decimal], pairs: Pairs) -> str:
+    """Describe an event of an order."""
+    match event:
+        case CancelledAll():
+            rest = "; the others can't trade any more and are cancelled next" if event.more else ""
+            return f"cancelled orders of {event.trader}: {event.orders}{rest}"
+        case Report():
+            return _report(event, pairs)
+        case Fill():
+            ids = f"bid {event.bid_order_id}, ask {event.ask_order_id}"
+            return f"filled {event.quantity:f} {event.pair} at {event.price:f} ({ids})"
+        case Continued() if not event.resting:
+            return f"continued order {event.order_id}: {event.open:f} {event.pair} still to match"
+        case Accepted() | Amended() | Continued() | Cancelled() | Expired():
+            what = f"{event.side} {event.quantity:f} {event.pair} at {_price(event.price)}"
+            order = f"{event.kind} order {event.order_id}: {what}"
+            if isinstance(event, Cancelled):
+                return f"{order}, {event.open:f} open{_reason(event.reason)}"
+            return order if isinstance(event, Expired) else f"{order}, {event.resting:f} resting"
+    return repr(event)
+
+
+def open_table(orders: list[OrderState[Decimal]], pairs: Pairs) -> PlainTable:
     table = PlainTable("id", "pair", "side", "price", "open", "quantity", "trader", "time in force", "terms")
     for order in orders:
-        units = known[order["pair"]]
-        numbers = (_price(order, units), units.quantity(order["open"]), units.quantity(order["quantity"]))
-        force = order["time_in_force"] + (" post-only" if order["post_only"] else "")
-        terms = ", ".join(_terms(order, units))
-        table.add_row(str(order["id"]), order["pair"], order["side"], *numbers, order["trader"], force, terms)
+        numbers = (_price(order.price), f"{order.open:f}", f"{order.quantity:f}")
+        force = order.time_in_force + (" post-only" if order.post_only else "")
+        terms = ", ".join(_terms(order, pairs))
+        table.add_row(str(order.id), order.pair, order.side, *numbers, order.trader, force, terms)
     return table
 
 
-def finished_table(orders: list[dict[str, Any]], known: dict[str, Increments]) -> PlainTable:
+def finished_table(orders: list[OrderState[Decimal]], pairs: Pairs) -> PlainTable:
     table = PlainTable("id", "time", "pair", "side", "price", "filled", "average", "fee", "status", "terms")
     for order in orders:
-        units, ticks = known[order["pair"]], order["average_price"]
-        average = "" if ticks is None else f"{(Decimal(f'{ticks:.2f}') * units.tick).normalize():f}"
-        numbers = (_price(order, units), units.quantity(order["filled"]), average, _fee(order, "fee", units))
-        ending = (order["status"] + _reason(order), ", ".join(_terms(order, units)))
-        table.add_row(str(order["id"]), time_of(order["updated_ms"]), order["pair"], order["side"], *numbers, *ending)
+        time = "" if order.updated_ms is None else time_of(order.updated_ms)
+        average = "" if order.average_price is None else plain(Decimal(order.average_price))
+        numbers = (_price(order.price), f"{order.filled:f}", average, _fee(order, order.fee))
+        ending = (order.status + _reason(order.reason), ", ".join(_terms(order, pairs)))
+        table.add_row(str(order.id), time, order.pair, order.side, *numbers, *ending)
     return table
 
 
-def _report(report: dict[str, Any], units: Increments) -> str:
-    execution, name = report["execution"], f"order {report['order_id']}"
-    if execution == "trade":
-        return f"{name} paid a fee of {_fee(report, 'last_fee', units)}"
-    verb = {"new": "accepted", "ended": report["status"]}.get(execution, execution)
-    what = f"{units.quantity(report['quantity'])} {units.pair}" if report["quantity"] else units.pair
-    order = f"{verb} {name}: {report['side']} {what} at {_price(report, units)}"
-    if report["filled"]:
-        order += f", {units.quantity(report['filled'])} filled"
-    return ", ".join([order, *_terms(report, units)]) + _reason(report)
+def _report(report: Report[Decimal], pairs: Pairs) -> str:
+    name = f"order {report.order_id}"
+    if report.execution == Execution.TRADE:
+        return f"{name} paid a fee of {_fee(report, report.last_fee)}"
+    verb = {"new": "accepted", "ended": report.status}.get(report.execution, report.execution)
+    what = f"{report.quantity:f} {report.pair}" if report.quantity else report.pair
+    order = f"{verb} {name}: {report.side} {what} at {_price(report.price)}"
+    if report.filled:
+        order += f", {report.filled:f} filled"
+    return ", ".join([order, *_terms(report, pairs)]) + _reason(report.reason)
 
 
-def _terms(order: dict[str, Any], units: Increments) -> list[str]:
-    """Return the terms that a plain order doesn't have. ``order`` may also be a report."""
-    trigger = "take profit" if order.get("take_profit") else "stop"
-    forms: dict[str, tuple[str, Any]] = {
-        "funds": ("for {}", units.quote.named),
-        "worst_price": ("worst price {}", units.price),
-        "display": ("displays {}", units.quantity),
-        "trigger_price": (trigger + " {}", units.price),
-        "trailing_ticks": ("trailing by {}", units.price),
-        "trailing_bps": ("trailing by {} bps", str),
-        "linked_order_id": ("linked to {}", str),
-    }
-    terms = [form.format(show(order[name])) for name, (form, show) in forms.items() if int(order.get(name) or 0)]
-    if order.get("client_order_id"):
-        terms.append(f"client id {order['client_order_id']}")
-    return [*terms, "waiting"] if order.get("status") == "waiting" else terms
+def _terms(order: AnyOrder, pairs: Pairs) -> list[str]:
+    """Return the terms that a plain order doesn't have."""
+    terms = [
+        order.funds and f"for {plain(order.funds)} {order.pair.partition('/')[2]}",
+        order.worst_price and f"worst price {order.worst_price:f}",
+        order.display and f"displays {order.display:f}",
+        order.trigger_price and f"{'take profit' if order.take_profit else 'stop'} {order.trigger_price:f}",
+        order.trailing_ticks and f"trailing by {pairs[order.pair].tick.times(order.trailing_ticks):f}",
+        order.trailing_bps and f"trailing by {order.trailing_bps} bps",
+        order.linked_order_id and f"linked to {order.linked_order_id}",
+        order.client_order_id and f"client id {order.client_order_id}",
+        order.status == OrderStatus.WAITING and "waiting",
+    ]
+    return [str(term) for term in terms if term]
 
 
-def _price(order: dict[str, Any], units: Increments) -> str:
-    return MARKET if order["price"] is None else units.price(order["price"])
+def _price(price: Decimal | None) -> str:
+    return MARKET if price is None else f"{price:f}"
 
 
-def _fee(order: dict[str, Any], field: str, units: Increments) -> str:
-    return (units.base if order["side"] == "bid" else units.quote).named(order[field])
+def _fee(order: AnyOrder, amount: Decimal) -> str:
+    base, _, quote = order.pair.partition("/")
+    return f"{plain(amount)} {base if order.side == Side.BID else quote}"
 
 
-def _reason(order: dict[str, Any]) -> str:
-    return f" ({order['reason'].replace('_', ' ')})" if order["reason"] else ""
+def _reason(reason: str | None) -> str:
+    return f" ({reason.replace('_', ' ')})" if reason else ""

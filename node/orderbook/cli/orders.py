@@ -2,35 +2,24 @@
 
 from __future__ import annotations
 
-import json
-import math
-from typing import Annotated, Any
+from decimal import Decimal
+from typing import Annotated
 
 import typer
 
-from orderbook.book.constants import MAX_FINISHED_KEPT, MAX_TIMEOUT_MS
-from orderbook.cli.connection import DEFAULT_NODES, AsJson, Connection, Nodes, Patience, run
-from orderbook.cli.increments import Increments, all_increments, increments_of
-from orderbook.cli.market import PairFilter, PairOption, one_pair
-from orderbook.cli.order_text import finished_table, open_table, print_events
-from orderbook.cli.program import option_parser
-from orderbook.cli.tables import show
-from orderbook.client.api import ApiRejected, checked_key
-from raftgroup.sessions.errors import OutcomeUnknown
+from orderbook.book import OrderState
+from orderbook.book.constants import MAX_TIMEOUT_MS
+from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
+from orderbook.cli.options import Key, PairFilter, PairOption, TraderName, new_key, one_pair
+from orderbook.cli.order_text import Pairs, finished_table, open_table, print_events
+from orderbook.cli.tables import print_json, print_result, show
+from orderbook.client.async_client import AsyncClient
+from orderbook.client.backend import Result
+from orderbook.client.errors import ApiRejected, OutcomeUnknown
 
 FINISHED = ("filled", "cancelled", "expired")
-PAGE_ORDERS = 1000
 
-Key = Annotated[
-    str | None,
-    typer.Option(
-        "--key",
-        help="Idempotency key: commands repeated with the same key are executed once.",
-        parser=option_parser(checked_key),
-    ),
-]
 ClientId = Annotated[str | None, typer.Option(metavar="TEXT", help="Client order id, instead of the order id.")]
-TraderName = Annotated[str | None, typer.Option(metavar="NAME", help="Trader; by default the caller.")]
 
 
 def cancel(
@@ -62,17 +51,15 @@ def cancel(
     if pair is not None and not every and (quantity is None or key is None):
         raise typer.BadParameter("--pair requires --all, or an order id with --quantity and --key")
 
-    async def job(connection: Connection) -> tuple[dict[str, Increments], dict[str, Any]]:
-        known = await all_increments(connection)
+    async def job(client: AsyncClient) -> tuple[Result, Pairs]:
+        pairs = await client.pairs()
         if order is None:
-            return known, await connection.api.cancel_all(trader, pair, key)
-        lots = None
-        if quantity is not None:
-            lots = (await _increments_of_order(connection, order, trader, pair, key)).lots(quantity)
-        return known, await connection.api.cancel(order, lots, trader, key)
+            return await client.cancel_all(pair, trader=trader or "", key=key or new_key()), pairs
+        if quantity is not None and key is not None and pair is None:
+            await _require_known(client, order, trader)
+        return await client.cancel(order, quantity, pair=pair, trader=trader or "", key=key or new_key()), pairs
 
-    known, document = run(node, job, patience=patience, as_json=as_json)
-    print_events(document, known, as_json)
+    print_events(*run(node, job, patience=patience, as_json=as_json), as_json)
 
 
 def cancel_after(
@@ -89,12 +76,12 @@ def cancel_after(
     Example: orderbook cancel-after 60 --trader bob
     """
 
-    async def job(connection: Connection) -> dict[str, Any]:
-        return await connection.api.cancel_all_after(math.ceil(seconds * 1000), trader)
+    async def job(client: AsyncClient) -> Result:
+        return await client.cancel_all_after(seconds, trader=trader or "", key=new_key())
 
-    document = run(node, job, patience=patience, as_json=as_json)
+    result = run(node, job, patience=patience, as_json=as_json)
     text = f"all orders will be cancelled in {seconds:g} s" if seconds else "the timer is stopped"
-    typer.echo(json.dumps(document) if as_json else text)
+    print_result(result, text, as_json)
 
 
 def amend(
@@ -129,17 +116,16 @@ def amend(
     if price is None and quantity is None:
         raise typer.BadParameter("give --price, --quantity or both")
 
-    async def job(connection: Connection) -> tuple[Increments, dict[str, Any]]:
-        units = await _increments_of_order(connection, order, trader, pair, key)
-        changes: dict[str, Any] = {"trader": trader} if trader is not None else {}
-        if price is not None:
-            changes["price"] = units.ticks(price)
-        if quantity is not None:
-            changes["quantity"] = units.lots(quantity)
-        return units, await connection.api.amend(order, changes, key)
+    async def job(client: AsyncClient) -> tuple[Result, Pairs]:
+        pairs = await client.pairs()
+        if key is not None and pair is None:
+            await _require_known(client, order, trader)
+        result = await client.amend(
+            order, price=price, quantity=quantity, pair=pair, trader=trader or "", key=key or new_key()
+        )
+        return result, pairs
 
-    units, document = run(node, job, patience=patience, as_json=as_json)
-    print_events(document, {units.pair: units}, as_json)
+    print_events(*run(node, job, patience=patience, as_json=as_json), as_json)
 
 
 def orders(
@@ -165,58 +151,39 @@ def orders(
     pair = one_pair(pair, pair_option)
     order = _one_id(id, client_id)
 
-    async def job(connection: Connection) -> tuple[dict[str, Increments], dict[str, Any]]:
-        if order is not None:
-            document: dict[str, Any] = {"orders": [await connection.api.order(order, trader)], "more": False}
-        elif finished:
-            most = min(limit or MAX_FINISHED_KEPT, MAX_FINISHED_KEPT)
-            document = await connection.api.finished_orders(trader, pair, limit=most)
+    async def job(client: AsyncClient) -> tuple[list[OrderState[Decimal]], Pairs]:
+        if order is None:
+            found = await (client.finished_orders if finished else client.orders)(pair, trader=trader or "")
+        elif (one := await client.order(order, trader=trader or "")) is not None:
+            found = [one]
         else:
-            document = await _pages(connection, trader, pair, limit)
-        return await all_increments(connection), document  # read second: the node has applied their definition by now
+            raise ApiRejected(404, {"code": "unknown_order", "message": _unknown(order)})
+        return found, await client.pairs()
 
-    known, document = run(node, job, patience=patience, as_json=as_json)
+    found, pairs = run(node, job, patience=patience, as_json=as_json)
+    shown, more = found[:limit], limit is not None and len(found) > limit
     if as_json:
-        typer.echo(json.dumps(document))
+        print_json({"orders": shown, "more": more})
         return
-    finished = finished or any(one.get("status") in FINISHED for one in document["orders"])
-    show((finished_table if finished else open_table)(document["orders"], known))
-    if document["more"]:
+    finished = finished or any(one.status in FINISHED for one in shown)
+    show((finished_table if finished else open_table)(shown, pairs))
+    if more:
         typer.echo(f"there are more orders than the limit of {limit}", err=True)
 
 
-async def _increments_of_order(
-    connection: Connection, id: int | str, trader: str | None, pair: str | None, key: str | None
-) -> Increments:
-    """Return the increments of the order's pair, which is ``pair`` if the group has dropped the order.
+async def _require_known(client: AsyncClient, id: int | str, trader: str | None) -> None:
+    """Raise OutcomeUnknown if the group doesn't have the order.
 
-    A request under a ``key`` may have removed the order itself. To get its answer again, the same request must be sent,
-    and that needs the increments. Raises ApiRejected, OutcomeUnknown, typer.BadParameter.
+    An earlier request with the same key may have removed it. To get that answer again, the same request must be sent,
+    and its decimals can only be converted with the pair.
     """
-    try:
-        found: str = (await connection.api.order(id, trader if isinstance(id, str) else None))["pair"]
-    except ApiRejected as refused:
-        if key is None or refused.code != "unknown_order":
-            raise
-        if pair is None:
-            problem = f"{refused}; an earlier request with this key may have removed it: repeat the command with --pair"
-            raise OutcomeUnknown(problem) from refused
-        found = pair
-    if pair not in (None, found):
-        raise typer.BadParameter(f"order {id} belongs to {found}, not to {pair}")
-    return await increments_of(connection, found)
+    if await client.order(id, trader=trader or "") is None:
+        advice = "an earlier request with this key may have removed it: repeat the command with --pair"
+        raise OutcomeUnknown(f"{_unknown(id)}; {advice}")
 
 
-async def _pages(connection: Connection, trader: str | None, pair: str | None, limit: int | None) -> dict[str, Any]:
-    """Return all pages of orders as one document, with the ``index`` of the last page."""
-    found: list[dict[str, Any]] = []
-    document: dict[str, Any] = {"more": True}
-    while document["more"] and (limit is None or len(found) < limit):
-        after = f"{found[-1]['id']},{found[-1]['arrival']}" if found else None
-        size = PAGE_ORDERS if limit is None else min(PAGE_ORDERS, limit - len(found))
-        document = await connection.api.orders(trader, pair, limit=size, after=after)
-        found += document["orders"]
-    return document | {"orders": found}
+def _unknown(id: int | str) -> str:
+    return f"order {id} is not open, and not among the finished orders that the group keeps"
 
 
 def _one_id(id: int | None, client_id: str | None) -> int | str | None:

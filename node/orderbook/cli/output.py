@@ -10,7 +10,7 @@ before any change                the command exits with code 5, because its outp
 after ``make_output_optional``   the command continues without standard output; its exit code reports the change
 ===============================  ====================================================================================
 
-``connection.CommandClient`` calls ``make_output_optional`` before each request that changes something.
+The client of ``connection.connect`` calls ``make_output_optional`` before each request that changes something.
 
 A file that can't be written always ends the command. Pass all paths to ``check_files`` before opening the first one, so
 that no output overwrites an input, and open outputs with ``open_output``.

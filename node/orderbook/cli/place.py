@@ -3,20 +3,22 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
-from typing import Annotated, Any
+from typing import Annotated, Literal
 
 import typer
 
-from orderbook.cli.connection import DEFAULT_NODES, AsJson, Connection, Nodes, Patience, run
-from orderbook.cli.increments import Increments, increments_of
-from orderbook.cli.market import PairArgument
+from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
+from orderbook.cli.options import Key, PairArgument, TraderName, new_key
 from orderbook.cli.order_text import MARKET, print_events
-from orderbook.cli.orders import Key, TraderName
-from orderbook.protocol.fields import SelfTradeName, SideName, TimeInForceName
+from orderbook.client.async_client import AsyncClient
+from orderbook.client.backend import Result
+from orderbook.client.pairs import Pair
 
 EPOCH = datetime.fromtimestamp(0, UTC)
 
-SideArgument = Annotated[SideName, typer.Argument(help="Buy (bid) or sell (ask).")]
+TimeInForceName = Literal["gtc", "ioc", "fok", "gtd"]
+SelfTradeName = Literal["allow", "cancel_newest", "cancel_oldest", "cancel_both", "decrement"]
+SideArgument = Annotated[Literal["bid", "ask"], typer.Argument(help="Buy (bid) or sell (ask).")]
 Quantity = Annotated[str, typer.Argument(help="Quantity in the base asset.")]
 NewClientId = Annotated[str | None, typer.Option(metavar="TEXT", help="Client order id; a repeat is rejected.")]
 Expires = Annotated[str | None, typer.Option(metavar="TIME", help="Expiry for --tif gtd, such as 2030-12-31T17:30Z.")]
@@ -62,24 +64,20 @@ def place(
         raise typer.BadParameter("give only one of --stop, --take-profit, --trail and --trail-bps")
     until = None if expires is None else _milliseconds(expires)
 
-    async def job(connection: Connection) -> tuple[Increments, dict[str, Any]]:
-        units = await increments_of(connection, pair)
-        order = _given(pair=pair, side=side, id=id, client_order_id=client_id, trader=trader, expires=until)
-        order |= {"funds": str(units.quote.count(quantity))} if funds else {"quantity": units.lots(quantity)}
-        order |= _given(time_in_force=tif, post_only=post_only, self_trade=self_trade, trailing_bps=trail_bps)
-        order |= _in_ticks(units, worst_price=worst_price, trigger_price=stop, trailing_ticks=trail)
-        if take_profit is not None:
-            order |= {"trigger_price": units.ticks(take_profit), "take_profit": True}
-        if display is not None:
-            order["display"] = units.lots(display)
-        if price == MARKET:
-            order |= {"type": MARKET, "time_in_force": "ioc" if tif == "gtc" and not triggers else tif}
-        else:
-            order["price"] = units.ticks(price)
-        return units, await connection.api.place(order, key)
+    async def job(client: AsyncClient) -> tuple[Pair, Result]:
+        found = await client.pair(pair, consistency="weak")
+        return found, await client.place(
+            side, pair, None if funds else quantity, None if price == MARKET else price,
+            time_in_force="ioc" if price == MARKET and tif == "gtc" and not triggers else tif, expires=until,
+            post_only=post_only, self_trade=self_trade, display=display, funds=quantity if funds else None,
+            worst_price=worst_price, trigger_price=stop if take_profit is None else take_profit,
+            take_profit=take_profit is not None, trailing_bps=trail_bps,
+            trailing_ticks=None if trail is None else found.tick.count(trail, "--trail"),
+            client_order_id=client_id or "", id=id, trader=trader or "", key=key or new_key(),
+        )  # fmt: skip
 
-    units, document = run(node, job, patience=patience, as_json=as_json)
-    print_events(document, {pair: units}, as_json)
+    found, result = run(node, job, patience=patience, as_json=as_json)
+    print_events(result, {pair: found}, as_json)
 
 
 def oco(
@@ -106,23 +104,15 @@ def oco(
     Example: orderbook oco ask ETH/USDC 1.5 3100 --stop 2900 --trader bob
     """
 
-    async def job(connection: Connection) -> tuple[Increments, dict[str, Any]]:
-        units = await increments_of(connection, pair)
-        order = _given(pair=pair, side=side, trader=trader, client_order_id=client_id)
-        order |= {"quantity": units.lots(quantity), "price": units.ticks(price)}
-        prices = _in_ticks(units, trigger_price=stop, stop_limit_price=stop_limit, stop_worst_price=worst_price)
-        return units, await connection.api.place_oco({"order": order, **prices}, key)
+    async def job(client: AsyncClient) -> tuple[Pair, Result]:
+        found = await client.pair(pair, consistency="weak")
+        return found, await client.place_oco(
+            side, pair, quantity, price, trigger_price=stop, stop_limit_price=stop_limit, stop_worst_price=worst_price,
+            client_order_id=client_id or "", trader=trader or "", key=key or new_key(),
+        )  # fmt: skip
 
-    units, document = run(node, job, patience=patience, as_json=as_json)
-    print_events(document, {pair: units}, as_json)
-
-
-def _given(**values: Any) -> dict[str, Any]:
-    return {name: value for name, value in values.items() if value is not None}
-
-
-def _in_ticks(units: Increments, **prices: str | None) -> dict[str, int]:
-    return {name: units.ticks(price) for name, price in _given(**prices).items()}
+    found, result = run(node, job, patience=patience, as_json=as_json)
+    print_events(result, {pair: found}, as_json)
 
 
 def _milliseconds(text: str) -> int:

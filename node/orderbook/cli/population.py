@@ -13,10 +13,8 @@ import typer
 
 from orderbook.addons.population.run import PopulationRun
 from orderbook.addons.population.traders import MAX_TRADERS, MIN_TRADERS
-from orderbook.book import Order
-from orderbook.cli.connection import DEFAULT_NODES, Connection, Nodes, Patience, run
-from orderbook.client.api import ApiClient, Document
-from orderbook.client.network import ClientStreams
+from orderbook.cli.connection import DEFAULT_NODES, Nodes, Patience, run
+from orderbook.client.async_client import AsyncClient
 
 POLL_SECONDS = 0.2
 
@@ -45,47 +43,34 @@ def population(
     Example: orderbook population --seed 7 --traders 50
     """
 
-    async def job(connection: Connection) -> PopulationRun:
-        runtime, http, api, credentials = connection
-        pairs, has_accounts = await _market(api, pair or [])
-        orders = ClientStreams(runtime, http, api.addresses, credentials).produce(Order, cancel_on_disconnect=True)
-        running = PopulationRun(api, orders, pairs, seed, traders, partial(typer.echo, err=True))
-        try:
-            if has_accounts:
-                await running.open_accounts(fund or [])
-            trading = asyncio.ensure_future(_trade(running, rate, steps))
-            for number in (signal.SIGINT, signal.SIGTERM):
-                asyncio.get_running_loop().add_signal_handler(number, trading.cancel)
-            typer.echo(f"{traders} traders in {', '.join(each['pair'] for each in pairs)}, seed {seed}")
-            with suppress(asyncio.CancelledError):
-                await trading
-        finally:
-            await orders.close()
+    async def job(client: AsyncClient) -> PopulationRun:
+        await _wait_for_a_pair(client)
+        warn = partial(typer.echo, err=True)
+        running = await PopulationRun.start(client, pair or [], seed, traders, warn, fund or [])
+        trading = asyncio.ensure_future(_trade(client, running, rate, steps))
+        for number in (signal.SIGINT, signal.SIGTERM):
+            asyncio.get_running_loop().add_signal_handler(number, trading.cancel)
+        typer.echo(f"{traders} traders in {', '.join(running.pairs)}, seed {seed}")
+        with suppress(asyncio.CancelledError):
+            await trading
         return running
 
-    done = run(node, job, patience=patience)
+    done = run(node, job, patience=patience, cancel_on_disconnect=True)
     problems = "".join(f", {number} {problem}" for problem, number in done.problems.items())
     typer.echo(f"{done.accepted} orders, {done.fills} fills{problems}")
 
 
-async def _market(api: ApiClient, names: list[str]) -> tuple[list[Document], bool]:
-    """Return the chosen pairs, and whether the group has accounts. A new group needs a moment to define its pairs."""
-    market = await api.pairs()
-    if not market["pairs"]:
+async def _wait_for_a_pair(client: AsyncClient) -> None:
+    """A new group needs a moment to define its pairs."""
+    if not await client.pairs():
         typer.echo("waiting for a pair to be defined", err=True)
-    while not market["pairs"]:
-        await asyncio.sleep(POLL_SECONDS)
-        market = await api.pairs()
-    defined = {pair["pair"]: pair for pair in market["pairs"]}
-    for name in names:
-        if name not in defined:
-            raise typer.BadParameter(f"the pair {name} is not defined; the group has {', '.join(defined)}")
-    return [pair for name, pair in defined.items() if name in names or not names], market["accounts"] != "none"
+        while not await client.pairs():
+            await client.sleep(POLL_SECONDS)
 
 
-async def _trade(running: PopulationRun, rate: float, steps: int | None) -> None:
+async def _trade(client: AsyncClient, running: PopulationRun, rate: float, steps: int | None) -> None:
     now = asyncio.get_running_loop().time
     for _ in count() if steps is None else range(steps):
         next_at = now() + 1 / rate
-        await running.step()
+        await running.step(client)
         await asyncio.sleep(next_at - now())

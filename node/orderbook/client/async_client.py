@@ -15,6 +15,7 @@ from orderbook.client.backend import Consistency, Document, Start
 from orderbook.client.credentials import ClientCredentials
 from orderbook.client.errors import GroupError
 from orderbook.client.feed import Feed
+from orderbook.client.http import ANSWER_BYTES
 from orderbook.client.remote import Remote, Settings
 from orderbook.client.trading import AsyncTrading
 from orderbook.protocol.feed_frames import FeedKind
@@ -51,6 +52,7 @@ class AsyncClient(AsyncTrading):
         when the group has had no contact with it for ``session_timeout_ms``. Orders with a ``key`` stay.
     tracer: receives a span for each batch of commands. The spans of the nodes are its children.
     http: a connection pool that several clients share. The client does not close it.
+    answer_bytes: the maximum size of an HTTP answer. A read with a larger one raises ApiRejected.
 
     It connects with its first call. Raises ValueError if a URL is invalid or a file can't be read.
     """
@@ -71,6 +73,7 @@ class AsyncClient(AsyncTrading):
         session_timeout_ms: int = 30_000,
         tracer: Tracer | None = None,
         http: aiohttp.ClientSession | None = None,
+        answer_bytes: int = ANSWER_BYTES,
     ) -> None:
         if credentials is not None and (token, token_file, ca, server_name) != (None,) * 4:
             raise ValueError("credentials excludes token, token_file, ca and server_name")
@@ -82,7 +85,8 @@ class AsyncClient(AsyncTrading):
         credentials = credentials or ClientCredentials(token, _path(token_file), server_name=server_name, ca=_path(ca))
         times = patience, attempt_timeout
         session = cancel_on_disconnect, session_timeout_ms
-        self._remote = Remote(Settings(node_urls(nodes, credentials), credentials, *times, *session, tracer, http))
+        urls = node_urls(nodes, credentials)
+        self._remote = Remote(Settings(urls, credentials, *times, *session, tracer, http, answer_bytes))
         super().__init__(self._remote, trader)
 
     async def close(self) -> None:
@@ -96,6 +100,11 @@ class AsyncClient(AsyncTrading):
         await self.close()
 
     # --- the group; results are the models of /openapi.json -----------------------------------------------------------
+
+    @property
+    def nodes(self) -> list[str]:
+        """The URLs of the nodes, beginning with the one that answered last. ``status`` may find further ones."""
+        return self._remote.nodes()
 
     async def status(self, node: str | None = None, *, consistency: Consistency = "weak") -> GroupResponse:
         """Return the status of the group as one node sees it: the one with the URL ``node``, or any."""
@@ -118,7 +127,9 @@ class AsyncClient(AsyncTrading):
 
         while missing := [node for node in connection.addresses if node not in found]:
             await asyncio.gather(*map(ask, missing))
-        return {node: found[node] for node in connection.addresses}
+        # A node that answers although the list omits it belongs to another group, which the caller should see.
+        answering = [node for node, status in found.items() if not isinstance(status, GroupError)]
+        return {node: found[node] for node in (*connection.addresses, *answering)}
 
     async def configuration(self, trader: str | None = None) -> ConfigurationResponse:
         """Return the settings of the group, and the limits of a trader or the default ones."""

@@ -162,13 +162,18 @@ class Converting:
             raise ValueError(f"unknown asset {name}; the group has: {known}")
         return self._listing.assets[name]
 
-    async def _pair_of(self, id: int | str, trader: str) -> Pair:
+    async def _pair_of(self, id: int | str, trader: str, pair: str | None) -> Pair:
+        """Return the pair of an order, which is ``pair`` if the group has dropped the order."""
         await self._backend.settle()  # the order may be in flight
         order, index = await self._ask(FindOrder(id, trader or self.trader), "strong")
         if order is None:
+            if pair is not None:
+                return await self._pair(pair)
             number, reason = id if isinstance(id, int) else 0, RejectReason.UNKNOWN_ORDER
             rejected = Rejected(number, reason, trader or self.trader, "", self._backend.time_ms(), sequence=(index, 0))
             raise CommandRejected(CommandResult([rejected]))
+        if pair not in (None, order.pair):
+            raise ValueError(f"order {id} belongs to {order.pair}, not to {pair}")
         return await self._pair(order.pair)
 
 

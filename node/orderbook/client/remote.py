@@ -46,6 +46,7 @@ class Settings(NamedTuple):
     session_timeout_ms: int
     tracer: Tracer | None
     http: aiohttp.ClientSession | None
+    answer_bytes: int
 
 
 class Remote:
@@ -74,6 +75,7 @@ class Remote:
             settings.credentials,
             attempt_timeout=settings.attempt_timeout,
             patience=settings.patience,
+            answer_bytes=settings.answer_bytes,
         )
 
     @property
@@ -150,7 +152,7 @@ class Remote:
         return feed
 
     def open_feed(self, kind: FeedKind, pair: str | None, start: Start) -> Feed[Any]:
-        source = WebSocketFeedSource(self._http(), self._nodes(), self.settings.credentials)
+        source = WebSocketFeedSource(self._http(), self.nodes(), self.settings.credentials)
         feed: Feed[Any] = Feed(self._runtime, source, kind, pair=pair, start=start)
         self._feeds = [*(each for each in self._feeds if not each.closed), feed]
         return feed
@@ -204,12 +206,12 @@ class Remote:
             self._own_http = aiohttp.ClientSession(connector=pool, ws_response_class=DialledSocket)
         return self._own_http
 
-    def _nodes(self) -> list[str]:
+    def nodes(self) -> list[str]:
         """Return all nodes, beginning with the one that answered last."""
         return sorted(self.connection.addresses, key=lambda node: node != self.connection.address)
 
     def _order_stream(self) -> OrderStream:
-        nodes = self._nodes()
+        nodes = self.nodes()
         return OrderStream(self._runtime, self._http(), nodes, self.settings.credentials)
 
     def _failed(self, error: BaseException) -> None:

@@ -69,7 +69,7 @@ _POSTED: dict[type, str] = {  # commands whose fields are the body
 
 def result_of(answer: Document) -> book.CommandResult[int]:
     """Read the answer to a command, or the error for a rejected one."""
-    return book.CommandResult([*map(book.from_json, answer["events"])])
+    return book.CommandResult([*map(book.from_json, answer["events"])], answer.get("events_omitted", 0))
 
 
 def request_of_query(query: Any) -> tuple[Request, Callable[[Document], Any]]:

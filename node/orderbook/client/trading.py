@@ -203,15 +203,22 @@ class AsyncTrading(Converting):
         return await self._run(command, key)
 
     async def cancel(
-        self, id: int | str, quantity: Amount | None = None, *, trader: str = "", key: str | None = None
+        self,
+        id: int | str,
+        quantity: Amount | None = None,
+        *,
+        pair: str | None = None,
+        trader: str = "",
+        key: str | None = None,
     ) -> Result:
         """Cancel an order, or only ``quantity`` of it. A string is a client order id.
 
-        Raises CommandRejected with the reason "unknown_order" if the order is not open.
+        ``pair`` is as for ``amend``. Raises CommandRejected with the reason "unknown_order" if the order is not open.
         """
 
         async def command() -> Command:
-            lots = None if quantity is None else (await self._pair_of(id, trader)).lot.count(quantity, "quantity")
+            found = None if quantity is None else await self._pair_of(id, trader, pair)
+            lots = None if found is None else _count(found.lot, quantity, "quantity")
             return CancelOrder(id, lots, trader or self.trader)
 
         return await self._run(command, key)
@@ -222,18 +229,20 @@ class AsyncTrading(Converting):
         *,
         price: Amount | None = None,
         quantity: Amount | None = None,
+        pair: str | None = None,
         trader: str = "",
         key: str | None = None,
     ) -> Result:
         """Change the price of an order, or its total quantity including the filled part. A string is a client order id.
 
-        It reads the order first, to find its pair; ``execute(AmendOrder(…))`` saves that time. Raises CommandRejected.
+        It reads the order first, to find its pair; ``execute(AmendOrder(…))`` saves that time. To repeat a ``key`` after
+        the group has dropped the order, name its ``pair``. Raises CommandRejected.
         """
         if price is None and quantity is None:
             raise ValueError("amend needs a price, a quantity or both")
 
         async def command() -> Command:
-            found = await self._pair_of(id, trader)
+            found = await self._pair_of(id, trader, pair)
             changes = _count(found.tick, price, "price"), _count(found.lot, quantity, "quantity")
             return AmendOrder(id, *changes, trader or self.trader)
 

@@ -34,6 +34,8 @@ ORIGIN = r"^https?://([a-z0-9.-]+|\[[0-9a-f:]+\])(:[0-9]{1,5})?$"
 COLLECTOR = r"^https?://[^\s/?#@]+(/[^\s?#]*)?$"
 ARCHIVE = r"^((s3|gs|az)://[^\s/?#@]+(/[^\s?#]*)?|file:///[^?#]+)$"
 
+LOOPBACK = ("127.0.0.1", "::1", "localhost")  # the names of this machine
+
 MEANINGS = {
     ARCHIVE: "expected s3://bucket/path, gs://bucket/path, az://container/path or file:///path",
     ASSET: "expected an asset of 1 to 32 characters from A-Z a-z 0-9 . _ -",

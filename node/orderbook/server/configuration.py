@@ -28,6 +28,7 @@ from pydantic import (
 )
 
 from orderbook.protocol import patterns, strict
+from orderbook.protocol.patterns import LOOPBACK
 from orderbook.server.api.access import HostNames, host_of
 from orderbook.server.api.websockets import MAX_STREAMS, MAX_STREAMS_PER_PRINCIPAL
 from orderbook.server.initial_market import order_book, parse_asset, parse_pair
@@ -53,7 +54,6 @@ FLAGS = {
 FILE_KEYS = ("key", "initial_size", "incarnation")  # ``key_file`` names a file that contains the value of ``key``
 MAY_BE_ABSENT = "incarnation"  # its file is empty or missing until the group has bootstrapped
 MAX_VALUE_BYTES = 4096
-LOOPBACK = ("127.0.0.1", "::1", "localhost")
 Port = Annotated[int, Field(ge=0, le=65535)]
 Seconds = Annotated[float, Field(gt=0, le=3600)]
 

@@ -8,19 +8,18 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Awaitable, Callable
+from decimal import Decimal
 from typing import Annotated, Any
 
 import typer
 
-from orderbook.book import Fill
-from orderbook.cli.connection import EXIT_UNAVAILABLE, EXIT_USAGE, Connection, connect, use_credentials
+from orderbook.book import Fill, Side
+from orderbook.cli.connection import EXIT_UNAVAILABLE, EXIT_USAGE
+from orderbook.cli.options import new_key
 from orderbook.cli.output import make_output_optional
 from orderbook.cli.tokens import parse_duration
-from orderbook.client.api import ApiClient
+from orderbook.client.async_client import AsyncClient
 from orderbook.client.credentials import ClientCredentials
-from orderbook.client.feed import Feed
-from orderbook.client.websockets import WebSocketFeedSource
-from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import SubscriptionRejected
 from orderbook_operator.api import names
 from orderbook_operator.api.resource import OrderBookGroup
@@ -190,36 +189,26 @@ async def _tokens(kubernetes: Kubernetes, group: str, observer: Login) -> tuple[
     return found, made
 
 
-async def _trade(endpoints: Endpoints, tokens: dict[str, str], deadline: Deadline) -> Fill[int]:
+async def _trade(endpoints: Endpoints, tokens: dict[str, str], deadline: Deadline) -> Fill[Decimal]:
     """Place both orders and return the fill that the observer receives. Raises GroupError, CommandError."""
-    observer = endpoints.credentials
-    use_credentials(observer)
-
-    async def job(connection: Connection) -> Fill[int]:
-        feed: Feed[Fill[int]] = Feed(
-            connection.runtime,
-            WebSocketFeedSource(connection.http, endpoints.addresses, observer),
-            FeedKind.FILLS,
-            pair=PAIR,
-        )
-        try:
-            async with asyncio.timeout(deadline.left):
-                await feed.when().subscribed()
-                for trader, side in (("smoke-test-maker", "ask"), ("smoke-test-taker", "bid")):
-                    own = ClientCredentials(tokens[trader], tls=observer.tls, server_name=observer.server_name)
-                    api = ApiClient(
-                        connection.runtime, connection.http, endpoints.addresses, own, patience=deadline.left
-                    )
-                    await api.place({"pair": PAIR, "side": side, "price": PRICE, "quantity": QUANTITY})
-                    typer.echo(f"{trader}: {side} {QUANTITY} {PAIR} at {PRICE}")
-                fill = await anext(feed)
-                typer.echo(f"smoke-test-observer: filled {fill.quantity} {fill.pair} at {fill.price}")
-                return fill
-        except TimeoutError:
-            raise CommandError("the observer did not receive the fill in time", EXIT_UNAVAILABLE) from None
-        except SubscriptionRejected as error:
-            raise CommandError(f"the observer's stream was rejected: {error}") from error
-        finally:
-            await feed.close()
-
-    return await connect(endpoints.addresses, job, patience=deadline.left)
+    nodes, credentials = endpoints.addresses, endpoints.credentials
+    try:
+        async with (
+            AsyncClient(nodes, credentials=credentials, patience=deadline.left) as observer,
+            asyncio.timeout(deadline.left),
+        ):
+            while PAIR not in await observer.pairs():  # noqa: ASYNC110 - a ready group may not have defined it yet
+                await asyncio.sleep(LOOK_SECONDS)
+            fills = await observer.fills(PAIR)
+            for trader, side in (("smoke-test-maker", Side.ASK), ("smoke-test-taker", Side.BID)):
+                own = ClientCredentials(tokens[trader], tls=credentials.tls, server_name=credentials.server_name)
+                async with AsyncClient(nodes, credentials=own, patience=deadline.left) as client:
+                    await client.place(side, PAIR, QUANTITY, PRICE, key=new_key())
+                typer.echo(f"{trader}: {side} {QUANTITY} {PAIR} at {PRICE}")
+            fill = await anext(fills)
+    except TimeoutError:
+        raise CommandError("the observer did not receive the fill in time", EXIT_UNAVAILABLE) from None
+    except SubscriptionRejected as error:
+        raise CommandError(f"the observer's stream was rejected: {error}") from error
+    typer.echo(f"smoke-test-observer: filled {fill.quantity} {fill.pair} at {fill.price}")
+    return fill

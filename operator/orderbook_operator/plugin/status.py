@@ -12,10 +12,10 @@ from typing import Any, NamedTuple
 import typer
 from rich.text import Text
 
-from orderbook.cli.admin import engine_problem, log_time_problem, version_problem
-from orderbook.cli.connection import Connection, connect, use_credentials
 from orderbook.cli.output import make_output_optional
+from orderbook.cli.status import engine_problem, log_time_problem, version_problem
 from orderbook.cli.tables import PlainTable, printable, show
+from orderbook.client.async_client import AsyncClient
 from orderbook_operator.api.resource import Condition, OrderBookGroup
 from orderbook_operator.controller.archive_status import log_time
 from orderbook_operator.controller.cluster import ClusterError
@@ -115,19 +115,15 @@ async def query_nodes(endpoints: Endpoints) -> tuple[dict[str, Json], dict[str, 
     """Return the answers of the nodes to /v1/group, and the errors of the others."""
     documents: dict[str, Json] = {}
     problems: dict[str, str] = {}
-    use_credentials(endpoints.credentials)
 
-    async def job(connection: Connection) -> None:
-        await asyncio.gather(*(one(connection, name, url) for name, url in endpoints.nodes.items()))
-
-    async def one(connection: Connection, name: str, url: str) -> None:
+    async def ask(name: str, url: str) -> None:
         try:
-            documents[name] = await connection.api.group(url, consistency="weak")
+            async with AsyncClient(url, credentials=endpoints.credentials, patience=QUERY_SECONDS) as client:
+                documents[name] = await client.request("GET", "/v1/group")
         except GroupError as error:
             problems[name] = str(error)
 
-    if endpoints.nodes:
-        await connect(list(endpoints.nodes.values()), job, patience=QUERY_SECONDS)
+    await asyncio.gather(*(ask(name, url) for name, url in endpoints.nodes.items()))
     return documents, problems
 
 

@@ -7,9 +7,9 @@ import typer
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
-from orderbook.cli.connection import Connection, connect, exit_code_of, parse_nodes
-from orderbook.client import network
-from orderbook.client.api import ApiRejected, Unreachable
+from orderbook.cli.connection import connect, exit_code_of, parse_nodes
+from orderbook.client.async_client import AsyncClient
+from orderbook.client.errors import ApiRejected, Unreachable
 from raftgroup.sessions.client import SessionLost
 from raftgroup.sessions.errors import OutcomeUnknown, RequestRejected, Unavailable
 from raftgroup.sessions.state import Outcome
@@ -27,13 +27,6 @@ def test_nodes_are_separated_by_commas() -> None:
 def test_invalid_nodes(text: str) -> None:
     with pytest.raises(typer.BadParameter, match="node"):
         parse_nodes(text)
-
-
-async def test_programs_may_give_a_single_node_as_text() -> None:
-    client = await network.connect("http://127.0.0.1:1")
-    await client.close()
-    with pytest.raises(ValueError, match="must be http://host:port or https://host:port, not 'http://a/v1'"):
-        await network.connect(["http://a/v1"])
 
 
 @pytest.mark.parametrize(
@@ -76,10 +69,10 @@ async def test_after_a_change_an_error_does_not_claim_that_nothing_was_executed(
     async def answer(request: web.Request) -> web.Response:
         return web.json_response({}, status=503 if request.method == "GET" else defined)
 
-    async def job(connection: Connection) -> None:
+    async def job(client: AsyncClient) -> None:
         with suppress(ApiRejected):
-            await connection.api.define_pair({})
-        await connection.api.pairs()
+            await client.request("POST", "/v1/pairs")
+        await client.pairs()
 
     application = web.Application()
     application.router.add_route("*", "/{path:.*}", answer)

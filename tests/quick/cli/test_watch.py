@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 import json
-from decimal import Decimal
 
 import pytest
 
 from orderbook.book import Fill, Side
-from orderbook.cli.increments import Increments
 from orderbook.cli.watch.command import JsonLines
 from orderbook.cli.watch.group_view import GroupView
 from orderbook.cli.watch.market_view import MarketView
+from orderbook.client.pairs import steps_of
 
 
 def test_all_quantities_of_a_fill_are_decimals(capsys: pytest.CaptureFixture[str]) -> None:
-    market = MarketView(Increments("A/B", Decimal("0.5"), Decimal("0.001")), 10)
+    market = MarketView("A/B", *steps_of("A/B", "0.5", "0.001"), 10)
     fill = Fill(1, 2, "A/B", 21, 1500, Side.ASK, 500, 0, 7, "", "", sequence=(3, 1), trade_id=9)
     JsonLines(market, GroupView()).item(fill)
     assert json.loads(capsys.readouterr().out) == {

@@ -15,8 +15,8 @@ from playwright.async_api import Page
 
 from orderbook.bench.order_flow import OrderFlow
 from orderbook.bench.paced_load import PacedTrader
-from orderbook.cli.increments import Increments
 from orderbook.client.order_stream import OrderStream
+from orderbook.client.pairs import steps_of
 from support.browser.browsing import (
     SHOWN,
     chromium,
@@ -102,7 +102,7 @@ async def test_the_page_follows_a_real_node_under_heavy_load(tmp_path: Path) -> 
 async def test_ten_thousand_changes_a_second_are_drawn_frame_by_frame() -> None:
     node = BusyNode()
     await node.server.start_server()
-    units = Increments.of({"pair": "ETH/USDC", "tick": TICK, "lot": LOT})
+    tick, lot = steps_of("ETH/USDC", TICK, LOT)
     try:
         async with chromium() as browser, shown(browser, str(node.server.make_url("/"))) as page:
             await is_live(page)
@@ -113,7 +113,7 @@ async def test_ten_thousand_changes_a_second_are_drawn_frame_by_frame() -> None:
             await page.wait_for_function("changes => orderBookPage.market.book.changes === changes", arg=node.sent)
             await page.wait_for_function("() => !orderBookPage.frames.waiting.has(orderBookPage.draws.Book)")
             right = {
-                f"{side}s": [[units.price(p), units.quantity(q), str(n)] for p, q, n in node.book.rows(side, SHOWN)]
+                f"{side}s": [[str(tick.times(p)), str(lot.times(q)), str(n)] for p, q, n in node.book.rows(side, SHOWN)]
                 for side in ("ask", "bid")
             }
             assert await ladder(page) == right

@@ -8,7 +8,7 @@ from typing import Any
 
 from playwright.async_api import Page
 
-from orderbook.cli.increments import Increments
+from orderbook.client.pairs import steps_of
 from support.browser.browsing import SHOWN, agree, ladder
 from support.process.processes import SECONDS, Running
 
@@ -82,10 +82,10 @@ class Exchange:
 
     async def book(self, pair: str) -> dict[str, list[list[str]]]:
         """Read the book from the group, in the format of ``ladder``."""
-        units = Increments.of({"pair": pair, "tick": TICK, "lot": LOT})
+        tick, lot = steps_of(pair, TICK, LOT)
         answer: dict[str, Any] = await self.running.api.book(pair, depth=SHOWN)
         return {
-            side: [[units.price(p), units.quantity(q), str(n)] for p, q, n in answer[side]] for side in ("asks", "bids")
+            side: [[str(tick.times(p)), str(lot.times(q)), str(n)] for p, q, n in answer[side]] for side in ("asks", "bids")
         }
 
     async def shows_the_book(self, page: Page, pair: str) -> None:

@@ -31,7 +31,7 @@ from orderbook.cli.connection import (
 )
 from orderbook.cli.output import check_files, make_output_optional, open_output, required
 from orderbook.cli.program import Subcommands
-from orderbook.cli.tables import PlainTable, printable, show, show_values
+from orderbook.cli.tables import PlainTable, print_json, printable, show, show_values
 from orderbook.protocol import patterns
 from raftgroup.archive import reader
 from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
@@ -190,14 +190,14 @@ def promote(
 
     Example: orderbook archive promote --node https://standby:8443
     """
-    promoted = run(node, lambda connection: connection.api.promote(source_index), patience=patience, as_json=as_json)
+    promoted = run(node, lambda client: client.promote(source_index), patience=patience, as_json=as_json)
     if as_json:
-        typer.echo(json.dumps(promoted))
+        print_json(promoted)
         return
-    origin = promoted["origin"]
-    count = "their number is unknown" if origin["lost_entries"] is None else f"at least {origin['lost_entries']}"
-    typer.echo(f"promoted: incarnation {promoted['incarnation']} starts from the state hash {origin['state_hash']}")
-    typer.echo(f"entries after index {origin['index']} ({time_text(origin['time_ms'])}) are lost; {count}")
+    origin = promoted.origin
+    count = "their number is unknown" if origin.lost_entries is None else f"at least {origin.lost_entries}"
+    typer.echo(f"promoted: incarnation {promoted.incarnation} starts from the state hash {origin.state_hash}")
+    typer.echo(f"entries after index {origin.index} ({time_text(origin.time_ms)}) are lost; {count}")
 
 
 archive = Subcommands(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import json
+import time
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from dataclasses import asdict
@@ -12,17 +12,16 @@ from typing import Annotated, Any
 import typer
 from rich.console import Console, RenderableType
 
-from orderbook.book import Fill, Side
-from orderbook.cli.connection import DEFAULT_NODES, EXIT_REJECTED, Connection, Nodes, Patience, run
-from orderbook.cli.increments import increments_of
-from orderbook.cli.market import PairArgument, time_of
-from orderbook.cli.tables import printable
+from orderbook.book import Fill, Fills, Side
+from orderbook.cli.connection import DEFAULT_NODES, EXIT_REJECTED, Nodes, Patience, run, used_credentials
+from orderbook.cli.options import PairArgument
+from orderbook.cli.tables import print_json, printable, time_of
 from orderbook.cli.watch.group_view import GroupView
 from orderbook.cli.watch.market_view import Item, MarketView, Trade
 from orderbook.cli.watch.screen import MarketScreen, can_draw, keep_drawn
-from orderbook.client.api import ApiClient, Unreachable
+from orderbook.client.async_client import AsyncClient
+from orderbook.client.errors import Unreachable
 from orderbook.client.feed import Feed
-from orderbook.client.websockets import WebSocketFeedSource
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import FeedBroken, SubscriptionRejected
 from raftgroup.sessions.errors import GroupError
@@ -54,8 +53,10 @@ def watch(
     Example: orderbook watch ETH/USDC --depth 8
     """
 
-    async def job(connection: Connection) -> None:
-        watcher = Watcher(connection, MarketView(await increments_of(connection, pair), depth))
+    async def job(client: AsyncClient) -> None:
+        found = await client.pair(pair, consistency="weak")
+        await client.status()  # finds the other nodes of a local group
+        watcher = Watcher(client, MarketView(pair, found.tick, found.lot, depth), patience)
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await watcher.run(as_json=as_json)
@@ -72,8 +73,9 @@ def watch(
 class Watcher:
     """Follows the book and the fills of a pair, and the status of each node."""
 
-    def __init__(self, connection: Connection, market: MarketView) -> None:
-        self._connection = connection
+    def __init__(self, client: AsyncClient, market: MarketView, patience: float) -> None:
+        self._client = client
+        self._patience = patience
         self._market = market
         self._group = GroupView()
         self._screen = MarketScreen(market, self._group)
@@ -81,16 +83,13 @@ class Watcher:
         self._on_item: Callable[[Item], None] = lambda _item: None
         self._on_leader: Callable[[], None] = lambda: None
         self._on_live: Callable[[bool], None] = lambda _live: None
-        source = WebSocketFeedSource(connection.http, connection.api.addresses, connection.credentials)
-        self._feeds: list[Feed[Any]] = [
-            Feed(connection.runtime, source, kind, pair=market.units.pair) for kind in (FeedKind.BOOK, FeedKind.FILLS)
-        ]
+        self._feeds = [client.open_feed(kind, market.pair) for kind in (FeedKind.BOOK, FeedKind.FILLS)]
 
     async def run(self, *, as_json: bool) -> None:
         """Show all changes until this task is cancelled. Raises SubscriptionRejected, and Unavailable with lines."""
         console = Console()
         jobs: list[Coroutine[Any, Any, None]] = [self._follow(feed) for feed in self._feeds]
-        jobs += [self._follow_node(address) for address in self._connection.api.addresses]
+        jobs += [self._follow_node(address) for address in self._client.nodes]
         if as_json or not can_draw(console):
             lines = JsonLines(self._market, self._group) if as_json else PlainLines(self._market, self._group)
             self._on_item, self._on_leader, self._on_live = lines.item, lines.leader, lines.live
@@ -107,8 +106,6 @@ class Watcher:
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
-            for feed in self._feeds:
-                await feed.close()
 
     async def _follow(self, feed: Feed[Any]) -> None:
         while True:
@@ -122,8 +119,8 @@ class Watcher:
 
     async def _follow_connections(self) -> None:
         """Report when no node serves the feeds for a second, and when one does again. Raises Unavailable."""
-        now = self._connection.runtime.monotonic
-        patience = max(self._connection.api.patience, ANSWER_SECONDS)  # leave time to connect to another node
+        now = time.monotonic
+        patience = max(self._patience, ANSWER_SECONDS)  # leave time to connect to another node
         reported, served_at = True, now()
         while True:
             live = all(feed.live for feed in self._feeds)
@@ -134,38 +131,31 @@ class Watcher:
                 reported = live
                 self._on_live(live)
             if unserved >= patience:
-                raise Unreachable(dict.fromkeys(self._connection.api.addresses, "no connection to its streams"), "")
+                raise Unreachable(dict.fromkeys(self._client.nodes, "no connection to its streams"), "")
             await asyncio.sleep(POLL_SECONDS)
 
     async def _follow_node(self, address: str) -> None:
-        connection = self._connection
-        api = ApiClient(
-            connection.runtime,
-            connection.http,
-            [address],
-            connection.credentials,
-            attempt_timeout=ANSWER_SECONDS,
-            patience=0.0,
-        )
-        while True:
-            try:
-                answer = await api.group(address, consistency="weak")
-            except GroupError:
-                answer = None
-            if self._group.update(address, answer, self._now_ms()):
-                self._on_leader()
-            self._changed.set()
-            await asyncio.sleep(POLL_SECONDS)
+        credentials = used_credentials()
+        async with AsyncClient(address, credentials=credentials, attempt_timeout=ANSWER_SECONDS, patience=0) as client:
+            while True:
+                try:
+                    answer = await client.request("GET", "/v1/group")
+                except GroupError:
+                    answer = None
+                if self._group.update(address, answer, self._now_ms()):
+                    self._on_leader()
+                self._changed.set()
+                await asyncio.sleep(POLL_SECONDS)
 
     async def _earlier_trades(self) -> None:
         """Add trades from before the feed began. The read is consistent, so that none is missing in between."""
         await self._feeds[1].when().subscribed()
         try:
-            document = await self._connection.api.fills(self._market.units.pair, limit=EARLIER_TRADES)
+            fills = await self._client.query(Fills(self._market.pair))
         except GroupError as error:
             self._market.note(f"earlier trades are not available: {printable(str(error))}", self._now_ms())
         else:
-            self._market.add_earlier_trades(Trade.parse(fill) for fill in reversed(document["fills"]))
+            self._market.add_earlier_trades(map(Trade.of, reversed(fills[-EARLIER_TRADES:])))
         self._changed.set()
 
     def _draw(self, console: Console) -> RenderableType:
@@ -174,7 +164,7 @@ class Watcher:
         return self._screen.draw(console, self._feeds[0].address, now)
 
     def _now_ms(self) -> int:
-        return self._connection.runtime.wall_ms()
+        return self._client.time_ms()
 
 
 class JsonLines:
@@ -185,29 +175,29 @@ class JsonLines:
         self._group = group
 
     def item(self, item: Item) -> None:
-        typer.echo(json.dumps(self._document(item)))
+        print_json(self._document(item))
 
     def leader(self) -> None:
         leadership = self._group.leadership
         assert leadership is not None
-        typer.echo(json.dumps({"leader": leadership._asdict()}))
+        print_json({"leader": leadership._asdict()})
 
     def live(self, live: bool) -> None:
-        typer.echo(json.dumps({"live": live}))
+        print_json({"live": live})
 
     def _document(self, item: Item) -> dict[str, Any]:
-        units = self._market.units
+        market = self._market
         if isinstance(item, Fill):
-            quantities = {name: units.quantity(getattr(item, name)) for name in ("quantity", "bid_open", "ask_open")}
-            own = {"price": units.price(item.price), **quantities}
+            quantities = {name: market.quantity(getattr(item, name)) for name in ("quantity", "bid_open", "ask_open")}
+            own = {"price": market.price(item.price), **quantities}
             public = {name: value for name, value in asdict(item).items() if not name.endswith("_trader")}
             return {"fill": public | own}
         if isinstance(item, FeedBroken):
             return {"broken": str(item)}
         rows = {}
         for name, side in (("bids", Side.BID), ("asks", Side.ASK)):
-            levels = self._market.levels(side, 0)
-            rows[name] = [[units.price(level.price), units.quantity(level.quantity), level.orders] for level in levels]
+            levels = market.levels(side, 0)
+            rows[name] = [[market.price(one.price), market.quantity(one.quantity), one.orders] for one in levels]
         return {"book": {"sequence": item.sequence, **rows}}
 
 
@@ -220,15 +210,15 @@ class PlainLines:
         self._best: str | None = None
 
     def item(self, item: Item) -> None:
-        units = self._market.units
+        market = self._market
         if isinstance(item, Fill):
             action = "buys" if item.taker_side == Side.BID else "sells"
-            amount = f"{units.quantity(item.quantity)} at {units.price(item.price)}"
+            amount = f"{market.quantity(item.quantity)} at {market.price(item.price)}"
             typer.echo(f"{time_of(item.time_ms)} trade: taker {action} {amount}")
         elif isinstance(item, FeedBroken):
             typer.echo(f"interrupted: {item}")
         else:
-            bid, ask = ("none" if price is None else units.price(price) for price in self._market.best)
+            bid, ask = ("none" if price is None else market.price(price) for price in self._market.best)
             best = f"best: bid {bid}, ask {ask}"
             if best != self._best:
                 self._best = best

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterable
-from typing import Any, NamedTuple, Self
+from typing import NamedTuple, Self
 
 from orderbook.book import Fill, Side
-from orderbook.cli.increments import Increments
+from orderbook.client.pairs import Step
 from orderbook.protocol.market_data import BookDelta, BookSnapshot, Depth, FeedBroken
 
 MAX_TRADES = 1000
@@ -41,19 +41,14 @@ class Trade(NamedTuple):
     def of(cls, fill: Fill[int]) -> Self:
         return cls(fill.sequence, fill.time_ms, fill.price, fill.quantity, fill.taker_side)
 
-    @classmethod
-    def parse(cls, document: dict[str, Any]) -> Self:
-        """Parse a fill from the answer of /v1/fills."""
-        index, ordinal = document["sequence"]
-        taker = Side(document["taker_side"])
-        return cls((index, ordinal), document["time_ms"], document["price"], document["quantity"], taker)
-
 
 class MarketView:
     """The state of a pair. ``depth`` is the number of levels per side that ``levels`` returns."""
 
-    def __init__(self, units: Increments, depth: int) -> None:
-        self.units = units
+    def __init__(self, pair: str, tick: Step, lot: Step, depth: int) -> None:
+        self.pair = pair
+        self._tick = tick
+        self._lot = lot
         self.depth = depth
         self.trades: deque[Trade] = deque(maxlen=MAX_TRADES)  # newest first
         self.disconnected_since_ms: int | None = 0  # None while the feeds are connected
@@ -61,6 +56,12 @@ class MarketView:
         self._book = Depth()
         self._moved: dict[tuple[Side, int], tuple[int, int]] = {}  # (side, price) -> (1 or -1, time)
         self._snapshots = 0
+
+    def price(self, ticks: int) -> str:
+        return f"{self._tick.times(ticks):f}"
+
+    def quantity(self, lots: int) -> str:
+        return f"{self._lot.times(lots):f}"
 
     def update(self, item: Item, now_ms: int) -> None:
         """Apply an item of a feed. A trade that is already known is ignored."""
@@ -74,7 +75,7 @@ class MarketView:
             self._book.apply(item)
             if isinstance(item, BookDelta):
                 for change in item.changes:
-                    if change.pair == self.units.pair and change.quantity:
+                    if change.pair == self.pair and change.quantity:
                         self._moved[change.side, change.price] = (1 if change.quantity > 0 else -1, now_ms)
             else:
                 self._moved.clear()
@@ -100,7 +101,7 @@ class MarketView:
     @property
     def best(self) -> tuple[int | None, int | None]:
         """The best bid and ask. An empty side is None."""
-        bids, asks = (self._book.side(self.units.pair, side)[:1] for side in (Side.BID, Side.ASK))
+        bids, asks = (self._book.side(self.pair, side)[:1] for side in (Side.BID, Side.ASK))
         return bids[0][0] if bids else None, asks[0][0] if asks else None
 
     @property
@@ -124,7 +125,7 @@ class MarketView:
         """Return at most ``depth`` levels, the best one first."""
         self._moved = {place: moved for place, moved in self._moved.items() if now_ms - moved[1] < CHANGE_SHOWN_MS}
         rows, total = [], 0
-        for price, quantity, orders in self._book.side(self.units.pair, side)[: self.depth]:
+        for price, quantity, orders in self._book.side(self.pair, side)[: self.depth]:
             total += quantity
             moved, _ = self._moved.get((side, price), (0, 0))
             rows.append(Level(price, quantity, orders, total, moved))

@@ -19,8 +19,7 @@ from rich.table import Table
 from rich.text import Text
 
 from orderbook.book import Side
-from orderbook.cli.market import time_of
-from orderbook.cli.tables import printable
+from orderbook.cli.tables import printable, time_of
 from orderbook.cli.watch.group_view import GroupView, Leadership
 from orderbook.cli.watch.market_view import Level, MarketView
 
@@ -86,7 +85,6 @@ class MarketScreen:
     def __init__(self, market: MarketView, group: GroupView) -> None:
         self._market = market
         self._group = group
-        self._units = market.units
 
     def draw(self, console: Console, address: str, now_ms: int) -> RenderableType:
         """Return the content of the screen. ``address`` is the node that serves the feeds."""
@@ -99,14 +97,14 @@ class MarketScreen:
     # --- the pair -----------------------------------------------------------------------------------------------------
 
     def _header(self) -> Text:
-        market, units = self._market, self._units
+        market = self._market
         header = Text(no_wrap=True, overflow="crop")
-        header.append(units.pair, style="bold")
+        header.append(market.pair, style="bold")
         if market.last is not None:
             sign, style = MOVED[market.last_move]
-            header.append("   last ").append(f"{units.price(market.last.price)}{sign}", style=style or "bold")
+            header.append("   last ").append(f"{market.price(market.last.price)}{sign}", style=style or "bold")
         if market.spread is not None:
-            header.append("   spread ").append(units.price(market.spread), style="bold")
+            header.append("   spread ").append(market.price(market.spread), style="bold")
         return header
 
     def _body(self, console: Console, width: int, room: int, now_ms: int) -> RenderableType:
@@ -129,7 +127,7 @@ class MarketScreen:
 
     def _ladder(self, levels: tuple[list[Level], list[Level]], *, short: bool = False, bar: int = 0) -> Table:
         """Return the asks above the bids, the best ones in the middle. ``bar`` is the width of the longest bar."""
-        units, (bids, asks) = self._units, levels
+        market, (bids, asks) = self._market, levels
         table = _table(*("price", "quantity", ""), *(() if short else ("total", "orders")))
         if bar:
             table.add_column("", justify="left", no_wrap=True, width=bar)
@@ -137,10 +135,10 @@ class MarketScreen:
 
         def add(level: Level, side: Side) -> None:
             sign, style = MOVED[level.moved]
-            cells = [Text(units.price(level.price), style=SIDE_COLOURS[side])]
-            cells += [Text(units.quantity(level.quantity), style=style), Text(sign, style=style)]
+            cells = [Text(market.price(level.price), style=SIDE_COLOURS[side])]
+            cells += [Text(market.quantity(level.quantity), style=style), Text(sign, style=style)]
             if not short:
-                cells += [Text(units.quantity(level.total)), Text(str(level.orders))]
+                cells += [Text(market.quantity(level.total)), Text(str(level.orders))]
             if bar:
                 cells.append(Text(_bar(level.total / most, bar), style=SIDE_COLOURS[side]))
             table.add_row(*cells, style="dim" if self._market.disconnected_since_ms is not None else "")
@@ -162,7 +160,8 @@ class MarketScreen:
         table = _table("trades", "price", "quantity", "taker")
         for trade in list(self._market.trades)[: max(0, rows - 1)]:
             time = time_of(trade.time_ms)
-            cells = [time[:8] if short else time, self._units.price(trade.price), self._units.quantity(trade.quantity)]
+            numbers = self._market.price(trade.price), self._market.quantity(trade.quantity)
+            cells = [time[:8] if short else time, *numbers]
             taker = Text("buys" if trade.taker == Side.BID else "sells", style=SIDE_COLOURS[trade.taker])
             table.add_row(*(Text(cell) for cell in cells), taker)
         return table
