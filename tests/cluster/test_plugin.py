@@ -53,11 +53,11 @@ async def test_orders_are_placed_listed_matched_and_cancelled(group: GroupUnderT
     placed = await answer(group, "place", "ask", PAIR, "2", "3000", "--trader", "alice")
     id = placed["events"][0]["order_id"]
     assert id in [order["id"] for order in (await answer(group, "orders", "--trader", "alice"))["orders"]]
-    assert (await answer(group, "book", PAIR))["asks"] == [[300000, 2000, 1]]
+    assert (await answer(group, "book", PAIR))["asks"] == [["3000.00", "2.000", 1]]
     crossed = await answer(group, "place", "bid", PAIR, "0.5", "3001", "--trader", "bob")
     assert [event["event"] for event in crossed["events"]] == ["accepted", "fill"]
     [fill] = (await answer(group, "fills", PAIR))["fills"]
-    assert (fill["ask_order_id"], fill["price"], fill["quantity"]) == (id, 300000, 500)
+    assert (fill["ask_order_id"], fill["price"], fill["quantity"]) == (id, "3000.00", "0.500")
     amended = await answer(group, "amend", str(id), "--price", "3100")
     assert amended["events"][0]["event"] == "amended"
     cancelled = await plugin(group, "cancel", str(id))

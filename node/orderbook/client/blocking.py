@@ -171,6 +171,15 @@ class Client(Trading):
         self._background = _Background(self._async)
         self._close = weakref.finalize(self, self._background.stop)  # also runs when the program exits
 
+    @property
+    def nodes(self) -> list[str]:
+        """The URLs of the nodes, beginning with the one that answered last. ``status`` may find further ones."""
+
+        async def read() -> list[str]:
+            return self._async.nodes
+
+        return self._wait(read())
+
     status = _blocking(AsyncClient.status)
     statuses = _blocking(AsyncClient.statuses)
     configuration = _blocking(AsyncClient.configuration)

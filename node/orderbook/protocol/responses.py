@@ -521,6 +521,7 @@ class GroupResponse(f.Document):
     disk: Annotated[Health, Field(description="`ok`, `stalled`, or why the file system can't grow")]
     configuration: GroupConfiguration
     unassigned_nodes: Annotated[list[Identity], Field(description="connected nodes that can be added to the group")]
+    nodes: Annotated[list[str], Field(description="URLs of all nodes, from the key `page.nodes`; may be empty")]
     machine: str
     version: Annotated[int, Field(description="version of the matching rules in force")]
     version_supported: int

@@ -56,6 +56,10 @@ def test_with_json_an_error_is_json() -> None:
     assert '"code": "unavailable"' in result.stdout
 
 
+def test_the_default_is_the_first_three_nodes_of_a_local_group() -> None:
+    assert "127.0.0.1:8443,127.0.0.1:8444,127.0.0.1:8445" in run("book", "--help").output
+
+
 def test_nodes_come_from_the_environment(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ORDERBOOK_NODES", "127.0.0.1:2")
     result = run("fills", "--patience", "0")

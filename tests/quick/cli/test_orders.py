@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import fields
 from typing import Any
 
 import pytest
@@ -10,10 +11,20 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 from typer.testing import CliRunner
 
+from orderbook.book import OrderState
+from orderbook.book.queries import PairView
 from orderbook.cli import app
 from support.cli.run import run
 
 PLACE = ("place", "bid", "ETH/USDC", "1", "5")
+ORDER = {"pair": "A/B", "side": "bid", "price": 3, "quantity": 2, "trader": "bob", "type": "limit"}
+TERMS = {"time_in_force": "gtc", "post_only": False, "self_trade": "allow"}
+ACCEPTED = ORDER | TERMS | {"event": "accepted", "sequence": [4, 0], "order_id": 7, "pair": "ETH/USDC", "resting": 2}
+
+
+def listing(*pairs: str) -> web.Response:
+    views = [PairView(pair, "0.5", "1", 1000, 1000, 1, 1000, False)._asdict() for pair in pairs]
+    return web.json_response({"pairs": views, "decimals": {}, "halted": False})
 
 
 @pytest.mark.parametrize("options", [("--tif", "gtd"), ("--expires", "2030-01-01T00:00:00Z")])
@@ -27,11 +38,11 @@ async def test_an_expiry_is_sent_with_milliseconds() -> None:
     sent: list[Any] = []
 
     async def pairs(_request: web.Request) -> web.Response:
-        return web.json_response({"pairs": [{"pair": "ETH/USDC", "tick": "0.5", "lot": "1"}]})
+        return listing("ETH/USDC")
 
     async def orders(request: web.Request) -> web.Response:
         sent.append(await request.json())
-        return web.json_response({"events": [], "events_omitted": 0})
+        return web.json_response({"events": [ACCEPTED], "events_omitted": 2})
 
     application = web.Application()
     application.add_routes([web.get("/v1/pairs", pairs), web.post("/v1/orders", orders)])
@@ -41,19 +52,22 @@ async def test_an_expiry_is_sent_with_milliseconds() -> None:
         wrong = await asyncio.to_thread(run, "place", "bid", "ETH/USDC", "1_0", "5", "--node", server.make_url(""))
     assert (result.exit_code, wrong.exit_code, len(sent)) == (0, 2, 1), result.output
     assert (sent[0]["price"], sent[0]["expires"]) == (10, 1_798_675_200_001)
+    assert result.stdout == "accepted order 7: bid 2 ETH/USDC at 1.5, 2 resting\n2 more events are not shown\n"
 
 
 async def test_orders_of_a_pair_that_the_node_has_only_just_applied() -> None:
-    order = {"id": 7, "pair": "A/B", "side": "bid", "price": 3, "open": 1, "quantity": 2, "trader": "bob"}
-    known: list[dict[str, str]] = []
+    order = dict.fromkeys(field.name for field in fields(OrderState)) | ORDER | TERMS
+    order |= dict.fromkeys(("filled", "value", "fee", "arrival"), 0)
+    order |= {"id": 7, "open": 1, "client_order_id": "", "status": "open", "take_profit": False}
+    known: list[str] = []
 
     async def pairs(_request: web.Request) -> web.Response:
-        return web.json_response({"pairs": known})
+        return listing(*known)
 
     async def orders(_request: web.Request) -> web.Response:
         """A strong read: it waits until the node has caught up."""
-        known.append({"pair": "A/B", "tick": "0.5", "lot": "1"})
-        return web.json_response({"orders": [order | {"time_in_force": "gtc", "post_only": False}], "more": False})
+        known.append("A/B")
+        return web.json_response({"orders": [order], "more": False, "index": 4})
 
     application = web.Application()
     application.add_routes([web.get("/v1/pairs", pairs), web.get("/v1/orders", orders)])

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import ANY
 
+import pytest
 from typer.testing import Result
 
 from support.cli.run import run
@@ -21,10 +22,10 @@ class Shell:
     """Runs commands in a thread of this process, so that the event loop is not blocked."""
 
     def __init__(self, nodes: str) -> None:
-        self._nodes = nodes
+        self.nodes = nodes
 
     def run(self, *words: object) -> Result:
-        return run(*words, "--node", self._nodes)
+        return run(*words, "--node", self.nodes)
 
     async def __call__(self, *words: object, code: int | None = 0) -> Result:
         result = await asyncio.to_thread(self.run, *words)
@@ -84,9 +85,9 @@ async def orders_are_placed(shell: Shell, pair: str) -> None:
     assert taken["error"]["reason"] == "duplicate_order_id"
     crossing = await shell.answered("place", "bid", pair, 1, 3010, "--post-only", code=1)
     assert crossing["error"]["reason"] == "would_cross"
-    assert (await shell.answered("book", pair))["bids"] == [[300500, 4500, 1]]
+    assert (await shell.answered("book", pair))["bids"] == [["3005.00", "4.500", 1]]
     fills = (await shell.answered("fills", pair))["fills"]
-    assert [(fill["price"], fill["quantity"]) for fill in fills] == [(300000, 10000), (300500, 500)]
+    assert [(fill["price"], fill["quantity"]) for fill in fills] == [("3000.00", "10.000"), ("3005.00", "0.500")]
     since = ",".join(str(part) for part in fills[0]["sequence"])
     assert len((await shell.answered("fills", "--since", since))["fills"]) == 1
 
@@ -252,6 +253,29 @@ async def test_administration_commands(tmp_path: Path) -> None:
         await shell("status", code=3)
 
 
+async def test_one_address_of_a_local_group_leads_to_all_nodes(tmp_path: Path) -> None:
+    async with asyncio.timeout(SECONDS), running_group(tmp_path, pairs=["A/B"], environment=STABLE_LEADER) as running:
+        everywhere = Shell(running.nodes)  # like the default, which has the ports of three nodes
+        while (await everywhere("status", code=None)).exit_code:  # noqa: ASYNC110 - until all nodes are online
+            await asyncio.sleep(0.1)
+        status = await Shell(running.group.addresses()[1]).answered("status")
+        assert [one["name"] for one in status] == ["node-1", "node-2", "node-3"]
+        follower = next(one for one in status if one["role"] != "leader")
+        transferred = await Shell(follower["address"]).answered("transfer", follower["name"])
+        assert transferred == {"leader": follower["name"]}
+        await running.group.kill(running.group.nodes[0])
+        assert (await everywhere.answered("book", "A/B"))["bids"] == []
+
+
+@pytest.mark.parametrize("size", [1, 5])
+async def test_status_shows_each_node_of_a_local_group_of_any_size(tmp_path: Path, size: int) -> None:
+    async with asyncio.timeout(SECONDS), running_group(tmp_path, size=size) as running:
+        three = [*running.group.addresses(), "http://127.0.0.1:1", "http://127.0.0.1:2"][:3]
+        while (shown := await Shell(",".join(three))("status", "--json", code=None)).exit_code:  # noqa: ASYNC110
+            await asyncio.sleep(0.1)  # until all nodes are online
+        assert [one["address"] for one in json.loads(shown.stdout)] == running.group.addresses()
+
+
 async def test_status_reports_nodes_of_different_groups(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path / "one", size=1) as one:
         alone = await Shell(one.nodes)("status")
@@ -263,6 +287,6 @@ async def test_status_reports_nodes_of_different_groups(tmp_path: Path) -> None:
 
 async def recovery(survivor: Shell) -> Result:
     """Recover the group from the log of this node."""
-    [status] = await survivor.answered("status", code=None)
+    [status] = [one for one in await survivor.answered("status", code=None) if one["address"] == survivor.nodes]
     log_end = ("--last-term", status["last_term"], "--last-index", status["last_index"])
     return await asyncio.to_thread(survivor.run, "recover", f"{status['name']}/{status['id']}", *log_end)

@@ -85,7 +85,8 @@ class Exchange:
         tick, lot = steps_of(pair, TICK, LOT)
         answer: dict[str, Any] = await self.running.api.book(pair, depth=SHOWN)
         return {
-            side: [[str(tick.times(p)), str(lot.times(q)), str(n)] for p, q, n in answer[side]] for side in ("asks", "bids")
+            side: [[str(tick.times(p)), str(lot.times(q)), str(n)] for p, q, n in answer[side]]
+            for side in ("asks", "bids")
         }
 
     async def shows_the_book(self, page: Page, pair: str) -> None:

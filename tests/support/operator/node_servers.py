@@ -69,6 +69,7 @@ def status(name: str, id: int, **fields: Any) -> Json:
         "state_hash": "0" * 16,
         "accounts": "none",
         "engine": "compiled",
+        "nodes": [],
         "auth": "none",
         "name_refused": "",
         **dict.fromkeys(("index", "first_index", "applied", "log_time_ms", "snapshot_index", "book_filled"), 0),

@@ -102,14 +102,14 @@ def client_application(
 ) -> web.Application:
     """Create the application. By default, every client is an admin, and the order stream is the only WebSocket.
 
-    To close the WebSockets later, pass ``sockets``; it must use the same ``access``. ``credentials`` and ``names``
-    appear in the status of this node. ``max_queued_bytes`` limits the data that waits for one client of a stream.
+    To close the WebSockets later, pass ``sockets``; it must use the same ``access``. ``credentials``, ``names`` and
+    ``page_nodes`` appear in the status. ``max_queued_bytes`` limits the data that waits for one client of a stream.
     The body of a request must arrive within ``body_seconds``. Pages from the origins ``page_nodes`` may use the API.
     """
     access = access if access is not None else OpenAccess()
     sockets = sockets if sockets is not None else ClientSockets(runtime, access)
     turns = RequestTurns(runtime)
-    node = NodeParts(access, turns, credentials, names, archiver, history)
+    node = NodeParts(access, turns, credentials, names, archiver, history, tuple(page_nodes))
     statistics = HttpStatistics()
     respond = outer_middleware(runtime, statistics, page_nodes)
     application = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=[respond])

@@ -62,6 +62,7 @@ class NodeParts(Struct, frozen=True):
     names: NameOwnership | None  # None if this node has no peers
     archiver: Archiver | None
     history: HistoryLink | None
+    nodes: tuple[str, ...]  # the URLs at which clients reach the nodes of the group; empty if not configured
 
 
 class Response(Struct, frozen=True):

@@ -69,7 +69,7 @@ async def get_group(call: Call[NoParameters, GroupReading, None]) -> Response:
     book = {"book_filled": round(query(MemoryUsed()), 3), "accounts": accounts, "engine": FORM}
     names = _names(call.node.names) if call.node.names is not None else {"name_refused": "", "name_conflicts": []}
     document = group_document(status) | book | security | names | archive_fields(call.group, call.node.archiver)
-    return Response(document, headers={INDEX_HEADER: str(status.applied)})
+    return Response(document | {"nodes": call.node.nodes}, headers={INDEX_HEADER: str(status.applied)})
 
 
 async def change_members(call: Call[NoParameters, NoParameters, Membership]) -> Response:
