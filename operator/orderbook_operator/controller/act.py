@@ -10,7 +10,7 @@ import base64
 from enum import Enum
 from typing import Any, NamedTuple
 
-from orderbook.client.api import ApiRejected
+from orderbook.client.errors import ApiRejected
 from orderbook_operator.api import names
 from orderbook_operator.api.objects import Manifest, ObjectKey
 from orderbook_operator.controller.cluster import (

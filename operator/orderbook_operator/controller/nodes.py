@@ -4,7 +4,8 @@ Nodes are addressed by the IP address of their pod, and their certificate is ver
 Tokens are created from the authority Secret, live for minutes and are never stored.
 
 Requests for the state time out after ``LOOK_SECONDS``. Changes have the timeout of the node itself. Since a pod may run
-an image of the user, the size of an answer is limited, and compression is disabled.
+an image of the user, the size of an answer is limited, and compression is disabled. For the same
+reason, a request goes to one node only, and ``answers`` reads the JSON instead of the client's strict models.
 """
 
 from __future__ import annotations
@@ -17,11 +18,12 @@ from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from hashlib import sha256
 from typing import Any
+from urllib.parse import quote
 
 import aiohttp
 from pydantic import ValidationError
 
-from orderbook.client.api import ApiClient
+from orderbook.client.async_client import AsyncClient
 from orderbook.client.credentials import ClientCredentials
 from orderbook_operator.api import names
 from orderbook_operator.api.resource import OrderBookGroup
@@ -152,10 +154,9 @@ class NodeClients:
         problems: dict[str, str] = {}
 
         async def look_at(pod: str) -> None:
-            client = self._client(access, pod, addresses[pod], LOOK_SECONDS)
             try:
                 with _parsing(pod):
-                    found[pod] = parse_node(pod, await client.group(consistency="weak"))
+                    found[pod] = parse_node(pod, await self._read(access, pod, addresses[pod], "/v1/group", "weak"))
             except GroupError as error:
                 problems[pod] = str(error)
 
@@ -171,15 +172,14 @@ class NodeClients:
 
         Raises GroupError, and NotLeading if the node is not the leader.
         """
-        client = self._client(access, pod, address, LOOK_SECONDS)
         with _parsing(pod):
-            document = await client.group(consistency="strong")
+            document = await self._read(access, pod, address, "/v1/group", "strong")
             found = parse_group(document)
             if document["role"] != "leader":
                 raise NotLeading(f"{pod} does not lead")
             if pairs is not None:
                 return replace(found, pairs=pairs)
-            pairs, decimals = parse_market(await client.pairs(consistency="strong"))
+            pairs, decimals = parse_market(await self._read(access, pod, address, "/v1/pairs", "strong"))
             return replace(found, pairs=pairs, decimals=decimals)
 
     # --- changing -----------------------------------------------------------------------------------------------------
@@ -195,45 +195,65 @@ class NodeClients:
         learners: Sequence[Member],
         expected: int,
     ) -> None:
-        client = self._client(access, pod, address, CHANGE_SECONDS)
-        await client.change_members([_identity(one) for one in voters], [_identity(one) for one in learners], expected)
+        body = {
+            "voters": [_identity(one) for one in voters],
+            "learners": [_identity(one) for one in learners],
+            "expected_configuration_index": expected,
+        }
+        await self._change(access, pod, address, "PUT", "/v1/members", body)
 
     async def transfer(self, access: NodeAccess, pod: str, address: str, to: str) -> None:
-        await self._client(access, pod, address, CHANGE_SECONDS).transfer(to)
+        await self._change(access, pod, address, "POST", "/v1/leadership", {"to": to})
 
     async def define_asset(self, access: NodeAccess, pod: str, address: str, asset: str, decimals: int) -> None:
-        await self._client(access, pod, address, CHANGE_SECONDS).define_asset(asset, decimals)
+        await self._change(
+            access, pod, address, "POST", "/v1/assets", {"asset": asset, "decimals": decimals}, self._key()
+        )
 
     async def define_pair(self, access: NodeAccess, pod: str, address: str, pair: PairDefinition) -> None:
         document = {"pair": f"{pair.base}/{pair.quote}", "tick": pair.tick, "lot": pair.lot, **_limits(pair)}
-        await self._client(access, pod, address, CHANGE_SECONDS).define_pair(document)
+        await self._change(access, pod, address, "POST", "/v1/pairs", document, self._key())
 
     async def change_pair(self, access: NodeAccess, pod: str, address: str, pair: PairDefinition) -> None:
         limits = {name: value for name, value in _limits(pair).items() if name in LIMITS}
-        await self._client(access, pod, address, CHANGE_SECONDS).change_pair(f"{pair.base}/{pair.quote}", limits)
+        path = f"/v1/pairs/{quote(pair.base, safe='')}/{quote(pair.quote, safe='')}"
+        await self._change(access, pod, address, "PATCH", path, limits, self._key())
 
     async def recover(
         self, access: NodeAccess, pod: str, address: str, survivor: Member, last_term: int, last_index: int
     ) -> None:
-        client = self._client(access, pod, address, CHANGE_SECONDS)
-        await client.recover(client.address, survivor.name, str(survivor.id), last_term, last_index)
+        body = _identity(survivor) | {"last_term": last_term, "last_index": last_index}
+        await self._change(access, pod, address, "POST", "/v1/recovery", body)
 
     async def promote(self, access: NodeAccess, pod: str, address: str, source_index: int | None) -> None:
-        await self._client(access, pod, address, CHANGE_SECONDS).promote(source_index=source_index)
+        await self._change(access, pod, address, "POST", "/v1/group/promote", {"source_index": source_index})
 
     # --- connections --------------------------------------------------------------------------------------------------
 
-    def _client(self, access: NodeAccess, pod: str, address: str, seconds: float) -> ApiClient:
+    async def _read(self, access: NodeAccess, pod: str, address: str, path: str, consistency: str) -> Json:
+        async with self._client(access, pod, address, LOOK_SECONDS) as client:
+            return await client.request("GET", path, {"consistency": consistency}, node=access.url(address))
+
+    async def _change(
+        self, access: NodeAccess, pod: str, address: str, method: str, path: str, body: Json, key: str | None = None
+    ) -> None:
+        async with self._client(access, pod, address, CHANGE_SECONDS) as client:
+            await client.request(method, path, body=body, key=key, node=access.url(address))
+
+    def _key(self) -> str:
+        """Return a new idempotency key."""
+        return f"{self._runtime.random.getrandbits(128):032x}"
+
+    def _client(self, access: NodeAccess, pod: str, address: str, seconds: float) -> AsyncClient:
         client_credentials = ClientCredentials(access.token or None)
         if access.trust:
             client_credentials = ClientCredentials(
                 access.token or None, tls=self._context(access), server_name=access.host(pod)
             )
-        return ApiClient(
-            self._runtime,
-            self._http,
-            [access.url(address)],
-            client_credentials,
+        return AsyncClient(
+            access.url(address),
+            credentials=client_credentials,
+            http=self._http,
             attempt_timeout=seconds,
             patience=0.0,
             answer_bytes=ANSWER_BYTES,

@@ -4,7 +4,7 @@
     kubernetes      the connection to the API server, with the configuration of kubectl
     endpoints       the connection to a group: its nodes, their certificates, and a token
     port_forward    port-forwards of kubectl, restarted if they fail
-    rates           rates from metrics, for top
+    metrics, rates  the metrics of nodes; rates from them, for top
     redaction       removes secrets, for diagnose
 
 The other modules are commands; ``client_commands`` has those of ``orderbook``. The exit codes are those of

@@ -20,7 +20,6 @@ from kubernetes.aio.client import ApiException, CoreV1Api, VersionApi
 
 from orderbook.cli.connection import EXIT_USAGE
 from orderbook.cli.output import check_files, make_output_optional
-from orderbook.client.api import read_text
 from orderbook_operator.api import names
 from orderbook_operator.controller.cluster import (
     CLAIM,
@@ -40,6 +39,7 @@ from orderbook_operator.controller.cluster import (
 )
 from orderbook_operator.plugin.endpoints import Endpoints, GroupAccess, find_access, open_endpoints
 from orderbook_operator.plugin.kubernetes import CommandError, Kubernetes, open_kubernetes, reason_of, reports_errors
+from orderbook_operator.plugin.metrics import read_text
 from orderbook_operator.plugin.options import SUBJECT, Context, GroupName, Location, Login, Namespace
 from orderbook_operator.plugin.redaction import Redactor, secret_summary
 from orderbook_operator.plugin.status import query_nodes

@@ -18,9 +18,9 @@ from orderbook.cli.connection import EXIT_UNAVAILABLE
 from orderbook.cli.tables import PlainTable, printable, show
 from orderbook.cli.watch.group_view import LeaderChanges
 from orderbook.cli.watch.screen import MAX_CHANGES, can_draw, clock, keep_drawn, leadership_line
-from orderbook.client.api import read_text
 from orderbook_operator.plugin.endpoints import GroupAccess, Trust, list_pods, open_endpoints
 from orderbook_operator.plugin.kubernetes import CommandError, open_kubernetes, reports_errors
+from orderbook_operator.plugin.metrics import read_text
 from orderbook_operator.plugin.options import SUBJECT, AsJson, Context, GroupName, Location, Login, Namespace
 from orderbook_operator.plugin.rates import (
     NodeRates,
