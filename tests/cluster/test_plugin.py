@@ -96,17 +96,17 @@ async def test_watch_shows_fills_as_they_happen(group: GroupUnderTest) -> None:
 async def test_leader_transfer_and_snapshots(group: GroupUnderTest) -> None:
     status = await ready_status(group)
     other = next(member["name"] for member in status["members"] if member["role"] == "voter")
-    assert await answer(group, "transfer-leader", other) == {"leader": other}
+    assert await answer(group, "admin transfer-leadership", other) == {"leader": other}
     assert (await ready_status(group))["leader"] == other
-    written = await plugin(group, "snapshot", "--all")
+    written = await plugin(group, "admin snapshot", "--all")
     assert written.out.count("snapshot at index") == 3, written.out + written.errors
 
 
 async def test_a_pair_is_halted_and_resumed(group: GroupUnderTest) -> None:
-    assert (await plugin(group, "halt", PAIR)).code == 0
+    assert (await plugin(group, "admin halt", PAIR)).code == 0
     refused = await plugin(group, "place", "bid", PAIR, "1", "100")
     assert refused.code == 1 and "halted" in refused.out + refused.errors
-    assert (await plugin(group, "resume", PAIR)).code == 0
+    assert (await plugin(group, "admin resume", PAIR)).code == 0
 
 
 async def test_top_shows_the_activity_of_each_node(group: GroupUnderTest) -> None:
@@ -130,12 +130,12 @@ async def test_a_token_has_the_permissions_of_its_role(group: GroupUnderTest) ->
 
 
 async def test_connect_survives_the_deletion_of_the_leaders_pod(group: GroupUnderTest) -> None:
-    """``orderbook soak`` runs through ``connect`` and checks that no acknowledged order is lost."""
+    """``orderbook load-test`` runs through ``connect`` and checks that no acknowledged order is lost."""
     await group.ready(3)
     leader = await group.leader()
     uid = (await group.uids())[leader]
     options = ("--role", "admin", f"--namespace={group.namespace}")
-    soak = ("orderbook", "soak", "--seconds", "10", "--rate", "200", "--json")
+    soak = ("orderbook", "load-test", "--seconds", "10", "--rate", "200", "--json")
     running = await asyncio.create_subprocess_exec(
         *("kubectl", "orderbook", "connect", group.name, *options, "--", *soak),
         stdout=asyncio.subprocess.PIPE,

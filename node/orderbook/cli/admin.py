@@ -12,7 +12,9 @@ import typer
 
 from orderbook.book import Cancelled
 from orderbook.book.administration import is_pair_name
-from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
+from orderbook.cli.configuration import configuration, reinstate, suspend
+from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run, with_credentials
+from orderbook.cli.program import Subcommands
 from orderbook.cli.status import duration
 from orderbook.cli.tables import PlainTable, print_json, print_result, show
 from orderbook.client.async_client import AsyncClient
@@ -25,7 +27,7 @@ CATCH_UP_SECONDS = 60.0
 POLL_SECONDS = 0.1
 _AFTER_RECOVERY = (
     "the data of the other members belongs to the previous incarnation: stop them, delete their data, start them, "
-    "and add each one with: orderbook members --add NAME"
+    "and add each one with: orderbook admin members --add NAME"
 )
 
 
@@ -42,7 +44,7 @@ def members(
 
     Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
-    Example: orderbook members --add node-4 --node http://127.0.0.1:8443
+    Example: orderbook admin members --add node-4 --node http://127.0.0.1:8443
     """
 
     async def job(client: AsyncClient) -> GroupResponse:
@@ -141,7 +143,7 @@ def halt(
 
     Exit codes: 0 halted, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
-    Example: orderbook halt ETH/USDC --cancel
+    Example: orderbook admin halt ETH/USDC --cancel
     """
     _one_or_all(pair, every)
     result = run(node, lambda client: client.halt(pair, cancel=cancel), patience=patience, as_json=as_json)
@@ -161,14 +163,14 @@ def resume(
 
     Exit codes: 0 resumed, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
-    Example: orderbook resume ETH/USDC
+    Example: orderbook admin resume ETH/USDC
     """
     _one_or_all(pair, every)
     result = run(node, lambda client: client.resume(pair), patience=patience, as_json=as_json)
     _print_executed(result, f"resumed {pair or 'trading'}", as_json)
 
 
-def transfer(
+def transfer_leadership(
     to: Annotated[str, typer.Argument(metavar="MEMBER", help="The new leader, a voter.")],
     node: Nodes = DEFAULT_NODES,
     patience: Patience = 15.0,
@@ -178,7 +180,7 @@ def transfer(
 
     Exit codes: 0 transferred, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
-    Example: orderbook transfer node-2 --node http://127.0.0.1:8443,http://127.0.0.1:8444
+    Example: orderbook admin transfer-leadership node-2
     """
 
     async def job(client: AsyncClient) -> str:
@@ -203,7 +205,7 @@ def snapshot(
 
     Exit codes: 0 written, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
-    Example: orderbook snapshot --node http://127.0.0.1:8443
+    Example: orderbook admin snapshot --node http://127.0.0.1:8443
     """
 
     async def job(client: AsyncClient) -> dict[str, int]:
@@ -234,7 +236,7 @@ def recover(
 
     Exit codes: 0 recovered, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
-    Example: orderbook recover node-2/8123 --last-term 7 --last-index 5012 --node http://127.0.0.1:8444
+    Example: orderbook admin recover node-2/8123 --last-term 7 --last-index 5012 --node http://127.0.0.1:8444
     """
     name, _, id = survivor.rpartition("/")
     if not name or not id.isdecimal():
@@ -258,7 +260,7 @@ def set_log_time_back(node: Nodes = DEFAULT_NODES, patience: Patience = 15.0, as
 
     Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
-    Example: orderbook set-log-time-back --node http://127.0.0.1:8443
+    Example: orderbook admin set-log-time-back --node http://127.0.0.1:8443
     """
     done = run(node, lambda client: client.set_log_time_back(), patience=patience, as_json=as_json)
     if as_json:
@@ -285,3 +287,21 @@ def _print_executed(result: Result, done: str, as_json: bool) -> None:
     cancelled = sum(isinstance(event, Cancelled) for event in result.events)
     bound = "at least " if result.events_omitted else ""
     print_result(result, f"{done}; orders cancelled: {bound}{cancelled}" if cancelled else done, as_json)
+
+
+admin = Subcommands(
+    """Halt trading, set limits, change the members or the leader, or recover a group.
+
+    These commands need the role admin.
+
+    Example: orderbook admin halt ETH/USDC
+    """,
+    [
+        with_credentials(command)
+        for command in (
+            halt, resume, suspend, reinstate, configuration,
+            members, transfer_leadership, snapshot, set_log_time_back, recover,
+        )
+    ],
+    has_default=False,
+)  # fmt: skip

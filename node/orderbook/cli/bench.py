@@ -227,7 +227,7 @@ def soak(
 ) -> None:
     """Trade a full book, and watch memory, lag and stalls.
 
-    To check a group that is already running, use orderbook soak.
+    To check a group that is already running, use orderbook load-test.
 
     Example: orderbook bench soak --seconds 1200 --json
     """

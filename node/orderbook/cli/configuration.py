@@ -1,4 +1,4 @@
-"""``orderbook configuration``: the limits of traders, and the settings that bound the state of a group."""
+"""``orderbook admin configuration``: the limits of traders, and the settings that bound the state of a group."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def configuration(
 
     Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
-    Example: orderbook configuration max_open_orders=500 --trader bob
+    Example: orderbook admin configuration max_open_orders=500 --trader bob
     """
     wanted = dict(map(_change, changes or ()))
     settings = [name for name in wanted if name not in LIMITS]
@@ -65,7 +65,7 @@ def suspend(
 
     Exit codes: 0 suspended, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
-    Example: orderbook suspend bob --cancel
+    Example: orderbook admin suspend bob --cancel
     """
     result = run(node, lambda client: client.suspend(trader, cancel=cancel), patience=patience, as_json=as_json)
     print_result(result, f"suspended {trader}" + (" and cancelled its orders" if cancel else ""), as_json)
@@ -81,7 +81,7 @@ def reinstate(
 
     Exit codes: 0 reinstated, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
-    Example: orderbook reinstate bob
+    Example: orderbook admin reinstate bob
     """
     result = run(node, lambda client: client.reinstate(trader), patience=patience, as_json=as_json)
     print_result(result, f"reinstated {trader}", as_json)

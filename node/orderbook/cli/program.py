@@ -31,10 +31,14 @@ _PLACEHOLDERS = {int: "N", float: "SECONDS", Path: "FILE", str: "TEXT"}
 
 
 class Subcommands(NamedTuple):
-    """A command that consists of further ones, named after their functions. The first one is the default."""
+    """A command that consists of further ones, named after their functions.
+
+    With ``has_default``, the first one runs if the arguments name none.
+    """
 
     help: str
     functions: Sequence[Callable[..., Any]]
+    has_default: bool = True
 
 
 class Command(NamedTuple):
@@ -73,7 +77,10 @@ def build(program: str, help: str, commands: Iterable[Command], **options: Any) 
         loaded = command.load()
         if isinstance(loaded, Subcommands):
             group = typer.Typer(
-                cls=_WithDefault, help=_help_text(loaded.help), subcommand_metavar="[COMMAND] [ARGS]..."
+                cls=_WithDefault if loaded.has_default else _Program,
+                help=_help_text(loaded.help),
+                no_args_is_help=not loaded.has_default,
+                subcommand_metavar="[COMMAND] [ARGS]..." if loaded.has_default else None,
             )
             for function in loaded.functions:
                 _add(group, function.__name__.rstrip("_").replace("_", "-"), function, None)

@@ -1,4 +1,4 @@
-"""``orderbook soak``: send orders to a running group, and check that it loses none.
+"""``orderbook load-test``: send orders to a running group, and check that it loses none.
 
 One client sends batches at a constant rate, whether or not they are answered. Another client reads all events of the
 log. Each answer must be in the log, with the same events (``order_ledger``). Run it while nodes are killed, updated,
@@ -35,7 +35,7 @@ REPORT_SECONDS = 1.0
 CATCH_UP_SECONDS = 60.0  # for reading the rest of the log
 
 
-def soak(
+def load_test(
     rate: Annotated[int, typer.Option(help="Commands per second.", min=1, max=1_000_000)] = 500,
     batch: Annotated[int, typer.Option(help="Commands per batch.", min=1, max=4096)] = 10,
     seconds: Annotated[float | None, typer.Option(help="Duration; by default until Ctrl-C or SIGTERM.", min=0)] = None,
@@ -50,7 +50,7 @@ def soak(
     Exit codes: 0 every order was executed exactly once, 1 an order was lost, duplicated or failed, 2 invalid arguments
     or the group has no pairs, 3 unavailable.
 
-    Example: orderbook soak --rate 1000 --seconds 60
+    Example: orderbook load-test --rate 1000 --seconds 60
     """
     make_output_optional()  # the exit code is the result
 

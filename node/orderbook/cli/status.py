@@ -129,7 +129,7 @@ def log_time_problem(documents: Iterable[dict[str, Any]]) -> str:
         return ""
     return (
         f"log time is {duration(ahead_ms)} ahead of the members' clocks and stands still until they reach it; "
-        "to correct it: set-log-time-back"
+        "to correct it: admin set-log-time-back"
     )
 
 
@@ -147,7 +147,7 @@ def version_problem(documents: Iterable[dict[str, Any]]) -> str:
         if coming := document.get("version_raise"):
             return (
                 f"the rules version will be raised to {coming['version']} in {duration(coming['in_ms'])}; after that, "
-                "older programs can't run this group; to postpone it: configuration hold_machine_version=1"
+                "older programs can't run this group; to postpone it: admin configuration hold_machine_version=1"
             )
     return ""
 

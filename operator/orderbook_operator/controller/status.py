@@ -199,7 +199,7 @@ def _version_raise(observed: Observation) -> Iterator[Condition]:
     group, before = observed.group, observed.resource.status.condition("VersionRaisePending")
     supported = [node.version_supported for node in observed.nodes.values()]
     if group is not None and (newest := max(supported, default=0)) > group.version:
-        command = f"kubectl orderbook configuration {observed.name} -n {observed.resource.namespace}"
+        command = f"kubectl orderbook admin configuration {observed.name} -n {observed.resource.namespace}"
         message = (
             f"the matching rules change from version {group.version} to {newest} when all members have supported it for"
             " version_soak_ms (by default an hour), unless the version is held. Older images cannot run the group"

@@ -23,7 +23,7 @@ from typing import Any
 import typer
 
 from orderbook.cli.output import run_program
-from orderbook.cli.program import Command, build
+from orderbook.cli.program import Command, Subcommands, build, importing
 
 # heading of --help -> (module, its commands)
 _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
@@ -36,10 +36,7 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
     "Trade": (("client_commands", ("place", "oco", "cancel", "cancel-after", "amend", "orders")),),
     "Accounts": (("client_commands", ("balances", "deposit", "withdraw", "assets")),),
     "Market data": (("client_commands", ("book", "fills", "pairs", "watch")),),
-    "Administer a group": (
-        ("client_commands", ("halt", "resume", "transfer-leader", "snapshot", "set-log-time-back", "configuration")),
-        ("client_commands", ("suspend", "reinstate")),
-    ),
+    "Administer a group": (("client_commands", ("admin",)),),
     "Access": (("token", ("token",)), ("connect", ("connect",))),
     "Test the operator": (("smoke_test", ("smoke-test",)),),
 }
@@ -58,14 +55,17 @@ def application(only: str | None = None) -> typer.Typer:
     return build("kubectl orderbook", help, chosen, add_completion=False)  # completion needs another program name
 
 
-def _load(module: str, name: str) -> Callable[..., Any]:
-    command: Callable[..., Any] = getattr(import_module(f"orderbook_operator.plugin.{module}"), name.replace("-", "_"))
+def _load(module: str, name: str) -> Callable[..., Any] | Subcommands:
+    loaded = import_module(f"orderbook_operator.plugin.{module}")
+    command: Callable[..., Any] | Subcommands
+    command = loaded.load(name) if module == "client_commands" else getattr(loaded, name.replace("-", "_"))
     return command
 
 
 def main() -> None:
     try:
-        app = application(sys.argv[1] if len(sys.argv) > 1 else None)
+        with importing():
+            app = application(sys.argv[1] if len(sys.argv) > 1 else None)
     except ModuleNotFoundError as error:
         typer.echo(f"kubectl orderbook needs {error.name}: install orderbook-group[operator]", err=True)
         raise SystemExit(1) from error

@@ -1,20 +1,17 @@
 """The commands of ``orderbook`` for a group in Kubernetes: the same functions, options and exit codes.
 
-Instead of ``--node`` they have the name of the group as an argument.
+Instead of ``--node`` they have the name of the group as an argument. Each is imported when it is first used.
 """
 
 from __future__ import annotations
 
 import inspect
 from collections.abc import Callable
+from importlib import import_module
 from typing import Any
 
-from orderbook.cli import accounts, admin, market
-from orderbook.cli import configuration as settings
-from orderbook.cli import orders as trading
-from orderbook.cli import place as placing
 from orderbook.cli.connection import use_credentials
-from orderbook.cli.watch.command import watch as watch_market
+from orderbook.cli.program import Subcommands
 from orderbook_operator.plugin.endpoints import group_endpoints
 from orderbook_operator.plugin.kubernetes import reports_errors
 from orderbook_operator.plugin.options import (
@@ -31,6 +28,35 @@ from orderbook_operator.plugin.options import (
 
 _OPTIONS: dict[str, Any] = {"namespace": Namespace, "context": Context, "token": Token, "token_file": TokenFile}
 _OPTIONS["ca"] = Authorities
+
+# name -> (its module in orderbook.cli, the role of its token, the arguments of its example)
+_COMMANDS = {
+    "place": ("place", "admin", "eth bid ETH/USDC 1.5 3005.00 --trader bob"),
+    "oco": ("place", "admin", "eth ask ETH/USDC 1.5 3100 --stop 2900 --trader bob"),
+    "cancel": ("orders", "admin", "eth 17 --quantity 0.5"),
+    "cancel-after": ("orders", "admin", "eth 60 --trader bob"),
+    "amend": ("orders", "admin", "eth 17 --price 3004.50 --quantity 2"),
+    "orders": ("orders", "admin", "eth ETH/USDC --trader bob"),
+    "balances": ("accounts", "admin", "eth --trader bob"),
+    "deposit": ("accounts", "admin", "eth bob 2500.50 USDC"),
+    "withdraw": ("accounts", "admin", "eth bob 0.5 ETH"),
+    "assets": ("accounts", "admin", "eth"),
+    "book": ("market", "observer", "eth ETH/USDC --depth 5"),
+    "fills": ("market", "observer", "eth ETH/USDC --limit 20"),
+    "pairs": ("market", "admin", "eth --define SOL/USDC --tick 0.01 --lot 0.1"),
+    "watch": ("watch.command", "observer", "eth ETH/USDC --depth 8"),
+}
+# name -> the arguments of its example. The operator itself changes the members and recovers a group.
+_ADMIN = {
+    "halt": "eth ETH/USDC --cancel",
+    "resume": "eth ETH/USDC",
+    "suspend": "eth bob --cancel",
+    "reinstate": "eth bob",
+    "configuration": "eth max_open_orders=500 --trader bob",
+    "transfer-leadership": "eth eth-2",
+    "snapshot": "eth --all",
+    "set-log-time-back": "eth",
+}
 
 
 def for_group(command: Callable[..., Any], role: str, example: str) -> Callable[..., None]:
@@ -58,25 +84,16 @@ def for_group(command: Callable[..., Any], role: str, example: str) -> Callable[
     return reports_errors(called)
 
 
-place = for_group(placing.place, "admin", "place eth bid ETH/USDC 1.5 3005.00 --trader bob")
-oco = for_group(placing.oco, "admin", "oco eth ask ETH/USDC 1.5 3100 --stop 2900 --trader bob")
-cancel_after = for_group(trading.cancel_after, "admin", "cancel-after eth 60 --trader bob")
-cancel = for_group(trading.cancel, "admin", "cancel eth 17 --quantity 0.5")
-amend = for_group(trading.amend, "admin", "amend eth 17 --price 3004.50 --quantity 2")
-orders = for_group(trading.orders, "admin", "orders eth ETH/USDC --trader bob")
-book = for_group(market.book, "observer", "book eth ETH/USDC --depth 5")
-fills = for_group(market.fills, "observer", "fills eth ETH/USDC --limit 20")
-pairs = for_group(market.pairs, "admin", "pairs eth --define SOL/USDC --tick 0.01 --lot 0.1")
-watch = for_group(watch_market, "observer", "watch eth ETH/USDC --depth 8")
-transfer_leader = for_group(admin.transfer, "admin", "transfer-leader eth eth-2")
-snapshot = for_group(admin.snapshot, "admin", "snapshot eth --all")
-set_log_time_back = for_group(admin.set_log_time_back, "admin", "set-log-time-back eth")
-configuration = for_group(settings.configuration, "admin", "configuration eth max_open_orders=500 --trader bob")
-halt = for_group(admin.halt, "admin", "halt eth ETH/USDC --cancel")
-resume = for_group(admin.resume, "admin", "resume eth ETH/USDC")
-suspend = for_group(settings.suspend, "admin", "suspend eth bob --cancel")
-reinstate = for_group(settings.reinstate, "admin", "reinstate eth bob")
-balances = for_group(accounts.balances, "admin", "balances eth --trader bob")
-deposit = for_group(accounts.deposit, "admin", "deposit eth bob 2500.50 USDC")
-withdraw = for_group(accounts.withdraw, "admin", "withdraw eth bob 0.5 ETH")
-assets = for_group(accounts.assets, "admin", "assets eth")
+def load(name: str) -> Callable[..., None] | Subcommands:
+    """Return the command with this name."""
+    if name == "admin":
+        help = "Halt trading, set limits, or change the leader.\n\nExample: kubectl orderbook admin halt eth ETH/USDC"
+        commands = [for_group(_function("admin", one), "admin", f"admin {one} {rest}") for one, rest in _ADMIN.items()]
+        return Subcommands(help, commands, has_default=False)
+    module, role, rest = _COMMANDS[name]
+    return for_group(_function(module, name), role, f"{name} {rest}")
+
+
+def _function(module: str, name: str) -> Callable[..., Any]:
+    function: Callable[..., Any] = getattr(import_module(f"orderbook.cli.{module}"), name.replace("-", "_"))
+    return function

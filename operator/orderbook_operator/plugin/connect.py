@@ -42,7 +42,7 @@ def connect(
 
     Exit codes: 0 done, 1 not permitted, 2 invalid arguments, 3 unavailable; or the exit code of COMMAND.
 
-    Example: kubectl orderbook connect eth --role admin -- orderbook soak --seconds 30
+    Example: kubectl orderbook connect eth --role admin -- orderbook load-test --seconds 30
     """
     login = Login(subject, role.value)
     with (

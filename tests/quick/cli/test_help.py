@@ -10,9 +10,13 @@ from support.cli.run import run
 
 COMMANDS = sorted(typer.main.get_command(app).commands)  # type: ignore[attr-defined]
 DOCUMENTED = {
-    "node", "local", "demo", "place", "cancel", "amend", "book", "fills", "orders", "watch", "status", "members",
-    "pairs", "halt", "resume", "transfer", "snapshot", "recover", "match", "replay", "bench",
+    "node", "local", "demo", "place", "cancel", "amend", "book", "fills", "orders", "watch", "status", "admin",
+    "pairs", "load-test", "match", "replay", "bench",
 }  # fmt: skip
+ADMIN = (
+    "halt", "resume", "suspend", "reinstate", "configuration", "members", "transfer-leadership", "snapshot",
+    "set-log-time-back", "recover",
+)  # fmt: skip
 
 
 def test_all_documented_commands_exist() -> None:
@@ -33,9 +37,15 @@ def test_each_benchmark_is_listed_and_has_an_example(name: str) -> None:
     assert f"Example: orderbook bench {name}" in run("bench", name, "--help").output
 
 
+@pytest.mark.parametrize("name", ADMIN)
+def test_each_administrative_command_is_listed_and_has_an_example(name: str) -> None:
+    assert f"\n  {name} " in run("admin", "--help").output and name not in COMMANDS
+    assert f"Example: orderbook admin {name}" in run("admin", name, "--help").output
+
+
 def test_an_example_stays_on_one_line() -> None:
-    example = "orderbook recover node-2/8123 --last-term 7 --last-index 5012 --node http://127.0.0.1:8444"
-    assert f"  Example: {example}\n" in run("recover", "--help").output
+    example = "orderbook admin recover node-2/8123 --last-term 7 --last-index 5012 --node http://127.0.0.1:8444"
+    assert f"  Example: {example}\n" in run("admin", "recover", "--help").output
 
 
 @pytest.mark.parametrize("name", COMMANDS)
@@ -46,13 +56,17 @@ def test_an_unknown_option_is_an_error(name: str) -> None:
 @pytest.mark.parametrize(
     "arguments",
     [
+        ("admin",),
         ("cancel",),
         ("cancel", 1, "--all"),
         ("cancel", "--all", "--quantity", "1"),
         ("cancel", 1, "--pair", "A/B"),
         ("amend", 1),
-        ("halt",),
-        ("resume", "A/B", "--all"),
+        (
+            "admin",
+            "halt",
+        ),
+        ("admin", "resume", "A/B", "--all"),
         ("fills", "--since", "nine"),
         ("fills", "--since", "1_0,0"),
         ("fills", "--limit", "1_0"),
@@ -63,7 +77,7 @@ def test_an_unknown_option_is_an_error(name: str) -> None:
         ("local", "--auth", "none", "--nodes", "0"),
         ("fills", "A/B", "--pair", "C/D"),
         ("cancel", "1_0"),
-        ("halt", "ETHUSDC"),
+        ("admin", "halt", "ETHUSDC"),
         ("place", "bid", "A/B", "1", "2", "--key", ""),
         ("place", "bid", "A/B", "1", "2", "--key", "a\nb"),
         ("place", "bid", "A/B", "1", "2", "--tif", "gtd", "--expires", "2030-01-01T00:00"),

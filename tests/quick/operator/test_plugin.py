@@ -19,6 +19,17 @@ from support.operator.plugin_cluster import PluginCluster, plugin_cluster
 from support.operator.resources import NAMESPACE
 
 COMMANDS = sorted(typer.main.get_command(application()).commands)  # type: ignore[attr-defined]
+ADMIN = (
+    "halt",
+    "resume",
+    "suspend",
+    "reinstate",
+    "configuration",
+    "transfer-leadership",
+    "snapshot",
+    "set-log-time-back",
+)
+LEAVES = [*(name for name in COMMANDS if name != "admin"), *(f"admin {name}" for name in ADMIN)]
 
 
 @pytest.fixture
@@ -30,16 +41,15 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[PluginC
 
 def test_all_commands_exist() -> None:
     assert set(COMMANDS) == {
-        *("oco", "cancel-after", "balances", "deposit", "withdraw", "assets", "suspend", "reinstate"),
-        *("status", "top", "place", "cancel", "amend", "orders", "book", "fills", "pairs", "watch", "transfer-leader"),
-        *("snapshot", "halt", "resume", "set-log-time-back", "configuration"),
+        *("oco", "cancel-after", "balances", "deposit", "withdraw", "assets"),
+        *("status", "top", "place", "cancel", "amend", "orders", "book", "fills", "pairs", "watch", "admin"),
         *("token", "connect", "archive", "diagnose", "smoke-test"),
     }
 
 
-@pytest.mark.parametrize("name", COMMANDS)
+@pytest.mark.parametrize("name", LEAVES)
 def test_the_help_contains_an_example(name: str, cluster: PluginCluster) -> None:
-    result = cluster.run(name, "--help")
+    result = cluster.run(*name.split(), "--help")
     assert result.exit_code == 0
     text = " ".join(re.sub(r"\x1b\[[0-9;]*m", "", result.output).split())
     assert f"Example: kubectl orderbook {name}" in text
@@ -47,9 +57,9 @@ def test_the_help_contains_an_example(name: str, cluster: PluginCluster) -> None
     assert "--node " not in text and "--server-name" not in text
 
 
-@pytest.mark.parametrize("name", COMMANDS)
+@pytest.mark.parametrize("name", LEAVES)
 def test_an_unknown_option_is_invalid(name: str, cluster: PluginCluster) -> None:
-    assert cluster.run(name, "--no-such-option").exit_code == 2
+    assert cluster.run(*name.split(), "--no-such-option").exit_code == 2
 
 
 # --- finding a group --------------------------------------------------------------------------------------------------

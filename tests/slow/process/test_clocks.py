@@ -73,7 +73,7 @@ async def log_time_is_set_back(running: Running) -> None:
     with pytest.raises(ApiRejected, match="expiry passed: log time is "):
         await place_for_a_moment()
     assert f"log time is {DAYS - 1} days, 23:" in (await command("status", *node)).err
-    done = await command("set-log-time-back", *node)
+    done = await command("admin", "set-log-time-back", *node)
     assert (done.code, f"set back by {DAYS - 1} days, 23:" in done.out) == (0, True), done
     assert "log time" not in (await command("status", *node)).err
     await place_for_a_moment()

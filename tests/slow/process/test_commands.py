@@ -99,28 +99,30 @@ async def orders_are_changed(shell: Shell, pair: str) -> None:
     await shell("cancel", 99, code=1)
     assert "4 ETH/USDC bid 3005.00 3.500 14.000 bob gtc" in await shell.text("orders", "--trader", "bob")
     assert "1 3.500 3005.00" in await shell.text("book", pair, "--depth", 1)
-    await shell("halt", pair)
+    await shell("admin", "halt", pair)
     assert (await shell.answered("place", "bid", pair, 1, 1, code=1))["error"]["reason"] == "pair_halted"
-    await shell("resume", pair)
+    await shell("admin", "resume", pair)
     assert "cancelled orders of bob: 1" in await shell.text("cancel", "--all", "--trader", "bob")
     odd = "[/b]\x1b[2J"
     assert "1.000 resting" in await shell.text("place", "bid", pair, 1, 1, "--trader", odd)
     assert "[/b]\\x1b[2J" in await shell.text("orders", "--trader", odd)
     assert "orders of [/b]\\x1b[2J" in await shell.text("cancel", "--all", "--trader", odd)
-    assert "orders cancelled: 1" in await shell.text("halt", "--all", "--cancel")
+    assert "orders cancelled: 1" in await shell.text("admin", "halt", "--all", "--cancel")
     assert "kill switch is on" in await shell.text("pairs")
-    await shell("resume", "--all")
+    await shell("admin", "resume", "--all")
     await shell("pairs", "--define", pair, "--tick", "0.5", code=1)  # a pair's tick never changes
 
 
 async def test_limits_and_settings_are_shown_and_changed(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path, size=1, pairs=["A/B"]) as running:
         shell = Shell(running.nodes)
-        assert "max_open_orders: 1" in await shell.text("configuration", "max_open_orders=1", "--trader", "bob")
+        assert "max_open_orders: 1" in await shell.text(
+            "admin", "configuration", "max_open_orders=1", "--trader", "bob"
+        )
         await shell("place", "bid", "A/B", 1, 5, "--trader", "bob")
         await shell("place", "bid", "A/B", 1, 5, "--trader", "bob", code=1)
-        assert "max_keys: 5,000" in await shell.text("configuration", "max_keys=5000")
-        defaults = await shell.answered("configuration")
+        assert "max_keys: 5,000" in await shell.text("admin", "configuration", "max_keys=5000")
+        defaults = await shell.answered("admin", "configuration")
         assert (defaults["limits"]["max_open_orders"], defaults["settings"]["max_keys"]) == (0, 5000)
         for wrong, code, why in [
             (("max_key=1",), 1, "max_key"),
@@ -129,7 +131,7 @@ async def test_limits_and_settings_are_shown_and_changed(tmp_path: Path) -> None
             (("max_keys=1", "--trader", "bob"), 2, "max_keys is a setting of the group"),
             (("max_keys=1", "max_open_orders=1"), 2, "max_keys is a setting of the group"),
         ]:
-            assert why in (await shell("configuration", *wrong, code=code)).output
+            assert why in (await shell("admin", "configuration", *wrong, code=code)).output
 
 
 @needs_dev_full
@@ -142,7 +144,7 @@ async def test_unwritable_output_does_not_change_the_outcome(tmp_path: Path) -> 
                 ("> /dev/full", bid),
                 ("> /dev/full", bid),  # rejected: the id is taken
                 (">&- 2>&-", ("amend", 1, "--price", 4)),
-                ("| true; exit ${PIPESTATUS[0]}", ("halt", "A/B", "--json")),
+                ("| true; exit ${PIPESTATUS[0]}", ("admin", "halt", "A/B", "--json")),
                 ("> /dev/full", ("pairs", "--define", "C/D")),
                 ("> /dev/full", ("book", "A/B")),
             ]
@@ -169,7 +171,7 @@ async def test_an_idempotency_key_returns_the_first_answer_after_the_order_is_go
         await shell("amend", 1, "--quantity", 2, "--pair", "C/D", code=2)
         await shell("cancel", 1)
         assert [await shell.answered(*words) for words in changes] == first  # the finished order names its pair
-        await shell("configuration", "finished_kept=1")
+        await shell("admin", "configuration", "finished_kept=1")
         await shell("place", "bid", "A/B", 5, 10, "--tif", "ioc")  # replaces it
         for words, answer in zip(changes, first, strict=True):
             assert await shell.answered(*words, "--pair", "A/B") == answer
@@ -214,21 +216,21 @@ async def test_administration_commands(tmp_path: Path) -> None:
         assert [one["name"] for one in status] == ["node-1", "node-2", "node-3"]
         members: list[dict[str, Any]] = []
         while not members or any(member["lag"] for member in members):  # until the first marks are on all disks
-            members = (await shell.answered("members"))["configuration"]["members"]
+            members = (await shell.answered("admin", "members"))["configuration"]["members"]
         assert [(member["name"], member["role"], member["lag"]) for member in members] == [
             (f"node-{number}", "voter", 0) for number in (1, 2, 3)
         ]
         leader = status[0]["leader"]
         follower = next(one["name"] for one in status if one["name"] != leader)
-        assert await shell.text("transfer", follower) == f"leader: {follower}"
-        assert await shell.text("transfer", follower) == f"leader: {follower}"  # already the leader
-        await shell("transfer", "node-9", code=1)
-        assert (await shell.text("snapshot", "--all")).count("snapshot at index") == 3
-        await shell("members", "--remove", "node-9", code=2)
-        left = (await shell.answered("members", "--remove", leader))["configuration"]["members"]
+        assert await shell.text("admin", "transfer-leadership", follower) == f"leader: {follower}"
+        assert await shell.text("admin", "transfer-leadership", follower) == f"leader: {follower}"  # already the leader
+        await shell("admin", "transfer-leadership", "node-9", code=1)
+        assert (await shell.text("admin", "snapshot", "--all")).count("snapshot at index") == 3
+        await shell("admin", "members", "--remove", "node-9", code=2)
+        left = (await shell.answered("admin", "members", "--remove", leader))["configuration"]["members"]
         assert leader not in [member["name"] for member in left] and len(left) == 2
-        await shell("members", "--add", leader)  # rejoins as a new member, first as a learner
-        again = (await shell.answered("members"))["configuration"]["members"]
+        await shell("admin", "members", "--add", leader)  # rejoins as a new member, first as a learner
+        again = (await shell.answered("admin", "members"))["configuration"]["members"]
         assert [member["role"] for member in again] == ["voter", "voter", "voter"]
         lost = [node for node in running.group.nodes if node.name != follower]
         await running.group.kill(lost[0])
@@ -240,13 +242,13 @@ async def test_administration_commands(tmp_path: Path) -> None:
         await running.group.kill(lost[1])
         alone = await shell("place", "bid", "A/B", 1, 1, "--patience", 0, code=None)
         assert alone.exit_code in (3, 4), alone.output  # 4 if the survivor was still leader and appended it
-        await shell("recover", "node-9", "--last-term", 1, "--last-index", 1, code=2)
+        await shell("admin", "recover", "node-9", "--last-term", 1, "--last-index", 1, code=2)
         while (recovered := await recovery(survivor)).exit_code == 1:  # noqa: ASYNC110 - until the leader times out
             await asyncio.sleep(0.2)
         assert recovered.exit_code == 0 and "incarnation: " in recovered.stdout, recovered.output
         assert "members --add" in recovered.stderr
         await shell("place", "bid", "A/B", 1, 1)
-        left = (await shell.answered("members"))["configuration"]["members"]
+        left = (await shell.answered("admin", "members"))["configuration"]["members"]
         assert [member["name"] for member in left] == [follower]
         for node in running.group.nodes:
             await running.group.kill(node)
@@ -261,7 +263,7 @@ async def test_one_address_of_a_local_group_leads_to_all_nodes(tmp_path: Path) -
         status = await Shell(running.group.addresses()[1]).answered("status")
         assert [one["name"] for one in status] == ["node-1", "node-2", "node-3"]
         follower = next(one for one in status if one["role"] != "leader")
-        transferred = await Shell(follower["address"]).answered("transfer", follower["name"])
+        transferred = await Shell(follower["address"]).answered("admin", "transfer-leadership", follower["name"])
         assert transferred == {"leader": follower["name"]}
         await running.group.kill(running.group.nodes[0])
         assert (await everywhere.answered("book", "A/B"))["bids"] == []
@@ -289,4 +291,4 @@ async def recovery(survivor: Shell) -> Result:
     """Recover the group from the log of this node."""
     [status] = [one for one in await survivor.answered("status", code=None) if one["address"] == survivor.nodes]
     log_end = ("--last-term", status["last_term"], "--last-index", status["last_index"])
-    return await asyncio.to_thread(survivor.run, "recover", f"{status['name']}/{status['id']}", *log_end)
+    return await asyncio.to_thread(survivor.run, "admin", "recover", f"{status['name']}/{status['id']}", *log_end)

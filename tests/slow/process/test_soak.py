@@ -1,4 +1,4 @@
-"""``orderbook soak`` loads a running group and prints a summary."""
+"""``orderbook load-test`` loads a running group and prints a summary."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ async def acknowledged(reports: asyncio.StreamReader, more_than: int) -> int:
 
 async def test_soak_loses_nothing_in_a_failover_and_stops_on_sigterm(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path, pairs=PAIRS, environment=STABLE_LEADER) as running:
-        soaking = await start_command("soak", "--rate", 1000, "--json", "--node", running.nodes)
+        soaking = await start_command("load-test", "--rate", 1000, "--json", "--node", running.nodes)
         assert soaking.stdout is not None
         answered = await acknowledged(soaking.stdout, more_than=0)
         leader = await running.leader()
@@ -36,11 +36,11 @@ async def test_soak_loses_nothing_in_a_failover_and_stops_on_sigterm(tmp_path: P
         assert (summary["lost"], summary["duplicated"], summary["failed"]) == (0, 0, 0)
         assert summary["acknowledged"] == summary["sent"] > answered
         assert summary["longest_gap_ms"] > summary["latency_ms"]["p50"], "the failover caused a gap"
-        again = await command("soak", "--rate", 1000, "--seconds", 1, "--node", running.nodes)
+        again = await command("load-test", "--rate", 1000, "--seconds", 1, "--node", running.nodes)
         assert again.code == 0 and "lost: 0" in again.out, "a second run uses new order ids"
 
 
 async def test_a_group_without_pairs_is_a_usage_error(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path, size=1) as running:
-        ended = await command("soak", "--seconds", 1, "--node", running.nodes)
+        ended = await command("load-test", "--seconds", 1, "--node", running.nodes)
     assert ended.code == 2 and "pairs --define" in ended.err

@@ -16,9 +16,10 @@ PATH = {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
 
 
 async def plugin(group: GroupUnderTest, command: str, *arguments: str, **extra: str) -> CommandResult:
-    """Run ``kubectl orderbook COMMAND GROUP ...``."""
+    """Run ``kubectl orderbook COMMAND GROUP ...``. ``command`` may have two words, such as "admin halt"."""
     options = (f"--namespace={group.namespace}", *arguments)
-    return await attempt("kubectl", "orderbook", command, group.name, *options, extra={**PATH, **extra}, seconds=LONG)
+    words = ("kubectl", "orderbook", *command.split(), group.name, *options)
+    return await attempt(*words, extra={**PATH, **extra}, seconds=LONG)
 
 
 async def answer(group: GroupUnderTest, command: str, *arguments: str, **extra: str) -> Any:

@@ -1,4 +1,4 @@
-"""Run ``orderbook soak`` in a pod, to load a group during a test and check the outcome of every order."""
+"""Run ``orderbook load-test`` in a pod, to load a group during a test and check the outcome of every order."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class Soak:
     """One run of the load. ``summary`` is empty until it has ended."""
 
     def __init__(self, group: GroupUnderTest, node: str = "") -> None:
-        command = ["orderbook", "soak", "--json", "--rate", str(RATE), "--batch", str(BATCH)]
+        command = ["orderbook", "load-test", "--json", "--rate", str(RATE), "--batch", str(BATCH)]
         self._pod = ClientPod(group, "soak", command, node)
         self.summary: dict[str, Any] = {}
 

@@ -80,7 +80,7 @@ async def _run_scenario(
 ) -> None:
     """Generate load, snapshots, a failover and rejections."""
     api = ApiClient(runtime, http, group.addresses(), patience=SECONDS)
-    soaking = await start_command("soak", "--rate", 200, "--node", ",".join(group.addresses()), "--ca", group.ca)
+    soaking = await start_command("load-test", "--rate", 200, "--node", ",".join(group.addresses()), "--ca", group.ca)
     watching = await start_command("watch", PAIRS[0], "--node", ",".join(group.addresses()), "--ca", group.ca)
     try:
         await _until(prometheus, "min(changes(orderbook_fills_total[30s])) > 2")
