@@ -81,7 +81,7 @@ def local(
 
     Exit codes: 0 stopped, 1 the nodes could not be started, 2 invalid arguments.
 
-    Example: orderbook local --nodes 3 --pair ETH/USDC --auth none
+    Example: orderbook local --nodes 3 --pair ETH/USDC:tick=0.01:lot=0.001 --auth none
     """
     if auth != "none":
         typer.echo("Error: tokens are not supported here; add --auth none", err=True)
