@@ -62,7 +62,7 @@ async def trade(group: GroupUnderTest, bot: ClientPod) -> None:
     [fill] = await own_trades(group, bot)
     assert (Decimal(fill["price"]), Decimal(fill["commission"])) == (3000, Decimal("0.002"))
     fees = (await answer(group, "balances", "--trader", "@fees"))["balances"]
-    assert {one["asset"]: one["free"] for one in fees} == {"ETH": "200000", "USDC": "3000000"}
+    assert {one["asset"]: Decimal(one["free"]) for one in fees} == {"ETH": Decimal("0.002"), "USDC": 3}
 
 
 async def test_an_order_through_the_gateway_is_in_the_history_and_both_can_be_removed(

@@ -61,11 +61,11 @@ async def lost(operator: OperatorRelease, standby: GroupUnderTest, figures: Figu
         await group.delete_pod((await newest_node(group))["archive"]["writer"] or f"{group.name}-0")
         await soak.wait_for_progress()
         earlier = await newest_node(group)
-    last = await answer(group, *ORDER)
+    last_index, _ = (await answer(group, *ORDER))["events"][0]["sequence"]
 
     async def is_archived() -> bool:
         shown = await plugin(group, "archive", "--json")
-        return shown.code == 0 and json.loads(shown.out)["archive"]["index"] >= last["index"]
+        return shown.code == 0 and json.loads(shown.out)["archive"]["index"] >= last_index
 
     await eventually(is_archived, "the last order is archived", LONG, 1.0)
     assert condition(await group.get(), "ArchiveGap") == "False"

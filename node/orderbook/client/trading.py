@@ -235,8 +235,8 @@ class AsyncTrading(Converting):
     ) -> Result:
         """Change the price of an order, or its total quantity including the filled part. A string is a client order id.
 
-        It reads the order first, to find its pair; ``execute(AmendOrder(…))`` saves that time. To repeat a ``key`` after
-        the group has dropped the order, name its ``pair``. Raises CommandRejected.
+        It reads the order first, to find its pair; ``execute(AmendOrder(…))`` saves that time. To repeat a ``key``
+        after the group has dropped the order, name its ``pair``. Raises CommandRejected.
         """
         if price is None and quantity is None:
             raise ValueError("amend needs a price, a quantity or both")

@@ -162,7 +162,7 @@ def _match_orders(location: Location, group: str, deadline: Deadline) -> float:
     with open_endpoints(found, login) as endpoints:
         fill = asyncio.run(_trade(endpoints, tokens, deadline))
     seen = (fill.pair, fill.price, fill.quantity)
-    if seen != (PAIR, PRICE, QUANTITY):
+    if seen != (PAIR, Decimal(PRICE), Decimal(QUANTITY)):
         raise CommandError(f"the observer received an unexpected fill: {fill}")
     return deadline.spent
 
