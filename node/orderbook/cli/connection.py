@@ -202,4 +202,5 @@ def _document(error: GroupError) -> dict[str, Any]:
     if isinstance(error, ApiRejected):
         return error.document
     code = _API_CODES[exit_code_of(error)]
-    return {"code": code, "message": str(error), "reason": getattr(error, "reason", "")}
+    events = {"events": error.result.events} if isinstance(error, CommandRejected) else {}
+    return {"code": code, "message": str(error), "reason": getattr(error, "reason", "")} | events

@@ -66,7 +66,7 @@ def sentence(event: Event[Decimal], pairs: Pairs) -> str:
             return f"continued order {event.order_id}: {event.open:f} {event.pair} still to match"
         case Accepted() | Amended() | Continued() | Cancelled() | Expired():
             what = f"{event.side} {event.quantity:f} {event.pair} at {_price(event.price)}"
-            order = f"{event.kind} order {event.order_id}: {what}"
+            order = f"{event.kind.name.lower()} order {event.order_id}: {what}"
             if isinstance(event, Cancelled):
                 return f"{order}, {event.open:f} open{_reason(event.reason)}"
             return order if isinstance(event, Expired) else f"{order}, {event.resting:f} resting"

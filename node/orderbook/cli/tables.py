@@ -81,7 +81,7 @@ def _json_of(value: Any) -> Any:
     if isinstance(value, Decimal):
         return f"{value:f}"
     if is_dataclass(value):
-        kind = {"event": value.kind} if isinstance(value, BaseEvent) else {}
+        kind = {"event": value.kind.name.lower()} if isinstance(value, BaseEvent) else {}
         return kind | {field.name: getattr(value, field.name) for field in fields(value)}
     return value.model_dump(mode="json")
 
