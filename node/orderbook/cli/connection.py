@@ -91,6 +91,10 @@ class _CommandClient(AsyncClient):
         with self._changing():
             return await super()._run(command, key)
 
+    async def _run_alone(self, command: Command, advice: str = "") -> Result:
+        with self._changing():
+            return await super()._run_alone(command, advice)
+
     @contextmanager
     def _changing(self) -> Iterator[None]:
         make_output_optional()

@@ -26,8 +26,7 @@ from orderbook.book import (
 from orderbook.cli.tables import PlainTable, print_json, printable, time_of
 from orderbook.client.backend import Result
 from orderbook.client.pairs import Pair, plain
-
-MARKET = "market"
+from orderbook.client.trading import MARKET
 
 Pairs = Mapping[str, Pair]
 AnyOrder = OrderState[Decimal] | Report[Decimal]

@@ -9,10 +9,11 @@ import typer
 
 from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
 from orderbook.cli.options import Key, PairArgument, TraderName, new_key
-from orderbook.cli.order_text import MARKET, print_events
+from orderbook.cli.order_text import print_events
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.backend import Result
 from orderbook.client.pairs import Pair
+from orderbook.client.trading import MARKET
 
 EPOCH = datetime.fromtimestamp(0, UTC)
 
@@ -67,7 +68,7 @@ def place(
     async def job(client: AsyncClient) -> tuple[Pair, Result]:
         found = await client.pair(pair, consistency="weak")
         return found, await client.place(
-            side, pair, None if funds else quantity, None if price == MARKET else price,
+            side, pair, None if funds else quantity, price,
             time_in_force="ioc" if price == MARKET and tif == "gtc" and not triggers else tif, expires=until,
             post_only=post_only, self_trade=self_trade, display=display, funds=quantity if funds else None,
             worst_price=worst_price, trigger_price=stop if take_profit is None else take_profit,
