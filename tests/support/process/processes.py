@@ -39,7 +39,9 @@ ENVIRONMENT = {"ORDERBOOK_KEY": KEY}
 STABLE_LEADER = {
     **ENVIRONMENT,
     "ORDERBOOK_RAFT__ELECTION_TIMEOUT": "5",
-    "PYTHONPATH": str(Path(__file__).with_name("stable_leader")),
+    "PYTHONPATH": os.pathsep.join(
+        filter(None, [str(Path(__file__).with_name("stable_leader")), os.getenv("PYTHONPATH")])
+    ),
 }
 LIKE_MACOS = {**ENVIRONMENT, "PYTHONPATH": str(Path(__file__).with_name("like_macos"))}
 ORDERBOOK = (sys.executable, "-m", "orderbook")
