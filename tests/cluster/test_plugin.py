@@ -53,11 +53,11 @@ async def test_orders_are_placed_listed_matched_and_cancelled(group: GroupUnderT
     placed = await answer(group, "place", "ask", PAIR, "2", "3000", "--trader", "alice")
     id = placed["events"][0]["order_id"]
     assert id in [order["id"] for order in (await answer(group, "orders", "--trader", "alice"))["orders"]]
-    assert (await answer(group, "book", PAIR))["asks"] == [[300000, 2000, 1]]
+    assert (await answer(group, "book", PAIR))["asks"] == [["3000.00", "2.000", 1]]
     crossed = await answer(group, "place", "bid", PAIR, "0.5", "3001", "--trader", "bob")
     assert [event["event"] for event in crossed["events"]] == ["accepted", "fill"]
     [fill] = (await answer(group, "fills", PAIR))["fills"]
-    assert (fill["ask_order_id"], fill["price"], fill["quantity"]) == (id, 300000, 500)
+    assert (fill["ask_order_id"], fill["price"], fill["quantity"]) == (id, "3000.00", "0.500")
     amended = await answer(group, "amend", str(id), "--price", "3100")
     assert amended["events"][0]["event"] == "amended"
     cancelled = await plugin(group, "cancel", str(id))
@@ -96,17 +96,17 @@ async def test_watch_shows_fills_as_they_happen(group: GroupUnderTest) -> None:
 async def test_leader_transfer_and_snapshots(group: GroupUnderTest) -> None:
     status = await ready_status(group)
     other = next(member["name"] for member in status["members"] if member["role"] == "voter")
-    assert await answer(group, "transfer-leader", other) == {"leader": other}
+    assert await answer(group, "admin transfer-leadership", other) == {"leader": other}
     assert (await ready_status(group))["leader"] == other
-    written = await plugin(group, "snapshot", "--all")
+    written = await plugin(group, "admin snapshot", "--all")
     assert written.out.count("snapshot at index") == 3, written.out + written.errors
 
 
 async def test_a_pair_is_halted_and_resumed(group: GroupUnderTest) -> None:
-    assert (await plugin(group, "halt", PAIR)).code == 0
+    assert (await plugin(group, "admin halt", PAIR)).code == 0
     refused = await plugin(group, "place", "bid", PAIR, "1", "100")
     assert refused.code == 1 and "halted" in refused.out + refused.errors
-    assert (await plugin(group, "resume", PAIR)).code == 0
+    assert (await plugin(group, "admin resume", PAIR)).code == 0
 
 
 async def test_top_shows_the_activity_of_each_node(group: GroupUnderTest) -> None:
@@ -130,12 +130,12 @@ async def test_a_token_has_the_permissions_of_its_role(group: GroupUnderTest) ->
 
 
 async def test_connect_survives_the_deletion_of_the_leaders_pod(group: GroupUnderTest) -> None:
-    """``orderbook soak`` runs through ``connect`` and checks that no acknowledged order is lost."""
+    """``orderbook load-test`` runs through ``connect`` and checks that no acknowledged order is lost."""
     await group.ready(3)
     leader = await group.leader()
     uid = (await group.uids())[leader]
     options = ("--role", "admin", f"--namespace={group.namespace}")
-    soak = ("orderbook", "soak", "--seconds", "10", "--rate", "200", "--json")
+    soak = ("orderbook", "load-test", "--seconds", "10", "--rate", "200", "--json")
     running = await asyncio.create_subprocess_exec(
         *("kubectl", "orderbook", "connect", group.name, *options, "--", *soak),
         stdout=asyncio.subprocess.PIPE,
