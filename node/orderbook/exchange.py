@@ -31,13 +31,13 @@ from orderbook.client.backend import Consistency, Document, Start
 from orderbook.client.batches import BATCH_COMMANDS, results_of
 from orderbook.client.blocking import Trading
 from orderbook.client.errors import ApiRejected
-from orderbook.client.order_stream import BatchAnswer
 from orderbook.client.pairs import Amount, Listing
 from orderbook.client.streams import Items
 from orderbook.client.trading import MAX_DEPTH, AsyncTrading
 from orderbook.protocol.candles import INTERVALS, Candle, series
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import BookSnapshot, EventSequence, LoggedEvent, ResumeToken
+from orderbook.protocol.order_frames import BatchAnswer
 from raftgroup.roles import Role
 from raftgroup.state_machine import ApplyContext, RawEvent
 

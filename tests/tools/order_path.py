@@ -25,7 +25,7 @@ from time import monotonic
 import aiohttp
 
 import orderbook
-from orderbook.bench.nodes import define_pairs, until_online
+from orderbook.bench.nodes import client_of, define_pairs, until_online
 from orderbook.book._compiled import COMPILED, OPTION
 from orderbook.server.local_group import LocalGroup
 from raftgroup.asyncio_runtime import AsyncioRuntime
@@ -62,16 +62,15 @@ async def record_orders(root: Path) -> tuple[list[Call], list[Interval]]:
         raise error
 
     (root / "sitecustomize.py").write_text(RECORDER)
-    runtime = AsyncioRuntime(failed)
-    group = LocalGroup(runtime, root)
+    group = LocalGroup(AsyncioRuntime(failed), root)
     try:
         await group.start({"ORDERBOOK_KEY": "order-path-key", "PYTHONPATH": str(root)})
-        async with group.http_session() as http, asyncio.timeout(120):
-            await define_pairs(runtime, http, group.addresses())
-            status = (await until_online(http, group))[0]
-            leader = next(node for node in group.nodes if node.name == status["leader"])
+        async with client_of(group) as client, group.http_session() as http, asyncio.timeout(120):
+            await define_pairs(client)
+            status = (await until_online(client, group))[0]
+            leader = next(node for node in group.nodes if node.name == status.leader)
             intervals = await trade(http, group.addresses()[group.nodes.index(leader)])
-            if (await until_online(http, group))[0]["term"] != status["term"]:
+            if (await until_online(client, group))[0].term != status.term:
                 raise RuntimeError("the leader changed; run the script again")
     finally:
         await group.stop()

@@ -11,22 +11,27 @@ Meanwhile a second client reads all events of the log. At the end, the answers a
 from __future__ import annotations
 
 import asyncio
+from random import Random
 from time import perf_counter
 from typing import Any
 
-import aiohttp
-
-from orderbook.bench.nodes import define_pairs, leader_first, percentiles, until_applied, until_online, urls_of
+from orderbook.bench.nodes import (
+    client_of,
+    define_pairs,
+    have_equal_states,
+    leader_first,
+    percentiles,
+    until_applied,
+    until_online,
+)
 from orderbook.bench.order_flow import MIX, PAIRS, OrderFlow
 from orderbook.bench.order_ledger import OrderLedger
 from orderbook.bench.paced_load import EventReader, PacedTrader
 from orderbook.bench.throughput import Trader, prepared_batches
-from orderbook.book import Side
-from orderbook.client.api import ApiClient
-from orderbook.client.order_stream import BatchAnswer, OrderStream
-from orderbook.client.websockets import WebSocketFeedSource
-from orderbook.server.local_group import LocalGroup
-from raftgroup.runtime import Runtime
+from orderbook.book import Side, TopOfBook
+from orderbook.client.async_client import AsyncClient
+from orderbook.protocol.order_frames import BatchAnswer
+from orderbook.server.local_group import LocalGroup, NodeProcess
 from raftgroup.sessions.errors import GroupError
 
 BEFORE_KILL_SECONDS = (0.5, 1.5)  # range of the random time under load before each kill
@@ -38,11 +43,8 @@ MAX_LEVELS = 1000  # more price levels than the order flow ever creates
 
 
 class FailoverBench:
-    def __init__(
-        self, runtime: Runtime, http: aiohttp.ClientSession, group: LocalGroup, kills: int, batch: int
-    ) -> None:
-        self._runtime = runtime
-        self._http = http
+    def __init__(self, client: AsyncClient, group: LocalGroup, kills: int, batch: int) -> None:
+        self._client = client
         self._group = group
         self._kills = kills
         self._batch = batch
@@ -53,17 +55,17 @@ class FailoverBench:
 
     async def measure(self, rate: int | None) -> dict[str, Any]:
         """Run all rounds with ``rate`` orders per second, by default half of this machine's throughput."""
-        await until_online(self._http, self._group)
-        await define_pairs(self._runtime, self._http, self._group.addresses())
-        source = WebSocketFeedSource(self._http, self._group.addresses())
-        reader = EventReader(self._runtime, source, self._ledger)
+        await until_online(self._client, self._group)
+        await define_pairs(self._client)
+        reader = EventReader(self._client, self._ledger)
         await reader.ready()
         rate = rate or await self._half_throughput()
         for number in range(self._kills):
-            self._failovers.append(await self._round(number, rate))
-            source.addresses = self._group.addresses()
-        statuses = await until_applied(self._http, self._group)
-        await reader.reached(statuses[0]["applied"])
+            nodes = await leader_first(self._group)
+            async with client_of(self._group, nodes) as client:
+                self._failovers.append(await self._round(client, nodes[0], number, rate))
+        statuses = await until_applied(self._client, self._group)
+        await reader.reached(statuses[0].applied)
         await reader.close()
         return {
             "failover_ms": {**percentiles(sorted(self._failovers), (50, 95)), "max": _milliseconds(self._failovers)},
@@ -74,7 +76,7 @@ class FailoverBench:
             "orders": self._commands,
             "acknowledged": self._ledger.acknowledged,
             "orders_per_second": rate,
-            "state_hash_equal": len({status["state_hash"] for status in statuses}) == 1,
+            "state_hash_equal": have_equal_states(statuses),
             "book_equal": await self._books_are_equal(),
             "mix": MIX,
         }
@@ -82,22 +84,16 @@ class FailoverBench:
     async def _half_throughput(self) -> int:
         flow = self._kills
         batches = prepared_batches(flow, flow + 1, max(1, CALIBRATION_COMMANDS // self._batch), self._batch)
-        stream = OrderStream(self._runtime, self._http, self._group.addresses())
-        trader = Trader(self._runtime, stream, CALIBRATION_WINDOW, batches)
+        trader = Trader(self._client, CALIBRATION_WINDOW, batches)
         began = perf_counter()
         await trader.run()
-        await until_applied(self._http, self._group)
+        await until_applied(self._client, self._group)
         spent = perf_counter() - began
         trader.session.close()
-        await trader.stream.close()
-        if trader.errors:
-            raise trader.errors[0]
         return max(1, int(len(batches) * self._batch / spent / 2))
 
-    async def _round(self, number: int, rate: int) -> float:
-        """Kill the leader once. Return the seconds until a new order was answered."""
-        nodes = await leader_first(self._http, self._group)
-        leader, addresses = nodes[0], urls_of(nodes)
+    async def _round(self, client: AsyncClient, leader: NodeProcess, number: int, rate: int) -> float:
+        """Kill the leader, to which ``client`` connects first. Return the seconds until a new order was answered."""
         first, recovered, ended = asyncio.Event(), asyncio.Event(), asyncio.Event()
         killed_at = answered_at = 0.0
 
@@ -110,12 +106,11 @@ class FailoverBench:
             self._ledger.answered(self._batch, answer.log_index, answer.first_ordinal, answer.events)
 
         flow = OrderFlow(number, first_id=number + 1, step=self._kills + 1)
-        stream = OrderStream(self._runtime, self._http, addresses)
-        trader = PacedTrader(self._runtime, stream, flow, self._batch, on_answer)
+        trader = PacedTrader(client, flow, self._batch, on_answer)
         async with asyncio.timeout(ROUND_SECONDS):
             running = asyncio.create_task(trader.run(self._batch / rate, ended))
             await first.wait()
-            await asyncio.sleep(self._runtime.random.uniform(*BEFORE_KILL_SECONDS))
+            await asyncio.sleep(Random().uniform(*BEFORE_KILL_SECONDS))
             killed_at = perf_counter()
             await self._group.kill(leader)
             await recovered.wait()
@@ -123,30 +118,28 @@ class FailoverBench:
             ended.set()
             await running
             await self._group.start_node(leader)
-            await until_applied(self._http, self._group)
+            await until_applied(self._client, self._group)
         self._commands += trader.commands
         self._errors += trader.errors
-        await trader.close()
+        trader.close()
         return answered_at - killed_at
 
     async def _books_are_equal(self) -> bool:
         """Compare the book of each node with the one that results from the events of the log."""
-        for address in self._group.addresses():
-            api = ApiClient(self._runtime, self._http, [address])
-            for pair in PAIRS:
-                book = await api.book(pair.pair, MAX_LEVELS, consistency="weak")
-                for side, rows in ((Side.BID, book["bids"]), (Side.ASK, book["asks"])):
-                    if [tuple(row) for row in rows] != self._ledger.levels.side(pair.pair, side):
+        for node in self._group.nodes:
+            async with client_of(self._group, [node]) as client:
+                for pair in PAIRS:
+                    book = await client.query(TopOfBook(pair.pair, MAX_LEVELS), consistency="weak")
+                    expected = [self._ledger.levels.side(pair.pair, side) for side in (Side.BID, Side.ASK)]
+                    if [book.bids, book.asks] != expected:
                         return False
         return True
 
 
-async def measure(
-    runtime: Runtime, group: LocalGroup, kills: int, batch: int, rate: int | None = None
-) -> dict[str, Any]:
+async def measure(group: LocalGroup, kills: int, batch: int, rate: int | None = None) -> dict[str, Any]:
     """Kill the leader of a running group ``kills`` times. Raises GroupError, FeedBroken, TimeoutError."""
-    async with group.http_session() as http:
-        return await FailoverBench(runtime, http, group, kills, batch).measure(rate)
+    async with client_of(group) as client:
+        return await FailoverBench(client, group, kills, batch).measure(rate)
 
 
 def _milliseconds(failovers: list[float]) -> float:

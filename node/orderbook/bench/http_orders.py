@@ -1,7 +1,8 @@
 """``orderbook bench http``: post single orders to the leader, one at a time on each keep-alive connection.
 
-The client shares the machine with the nodes, so it must need far less processor time than they do. It therefore uses no
-HTTP library: it writes requests that were encoded before, and reads only the status and the length of each response.
+This measures the HTTP API itself. The sender shares the machine with the nodes, so it must need far less processor time
+than they do. It therefore uses neither ``AsyncClient`` nor an HTTP library: it writes requests that were encoded
+before, and reads only the status and the length of each response.
 """
 
 from __future__ import annotations
@@ -20,11 +21,19 @@ from urllib.parse import urlsplit
 
 import uvloop
 
-from orderbook.bench.nodes import NodeTimes, define_pairs, leader_first, percentiles, until_applied, urls_of
+from orderbook.bench.nodes import (
+    NodeTimes,
+    client_of,
+    define_pairs,
+    have_equal_states,
+    leader_first,
+    percentiles,
+    until_applied,
+    urls_of,
+)
 from orderbook.bench.order_flow import PAIRS
 from orderbook.client.credentials import trusting
 from orderbook.server.local_group import LocalGroup
-from raftgroup.runtime import Runtime
 
 MIX = "limit orders, 11 % of them at or across the middle price; 1 pair, 1,000 traders"
 DISTINCT_ORDERS = 10_000  # they are sent repeatedly; the group assigns the ids
@@ -104,21 +113,21 @@ class OrderPoster(asyncio.Protocol):
         self._transport.abort()
 
 
-async def measure(runtime: Runtime, group: LocalGroup, connections: int, seconds: float) -> dict[str, Any]:
+async def measure(group: LocalGroup, connections: int, seconds: float) -> dict[str, Any]:
     """Post orders to the leader of a running group. Raises RuntimeError if an order failed."""
-    async with group.http_session() as http:
-        nodes = await leader_first(http, group)
-        await define_pairs(runtime, http, urls_of(nodes))
+    nodes = await leader_first(group)
+    async with client_of(group, nodes) as client:
+        await define_pairs(client)
         times = NodeTimes(nodes)
         posted = await post_orders(Dialler(urls_of(nodes)[0], group.ca), connections, seconds)
-        statuses = await until_applied(http, group)
+        statuses = await until_applied(client, group)
         times.stop()
     return {
         "orders_per_second": posted.orders_per_second,
         "latency_ms": posted.latency_ms,
         "cpu_us_per_order": times.per_order(posted.orders, posted.cpu_seconds),
         "orders": posted.orders,
-        "state_hash_equal": len({status["state_hash"] for status in statuses}) == 1,
+        "state_hash_equal": have_equal_states(statuses),
         "mix": MIX,
         "load": {"connections": connections, "seconds": seconds},
     }

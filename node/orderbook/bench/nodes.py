@@ -12,9 +12,9 @@ import aiohttp
 from prometheus_client.parser import text_string_to_metric_families
 
 from orderbook.bench.order_flow import PAIRS
-from orderbook.client.api import ApiClient
+from orderbook.client.async_client import AsyncClient
+from orderbook.protocol.responses import GroupResponse
 from orderbook.server.local_group import LocalGroup, NodeProcess
-from raftgroup.runtime import Runtime
 
 POLL_SECONDS = 0.02
 SCRAPE_SECONDS = 5.0
@@ -34,35 +34,9 @@ _METRICS = {
 # --- status -----------------------------------------------------------------------------------------------------------
 
 
-async def until_online(http: aiohttp.ClientSession, group: LocalGroup) -> list[dict[str, Any]]:
-    """Wait until all nodes answer and agree on the leader. Return their statuses.
-
-    Raises NodeDied if a node has exited without being killed.
-    """
-    while True:
-        group.check()
-        statuses = [await _status(http, node) for node in group.nodes]
-        leaders = {status["leader"] for status in statuses if status}
-        if all(statuses) and len(leaders) == 1 and None not in leaders:
-            return [status for status in statuses if status]
-        await asyncio.sleep(POLL_SECONDS)
-
-
-async def until_applied(
-    http: aiohttp.ClientSession, group: LocalGroup, interval: float = POLL_SECONDS
-) -> list[dict[str, Any]]:
-    """Wait until all nodes have applied the same index. Return their statuses."""
-    while True:
-        statuses = await until_online(http, group)
-        if len({status["applied"] for status in statuses}) == 1:
-            return statuses
-        await asyncio.sleep(interval)
-
-
-async def leader_first(http: aiohttp.ClientSession, group: LocalGroup) -> list[NodeProcess]:
-    """Wait until all nodes are online. Return them, beginning with the leader."""
-    leader = (await until_online(http, group))[0]["leader"]
-    return sorted(group.nodes, key=lambda node: node.name != leader)
+def client_of(group: LocalGroup, nodes: Sequence[NodeProcess] = ()) -> AsyncClient:
+    """Return a client of these nodes, by default of all. It connects to the first one that is available."""
+    return AsyncClient(urls_of(nodes or group.nodes), ca=group.ca)
 
 
 def urls_of(nodes: Sequence[NodeProcess]) -> list[str]:
@@ -70,23 +44,44 @@ def urls_of(nodes: Sequence[NodeProcess]) -> list[str]:
     return [endpoints.clients for node in nodes if (endpoints := node.endpoints())]
 
 
-async def _status(http: aiohttp.ClientSession, node: NodeProcess) -> dict[str, Any] | None:
-    endpoints = node.endpoints()
-    if endpoints is None:
-        return None
-    try:
-        async with http.get(f"{endpoints.clients}/v1/group?consistency=weak") as response:
-            document: dict[str, Any] = await response.json()
-            return document if response.status == 200 else None
-    except aiohttp.ClientError:
-        return None
+async def until_online(client: AsyncClient, group: LocalGroup) -> list[GroupResponse]:
+    """Wait until all nodes answer and agree on the leader. Return their statuses.
+
+    Raises NodeDied if a node has exited without being killed.
+    """
+    while True:
+        group.check()
+        statuses = [status for status in (await client.statuses()).values() if isinstance(status, GroupResponse)]
+        leaders = {status.leader for status in statuses}
+        if len(statuses) == len(group.nodes) and len(leaders) == 1 and None not in leaders:
+            return statuses
+        await asyncio.sleep(POLL_SECONDS)
 
 
-async def define_pairs(runtime: Runtime, http: aiohttp.ClientSession, addresses: Sequence[str]) -> None:
+async def until_applied(client: AsyncClient, group: LocalGroup, interval: float = POLL_SECONDS) -> list[GroupResponse]:
+    """Wait until all nodes have applied the same index. Return their statuses."""
+    while True:
+        statuses = await until_online(client, group)
+        if len({status.applied for status in statuses}) == 1:
+            return statuses
+        await asyncio.sleep(interval)
+
+
+async def leader_first(group: LocalGroup) -> list[NodeProcess]:
+    """Wait until all nodes are online. Return them, beginning with the leader."""
+    async with client_of(group) as client:
+        leader = (await until_online(client, group))[0].leader
+    return sorted(group.nodes, key=lambda node: node.name != leader)
+
+
+def have_equal_states(statuses: Sequence[GroupResponse]) -> bool:
+    return len({status.state_hash for status in statuses}) == 1
+
+
+async def define_pairs(client: AsyncClient) -> None:
     """Define the pairs that ``OrderFlow`` trades by default."""
-    api = ApiClient(runtime, http, addresses)
     for pair in PAIRS:
-        await api.define_pair({"pair": pair.pair, "tick": pair.tick, "lot": pair.lot})
+        await client.define_pair(pair.pair, pair.tick, pair.lot)
 
 
 # --- metrics ----------------------------------------------------------------------------------------------------------
@@ -135,7 +130,7 @@ class NodeSample(NamedTuple):
 
 
 async def sample_node(http: aiohttp.ClientSession, node: NodeProcess) -> NodeSample | None:
-    """Scrape a node's metrics. Return None if it doesn't answer."""
+    """Scrape the metrics from a node's probe port. Return None if it doesn't answer."""
     endpoints = node.endpoints()
     if endpoints is None:
         return None

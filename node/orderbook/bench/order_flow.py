@@ -8,10 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from random import Random
-from typing import Any
 
 from orderbook.book import constants as c
-from orderbook.book.commands import PairSpec
+from orderbook.book.commands import CancelOrder, Command, Order, PairSpec, PlaceOrder, Row
+from orderbook.book.enums import Side, TimeInForce
+from orderbook.book.events import Fill
+from orderbook.book.raw_events import KIND, position_of
 from raftgroup.state_machine import RawEvent
 
 MIX = "55 % new, 35 % cancel, 10 % crossing; 10 pairs, 200 traders"
@@ -22,8 +24,8 @@ TRADERS = tuple(f"trader-{number:03}" for number in range(200))
 _MIDDLE = 100_000
 _MEAN_DISTANCE = 12
 _REACH = 25
-
-Row = tuple[Any, ...]
+_BID_ORDER_ID, _BID_OPEN = position_of(Fill, "bid_order_id"), position_of(Fill, "bid_open")
+_ASK_ORDER_ID, _ASK_OPEN = position_of(Fill, "ask_order_id"), position_of(Fill, "ask_open")
 
 
 class OrderFlow:
@@ -47,10 +49,11 @@ class OrderFlow:
     def follow(self, events: Iterable[RawEvent]) -> None:
         """Remove filled orders."""
         for event in events:
-            if event[0] == c.FILL:
-                for order, left in ((event[2], event[8]), (event[3], event[9])):
-                    if left == 0:
-                        self._forget(order)
+            if event[KIND] == c.FILL:
+                if event[_BID_OPEN] == 0:
+                    self._forget(event[_BID_ORDER_ID])
+                if event[_ASK_OPEN] == 0:
+                    self._forget(event[_ASK_ORDER_ID])
 
     def _command(self) -> Row:
         draw = self._random.random()
@@ -75,8 +78,9 @@ class OrderFlow:
         side = c.BID if self._random.random() < 0.5 else c.ASK
         price = _MIDDLE - distance if side == c.BID else _MIDDLE + distance
         row = self._order(side, price, 1 + int(self._random.random() * 100))
-        self._places[row[1]] = len(self._resting)
-        self._resting.append((row[1], row[6]))
+        _, number, _, _, _, _, trader = row
+        self._places[number] = len(self._resting)
+        self._resting.append((number, trader))
         return row
 
     def _crossing(self) -> Row:
@@ -116,3 +120,13 @@ class SteadyFlow(OrderFlow):
         if self._filled and self._random.random() < 0.10:
             return self._crossing()
         return self._new() if self.resting < self._wanted else self._cancel()
+
+
+def command_of(row: Row) -> Command:
+    """Return a command of ``OrderFlow`` as the object that a user would write."""
+    kind, number, *fields = row
+    if kind == c.CANCEL:
+        return CancelOrder(number, *fields)
+    pair, side, price, quantity, trader, *terms = fields
+    time_in_force = TimeInForce.IOC if c.IOC in terms else TimeInForce.GTC
+    return PlaceOrder(Order(number, pair, Side.of(side), price, quantity, trader, time_in_force=time_in_force))

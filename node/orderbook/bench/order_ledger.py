@@ -10,11 +10,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from orderbook.book import EventKind
+from orderbook.book import Accepted, EventKind
 from orderbook.book.levels import LevelBook
+from orderbook.book.raw_events import KIND, OFFSET, position_of
 from raftgroup.state_machine import RawEvent
 
 MAX_ORDERS = 1 << 30  # of one run; ids beyond belong to other clients
+_ORDER_ID = position_of(Accepted, "order_id")
 
 
 class OrderLedger:
@@ -26,9 +28,7 @@ class OrderLedger:
         self.acknowledged = 0  # commands
         self.index = 0  # of the last log entry that was read completely
         self._answers: dict[int, list[tuple[int, int, Sequence[Any]]]] = {}  # by index: commands, first ordinal, events
-        self._entries: dict[
-            int, list[RawEvent | None]
-        ] = {}  # by index, until all is answered; None is an answered event
+        self._entries: dict[int, list[RawEvent | None]] = {}  # by index, until all is answered; None once answered
         self._reading: tuple[int, list[RawEvent]] | None = None
         self._first_id = first_id
         self._accepted = bytearray(1 << 16)  # by order id minus first_id: times accepted, capped at 2
@@ -70,8 +70,8 @@ class OrderLedger:
 
     def _take(self, index: int, entry: list[RawEvent]) -> None:
         for event in entry:
-            if event[0] == EventKind.ACCEPTED:
-                self._count(event[2])
+            if event[KIND] == EventKind.ACCEPTED:
+                self._count(event[_ORDER_ID])
             self.levels.follow(event)
         self._entries[index] = [*entry]
         for answer in self._answers.pop(index, ()):
@@ -85,7 +85,7 @@ class OrderLedger:
             self._differing += commands
             return
         entry[first:end] = [None] * len(events)
-        if all(event is None or event[1] < 0 for event in reversed(entry)):
+        if all(event is None or event[OFFSET] < 0 for event in reversed(entry)):
             self._entries.pop(index, None)
 
     def _count(self, id: int) -> None:
@@ -100,4 +100,4 @@ class OrderLedger:
 
 
 def _continues_a_batch(event: RawEvent) -> bool:
-    return bool(event[1] > 0 or (event[1] == 0 and event[0] == EventKind.FILL))
+    return bool(event[OFFSET] > 0 or (event[OFFSET] == 0 and event[KIND] == EventKind.FILL))

@@ -9,13 +9,11 @@ from time import perf_counter
 from orderbook.bench.order_flow import OrderFlow
 from orderbook.bench.order_ledger import OrderLedger
 from orderbook.book.codec import pack
+from orderbook.client.async_client import AsyncClient
 from orderbook.client.feed import Feed
-from orderbook.client.order_stream import BatchAnswer, OrderStream
-from orderbook.client.websockets import WebSocketFeedSource
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import LoggedEvent
-from raftgroup.runtime import Runtime
-from raftgroup.sessions.client import SessionClient
+from orderbook.protocol.order_frames import BatchAnswer
 from raftgroup.sessions.errors import GroupError
 
 MAX_UNANSWERED = 200  # batches; sending pauses beyond that
@@ -26,21 +24,14 @@ class PacedTrader:
     """Sends batches. ``on_answer`` receives each answer and the time at which its batch was sent."""
 
     def __init__(
-        self,
-        runtime: Runtime,
-        stream: OrderStream,
-        flow: OrderFlow,
-        batch: int,
-        on_answer: Callable[[BatchAnswer, float], None],
+        self, client: AsyncClient, flow: OrderFlow, batch: int, on_answer: Callable[[BatchAnswer, float], None]
     ) -> None:
         self.commands = 0
         self.errors: list[GroupError] = []
-        self._session = SessionClient(runtime, stream)
-        self._stream = stream
+        self._session = client.open_session()
         self._flow = flow
         self._batch = batch
         self._on_answer = on_answer
-        stream.on_connected = self._session.reconnected
 
     async def run(self, interval: float, ended: asyncio.Event) -> None:
         """Send a batch every ``interval`` seconds until ``ended`` is set, and then wait for all answers."""
@@ -53,9 +44,9 @@ class PacedTrader:
         while self._session.unanswered:  # noqa: ASYNC110 - a session has no event for it
             await asyncio.sleep(0.01)
 
-    async def close(self) -> None:
+    def close(self) -> None:
+        """End the session in the group."""
         self._session.close()
-        await self._stream.close()
 
     def _send(self) -> None:
         sent = perf_counter()
@@ -65,7 +56,7 @@ class PacedTrader:
             if answer is None:
                 self.errors.extend([error] if error is not None else [])
                 return
-            self._flow.follow(answer.events)  # type: ignore[arg-type]  # an admin sees every event
+            self._flow.follow(answer.events)  # none is hidden from an admin
             self._on_answer(answer, sent)
 
         self._session.submit(self._batch, pack(self._flow.batch(self._batch)), done)
@@ -74,9 +65,9 @@ class PacedTrader:
 class EventReader:
     """Reads all events of the log into ``ledger``, from any available node."""
 
-    def __init__(self, runtime: Runtime, source: WebSocketFeedSource, ledger: OrderLedger) -> None:
+    def __init__(self, client: AsyncClient, ledger: OrderLedger) -> None:
         self._ledger = ledger
-        self._feed: Feed[LoggedEvent] = Feed(runtime, source, FeedKind.EVENTS, patience=PATIENCE_SECONDS)
+        self._feed: Feed[LoggedEvent] = client.open_feed(FeedKind.EVENTS, patience=PATIENCE_SECONDS)
         self._task = asyncio.create_task(self._read())
 
     async def ready(self) -> None:

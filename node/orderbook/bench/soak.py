@@ -20,16 +20,23 @@ from contextlib import suppress
 from time import perf_counter
 from typing import IO, Any, NamedTuple
 
-import aiohttp
-
-from orderbook.bench.nodes import NodeSample, Trend, define_pairs, percentiles, sample_node, until_applied, until_online
+from orderbook.bench.nodes import (
+    NodeSample,
+    Trend,
+    client_of,
+    define_pairs,
+    have_equal_states,
+    percentiles,
+    sample_node,
+    until_applied,
+    until_online,
+)
 from orderbook.bench.order_flow import SteadyFlow
 from orderbook.bench.order_ledger import OrderLedger
 from orderbook.bench.paced_load import EventReader, PacedTrader
-from orderbook.client.order_stream import BatchAnswer, OrderStream
-from orderbook.client.websockets import WebSocketFeedSource
+from orderbook.client.async_client import AsyncClient
+from orderbook.protocol.order_frames import BatchAnswer
 from orderbook.server.local_group import LocalGroup
-from raftgroup.runtime import Runtime
 
 FULL_SPEED = 400_000  # orders per second, more than any group answers
 CALIBRATION_SECONDS = 10.0
@@ -50,9 +57,8 @@ class Soak(NamedTuple):
 
 
 class SoakBench:
-    def __init__(self, runtime: Runtime, http: aiohttp.ClientSession, group: LocalGroup, soak: Soak) -> None:
-        self._runtime = runtime
-        self._http = http
+    def __init__(self, client: AsyncClient, group: LocalGroup, soak: Soak) -> None:
+        self._client = client
         self._group = group
         self._soak = soak
         self._ledger = OrderLedger()
@@ -68,13 +74,11 @@ class SoakBench:
         """Run the benchmark. SIGTERM and Ctrl-C end the load early. Raises GroupError, FeedBroken, TimeoutError."""
         for number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(number, self._interrupted.set)
-        await until_online(self._http, self._group)
-        addresses = self._group.addresses()
-        await define_pairs(self._runtime, self._http, addresses)
-        reader = EventReader(self._runtime, WebSocketFeedSource(self._http, addresses), self._ledger)
+        await until_online(self._client, self._group)
+        await define_pairs(self._client)
+        reader = EventReader(self._client, self._ledger)
         await reader.ready()
-        stream = OrderStream(self._runtime, self._http, addresses)
-        trader = PacedTrader(self._runtime, stream, self._flow, self._soak.batch, self._on_answer)
+        trader = PacedTrader(self._client, self._flow, self._soak.batch, self._on_answer)
         await self._fill(trader)
         gc.collect()
         gc.freeze()  # scanning so many orders would pause this client
@@ -90,10 +94,10 @@ class SoakBench:
         with suppress(asyncio.CancelledError):
             await sampling
         async with asyncio.timeout(SETTLE_SECONDS):
-            statuses = await until_applied(self._http, self._group)
+            statuses = await until_applied(self._client, self._group)
         async with asyncio.timeout(SETTLE_SECONDS):
-            await reader.reached(statuses[0]["applied"])
-        await trader.close()
+            await reader.reached(statuses[0].applied)
+        trader.close()
         await reader.close()
         return {
             **self._node_results(),
@@ -109,7 +113,7 @@ class SoakBench:
             "wanted_orders_per_second": rate,
             "orders_per_second": int(reached),
             "seconds": round(seconds, 1),
-            "state_hash_equal": len({status["state_hash"] for status in statuses}) == 1,
+            "state_hash_equal": have_equal_states(statuses),
             "samples": str(self._soak.samples.name),  # it may be a Path
         }
 
@@ -149,21 +153,20 @@ class SoakBench:
 
     async def _sample(self) -> None:
         began = due = perf_counter()
-        file = self._soak.samples
-        while True:
-            taken = await asyncio.gather(*(sample_node(self._http, node) for node in self._group.nodes))
-            sample = {node.name: one for node, one in zip(self._group.nodes, taken, strict=True) if one}
-            self._samples.append(sample)
-            line = {
-                "seconds": round(perf_counter() - began, 1),
-                "acknowledged": self._ledger.acknowledged,
-                "resting_orders": self._flow.resting,
-                "nodes": {name: one._asdict() for name, one in sample.items()},
-            }
-            file.write(json.dumps(line) + "\n")
-            file.flush()
-            due = max(due + SAMPLE_SECONDS, perf_counter())
-            await asyncio.sleep(due - perf_counter())
+        async with self._group.http_session() as http:
+            while True:
+                taken = await asyncio.gather(*(sample_node(http, node) for node in self._group.nodes))
+                sample = {node.name: one for node, one in zip(self._group.nodes, taken, strict=True) if one}
+                self._samples.append(sample)
+                line = {
+                    "seconds": round(perf_counter() - began, 1),
+                    "acknowledged": self._ledger.acknowledged,
+                    "resting_orders": self._flow.resting,
+                    "nodes": {name: one._asdict() for name, one in sample.items()},
+                }
+                print(json.dumps(line), file=self._soak.samples, flush=True)
+                due = max(due + SAMPLE_SECONDS, perf_counter())
+                await asyncio.sleep(due - perf_counter())
 
     def _node_results(self) -> dict[str, Any]:
         """Return the trends of each node, and the worst values of all nodes."""
@@ -191,7 +194,7 @@ class SoakBench:
         }
 
 
-async def measure(runtime: Runtime, group: LocalGroup, soak: Soak) -> dict[str, Any]:
+async def measure(group: LocalGroup, soak: Soak) -> dict[str, Any]:
     """Trade a full book on a running group. Raises GroupError, FeedBroken, TimeoutError."""
-    async with group.http_session() as http:
-        return await SoakBench(runtime, http, group, soak).measure()
+    async with client_of(group) as client:
+        return await SoakBench(client, group, soak).measure()

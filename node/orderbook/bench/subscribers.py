@@ -3,34 +3,41 @@
 The load of ``http_orders`` runs twice: first alone, then with subscribers that read all events at one node, as msgpack.
 The delay of an event is its arrival minus the log time of its entry; all processes use the clock of this machine.
 
-Decoding each event for each subscriber would take more processor time than the nodes need. Most subscribers therefore
-discard what they read (``Sink``). A few, from the first to the last one that connects, store their frames with the time
-of arrival, and decode them after the load (``Probe``). The sinks count bytes, which shows whether some get less.
+This measures the WebSocket API itself. Decoding each event for each subscriber would take more processor time than the
+nodes need, so the subscribers don't use ``AsyncClient``. Most of them discard what they read (``Sink``). A few, from
+the first to the last one that connects, store their frames with the time of arrival, and decode them after the load
+(``Probe``). The sinks count bytes, which shows whether some get less.
 """
 
 from __future__ import annotations
 
 import asyncio
 from base64 import b64encode
-from collections.abc import Sequence
 from contextlib import AsyncExitStack, suppress
 from time import time
 from typing import Any, NamedTuple, cast
 
+import aiohttp
+
 from orderbook.bench.http_orders import MIX, Dialler, post_orders_in_child
-from orderbook.bench.nodes import define_pairs, leader_first, percentiles, until_applied, urls_of
-from orderbook.client.feed import Feed, FeedConnection
-from orderbook.client.websockets import WebSocketFeedSource
-from orderbook.protocol.feed_frames import MSGPACK_SUBPROTOCOL, FeedKind, FeedRequest
-from orderbook.protocol.market_data import LoggedEvent
+from orderbook.bench.nodes import (
+    client_of,
+    define_pairs,
+    have_equal_states,
+    leader_first,
+    percentiles,
+    until_applied,
+    urls_of,
+)
+from orderbook.protocol.feed_frames import MSGPACK_SUBPROTOCOL, FeedFrameKind, unpack_feed_frame
 from orderbook.server.local_group import LocalGroup
 from raftgroup.network.http_server import room_for_connections
-from raftgroup.runtime import Runtime
 
 PROBES = 4
 LINGER_SECONDS = 0.5  # the sinks stay for so long after the last order, while its events are sent
 CATCH_UP_SECONDS = 300.0
 SPARE_CONNECTIONS = 100  # for status requests
+_PATH = "/v1/streams/events"
 _DISCARDED = memoryview(bytearray(256 << 10))
 
 
@@ -63,7 +70,7 @@ class Sink(asyncio.BufferedProtocol):
     async def subscribe(self, host: str) -> None:
         """Open the WebSocket. Raises ConnectionError if the node rejects it."""
         self._transport.write(
-            f"GET /v1/streams/events HTTP/1.1\r\nHost: {host}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+            f"GET {_PATH} HTTP/1.1\r\nHost: {host}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
             f"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {b64encode(bytes(16)).decode()}\r\n"
             f"Sec-WebSocket-Protocol: {MSGPACK_SUBPROTOCOL}\r\n\r\n".encode()
         )
@@ -93,57 +100,53 @@ class Sink(asyncio.BufferedProtocol):
 
 
 class Probe:
-    """A subscriber that stores its frames. To decode them later, it acts as the source and connection of a ``Feed``."""
+    """A subscriber that stores its frames, and decodes them later."""
 
-    def __init__(self, connection: FeedConnection) -> None:
-        self.addresses: Sequence[str] = ["recording"]
+    def __init__(self, socket: aiohttp.ClientWebSocketResponse[bool]) -> None:
         self.disconnected = False
-        self._connection = connection
-        self._frames: asyncio.Queue[tuple[float, bytes | None]] = asyncio.Queue()
-        self._arrived_at = 0.0  # of the frame that is being decoded
+        self._socket = socket
+        self._frames: asyncio.Queue[tuple[float, bytes] | None] = asyncio.Queue()  # with their times of arrival
         self._recording = asyncio.create_task(self._record())
 
-    async def delays(self, runtime: Runtime, last_index: int) -> list[float]:
+    async def delays(self, last_index: int) -> list[float]:
         """Return the delay of each event in seconds. Waits for ``last_index``, unless the connection ends before."""
-        self._last_index = last_index
-        # With ahead=1 the feed requests a frame only after it has returned all events of the previous one.
-        self._feed: Feed[LoggedEvent] = Feed(runtime, self, FeedKind.EVENTS, ahead=1)
-        return [self._arrived_at - event.time_ms / 1000 async for event in self._feed if event.time_ms is not None]
-
-    async def open(self, address: str, request: FeedRequest) -> FeedConnection:
-        return self
-
-    async def receive(self) -> bytes | None:
-        token = self._feed.token
-        if token is None or token.next < (self._last_index + 1, 0):
-            self._arrived_at, frame = await self._frames.get()
-            if frame is not None:
-                return frame
-            self.disconnected = True
-        await self._feed.close()
-        return None
+        delays: list[float] = []
+        next_index = 0  # of the first entry that was not received completely
+        while next_index <= last_index:
+            received = await self._frames.get()
+            if received is None:
+                self.disconnected = True
+                break
+            arrived_at, frame = received
+            match unpack_feed_frame(frame):
+                case [FeedFrameKind.EVENTS, entries, is_continued, *_]:
+                    for index, time_ms, events in entries:
+                        delays += [arrived_at - time_ms / 1000] * len(events)
+                        next_index = index if is_continued else index + 1
+                case [FeedFrameKind.MARK, index, *_]:
+                    next_index = index
+        return delays
 
     async def close(self) -> None:
         self._recording.cancel()
-        await self._connection.close()
+        await self._socket.close()
 
     async def _record(self) -> None:
         with suppress(ConnectionError):
-            while (frame := await self._connection.receive()) is not None:
-                self._frames.put_nowait((time(), frame))
-        self._frames.put_nowait((time(), None))
+            while (message := await self._socket.receive()).type is aiohttp.WSMsgType.BINARY:
+                self._frames.put_nowait((time(), message.data))
+        self._frames.put_nowait(None)
 
 
-async def measure(runtime: Runtime, group: LocalGroup, load: FeedLoad) -> dict[str, Any]:
+async def measure(group: LocalGroup, load: FeedLoad) -> dict[str, Any]:
     """Run ``load`` in a running group. Raises RuntimeError if an order failed, ConnectionError and TimeoutError."""
-    async with group.http_session() as http, AsyncExitStack() as opened:
-        addresses = urls_of(await leader_first(http, group))
-        await define_pairs(runtime, http, addresses)
+    nodes = await leader_first(group)
+    addresses = urls_of(nodes)
+    async with client_of(group, nodes) as client, AsyncExitStack() as opened:
+        await define_pairs(client)
         alone = await post_orders_in_child(addresses[0], group.ca, load.connections, load.seconds)
-        await until_applied(http, group)
-        address = addresses[0 if load.at_leader else 1]
-        source, dialler = WebSocketFeedSource(http, [address]), Dialler(address, group.ca)
-        sinks, probes = await _subscribe(source, dialler, load.subscribers, opened)
+        await until_applied(client, group)
+        sinks, probes = await _subscribe(group, addresses[0 if load.at_leader else 1], load.subscribers, opened)
         posted = await post_orders_in_child(addresses[0], group.ca, load.connections, load.seconds)
         await asyncio.sleep(LINGER_SECONDS)
         received = [sink.bytes for sink in sinks] or [0]
@@ -151,8 +154,8 @@ async def measure(runtime: Runtime, group: LocalGroup, load: FeedLoad) -> dict[s
         for sink in sinks:
             sink.close()
         async with asyncio.timeout(CATCH_UP_SECONDS):
-            statuses = await until_applied(http, group)
-            delays = [sorted(await probe.delays(runtime, statuses[0]["applied"])) for probe in probes]
+            statuses = await until_applied(client, group)
+            delays = [sorted(await probe.delays(statuses[0].applied)) for probe in probes]
     of_each_probe = [percentiles(seconds, (50, 99)) for seconds in delays if seconds]
     return {
         "delay_ms": max(of_each_probe, key=lambda delay: delay["p99"], default=None),
@@ -163,23 +166,24 @@ async def measure(runtime: Runtime, group: LocalGroup, load: FeedLoad) -> dict[s
         "events_per_subscriber": min(map(len, delays)),
         "bytes_per_subscriber": {"min": min(received), "max": max(received)},
         "disconnected": disconnected + sum(probe.disconnected for probe in probes),
-        "state_hash_equal": len({status["state_hash"] for status in statuses}) == 1,
+        "state_hash_equal": have_equal_states(statuses),
         "mix": MIX,
         "load": load._asdict(),
     }
 
 
 async def _subscribe(
-    source: WebSocketFeedSource, dialler: Dialler, count: int, opened: AsyncExitStack
+    group: LocalGroup, address: str, count: int, opened: AsyncExitStack
 ) -> tuple[list[Sink], list[Probe]]:
     """Connect ``count`` subscribers. The probes are spread evenly, since a node serves subscribers in order."""
     room_for_connections(count)
+    http, dialler = await opened.enter_async_context(group.http_session()), Dialler(address, group.ca)
     probed = {(count - 1) * number // (PROBES - 1) for number in range(PROBES)}
     sinks: list[Sink] = []
     probes: list[Probe] = []
     for number in range(count):
         if number in probed:
-            probes.append(Probe(await source.open(source.addresses[0], FeedRequest(FeedKind.EVENTS))))
+            probes.append(Probe(await http.ws_connect(address + _PATH, protocols=[MSGPACK_SUBPROTOCOL])))
             opened.push_async_callback(probes[-1].close)
         else:
             sinks.append(await dialler.connect(Sink))

@@ -1,4 +1,4 @@
-"""``orderbook bench batches`` and ``single``: send orders through a group as fast as it answers.
+"""``orderbook bench batches``, ``single`` and ``client``: send orders through a group as fast as it answers.
 
 The group consists of real processes with durable logs, and the clients run on the same machine. Each client keeps a
 fixed number of batches in flight. The time runs from the encoding of the first batch until all nodes have applied
@@ -13,13 +13,21 @@ from time import perf_counter, process_time
 from typing import Any, NamedTuple
 
 from orderbook.bench.engine import EntryContext, open_book
-from orderbook.bench.nodes import NodeTimes, define_pairs, leader_first, percentiles, until_applied, urls_of
-from orderbook.bench.order_flow import MIX, OrderFlow, Row
+from orderbook.bench.nodes import (
+    NodeTimes,
+    client_of,
+    define_pairs,
+    have_equal_states,
+    leader_first,
+    percentiles,
+    until_applied,
+)
+from orderbook.bench.order_flow import MIX, OrderFlow, command_of
 from orderbook.book.codec import pack
-from orderbook.client.order_stream import BatchAnswer, OrderStream
+from orderbook.book.commands import Row
+from orderbook.client.async_client import AsyncClient
+from orderbook.protocol.order_frames import BatchAnswer
 from orderbook.server.local_group import LocalGroup
-from raftgroup.runtime import Runtime
-from raftgroup.sessions.client import SessionClient
 from raftgroup.sessions.errors import GroupError
 
 _APPLIED_POLL_SECONDS = 0.002  # part of the measured time
@@ -35,25 +43,24 @@ class Load(NamedTuple):
 
 
 class Trader:
-    """A client with its own connection and session. It sends batches that were prepared before."""
+    """Encodes and sends batches that were prepared before, with its own connection and session."""
 
-    def __init__(self, runtime: Runtime, stream: OrderStream, window: int, batches: list[list[Row]]) -> None:
+    def __init__(self, client: AsyncClient, window: int, batches: list[list[Row]]) -> None:
         self.latencies: list[float] = []
-        self.bytes = 0
-        self.errors: list[GroupError] = []
-        self.stream = stream
-        self.session = SessionClient(runtime, stream, window=window)
-        stream.on_connected = self.session.reconnected
+        self.session = client.open_session(window=window)
         self._batches = iter(batches)
         self._window = window
         self._unanswered = 0
+        self._error: GroupError | None = None
         self._done = asyncio.Event()
 
     async def run(self) -> None:
-        """Send all batches and wait for their answers."""
+        """Send all batches and wait for their answers. Raises the GroupError of the first batch that failed."""
         for _ in range(self._window):
             self._send_next()
         await self._done.wait()
+        if self._error is not None:
+            raise self._error
 
     def _send_next(self) -> None:
         rows = next(self._batches, None)
@@ -63,30 +70,47 @@ class Trader:
             return
         began = perf_counter()
         body = pack(rows)
-        self.bytes += len(body)
         self._unanswered += 1
 
         def done(answer: BatchAnswer | None, error: GroupError | None) -> None:
             self._unanswered -= 1
             self.latencies.append(perf_counter() - began)
             if error is not None:
-                self.errors.append(error)
+                self._error = self._error or error
             self._send_next()
 
         self.session.submit(len(rows), body, done)
 
 
-async def measure(runtime: Runtime, group: LocalGroup, load: Load) -> dict[str, Any]:
-    """Send ``load`` through a running group. Raises RuntimeError if a batch failed."""
-    async with group.http_session() as http:
-        nodes = await leader_first(http, group)
-        addresses = urls_of(nodes)
-        traders = []
-        for number in range(load.clients):
-            count = max(load.commands // load.clients // load.batch, 1)
-            batches = prepared_batches(number, load.clients, count, load.batch)
-            traders.append(Trader(runtime, OrderStream(runtime, http, addresses), load.window, batches))
-        await define_pairs(runtime, http, addresses)
+class TypedTrader:
+    """Calls ``execute_many`` as a user does: with commands as objects, and with typed results."""
+
+    def __init__(self, client: AsyncClient, window: int, batches: list[list[Row]]) -> None:
+        self.latencies: list[float] = []
+        self._client = client
+        self._batches = iter([[*map(command_of, rows)] for rows in batches])
+        self._window = window
+
+    async def run(self) -> None:
+        """Send all batches and wait for their results. Raises GroupError."""
+        await asyncio.gather(*(self._send_in_turn() for _ in range(self._window)))
+
+    async def _send_in_turn(self) -> None:
+        for commands in self._batches:
+            began = perf_counter()
+            await self._client.execute_many(commands)
+            self.latencies.append(perf_counter() - began)
+
+
+async def measure(group: LocalGroup, load: Load, kind: type[Trader | TypedTrader] = Trader) -> dict[str, Any]:
+    """Send ``load`` through a running group. Raises GroupError if a batch failed."""
+    count = max(load.commands // load.clients // load.batch, 1)
+    flows = [prepared_batches(number, load.clients, count, load.batch) for number in range(load.clients)]
+    nodes = await leader_first(group)
+    async with client_of(group, nodes) as client:
+        traders = [kind(client, load.window, batches) for batches in flows]
+        await define_pairs(client)
+        await until_applied(client, group)  # connects to all nodes before the time runs
         gc.collect()
         gc.freeze()
         gc.disable()
@@ -95,26 +119,21 @@ async def measure(runtime: Runtime, group: LocalGroup, load: Load) -> dict[str, 
         began = perf_counter()
         await asyncio.gather(*(trader.run() for trader in traders))
         answered = perf_counter()
-        statuses = await until_applied(http, group, _APPLIED_POLL_SECONDS)
+        statuses = await until_applied(client, group, _APPLIED_POLL_SECONDS)
         spent = perf_counter() - began
         gc.enable()
         times.stop()
         own = process_time() - own_before
-        for trader in traders:
-            await trader.stream.close()
-    errors = [error for trader in traders for error in trader.errors]
-    if errors:
-        raise RuntimeError(f"{len(errors)} batches failed, the first one with {errors[0]!r}")
     commands = sum(len(trader.latencies) for trader in traders) * load.batch
     latencies = sorted(latency for trader in traders for latency in trader.latencies)
     return {
         "orders_per_second": int(commands / spent),
         "latency_ms": percentiles(latencies, (50, 99, 99.9)),
         "cpu_us_per_order": times.per_order(commands, own),
-        "bytes_per_order": round(sum(trader.bytes for trader in traders) / commands, 1),
+        "bytes_per_order": round(sum(len(pack(rows)) for batches in flows for rows in batches) / commands, 1),
         "orders": commands,
         "applied_everywhere_after_ms": round((spent - (answered - began)) * 1000, 1),
-        "state_hash_equal": len({status["state_hash"] for status in statuses}) == 1,
+        "state_hash_equal": have_equal_states(statuses),
         "mix": MIX,
         "load": load._asdict(),
     }

@@ -21,7 +21,7 @@ from orderbook.bench import soak as soak_bench
 from orderbook.bench import subscribers as feed_bench
 from orderbook.bench.soak import Soak
 from orderbook.bench.subscribers import FeedLoad
-from orderbook.bench.throughput import Load
+from orderbook.bench.throughput import Load, TypedTrader
 from orderbook.cli.output import check_files, open_text_output
 from orderbook.cli.program import Subcommands
 from orderbook.cli.tables import show_values
@@ -30,6 +30,7 @@ from raftgroup.asyncio_runtime import AsyncioRuntime
 
 # Orders for streams are generated in advance. These rates, in orders per second, convert --seconds into their number.
 BATCH_RATE = 150_000
+CLIENT_RATE = 60_000
 SINGLE_RATE = 15_000
 ONE_AT_A_TIME_RATE = 1000
 
@@ -60,7 +61,7 @@ class At(StrEnum):
 class Workload(NamedTuple):
     """A measurement, and the variables that configure the nodes for it."""
 
-    measure: Callable[[AsyncioRuntime, LocalGroup], Awaitable[Result]]
+    measure: Callable[[LocalGroup], Awaitable[Result]]
     environment: Mapping[str, str] = {}
 
     def run(self, nodes: int, directory: Path | None, tls: bool) -> Result:
@@ -72,11 +73,10 @@ class Workload(NamedTuple):
         def failed(error: BaseException) -> None:
             raise error
 
-        runtime = AsyncioRuntime(failed)
-        group = LocalGroup(runtime, root, nodes, tls=tls, measured=True)
+        group = LocalGroup(AsyncioRuntime(failed), root, nodes, tls=tls, measured=True)
         try:
             await group.start({"ORDERBOOK_KEY": "bench-key", "ORDERBOOK_LOG": "json", **self.environment})
-            return await self.measure(runtime, group)
+            return await self.measure(group)
         finally:
             await asyncio.shield(group.stop())
 
@@ -85,7 +85,7 @@ class Workload(NamedTuple):
 
 
 def overview(seconds: Seconds = 5.0, directory: Directory = None, tls: Tls = False, as_json: AsJson = False) -> None:
-    """Run batches, single, http and feed with typical loads (the default).
+    """Run batches, client, single, http and feed with typical loads (the default).
 
     Each load runs in a new group of three nodes, and prints one line.
 
@@ -93,6 +93,7 @@ def overview(seconds: Seconds = 5.0, directory: Directory = None, tls: Tls = Fal
     """
     workloads = {
         "batches of 1,000, 16 in flight": _batches(1000, 16, 1, seconds),
+        "execute_many of 1,000, 16 in flight": _client(1000, 16, seconds),
         "single orders, 1 client, 512 in flight": _single(512, 1, seconds),
         "single orders, 64 clients, 8 in flight each": _single(8, 64, seconds),
         "single orders, 64 clients, 1 in flight each": _single(1, 64, seconds),
@@ -125,6 +126,25 @@ def batches(
     Example: orderbook bench batches --commands 1000000 --json
     """
     _report(_batches(batch, window, clients, seconds, commands).run(nodes, directory, tls), as_json)
+
+
+def client(
+    batch: Annotated[int, typer.Option(help="Commands per call.", min=1, max=4096)] = 1000,
+    window: Annotated[int, typer.Option(help="Calls in flight.", min=1, max=64)] = 16,
+    seconds: Seconds = 10.0,
+    commands: Commands = None,
+    nodes: Size = 3,
+    directory: Directory = None,
+    tls: Tls = False,
+    as_json: AsJson = False,
+) -> None:
+    """Send orders with execute_many of the Python client.
+
+    Unlike batches, this includes the encoding of commands from objects, and a typed result for each.
+
+    Example: orderbook bench client --batch 100
+    """
+    _report(_client(batch, window, seconds, commands).run(nodes, directory, tls), as_json)
 
 
 def single(
@@ -251,7 +271,7 @@ bench = Subcommands(
 
     Example: orderbook bench single --window 512 --json
     """,
-    (overview, batches, single, http, feed, engine, failover, soak),
+    (overview, batches, client, single, http, feed, engine, failover, soak),
 )
 
 
@@ -261,6 +281,11 @@ bench = Subcommands(
 def _batches(batch: int, window: int, clients: int, seconds: float, commands: int | None = None) -> Workload:
     load = Load(commands or int(seconds * BATCH_RATE), batch, window, clients)
     return Workload(partial(throughput.measure, load=load))
+
+
+def _client(batch: int, window: int, seconds: float, commands: int | None = None) -> Workload:
+    load = Load(commands or int(seconds * CLIENT_RATE), batch, window, clients=1)
+    return Workload(partial(throughput.measure, load=load, kind=TypedTrader))
 
 
 def _single(window: int, clients: int, seconds: float, commands: int | None = None) -> Workload:

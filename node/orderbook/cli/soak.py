@@ -14,6 +14,7 @@ import json
 import signal
 from collections.abc import Sequence
 from contextlib import suppress
+from random import Random
 from time import perf_counter
 from typing import Annotated, Any
 
@@ -24,11 +25,11 @@ from orderbook.bench.order_flow import OrderFlow
 from orderbook.bench.order_ledger import OrderLedger
 from orderbook.bench.paced_load import EventReader, PacedTrader
 from orderbook.book.constants import FIRST_ASSIGNED_ID
-from orderbook.cli.connection import DEFAULT_NODES, EXIT_REJECTED, EXIT_USAGE, Connection, Nodes, Patience, run
+from orderbook.cli.connection import DEFAULT_NODES, EXIT_REJECTED, EXIT_USAGE, Nodes, Patience, run
 from orderbook.cli.output import make_output_optional
 from orderbook.cli.tables import show_values
-from orderbook.client.order_stream import BatchAnswer, OrderStream
-from orderbook.client.websockets import WebSocketFeedSource
+from orderbook.client.async_client import AsyncClient
+from orderbook.protocol.order_frames import BatchAnswer
 
 FIRST_IDS = (1 << 40, FIRST_ASSIGNED_ID // 2)  # range of the first order id of a run
 REPORT_SECONDS = 1.0
@@ -54,8 +55,8 @@ def soak(
     """
     make_output_optional()  # the exit code is the result
 
-    async def job(connection: Connection) -> dict[str, Any]:
-        return await _Soak(connection, rate, batch, as_json).run(seconds)
+    async def job(client: AsyncClient) -> dict[str, Any]:
+        return await _Soak(client, rate, batch, as_json).run(seconds)
 
     summary = run(node, job, patience=patience, as_json=as_json)
     if as_json:
@@ -67,12 +68,12 @@ def soak(
 
 
 class _Soak:
-    def __init__(self, connection: Connection, rate: int, batch: int, as_json: bool) -> None:
-        self._connection = connection
+    def __init__(self, client: AsyncClient, rate: int, batch: int, as_json: bool) -> None:
+        self._client = client
         self._interval = batch / rate
         self._batch = batch
         self._as_json = as_json
-        self._first_id = connection.runtime.random.randrange(*FIRST_IDS)
+        self._first_id = Random().randrange(*FIRST_IDS)
         self._ledger = OrderLedger(self._first_id)
         self._latencies: list[float] = []
         self._answered_at = 0.0
@@ -81,16 +82,10 @@ class _Soak:
 
     async def run(self, seconds: float | None) -> dict[str, Any]:
         """Send orders for a time or until a signal. Return the summary. Raises GroupError, FeedBroken."""
-        connection = self._connection
         flow = OrderFlow(self._first_id, self._first_id, pairs=await self._pairs())
-        reader = EventReader(
-            connection.runtime,
-            WebSocketFeedSource(connection.http, connection.api.addresses, connection.credentials),
-            self._ledger,
-        )
+        reader = EventReader(self._client, self._ledger)
         await reader.ready()
-        stream = OrderStream(connection.runtime, connection.http, connection.api.addresses, connection.credentials)
-        trader = PacedTrader(connection.runtime, stream, flow, self._batch, self._on_answer)
+        trader = PacedTrader(self._client, flow, self._batch, self._on_answer)
         ended = asyncio.Event()
         for number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(number, ended.set)
@@ -105,12 +100,12 @@ class _Soak:
         spent = perf_counter() - began
         async with asyncio.timeout(CATCH_UP_SECONDS):
             await reader.reached(self._last_index)
-        await trader.close()
+        trader.close()
         await reader.close()
         return self._summary(trader, spent)
 
     async def _pairs(self) -> Sequence[str]:
-        names = [pair["pair"] for pair in (await self._connection.api.pairs(consistency="strong"))["pairs"]]
+        names = list(await self._client.pairs())
         if not names:
             typer.echo("Error: the group has no pairs; define one with: orderbook pairs --define BASE/QUOTE", err=True)
             raise typer.Exit(EXIT_USAGE)

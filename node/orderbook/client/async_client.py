@@ -202,14 +202,18 @@ class AsyncClient(AsyncTrading):
             method, path, query=parameters, body=body, key=key, address=node, attempt_timeout=attempt_timeout
         )
 
-    def open_feed(self, kind: FeedKind, pair: str | None = None, *, start: Start = None) -> Feed[Any]:
-        """Return a feed in ticks and lots. It connects in the background, and never gives up."""
-        return self._remote.open_feed(kind, pair, start)
+    def open_feed(self, kind: FeedKind, pair: str | None = None, *, start: Start = None, **options: Any) -> Feed[Any]:
+        """Return a feed in ticks and lots. ``options`` are those of ``Feed``.
+
+        It connects in the background, and never gives up.
+        """
+        return self._remote.open_feed(kind, pair, start, **options)
 
     def open_session(self, **options: Any) -> SessionClient:
         """Return a session with its own connection, for encoded batches. ``options`` are those of ``SessionClient``.
 
-        It never gives up. Closing the client leaves the session open in the group, so that it can be resumed.
+        Each batch is answered with a ``BatchAnswer``. The session never gives up. Closing the client leaves it open in
+        the group, so that it can be resumed.
         """
         return self._remote.open_session(**options)
 

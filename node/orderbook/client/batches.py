@@ -17,7 +17,8 @@ from orderbook.book import Command, CommandResult, typed
 from orderbook.book.codec import pack_command
 from orderbook.book.raw_events import OFFSET
 from orderbook.client.errors import GroupError, OutcomeUnknown, Unavailable, Unreachable
-from orderbook.client.order_stream import BatchAnswer, OrderStream
+from orderbook.client.order_stream import OrderStream
+from orderbook.protocol.order_frames import BatchAnswer
 from raftgroup.runtime import Conditions, Runtime, Timer
 from raftgroup.sessions.client import SessionClient
 from raftgroup.tracing import Kind, Span, Tracer

@@ -13,10 +13,8 @@ import re
 from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import Any
 
 import aiohttp
-from msgspec import Struct
 
 from orderbook.client.credentials import ANONYMOUS, ClientCredentials
 from orderbook.client.errors import UNAUTHORIZED, NotAuthorized
@@ -25,6 +23,7 @@ from orderbook.client.websockets import HANDSHAKE_SECONDS
 from orderbook.protocol.order_frames import (
     SUBPROTOCOL,
     AnswerReply,
+    BatchAnswer,
     DoneReply,
     OpenedReply,
     RejectedReply,
@@ -51,17 +50,6 @@ GROUP_REASONS = ("overloaded", "over_budget", "transferring")  # of Unavailable;
 # These run for each batch. A lookup in an enum takes longer than one in the module.
 _BATCH, _BINARY = RequestKind.BATCH.value, aiohttp.WSMsgType.BINARY
 _logger = logging.getLogger("orderbook.client")
-
-
-class BatchAnswer(Struct, gc=False):
-    """The events of a batch. ``events[n]`` has the sequence (log_index, first_ordinal + n).
-
-    An event is None if the client may not see it.
-    """
-
-    log_index: int
-    first_ordinal: int
-    events: list[Any]
 
 
 class OrderStream:

@@ -149,9 +149,9 @@ class Remote:
             raise
         return feed
 
-    def open_feed(self, kind: FeedKind, pair: str | None, start: Start) -> Feed[Any]:
+    def open_feed(self, kind: FeedKind, pair: str | None, start: Start, **options: Any) -> Feed[Any]:
         source = WebSocketFeedSource(self._http(), self._nodes(), self.settings.credentials)
-        feed: Feed[Any] = Feed(self._runtime, source, kind, pair=pair, start=start)
+        feed: Feed[Any] = Feed(self._runtime, source, kind, pair=pair, start=start, **options)
         self._feeds = [*(each for each in self._feeds if not each.closed), feed]
         return feed
 

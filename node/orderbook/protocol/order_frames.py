@@ -161,6 +161,17 @@ _REQUEST: msgspec.msgpack.Decoder[RequestFrame] = msgspec.msgpack.Decoder(Reques
 _REPLY: msgspec.msgpack.Decoder[Reply | _Several] = msgspec.msgpack.Decoder(Reply | _Several)
 
 
+class BatchAnswer(Struct, gc=False):
+    """The content of an ``AnswerReply``, as a session returns it: the raw events of a batch.
+
+    ``events[n]`` has the sequence (log_index, first_ordinal + n). It is None if the client may not see it.
+    """
+
+    log_index: int
+    first_ordinal: int
+    events: list[Any]
+
+
 def pack(*fields: Any) -> bytes:
     """Encode a frame from its kind, its request number and its further fields."""
     return _encode(fields)

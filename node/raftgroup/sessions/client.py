@@ -154,6 +154,10 @@ class SessionClient:
         self._queue.append(_Batch(commands, body, done, context))
         self._advance()
 
+    def reserve(self, done: Callable[[Opened | None, GroupError | None], None]) -> None:
+        """Ask the group once for a new session, which the caller can store before it passes it to ``resume``."""
+        self._transport.open_session(self._requested_timeout_ms, self._cancel_on_close, done)
+
     def resume(self, session: int, acked: int, timeout_ms: int) -> None:
         """Continue a session that was opened before, maybe by another process, after the command ``acked``.
 

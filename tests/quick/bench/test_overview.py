@@ -16,7 +16,7 @@ def test_the_overview_is_the_default_also_with_options(monkeypatch: pytest.Monke
     lines = run("bench").stdout.splitlines()
     assert "80 % of the rate without them, events 120 ms late (p99)" in lines[-1]
     names = {json.loads(line)["workload"] for line in run("bench", "--json").stdout.splitlines()}
-    assert len(names) == len(lines) == 9
+    assert len(names) == len(lines) == 10
 
 
 @pytest.mark.parametrize("error", [{"state_hash_equal": False}, {"book_equal": False}, {"lost": 1}])

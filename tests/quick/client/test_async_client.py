@@ -7,11 +7,13 @@ import gc
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
+from functools import partial
 
 import pytest
 
 from orderbook import ApiRejected, AsyncClient, Client, OutcomeUnknown, Unavailable
 from orderbook.book import Accepted, Fill, Order, OrderCount, PlaceOrder
+from orderbook.book.codec import encode_commands
 from orderbook.client import routes
 from support.client.nodes import NAMES, PAIR, SECONDS, Nodes, take
 
@@ -170,3 +172,24 @@ def test_only_a_client_without_nodes_reads_the_environment(monkeypatch):
         True,
         False,
     )
+
+
+async def test_another_client_resumes_a_reserved_session_without_repeating_its_batch(tmp_path):
+    async def outcome_of(request):
+        outcomes = asyncio.Queue()
+        request(lambda answer, error: outcomes.put_nowait((answer, error)))
+        return await outcomes.get()
+
+    body = encode_commands([PlaceOrder(Order(None, PAIR, "bid", 300, 1, "alice"))])
+    async with Nodes(tmp_path) as nodes, asyncio.timeout(SECONDS):
+        session, opened = nodes.client().open_session(timeout_ms=60_000), None
+        while opened is None:
+            await asyncio.sleep(0.01)  # the session connects in the background
+            opened, _ = await outcome_of(session.reserve)
+        assert opened.timeout_ms == 60_000
+        answers = []
+        for each in (session, nodes.client().open_session()):
+            each.resume(opened.session, 0, opened.timeout_ms)
+            answers.append(await outcome_of(partial(each.submit, 1, body)))
+        assert answers[0] == answers[1] and answers[0][1] is None
+        assert len(await nodes.client().orders(trader="alice")) == 1

@@ -11,7 +11,7 @@ import pytest
 
 from orderbook.book import CancelOrder, Order, PlaceOrder, RejectReason, Side, encode_commands
 from orderbook.client.batches import BATCH_COMMANDS, Batches
-from orderbook.client.order_stream import BatchAnswer
+from orderbook.protocol.order_frames import BatchAnswer
 from raftgroup.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
 from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
 from support.book.market import Market

@@ -13,10 +13,10 @@ from typing import Any
 
 from playwright.async_api import Page
 
+from orderbook import AsyncClient
 from orderbook.bench.order_flow import OrderFlow
 from orderbook.bench.paced_load import PacedTrader
 from orderbook.cli.increments import Increments
-from orderbook.client.order_stream import OrderStream
 from support.browser.browsing import (
     SHOWN,
     chromium,
@@ -75,25 +75,20 @@ async def test_the_page_follows_a_real_node_under_heavy_load(tmp_path: Path) -> 
         exchange = Exchange(running)
         pair = await exchange.pair()
         await exchange.place(pair, "bid", 1, 1)
-        stream = OrderStream(running.runtime, running.http, running.group.addresses())
         ended, answers = asyncio.Event(), count(1)
 
         def answered(*_answer: object) -> None:
             if next(answers) == BATCHES:
                 ended.set()
 
-        trader = PacedTrader(running.runtime, stream, OrderFlow(1, pairs=[pair]), BATCH, answered)
-        try:
-            async with shown(browser, exchange.page_of(pair)) as page:
-                await is_live(page)
-                await page.evaluate(WATCH)
-                await trader.run(BATCH / COMMANDS_PER_SECOND, ended)
-                await exchange.shows_the_book(page, pair)
-                figures = await measured(page, 1)
-                restarts = await page.evaluate("orderBookPage.market.feeds.map((feed) => feed.restarts)")
-        finally:
-            ended.set()
-            await trader.close()
+        async with AsyncClient(running.nodes) as client, shown(browser, exchange.page_of(pair)) as page:
+            trader = PacedTrader(client, OrderFlow(1, pairs=[pair]), BATCH, answered)
+            await is_live(page)
+            await page.evaluate(WATCH)
+            await trader.run(BATCH / COMMANDS_PER_SECOND, ended)
+            await exchange.shows_the_book(page, pair)
+            figures = await measured(page, 1)
+            restarts = await page.evaluate("orderBookPage.market.feeds.map((feed) => feed.restarts)")
     assert not trader.errors
     assert restarts == [0, 0], "nothing was missed"
     assert renders_in_batches(figures)

@@ -10,7 +10,9 @@ import pytest
 from support.process.processes import command, json_lines
 
 
-@pytest.mark.parametrize("load", [("batches", "--commands", 5000), ("single", "--commands", 200)])
+@pytest.mark.parametrize(
+    "load", [("batches", "--commands", 5000), ("client", "--commands", 5000), ("single", "--commands", 200)]
+)
 async def test_each_order_is_answered_and_all_nodes_agree(tmp_path: Path, load: tuple[object, ...]) -> None:
     ended = await command("bench", *load, "--directory", tmp_path, "--json")
     assert ended.code == 0, ended.err

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from orderbook.bench.failover import FailoverBench
+from orderbook.bench import failover
 from orderbook.server.local_group import NodeProcess
 from support.process.processes import KEY, SECONDS, command, running_group, until
 
@@ -87,8 +87,7 @@ async def test_a_port_that_is_taken_is_exit_code_2(tmp_path: Path, key: str) -> 
 
 async def test_the_failover_bench_finds_no_lost_or_duplicated_orders(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path) as running:
-        bench = FailoverBench(running.runtime, running.http, running.group, kills=1, batch=50)
-        result = await bench.measure(rate=2000)
+        result = await failover.measure(running.group, kills=1, batch=50, rate=2000)
     assert (result["lost"], result["duplicated"], result["outcome_unknown"]) == (0, 0, 0)
     assert result["acknowledged"] == result["orders"] > 0
     assert result["state_hash_equal"] and result["book_equal"]

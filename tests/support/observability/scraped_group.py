@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 import aiohttp
 from aiohttp.test_utils import TestServer
 
-from orderbook.bench.nodes import until_online
+from orderbook.bench.nodes import leader_first
 from orderbook.client.api import ApiClient
 from orderbook.server.local_group import LocalGroup, NodeProcess
 from orderbook_operator.controller.act import Outcome
@@ -47,7 +47,7 @@ async def scraped_group(directory: Path) -> AsyncIterator[Prometheus]:
             TestServer(application(OperatorHealth(), metrics)) as operator,
             running_prometheus(directory) as prometheus,
         ):
-            await until_online(http, group)
+            await leader_first(group)
             at_operator = Target(
                 f"{operator.host}:{operator.port}", _labels("orderbook-operator", "system", "operator-0")
             )
@@ -98,7 +98,7 @@ async def _run_scenario(
         await _until(prometheus, "max(increase(orderbook_raft_leader_changes_total[5m])) >= 1")
         await _until(prometheus, 'count(up{job="orderbook"} == 0) == 1')
         await group.start_node(leader)
-        await until_online(http, group)
+        await leader_first(group)
         prometheus.scrape([*others, *map(_target, group.nodes)])
         await _until(
             prometheus, 'count(up{job="orderbook"} == 1) == 4 and count(orderbook_ready{namespace="trading"} == 1) == 3'

@@ -19,13 +19,13 @@ from typing import Any, NamedTuple
 
 import aiohttp
 
-from orderbook.bench.nodes import until_applied, until_online
-from orderbook.bench.order_flow import PAIRS, OrderFlow
+from orderbook import AsyncClient
+from orderbook.bench.nodes import client_of, define_pairs, until_applied, until_online
+from orderbook.bench.order_flow import OrderFlow
 from orderbook.bench.order_ledger import OrderLedger
 from orderbook.bench.paced_load import EventReader, PacedTrader
 from orderbook.client.api import ApiClient, ApiRejected
-from orderbook.client.order_stream import OrderStream
-from orderbook.client.websockets import WebSocketFeedSource
+from orderbook.protocol.responses import GroupResponse
 from orderbook.server.local_group import LocalGroup, NodeProcess, last_lines
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import OutcomeUnknown
@@ -75,11 +75,12 @@ class Running(NamedTuple):
     async def caught_up(self) -> None:
         """Wait until all nodes are online and have applied what is committed now. Use it under load."""
         index = (await self.api.group(consistency="strong"))["index"]
-        while True:
-            statuses = await until_online(self.http, self.group)
-            if all(status["online"] and status["applied"] >= index for status in statuses):
-                return
-            await asyncio.sleep(0.02)
+        async with client_of(self.group) as client:
+            while True:
+                statuses = await until_online(client, self.group)
+                if all(status.online and status.applied >= index for status in statuses):
+                    return
+                await asyncio.sleep(0.02)
 
     async def until_metric(self, line: str) -> None:
         """Wait until the metrics of the first node contain ``line``."""
@@ -89,18 +90,19 @@ class Running(NamedTuple):
                     return
             await asyncio.sleep(0.05)
 
-    async def settled(self) -> list[dict[str, Any]]:
+    async def settled(self) -> list[GroupResponse]:
         """Wait until all nodes are online with the same applied index, and return their statuses."""
-        while True:
-            statuses = await until_applied(self.http, self.group)
-            if all(status["online"] for status in statuses):  # nodes that have applied nothing also have one index
-                return statuses
-            await asyncio.sleep(0.02)
+        async with client_of(self.group) as client:
+            while True:
+                statuses = await until_applied(client, self.group)
+                if all(status.online for status in statuses):  # nodes that have applied nothing also have one index
+                    return statuses
+                await asyncio.sleep(0.02)
 
-    async def agreed(self) -> list[dict[str, Any]]:
+    async def agreed(self) -> list[GroupResponse]:
         """Like ``settled``, but also assert that the state hashes are equal."""
         statuses = await self.settled()
-        hashes = {status["name"]: status["state_hash"] for status in statuses}
+        hashes = {status.name: status.state_hash for status in statuses}
         assert len(set(hashes.values())) == 1, f"the state hashes differ: {hashes}"
         return statuses
 
@@ -151,35 +153,34 @@ async def under_load(running: Running, job: Callable[[], Awaitable[None]], rate:
 
     Assert that each of them is in the log exactly once, and that all nodes have the same state.
     """
-    for pair in PAIRS:
-        await running.api.define_pair({"pair": pair.pair, "tick": pair.tick, "lot": pair.lot})
     ledger = OrderLedger()
-    reader = EventReader(running.runtime, WebSocketFeedSource(running.http, running.group.addresses()), ledger)
-    await reader.ready()
     answered, ended = asyncio.Event(), asyncio.Event()
 
     def on_answer(answer: Any, _sent: float) -> None:
         ledger.answered(BATCH, answer.log_index, answer.first_ordinal, answer.events)
         answered.set()
 
-    stream = OrderStream(running.runtime, running.http, running.group.addresses())
-    trader = PacedTrader(running.runtime, stream, OrderFlow(1), BATCH, on_answer)
-    sending = asyncio.create_task(trader.run(BATCH / rate, ended))
-    try:
-        for step in (answered.wait, job):
-            await step()
-            answered.clear()
-        await answered.wait()  # orders are still answered after the step
-        ended.set()
-        await sending
-        statuses = await running.agreed()
-        await reader.reached(statuses[0]["applied"])
-    finally:
-        sending.cancel()
-        with suppress(asyncio.CancelledError):
+    async with AsyncClient(running.nodes, patience=SECONDS) as client:
+        await define_pairs(client)
+        reader = EventReader(client, ledger)
+        await reader.ready()
+        trader = PacedTrader(client, OrderFlow(1), BATCH, on_answer)
+        sending = asyncio.create_task(trader.run(BATCH / rate, ended))
+        try:
+            for step in (answered.wait, job):
+                await step()
+                answered.clear()
+            await answered.wait()  # orders are still answered after the step
+            ended.set()
             await sending
-        await trader.close()
-        await reader.close()
+            statuses = await running.agreed()
+            await reader.reached(statuses[0].applied)
+        finally:
+            sending.cancel()
+            with suppress(asyncio.CancelledError):
+                await sending
+            trader.close()
+            await reader.close()
     assert not trader.errors, f"{len(trader.errors)} batches failed, the first with {trader.errors[0]!r}"
     assert not ledger.lost and not ledger.duplicated, f"{ledger.lost} lost, {ledger.duplicated} duplicated"
     assert ledger.acknowledged == trader.commands > 0, f"{ledger.acknowledged} of {trader.commands} answered"

@@ -43,10 +43,11 @@ from orderbook.book.codec import pack
 from orderbook.client.api import ApiClient, ApiRejected
 from orderbook.client.credentials import ClientCredentials
 from orderbook.client.feed import Feed
-from orderbook.client.order_stream import BatchAnswer, OrderStream
+from orderbook.client.order_stream import OrderStream
 from orderbook.client.websockets import WebSocketFeedSource
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import FeedBroken, LoggedEvent
+from orderbook.protocol.order_frames import BatchAnswer
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.client import SessionClient
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable

@@ -5,16 +5,17 @@ from __future__ import annotations
 import asyncio
 import json
 import signal
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
-from typing import Annotated, Any, NamedTuple
+from random import Random
+from typing import Annotated, NamedTuple
 
 import typer
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn, TimeRemainingColumn
 
-from orderbook.book import DefinePair
-from orderbook.cli.connection import DEFAULT_NODES, EXIT_USAGE, Connection, connect, exit_code_of, parse_nodes
+from orderbook.book import DefinePair, Side
+from orderbook.cli.connection import DEFAULT_NODES, EXIT_USAGE, connect, exit_code_of, parse_nodes
 from orderbook.cli.match.command import Book, Events, Format, Instruments, SummaryAsJson
 from orderbook.cli.match.files import FORMAT_HELP, FileFormat, describe, open_writer, read_commands, read_pairs
 from orderbook.cli.match.matcher import InvalidLine
@@ -22,19 +23,17 @@ from orderbook.cli.output import EXIT_OUTPUT_FAILED, STANDARD, OutputError, chec
 from orderbook.cli.replay.batches import BatchLimits, divide
 from orderbook.cli.replay.checkpoint import Checkpoint, CheckpointError, digest_source, temporary_of
 from orderbook.cli.replay.run import EventFile, Pace, PairConflict, Replay
-from orderbook.client.feed import Feed
-from orderbook.client.order_stream import OrderStream
-from orderbook.client.websockets import WebSocketFeedSource
+from orderbook.client.async_client import AsyncClient
 from orderbook.protocol.feed_frames import FeedKind
-from orderbook.protocol.market_data import BookDelta, BookSnapshot
+from orderbook.protocol.market_data import Depth
 from raftgroup.backoff import Backoff
-from raftgroup.runtime import Runtime
 from raftgroup.sessions.client import Opened, SessionClient, SessionLost
 from raftgroup.sessions.envelope import MAX_COMMANDS
 from raftgroup.sessions.errors import GroupError, RequestRejected, Unavailable
 
 EXIT_INTERRUPTED = 130
 SESSION_TIMEOUT_MS = 3_600_000  # how long an interrupted replay can be resumed
+POLL_SECONDS = 0.05
 SLICE_SECONDS = 0.01  # with --speed, commands of the same slice of real time are sent together
 
 
@@ -131,57 +130,51 @@ async def _interruptible(options: Options, addresses: list[str]) -> Checkpoint |
     for number in (signal.SIGINT, signal.SIGTERM):
         loop.add_signal_handler(number, task.cancel)
     try:
-        return await connect(addresses, lambda connection: _replay(options, connection), patience=options.patience)
+        return await connect(addresses, lambda client: _replay(options, client), patience=options.patience)
     except asyncio.CancelledError:
         return None
 
 
-async def _replay(options: Options, connection: Connection) -> Checkpoint:
+async def _replay(options: Options, client: AsyncClient) -> Checkpoint:
     pairs = read_pairs(options.file, options.instruments, options.format)
     determining = {
         "format": options.format.value,
         "pairs": None if pairs is None else [DefinePair(p).encoded() for p in pairs],
     }
     source, total = digest_source(options.file, determining)
-    stream = OrderStream(connection.runtime, connection.http, connection.api.addresses, connection.credentials)
-    session = SessionClient(connection.runtime, stream)
-    stream.on_connected = session.reconnected
-    try:
-        checkpoint = await _begin(options, connection, source, stream)
-        session.resume(checkpoint.session, checkpoint.recorded, checkpoint.timeout_ms)
-        with ExitStack() as opened:
-            output = EventFile(options.events, checkpoint.events_bytes)
-            opened.callback(output.close)
-            lines = opened.enter_context(options.file.open("rb"))
-            advance = opened.enter_context(_ProgressBar(total, checkpoint.lines)).advance
-            run = Replay(connection.runtime, session, checkpoint, options.checkpoint, output, options.patience, advance)
-            commands = read_commands(lines, options.file, options.format)
-            limits = BatchLimits(checkpoint.commands, checkpoint.slice_ms)
-            await run.run(divide(commands, pairs, limits), Pace(connection.runtime, options.speed))
-        if options.book is not None:
-            await _write_book(options.book, connection, checkpoint.index)
-        ended = asyncio.Event()
-        session.close(ended.set)
-        await ended.wait()
-        options.checkpoint.unlink(missing_ok=True)
-        return checkpoint
-    finally:
-        session.stop()
-        await stream.close()
+    session = client.open_session(timeout_ms=SESSION_TIMEOUT_MS)
+    checkpoint = await _begin(options, client, source, session)
+    session.resume(checkpoint.session, checkpoint.recorded, checkpoint.timeout_ms)
+    with ExitStack() as opened:
+        output = EventFile(options.events, checkpoint.events_bytes)
+        opened.callback(output.close)
+        lines = opened.enter_context(options.file.open("rb"))
+        advance = opened.enter_context(_ProgressBar(total, checkpoint.lines)).advance
+        run = Replay(session, checkpoint, options.checkpoint, output, options.patience, advance)
+        commands = read_commands(lines, options.file, options.format)
+        limits = BatchLimits(checkpoint.commands, checkpoint.slice_ms)
+        await run.run(divide(commands, pairs, limits), Pace(options.speed))
+    if options.book is not None:
+        await _write_book(options.book, client, checkpoint.index, options.patience)
+    ended = asyncio.Event()
+    session.close(ended.set)
+    await ended.wait()
+    options.checkpoint.unlink(missing_ok=True)
+    return checkpoint
 
 
-async def _begin(options: Options, connection: Connection, source: str, stream: OrderStream) -> Checkpoint:
+async def _begin(options: Options, client: AsyncClient, source: str, session: SessionClient) -> Checkpoint:
     """Load the checkpoint of an interrupted replay, or open a session and create one.
 
     Raises CheckpointError, SessionLost, and RequestRejected if the group opens no session.
     """
     events = None if options.events is None else str(options.events)
     checkpoint = Checkpoint.load(options.checkpoint)
-    incarnation = str((await connection.api.group())["incarnation"])
+    incarnation = (await client.status()).incarnation
     if checkpoint is None:
-        session, timeout_ms = await _open_session(connection.runtime, stream)
+        id, timeout_ms = await _reserve(session)
         slice_ms = max(1, round(SLICE_SECONDS * 1000 * options.speed)) if options.speed else 0
-        checkpoint = Checkpoint(source, incarnation, session, timeout_ms, options.batch, slice_ms, events)
+        checkpoint = Checkpoint(source, incarnation, id, timeout_ms, options.batch, slice_ms, events)
         checkpoint.save(options.checkpoint)
         return checkpoint
     if checkpoint.source != source:
@@ -199,14 +192,12 @@ async def _begin(options: Options, connection: Connection, source: str, stream: 
     return checkpoint
 
 
-async def _open_session(runtime: Runtime, stream: OrderStream) -> Opened:
+async def _reserve(session: SessionClient) -> Opened:
     """Open a session. Its id must be in the checkpoint before the first command is sent."""
     answers: asyncio.Queue[tuple[Opened | None, GroupError | None]] = asyncio.Queue()
-    backoff = Backoff(runtime.random)
+    backoff = Backoff(Random())
     while True:
-        stream.open_session(
-            SESSION_TIMEOUT_MS, cancel_on_close=False, done=lambda opened, error: answers.put_nowait((opened, error))
-        )
+        session.reserve(lambda opened, error: answers.put_nowait((opened, error)))
         opened, error = await answers.get()
         if opened is not None:
             return opened
@@ -235,35 +226,30 @@ class _ProgressBar:
         self._progress.stop()
 
 
-async def _write_book(path: Path, connection: Connection, index: int) -> None:
-    """Write the book of all pairs, read from a single node that has applied ``index``."""
-    until = connection.runtime.monotonic() + connection.api.patience
-    while True:
-        names = [pair["pair"] for pair in (await connection.api.pairs(consistency="weak", min_index=index))["pairs"]]
-        try:
-            final = await asyncio.wait_for(_read_book(connection, names), 10.0)
-            break
-        except TimeoutError as error:  # the node has failed
-            if connection.runtime.monotonic() > until:
-                raise Unavailable("deadline") from error
+async def _write_book(path: Path, client: AsyncClient, index: int, patience: float) -> None:
+    """Write the book of all pairs, as it is at ``index`` or later."""
+    names = list(await client.pairs())
+    try:
+        async with asyncio.timeout(patience):
+            depth = await _read_book(client, index)
+    except TimeoutError as error:
+        raise Unavailable("deadline") from error
+    final = {name: {"bids": depth.side(name, Side.BID), "asks": depth.side(name, Side.ASK)} for name in names}
     with ExitStack() as opened:
         output = open_writer(path, opened)
         output.write(json.dumps(final) + "\n")
         output.flush()  # before the checkpoint is deleted
 
 
-async def _read_book(connection: Connection, names: list[str]) -> dict[str, dict[str, Any]]:
-    source = WebSocketFeedSource(connection.http, [connection.api.address], connection.credentials)
-    feed: Feed[BookSnapshot | BookDelta] = Feed(connection.runtime, source, FeedKind.BOOK)
-    final: dict[str, dict[str, Any]] = {name: {} for name in names}
-    try:
-        while not all(final.values()):
-            item = await anext(feed)
-            if isinstance(item, BookSnapshot) and item.pair in final:
-                final[item.pair] = {"bids": item.bids, "asks": item.asks}
-    finally:
-        await feed.close()
-    return final
+async def _read_book(client: AsyncClient, index: int) -> Depth:
+    """Follow the feed of the book until it includes ``index``. A query would limit the number of levels."""
+    depth, feed = Depth(), client.open_feed(FeedKind.BOOK)
+    while feed.token is None or feed.token.next <= (index, 0):
+        with suppress(TimeoutError):  # the token also advances without an item
+            await feed.wait(POLL_SECONDS)
+            depth.apply(await anext(feed))
+    await feed.close()
+    return depth
 
 
 def _explain(error: GroupError, checkpoint: Path) -> None:

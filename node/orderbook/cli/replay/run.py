@@ -8,16 +8,18 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
+from time import monotonic
 from typing import IO
 
 from orderbook.book import EventKind, typed
 from orderbook.book.events import PairDefined, Rejected
+from orderbook.book.raw_events import KIND, OFFSET
 from orderbook.cli.match.files import event_line
 from orderbook.cli.output import STANDARD, open_output, required
 from orderbook.cli.replay.batches import NO_LINE, Batch
 from orderbook.cli.replay.checkpoint import Checkpoint, CheckpointError
-from orderbook.client.order_stream import BatchAnswer
-from raftgroup.runtime import Conditions, Runtime
+from orderbook.protocol.order_frames import BatchAnswer
+from raftgroup.runtime import Conditions
 from raftgroup.sessions.client import SessionClient
 from raftgroup.sessions.errors import GroupError, Unavailable
 from raftgroup.state_machine import RawEvent
@@ -72,8 +74,7 @@ class EventFile:
 class Pace:
     """Schedules batches by their recorded time, ``speed`` times as fast. With a ``speed`` of 0 they are due at once."""
 
-    def __init__(self, runtime: Runtime, speed: float) -> None:
-        self._runtime = runtime
+    def __init__(self, speed: float) -> None:
         self._speed = speed
         self._origin: tuple[float, int] | None = None
 
@@ -81,7 +82,7 @@ class Pace:
         """Return the seconds until a batch is due."""
         if not self._speed or batch.time_ms is None:
             return 0.0
-        now = self._runtime.monotonic()
+        now = monotonic()
         if self._origin is None:
             self._origin = (now, batch.time_ms)
         started, first_ms = self._origin
@@ -108,7 +109,6 @@ class Replay:
 
     def __init__(
         self,
-        runtime: Runtime,
         session: SessionClient,
         checkpoint: Checkpoint,
         checkpoint_file: Path,
@@ -116,7 +116,6 @@ class Replay:
         patience: float,
         on_lines: Callable[[int], None] = lambda _lines: None,
     ) -> None:
-        self._runtime = runtime
         self._session = session
         self._checkpoint = checkpoint
         self._checkpoint_file = checkpoint_file
@@ -126,7 +125,7 @@ class Replay:
         self._sent: deque[_Sent] = deque()
         self._answered = Conditions()
         self._written = checkpoint.recorded  # the last command whose events are written
-        self._saved_at = runtime.monotonic()
+        self._saved_at = monotonic()
 
     async def run(self, batches: Iterator[Batch], pace: Pace) -> None:
         """Send all batches after the checkpoint. Answers received before a GroupError are still recorded."""
@@ -166,12 +165,12 @@ class Replay:
         checkpoint.recorded = self._written
         checkpoint.save(self._checkpoint_file)
         self._session.acknowledge(checkpoint.recorded)
-        self._saved_at = self._runtime.monotonic()
+        self._saved_at = monotonic()
 
     async def _pause(self, seconds: float) -> None:
         """Wait, and write the events of answers that arrive meanwhile."""
-        until = self._runtime.monotonic() + seconds
-        while (left := until - self._runtime.monotonic()) > 0:
+        until = monotonic() + seconds
+        while (left := until - monotonic()) > 0:
             if self._sent:
                 with suppress(TimeoutError):
                     await self._wait_for_answer(left)
@@ -207,14 +206,14 @@ class Replay:
             raise sent.error
         checkpoint = self._checkpoint
         for ordinal, event in enumerate(answer.events, answer.first_ordinal):
-            if event is None or event[1] < 0:
+            if event is None or event[OFFSET] < 0:
                 continue
-            line = batch.lines[event[1]]
+            line = batch.lines[event[OFFSET]]
             if line == NO_LINE:
                 if batch.is_preamble:
                     _check_defined(tuple(event))
                 continue
-            name = EventKind(event[0]).name.lower()
+            name = EventKind(event[KIND]).name.lower()
             checkpoint.counts[name] = checkpoint.counts.get(name, 0) + 1
             self._output.write(event_line(tuple(event), line, (answer.log_index, ordinal)))
         self._written = batch.last
@@ -223,7 +222,7 @@ class Replay:
         checkpoint.line = max(checkpoint.line, batch.lines[-1])
         checkpoint.index = answer.log_index
         self._on_lines(lines)
-        overdue = self._runtime.monotonic() - self._saved_at > CHECKPOINT_SECONDS
+        overdue = monotonic() - self._saved_at > CHECKPOINT_SECONDS
         if overdue or self._written - checkpoint.recorded >= WINDOW * checkpoint.commands // 2:
             self.save()
 
