@@ -5,7 +5,6 @@ Usage: PYTHONPATH=tests .venv/bin/python tests/tools/history_rate.py
 
 from __future__ import annotations
 
-import asyncio
 import tempfile
 import time
 from contextlib import closing
@@ -14,9 +13,8 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import uvloop
-from orderbook.client.network import connect
 
-from orderbook import AsyncClient, Order
+from orderbook import AsyncClient
 from orderbook.addons.history.database import Database
 from orderbook.addons.history.follower import Follower
 from orderbook.addons.history.source import Source
@@ -39,13 +37,12 @@ async def trade(running: Running) -> int:
     """Execute the commands, and return the last index."""
     for pair in PAIRS:
         await running.api.define_pair({"pair": pair.pair, "tick": pair.tick, "lot": pair.lot})
-    network, flow = await connect(running.nodes), OrderFlow(1)
-    orders = network.streams.produce(Order)
-    for _ in range(COMMANDS // BATCH):
-        outcomes = await asyncio.gather(*(orders.execute(Encoded(row)) for row in flow.batch(BATCH)))
-        flow.follow((fill.kind, 0, *astuple(fill)[1:]) for outcome in outcomes for fill in outcome.fills)
-    await network.close()
-    return outcomes[-1].sequence[0]
+    flow = OrderFlow(1)
+    async with AsyncClient(running.nodes) as client:
+        for _ in range(COMMANDS // BATCH):
+            results = await client.execute_many(map(Encoded, flow.batch(BATCH)))
+            flow.follow((fill.kind, 0, *astuple(fill)[1:]) for result in results for fill in result.fills)
+    return results[-1].index
 
 
 async def catch_up(running: Running, name: str, last: int) -> str:

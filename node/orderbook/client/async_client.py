@@ -221,7 +221,7 @@ class AsyncClient(AsyncTrading):
         return self._remote.open_feed(kind, pair, start, **options)
 
     def open_session(self, **options: Any) -> SessionClient:
-        """Return a session with its own connection, for encoded batches. ``options`` are those of ``SessionClient``.
+        """Return a session on a separate connection, for encoded batches. ``options`` are those of ``SessionClient``.
 
         Each batch is answered with a ``BatchAnswer``. The session never gives up. Closing the client leaves it open in
         the group, so that it can be resumed.

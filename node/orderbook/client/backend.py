@@ -102,7 +102,7 @@ class Converting:
     async def _run_alone(self, command: Command, advice: str = "") -> Result:
         """Execute a command after all earlier ones. The caller must have the turn.
 
-        With a key of its own it needs no session, so it also works while the group admits no further one.
+        With a new key it needs no session, so it also works while the group admits no further one.
         """
         await self._backend.settle()
         key = secrets.token_hex(16)

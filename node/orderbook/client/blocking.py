@@ -216,7 +216,7 @@ class _Background:
     def run(self, coroutine: Coroutine[Any, Any, T]) -> T:
         try:
             if os.getpid() != self._pid or threading.current_thread() is self._thread:
-                raise RuntimeError("a client can't be used in a forked process, or by its own function for tokens")
+                raise RuntimeError("a client can't be used in a forked process, or by its function for tokens")
             with self._lock:
                 if self._is_stopped:
                     raise ClientClosed("this client is closed")

@@ -546,7 +546,7 @@ def _count(step: Step, value: Amount | None, what: str, *, may_be_zero: bool = F
     return None if value is None else step.count(value, what, may_be_zero=may_be_zero)
 
 
-def _position(start: Start) -> Start:
+def _position(start: object) -> Start:
     """Check the start of a stream. After a trip through JSON, its tuples are lists."""
     match start:
         case None:

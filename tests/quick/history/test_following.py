@@ -16,9 +16,7 @@ from orderbook.addons.history.database import LOST_TRADES, Database
 from orderbook.addons.history.follower import Follower
 from orderbook.addons.history.process import probe_application, query_application
 from orderbook.addons.history.source import Source
-from orderbook.client.api import ApiClient
 from orderbook.client.credentials import ClientCredentials
-from orderbook.client.history import HistoryClient
 from orderbook.server.api.application import client_application
 from orderbook.server.api.history import HISTORY_ROUTES
 from orderbook.server.api.history_link import HistoryLink
@@ -27,6 +25,7 @@ from raftgroup.archive.source import ArchiveSource
 from raftgroup.archive.target import Target
 from raftgroup.archive.writer import ArchiveOptions, Archiver
 from raftgroup.groups.member import GroupMember
+from support.client.json_api import ApiClient, HistoryClient
 from support.faults.bucket import FaultyBucket
 from support.groups.members import PAIR, SECONDS, Members
 from support.process.processes import free_ports

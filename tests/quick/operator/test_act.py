@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from orderbook.client.api import ApiRejected
+from orderbook.client.errors import ApiRejected
 from orderbook_operator.api import names
 from orderbook_operator.api.objects import ObjectKey
 from orderbook_operator.controller.act import Actor, Outcome

@@ -23,6 +23,7 @@ from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.operator import api_server, node_servers, resources
 from support.operator.api_server import ApiServer, Faults
 from support.operator.node_servers import NodeServer, member, status
+from support.waiting import until
 
 NAMESPACE = resources.NAMESPACE
 INCARNATION = "ab" * 16
@@ -145,7 +146,7 @@ async def test_pods_are_listed_after_the_stateful_set_was_read(
     async def slowly(kind: Kind, *where: Any) -> Any:
         begun, found = len(answered), await select(kind, *where)
         if kind is STATEFUL_SET:
-            await api_server.until(lambda: len(world.server.requests) > 5)  # all other requests were sent
+            await until(lambda: len(world.server.requests) > 5)  # all other requests were sent
         answered.append(f"{kind.plural} after {answered[:begun]}")
         return found
 

@@ -7,7 +7,6 @@ from pathlib import Path
 import aiohttp
 from playwright.async_api import Page
 
-from orderbook.client.api import ApiClient
 from orderbook.client.credentials import ClientCredentials
 from orderbook.server.local_group import LocalGroup
 from raftgroup.asyncio_runtime import AsyncioRuntime
@@ -20,6 +19,7 @@ from support.browser.browsing import (
     shown,
 )
 from support.browser.market import enter
+from support.client.json_api import ApiClient
 from support.process.processes import KEY, SECONDS, end_group, free_ports, raise_it
 from support.server.tokens import Minter
 

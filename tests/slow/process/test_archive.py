@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 import pytest
 
 from orderbook.book import OrderBook
-from orderbook.client.api import ApiClient, ApiRejected
+from orderbook.client.errors import ApiRejected
 from orderbook.server.local_group import LocalGroup
 from raftgroup.archive.bucket import ArchiveError, Reason
 from raftgroup.archive.catalog import Catalog
@@ -23,6 +23,7 @@ from raftgroup.archive.object_store import ObjectStoreBucket
 from raftgroup.archive.reader import Replay, read_catalog, verify
 from raftgroup.archive.target import Target
 from raftgroup.sessions.errors import OutcomeUnknown
+from support.client.json_api import ApiClient
 from support.process import object_stores as stores
 from support.process.object_stores import BUCKET, Proxy, proxy_to, rejects, s3_server, write_credentials
 from support.process.processes import (

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from orderbook import AsyncClient
-from orderbook.client.api import ApiRejected
+from orderbook.client.errors import ApiRejected
 from support.process.processes import ENVIRONMENT, SECONDS, STABLE_LEADER, Running, command, running_group, until
 
 PAIR = "ETH/USDC"

@@ -7,8 +7,8 @@ import shutil
 import signal
 from pathlib import Path
 
-from orderbook.client.api import ApiClient
 from orderbook.server.local_group import LocalGroup
+from support.client.json_api import ApiClient
 from support.process.processes import SECONDS, STABLE_LEADER, end_group, running_group, under_load
 
 ENVIRONMENT = {**STABLE_LEADER, "ORDERBOOK_STORAGE__SEGMENT_BYTES": str(1 << 20)}

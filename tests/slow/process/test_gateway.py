@@ -24,16 +24,15 @@ from orderbook.addons.binance import service
 from orderbook.addons.binance.endpoints import ENDPOINTS
 from orderbook.addons.binance.venue import Venue
 from orderbook.book import PlaceOrder
-from orderbook.client.api import ApiClient
 from orderbook.client.credentials import ClientCredentials, trusting
 from orderbook.client.feed import Feed
-from orderbook.client.history import HistoryClient
 from orderbook.protocol.market_data import Gap
 from orderbook.protocol.tokens import new_private_key, private_pem, read_private_key
 from orderbook.server import local_tls
 from orderbook.server.local_group import LocalGroup
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import OutcomeUnknown
+from support.client.json_api import ApiClient, HistoryClient
 from support.gateway.spot_client import SpotClient, check, key_entry, key_of, signature, stamped
 from support.server.tokens import Minter
 

@@ -9,8 +9,8 @@ from typing import Any
 
 import aiohttp
 
-from orderbook.client.api import ApiClient
 from raftgroup.asyncio_runtime import AsyncioRuntime
+from support.client.json_api import ApiClient
 from support.gateway.spot_client import SpotClient, check
 from support.process.processes import command, finish, running_group, start_command
 

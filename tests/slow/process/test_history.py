@@ -14,11 +14,10 @@ from typing import Any
 import psycopg
 import pytest
 
-from orderbook.client.api import ApiClient
-from orderbook.client.history import HistoryClient
 from orderbook.protocol.candles import INTERVALS
 from orderbook.server.local_group import LocalGroup
 from raftgroup.asyncio_runtime import AsyncioRuntime
+from support.client.json_api import ApiClient, HistoryClient
 from support.history.logs import check_candles
 from support.process.postgresql import PostgreSql, running_postgresql
 from support.process.processes import ENVIRONMENT, SECONDS, command, end_group, json_lines, raise_it, until

@@ -16,10 +16,9 @@ import aiohttp
 import pytest
 
 from orderbook.book._compiled import OPTION
-from orderbook.client.api import ApiClient
-from orderbook.client.history import HistoryClient
 from orderbook.installation import INTERPRETED
 from raftgroup.asyncio_runtime import AsyncioRuntime
+from support.client.json_api import ApiClient, HistoryClient
 from support.process.processes import SECONDS, command, is_free, local, raise_it, until
 
 

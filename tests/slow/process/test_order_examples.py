@@ -10,10 +10,10 @@ from pathlib import Path
 import pyarrow.parquet
 import pytest
 
-from orderbook.client.api import ApiClient
 from orderbook.server.local_group import LocalGroup
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.cli.run import json_lines, run
+from support.client.json_api import ApiClient
 from support.client.programs import python
 from support.paths import ROOT
 from support.process.processes import KEY, SECONDS, end_group, raise_it

@@ -15,12 +15,13 @@ import aiohttp
 import pytest
 
 from orderbook import AsyncClient
-from orderbook.client.api import ApiClient, ApiRejected
 from orderbook.client.credentials import ClientCredentials
+from orderbook.client.errors import ApiRejected
 from orderbook.protocol.tokens import public_jwks
 from orderbook.server.local_group import LocalGroup, last_lines
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.network.certificates import Issued, issue_peer, new_authority
+from support.client.json_api import ApiClient
 from support.process.processes import SECONDS, STABLE_LEADER, finish, free_ports, start_command
 from support.server.tokens import Minter
 

@@ -12,8 +12,8 @@ import asyncio
 import tempfile
 from pathlib import Path
 
-from orderbook.client.api import ApiClient
 from support.browser.browsing import chromium, has_text, is_live, shown
+from support.client.json_api import ApiClient
 from support.process.processes import STABLE_LEADER, running_group
 
 PAIR = "ETH/USDC"

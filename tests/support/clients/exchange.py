@@ -18,11 +18,11 @@ from typing import Any
 import aiohttp
 import pytest
 
-from orderbook.client.api import ApiClient, Document
-from orderbook.client.history import HistoryClient
+from orderbook.client.http import Document
 from orderbook.protocol.tokens import new_private_key
 from orderbook.server.local_group import LocalGroup, ServiceProcess
 from raftgroup.asyncio_runtime import AsyncioRuntime
+from support.client.json_api import ApiClient, HistoryClient
 from support.clients.isolated import copy
 from support.gateway.spot_client import SECRET, key_entry, key_of
 

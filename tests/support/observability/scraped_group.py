@@ -18,13 +18,13 @@ import aiohttp
 from aiohttp.test_utils import TestServer
 
 from orderbook.bench.nodes import leader_first
-from orderbook.client.api import ApiClient
 from orderbook.server.local_group import LocalGroup, NodeProcess
 from orderbook_operator.controller.act import Outcome
 from orderbook_operator.controller.metrics import Metrics, ReconcileResult
 from orderbook_operator.controller.probes import OperatorHealth, application
 from orderbook_operator.policy.actions import EvictPod
 from raftgroup.asyncio_runtime import AsyncioRuntime
+from support.client.json_api import ApiClient
 from support.observability.prometheus_server import Prometheus, Target, running_prometheus
 from support.process.processes import SECONDS, STABLE_LEADER, end_group, finish, free_ports, raise_it, start_command
 from support.waiting import until

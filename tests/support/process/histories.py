@@ -13,8 +13,9 @@ from collections import Counter
 from random import Random
 from typing import Any
 
-from orderbook.client.api import ApiClient, ApiRejected
+from orderbook.client.errors import ApiRejected
 from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
+from support.client.json_api import ApiClient
 from support.linearizability.checker import NEVER, UNKNOWN, Operation, linearize
 from support.linearizability.models import BookModel, Observed
 from support.process.processes import SECONDS, Running

@@ -24,12 +24,19 @@ from orderbook.bench.nodes import client_of, define_pairs, until_applied, until_
 from orderbook.bench.order_flow import OrderFlow
 from orderbook.bench.order_ledger import OrderLedger
 from orderbook.bench.paced_load import EventReader, PacedTrader
-from orderbook.client.api import ApiClient, ApiRejected
+from orderbook.client.errors import ApiRejected
 from orderbook.protocol.responses import GroupResponse
 from orderbook.server.local_group import LocalGroup, NodeProcess, last_lines
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import OutcomeUnknown
 from support import waiting
+from support.client.json_api import ApiClient
+
+
+def _path_with(folder: str) -> str:
+    """Return a PYTHONPATH on which a process finds the ``sitecustomize`` of this folder."""
+    return os.pathsep.join(filter(None, [str(Path(__file__).with_name(folder)), os.getenv("PYTHONPATH")]))
+
 
 SECONDS = 200.0  # timeout for steps that are quick on an idle machine
 KEY = f"the key of the tests {os.getpid()}"  # a node of a parallel test can get the peer port of a killed one
@@ -39,11 +46,9 @@ ENVIRONMENT = {"ORDERBOOK_KEY": KEY}
 STABLE_LEADER = {
     **ENVIRONMENT,
     "ORDERBOOK_RAFT__ELECTION_TIMEOUT": "5",
-    "PYTHONPATH": os.pathsep.join(
-        filter(None, [str(Path(__file__).with_name("stable_leader")), os.getenv("PYTHONPATH")])
-    ),
+    "PYTHONPATH": _path_with("stable_leader"),
 }
-LIKE_MACOS = {**ENVIRONMENT, "PYTHONPATH": str(Path(__file__).with_name("like_macos"))}
+LIKE_MACOS = {**ENVIRONMENT, "PYTHONPATH": _path_with("like_macos")}
 ORDERBOOK = (sys.executable, "-m", "orderbook")
 BATCH = 50
 PORTS = range(20_000, 32_000)  # below the ephemeral ports

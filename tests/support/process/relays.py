@@ -16,10 +16,10 @@ from pathlib import Path
 
 import aiohttp
 
-from orderbook.client.api import ApiClient
 from orderbook.server.endpoints import Endpoints
 from orderbook.server.local_group import LocalGroup, NodeProcess, last_lines
 from raftgroup.asyncio_runtime import AsyncioRuntime
+from support.client.json_api import ApiClient
 from support.network.relay import Gate, Relay
 from support.process.processes import ENVIRONMENT, SECONDS, Running, end_group, free_ports, raise_it
 

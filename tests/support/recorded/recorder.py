@@ -40,8 +40,8 @@ from msgspec.structs import astuple
 
 from orderbook.book import to_json
 from orderbook.book.codec import pack
-from orderbook.client.api import ApiClient, ApiRejected
 from orderbook.client.credentials import ClientCredentials
+from orderbook.client.errors import ApiRejected
 from orderbook.client.feed import Feed
 from orderbook.client.order_stream import OrderStream
 from orderbook.client.websockets import WebSocketFeedSource
@@ -51,6 +51,7 @@ from orderbook.protocol.order_frames import BatchAnswer
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.client import SessionClient
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
+from support.client.json_api import ApiClient
 
 CLIENTS = 6
 CONSUMERS = 2

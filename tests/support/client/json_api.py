@@ -1,4 +1,4 @@
-"""The JSON API in ticks and lots."""
+"""The routes of the JSON API as methods, for tests that check its documents. Numbers are ticks and lots."""
 
 from __future__ import annotations
 
@@ -6,19 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 from urllib.parse import quote
 
-from orderbook.client.errors import ApiRejected, Unreachable
-from orderbook.client.http import ANSWER_BYTES, AnswerTooLarge, Document, HttpConnection, checked_key, read_text
-
-__all__ = [
-    "ANSWER_BYTES",
-    "AnswerTooLarge",
-    "ApiClient",
-    "ApiRejected",
-    "Document",
-    "Unreachable",
-    "checked_key",
-    "read_text",
-]
+from orderbook.client.http import Document, HttpConnection
 
 
 class ApiClient(HttpConnection):
@@ -32,10 +20,6 @@ class ApiClient(HttpConnection):
         """
         return await self.call("POST", "/v1/orders", body=orders, key=self._key(key))
 
-    async def place_oco(self, orders: Document, key: str | None = None) -> Document:
-        """Place a limit ``order`` and a stop with a ``trigger_price``, of which one cancels the other."""
-        return await self.call("POST", "/v1/oco_orders", body=orders, key=self._key(key))
-
     async def cancel(
         self, id: int | str, quantity: int | None = None, trader: str | None = None, key: str | None = None
     ) -> Document:
@@ -46,11 +30,6 @@ class ApiClient(HttpConnection):
     async def cancel_all(self, trader: str | None = None, pair: str | None = None, key: str | None = None) -> Document:
         """Cancel all open orders of a trader, in one pair or in all."""
         return await self.call("DELETE", "/v1/orders", query={"trader": trader, "pair": pair}, key=self._key(key))
-
-    async def cancel_all_after(self, timeout_ms: int, trader: str | None = None) -> Document:
-        """Cancel all open orders of a trader unless this is called again in time. 0 stops the timer."""
-        body = {"timeout_ms": timeout_ms, "trader": trader}
-        return await self.call("POST", "/v1/cancel_all_after", body=body, key=self._key())
 
     async def amend(self, id: int | str, changes: Document, key: str | None = None) -> Document:
         """Change the price or the quantity of an order. A string is a client order id."""
@@ -67,18 +46,10 @@ class ApiClient(HttpConnection):
         """Return open orders and waiting stops."""
         return await self.call("GET", "/v1/orders", query={"trader": trader, "pair": pair, **reading})
 
-    async def finished_orders(self, trader: str | None = None, pair: str | None = None, **reading: Any) -> Document:
-        """Return the finished orders that the group keeps, the last one first."""
-        return await self.call("GET", "/v1/finished_orders", query={"trader": trader, "pair": pair, **reading})
-
     # --- accounts -----------------------------------------------------------------------------------------------------
 
     async def balances(self, trader: str | None = None, **reading: Any) -> Document:
         return await self.call("GET", "/v1/balances", query={"trader": trader, **reading})
-
-    async def transfers(self, trader: str | None = None, **reading: Any) -> Document:
-        """Return the last deposits and withdrawals of a trader."""
-        return await self.call("GET", "/v1/transfers", query={"trader": trader, **reading})
 
     async def deposit(self, trader: str, asset: str, amount: int, number: int) -> Document:
         """Add units to a balance. ``number`` is ``next_transfer`` of ``balances``; a repeat with it is safe."""
@@ -89,12 +60,6 @@ class ApiClient(HttpConnection):
         """Take free units from a balance. ``number`` is as for ``deposit``."""
         body = {"trader": trader, "asset": asset, "amount": str(amount), "number": number}
         return await self.call("POST", "/v1/withdrawals", body=body, key=self._key())
-
-    async def assets(self, **reading: Any) -> Document:
-        return await self.call("GET", "/v1/assets", query=reading)
-
-    async def define_asset(self, asset: str, decimals: int) -> Document:
-        return await self.call("POST", "/v1/assets", body={"asset": asset, "decimals": decimals}, key=self._key())
 
     async def laws(self, address: str | None = None, **reading: Any) -> Document:
         """Check the laws of accounts on the node at ``address``, or on any."""
@@ -139,17 +104,6 @@ class ApiClient(HttpConnection):
         path = "/v1/resume" if pair is None else f"/v1/pairs/{_path_of(pair)}/resume"
         return await self.call("POST", path, key=self._key())
 
-    async def suspend(self, trader: str, *, cancel: bool = False) -> Document:
-        """Reject the new orders of a trader until ``reinstate``. With ``cancel``, also cancel its open orders."""
-        return await self.call("POST", "/v1/suspend", body={"trader": trader, "cancel": cancel}, key=self._key())
-
-    async def reinstate(self, trader: str) -> Document:
-        return await self.call("POST", "/v1/reinstate", body={"trader": trader}, key=self._key())
-
-    async def configuration(self, trader: str | None = None) -> Document:
-        """Return the settings of the group and the limits of a trader, or the limits that apply by default."""
-        return await self.call("GET", "/v1/configuration", query={"trader": trader})
-
     async def configure(self, changes: Document) -> Document:
         """Change ``settings`` or ``limits``. This may be repeated if the outcome is unknown."""
         return await self.call("PUT", "/v1/configuration", body=changes)
@@ -167,10 +121,6 @@ class ApiClient(HttpConnection):
             "expected_configuration_index": expected_configuration_index,
         }
         return await self.call("PUT", "/v1/members", body=body)
-
-    async def set_log_time_back(self) -> Document:
-        """Set log time to the voters' clocks, after they were ahead. This may be repeated if the outcome is unknown."""
-        return await self.call("POST", "/v1/log_time")
 
     async def transfer(self, to: str) -> Document:
         """Transfer the leadership to the member ``to``."""
@@ -203,3 +153,37 @@ def _path_of(pair: str) -> str:
     """Return ``BASE/QUOTE`` as the two parts of a path."""
     base, _, quoted = pair.partition("/")
     return f"{quote(base, safe='')}/{quote(quoted, safe='')}"
+
+
+class HistoryClient:
+    def __init__(self, api: ApiClient) -> None:
+        self._api = api
+
+    async def status(self, **parameters: Any) -> Document:
+        """Return the index through which the history is written, and the entries that it lacks."""
+        return await self._read("", **parameters)
+
+    async def fills(self, pair: str | None = None, **parameters: Any) -> Document:
+        """Return the fills of all traders, or with ``own=True`` those of this client."""
+        return await self._read("/fills", pair=pair, **parameters)
+
+    async def candles(self, pair: str, interval: str, **parameters: Any) -> Document:
+        return await self._read("/candles", pair=pair, interval=interval, **parameters)
+
+    async def statistics(self, pair: str | None = None, **parameters: Any) -> Document:
+        """Return the figures of the last 24 hours, or of another window."""
+        return await self._read("/statistics", pair=pair, **parameters)
+
+    async def orders(self, **parameters: Any) -> Document:
+        """Return the open and the finished orders of a trader."""
+        return await self._read("/orders", **parameters)
+
+    async def _read(self, path: str, **parameters: Any) -> Document:
+        query = {name: _text(value) for name, value in parameters.items() if value is not None}
+        return await self._api.call("GET", f"/v1/history{path}", query=query)
+
+
+def _text(value: Any) -> str:
+    if isinstance(value, list | tuple):  # a sequence
+        return ",".join(map(str, value))
+    return str(value).lower() if isinstance(value, bool) else str(value)
