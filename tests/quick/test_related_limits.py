@@ -6,9 +6,9 @@ import pytest
 
 from orderbook.book import constants as book
 from orderbook.book.visibility import MOST_NAMED
+from orderbook.client import async_client, batches
 from orderbook.client import credentials as client_credentials
 from orderbook.client import order_stream as client
-from orderbook.client import producer
 from orderbook.protocol import tokens
 from orderbook.protocol.order_frames import MAX_REQUEST_BYTES
 from orderbook.server import node, open_telemetry
@@ -30,9 +30,9 @@ from raftgroup.streams.frames import MAX_MESSAGE_BYTES
 
 REPLICA, NETWORK, FEEDS = ReplicaOptions(), NetworkOptions(), publisher.FeedOptions()
 ASCENDING = {
-    "a batch fits a session": (producer.BATCH_BYTES + book.MAX_COMMAND_BYTES, envelope.MAX_BODY_BYTES),
+    "a batch fits a session": (batches.BATCH_BYTES + book.MAX_COMMAND_BYTES, envelope.MAX_BODY_BYTES),
     "commands fit a request": (
-        max(producer.BATCH_COMMANDS, group.BATCH_COMMANDS, orders.MAX_ORDERS),
+        max(batches.BATCH_COMMANDS, group.BATCH_COMMANDS, orders.MAX_ORDERS),
         envelope.MAX_COMMANDS,
     ),
     "a request fits a stream and a budget": (
@@ -71,7 +71,7 @@ ASCENDING = {
         client.UNAVAILABLE_SECONDS,
         REPLICA.proposal_timeout,
         client.REPLY_TIMEOUT_SECONDS,
-        producer.SESSION_TIMEOUT_MS / 1000 / 2,
+        async_client.SESSION_TIMEOUT_MS / 1000 / 2,
     ),
     "a lost chunk is repeated": (REPLICA.tick, snapshots.RESEND_SECONDS, snapshots.GIVE_UP_SECONDS / 4),
     "a recovery waits for members": (NETWORK.ping_every, recovery.ASK_SECONDS, nodes.CHANGE_SECONDS / 2),

@@ -25,6 +25,7 @@ from raftgroup.tracing import Tracer
 if TYPE_CHECKING:
     from orderbook.protocol.responses import ConfigurationResponse, GroupResponse, LogTimeResponse, PromotionResponse
 
+SESSION_TIMEOUT_MS = 30_000
 PROMOTION_SECONDS = 15.0
 SNAPSHOT_SECONDS = 60.0
 
@@ -70,7 +71,7 @@ class AsyncClient(AsyncTrading):
         patience: float = 15.0,
         attempt_timeout: float = 5.0,
         cancel_on_disconnect: bool = False,
-        session_timeout_ms: int = 30_000,
+        session_timeout_ms: int = SESSION_TIMEOUT_MS,
         tracer: Tracer | None = None,
         http: aiohttp.ClientSession | None = None,
         answer_bytes: int = ANSWER_BYTES,

@@ -24,7 +24,7 @@ def decisions(seed: int, quote: Quote) -> list[list[Decision]]:
 def simulate(spec: PairSpec, size: int, steps: int) -> tuple[Log, list[Quote]]:
     log, quotes = Log(), []
     log.do(DefinePair(spec))
-    [pair] = [pair._asdict() for pair in log.book.query(Pairs()) if pair.pair == PAIR]
+    [pair] = [pair for pair in log.book.query(Pairs()) if pair.pair == PAIR]
     population = Population(7, size, terms_of(pair))
     assert len({trader.name for trader in population.traders}) == size
     for _ in range(steps):

@@ -147,7 +147,7 @@ def test_traders_share_the_frames_of_fills_that_are_not_theirs(node):
     carol, dave, bob = (node.listen(FeedKind.FILLS, principal=n, role=Role.WRITER) for n in ("carol", "dave", "bob"))
     node.do(ask(1, 300), bid(2, 300))
     assert carol.packets[-1] is dave.packets[-1]
-    assert [reader.rows()[0][1][11:] for reader in (carol, bob)] == [("", ""), ("bob", "")]
+    assert [reader.rows()[0][1][11:13] for reader in (carol, bob)] == [("", ""), ("bob", "")]
 
 
 def test_a_feed_can_be_resumed_within_a_large_entry(node):

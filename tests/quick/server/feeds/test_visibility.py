@@ -70,7 +70,7 @@ def test_a_trader_sees_its_own_events_with_only_its_own_name(node):
     node.do(bid(4, 300, 1, trader="carol"))
     seen = events_of(alice)
     assert [(event[0], event[2]) for event in seen] == [(c.ACCEPTED, 1), (c.FILL, 2), (c.FILL, 4)]
-    assert [event[11:] for event in seen if event[0] == c.FILL] == [("", "alice"), ("", "alice")]
+    assert [event[11:13] for event in seen if event[0] == c.FILL] == [("", "alice"), ("", "alice")]
 
 
 def test_a_trader_sees_events_for_everyone_in_order(node):
@@ -102,7 +102,7 @@ def test_all_roles_see_all_fills_and_a_trader_its_own_name(node):
     roles = {"root": Role.ADMIN, "alice": Role.WRITER, "carol": Role.WRITER, "eve": Role.OBSERVER}
     readers = {name: node.listen(FeedKind.FILLS, principal=name, role=role) for name, role in roles.items()}
     node.do(ask(1, 300), bid(2, 300, 4), bid(3, 300, 4, trader="alice"))
-    names = {name: [event[11:] for event in events_of(reader)] for name, reader in readers.items()}
+    names = {name: [event[11:13] for event in events_of(reader)] for name, reader in readers.items()}
     assert names["root"] == [("bob", "alice"), ("alice", "alice")]
     assert names["alice"] == [("", "alice"), ("alice", "alice")]
     assert names["carol"] == names["eve"] == [("", ""), ("", "")]
