@@ -16,7 +16,7 @@ __all__ = [
     "Client", "AsyncClient", "Exchange", "Trading", "Stream", "AsyncStream", "ResumeToken", "ClientCredentials",
     "Balance", "Book", "Candle", "CommandResult", "Fill", "Level", "OrderState", "Pair", "Trade", "Transfer",
     "GroupError", "RequestRejected", "CommandRejected", "ApiRejected", "NotAuthorized", "Unavailable", "OutcomeUnknown",
-    "Gap", "Reset", "SubscriptionRejected",
+    "Unreachable", "Gap", "Reset", "SubscriptionRejected",
 ]  # fmt: skip
 
 if TYPE_CHECKING:
@@ -32,6 +32,7 @@ if TYPE_CHECKING:
         OutcomeUnknown,
         RequestRejected,
         Unavailable,
+        Unreachable,
     )
     from orderbook.client.pairs import Pair
     from orderbook.client.records import Balance, Book, Candle, Level, Trade, Transfer

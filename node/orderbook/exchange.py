@@ -29,9 +29,11 @@ from orderbook.book import (
     typed,
 )
 from orderbook.book.constants import MAX_EXPIRY
+from orderbook.book.visibility import private
 from orderbook.client.backend import Consistency, Document, Start
 from orderbook.client.batches import BATCH_COMMANDS, results_of
 from orderbook.client.blocking import Trading
+from orderbook.client.credentials import OPEN_PRINCIPAL
 from orderbook.client.errors import ApiRejected
 from orderbook.client.http import checked_key
 from orderbook.client.pairs import Amount, Listing
@@ -45,7 +47,6 @@ from raftgroup.roles import Role
 from raftgroup.state_machine import ApplyContext, RawEvent
 
 START_MS = 1_735_689_600_000  # 2025-01-01 00:00 UTC
-PRINCIPAL = "admin"  # as in a group without authentication
 MEMORY_BYTES = 4 << 30  # the limit of the book
 _INCARNATION = bytes(16)
 _TIME = attrgetter("time_ms")
@@ -101,11 +102,11 @@ class Exchange(Trading):
     def fork(self) -> Exchange:
         """Return an independent copy, with its clock, history and simulated traders. Streams stay with the original."""
         other = copy(self)
-        other._use(self._engine.fork(), self.trader)
+        other._use(self._engine.fork(), self._trader)
         return other
 
     def _use(self, engine: _Engine, trader: str) -> None:
-        self._engine = engine
+        self._engine, self._trader = engine, trader
         self._async = AsyncTrading(engine, trader)
 
     def _wait(self, coroutine: Coroutine[Any, Any, T]) -> T:
@@ -179,6 +180,9 @@ class _Engine:
                     self.simulations[number] = _Simulation(run, every_ms, next_ms + every_ms)
                     await run.step(self._admin)
 
+    def principal(self) -> str:
+        return OPEN_PRINCIPAL
+
     def time_ms(self) -> int:
         return self.now_ms
 
@@ -212,7 +216,7 @@ class _Engine:
         context = ApplyContext()
         context.index, context.now_ms = len(self.entries) + 1, self.now_ms
         context.elapsed_ms, context.machine_bytes = self.now_ms - self._start_ms, MEMORY_BYTES
-        context.principal, context.role, context.machine_version = PRINCIPAL, Role.ADMIN, self.machine.version
+        context.principal, context.role, context.machine_version = OPEN_PRINCIPAL, Role.ADMIN, self.machine.version
         return context
 
     # --- reads --------------------------------------------------------------------------------------------------------
@@ -220,7 +224,7 @@ class _Engine:
     async def query(self, query: Any, consistency: Consistency) -> tuple[Any, int]:
         is_of_any_trader = isinstance(query, FindOrder) and isinstance(query.id, int)
         if getattr(query, "trader", None) == "" and not is_of_any_trader:
-            query = query._replace(trader=PRINCIPAL)
+            query = query._replace(trader=OPEN_PRINCIPAL)
         return self.machine.query(query), len(self.entries)
 
     async def listing(self, consistency: Consistency) -> Listing:
@@ -234,17 +238,17 @@ class _Engine:
         selected = slice(None) if limit is None else slice(-limit, None) if start_ms is None else slice(limit)
         if table == "candles":
             return self._history.candles(parameters["pair"], parameters["interval"], first_ms, last_ms, selected)
-        trader = parameters["trader"] or PRINCIPAL if "trader" in parameters else None
+        trader = parameters["trader"] or OPEN_PRINCIPAL if "trader" in parameters else None
         wanted = parameters["pair"], trader, first_ms, last_ms
         if table == "fills":
             return [trade.document(None) for trade in self._history.trades(*wanted)[selected]]
         return [order.document() for order in self._history.orders(*wanted)[selected]]
 
-    async def subscribe(self, kind: FeedKind, pair: str | None, start: Start) -> Items:
+    async def subscribe(self, kind: FeedKind, pair: str | None, start: Start, trader: str | None = None) -> Items:
         if kind is FeedKind.BOOK:
             return _Books(self, pair or "")
         position = start.next if isinstance(start, ResumeToken) else start or (len(self.entries) + 1, 0)
-        return _Events(self, kind, pair, position)
+        return _Events(self, kind, pair, position, trader)
 
 
 async def _ready(value: T) -> T:
@@ -338,13 +342,17 @@ class _Feed:
 
 
 class _Events(_Feed):
-    def __init__(self, engine: _Engine, kind: FeedKind, pair: str | None, start: EventSequence) -> None:
+    def __init__(
+        self, engine: _Engine, kind: FeedKind, pair: str | None, start: EventSequence, trader: str | None
+    ) -> None:
         super().__init__(engine, start)
-        self._kind, self._pair = kind, pair
+        self._kind, self._pair, self._trader = kind, pair, trader
 
     def _read(self) -> None:
         for index, (time_ms, events) in enumerate(self._engine.entries[self._index :], self._index + 1):
-            for ordinal, raw in enumerate(events):
+            for ordinal, whole in enumerate(events):
+                if (raw := whole if self._trader is None else private(whole, self._trader)) is None:
+                    continue
                 event = typed(raw, (index, ordinal))
                 if event.sequence < self._start or (self._pair and getattr(event, "pair", "") not in ("", self._pair)):
                     continue

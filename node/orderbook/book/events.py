@@ -269,8 +269,8 @@ class Continued(BaseEvent, Generic[Number]):
 class Report(BaseEvent, Generic[Number]):
     """An execution report: the whole state of an order after a change. 0 stands for a missing value.
 
-    ``filled``, ``value`` and ``fee`` are sums over all fills. ``value`` is in units of the quote asset, and ``fee`` in
-    units of the asset that the order receives. The fields from ``trade_id`` to ``is_maker`` describe one fill.
+    ``filled``, ``value`` and ``fee`` are sums over all fills. ``value`` is an amount of the quote asset, and ``fee``
+    one of the asset that the order receives. The fields from ``trade_id`` to ``is_maker`` describe one fill.
     """
 
     kind = EventKind.REPORT

@@ -84,7 +84,7 @@ def local(
     Example: orderbook local --nodes 3 --pair ETH/USDC:tick=0.01:lot=0.001 --auth none
     """
     if auth != "none":
-        typer.echo("Error: tokens are not supported here; add --auth none", err=True)
+        typer.echo("Error: add --auth none; docs/security.md shows how to start a node with tokens", err=True)
         raise typer.Exit(EXIT_USAGE)
     found = sorted(path.name for path in directory.glob("node-*")) if directory.is_dir() else []
     if found and len(found) != nodes:

@@ -118,6 +118,9 @@ def _print_status(found: list[dict[str, Any]]) -> None:
         state = (one["role"], str(one["term"]), one["leader"] or "none", str(one["applied"]), one["state_hash"])
         table.add_row(one["name"], one["address"], *state, f"{one['last_term']}/{one['last_index']}", phase, one["id"])
     show(table)
+    for one in found:
+        if "error" in one:
+            typer.echo(printable(one["error"]), err=True)
     for laws in (one["laws"] for one in found if "laws" in one):
         typer.echo(printable(f"laws of accounts: {_laws_text(laws)}"))
 

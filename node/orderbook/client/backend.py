@@ -48,7 +48,9 @@ class Backend(Protocol):
         """Return rows of /v1/history/``table``, oldest first: the last ``limit``, or the first from ``start_ms``."""
         ...
 
-    async def subscribe(self, kind: FeedKind, pair: str | None, start: Start) -> Items: ...
+    async def subscribe(self, kind: FeedKind, pair: str | None, start: Start, trader: str | None = None) -> Items: ...
+
+    def principal(self) -> str: ...
 
     async def sleep(self, seconds: float) -> None: ...
 
@@ -83,10 +85,15 @@ class Converting:
     """Calls a backend, and converts its answers to decimals. It reads the pairs again when it meets an unknown one."""
 
     def __init__(self, backend: Backend, trader: str) -> None:
-        self.trader = trader
+        self._trader = trader
         self._backend = backend
         self._listing = Listing()
         self._turn = _Turn()
+
+    @property
+    def trader(self) -> str:
+        """The name of this client in fills and orders: the argument ``trader``, or else the subject of the token."""
+        return self._trader or self._backend.principal()
 
     async def pairs(self, *, consistency: Consistency = "strong") -> dict[str, Pair]:
         """Return all pairs by name, in the order of their definition."""
@@ -158,19 +165,21 @@ class Converting:
 
     async def _asset(self, name: str) -> Step:
         if name not in self._listing.assets and not await self._reload_until(lambda: name in self._listing.assets):
-            known = ", ".join(self._listing.assets) or "none; only a group with accounts has assets"
+            known = ", ".join(self._listing.assets) or "none; it needs --accounts spot, or Exchange(accounts=True)"
             raise ValueError(f"unknown asset {name}; the group has: {known}")
         return self._listing.assets[name]
 
     async def _pair_of(self, id: int | str, trader: str, pair: str | None) -> Pair:
         """Return the pair of an order, which is ``pair`` if the group has dropped the order."""
         await self._backend.settle()  # the order may be in flight
-        order, index = await self._ask(FindOrder(id, trader or self.trader), "strong")
+        order, index = await self._ask(FindOrder(id, trader or self._trader), "strong")
         if order is None:
             if pair is not None:
                 return await self._pair(pair)
             number, reason = id if isinstance(id, int) else 0, RejectReason.UNKNOWN_ORDER
-            rejected = Rejected(number, reason, trader or self.trader, "", self._backend.time_ms(), sequence=(index, 0))
+            rejected = Rejected(
+                number, reason, trader or self._trader, "", self._backend.time_ms(), sequence=(index, 0)
+            )
             raise CommandRejected(CommandResult([rejected]))
         if pair not in (None, order.pair):
             raise ValueError(f"order {id} belongs to {order.pair}, not to {pair}")

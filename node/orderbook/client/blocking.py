@@ -94,7 +94,7 @@ class Trading:
 
     @property
     def trader(self) -> str:
-        """The default trader of all methods, or "" for the principal."""
+        """The name of this client in fills and orders: the argument ``trader``, or else the subject of the token."""
         return self._async.trader
 
     def time_ms(self) -> int:

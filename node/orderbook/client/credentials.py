@@ -8,8 +8,10 @@ A session and its orders belong to the subject (``sub``) of the token. They cont
 
 from __future__ import annotations
 
+import json
 import logging
 import ssl
+from base64 import urlsafe_b64decode
 from collections.abc import Callable
 from contextlib import suppress
 from copy import copy
@@ -17,6 +19,7 @@ from pathlib import Path
 from typing import Any
 
 MAX_TOKEN_BYTES = 16 << 10
+OPEN_PRINCIPAL = "admin"  # of each client in a group without authentication
 
 logger = logging.getLogger("orderbook.client")
 
@@ -61,6 +64,16 @@ class ClientCredentials:
     @property
     def has_token(self) -> bool:
         return self._token is not None
+
+    @property
+    def subject(self) -> str:
+        """The principal that the token names, unverified. Raises ValueError if the token is no JWT."""
+        if self._token is None:
+            return OPEN_PRINCIPAL
+        try:
+            return str(json.loads(urlsafe_b64decode(self._token.split(".")[1] + "=="))["sub"])
+        except (ValueError, LookupError, TypeError) as error:
+            raise ValueError("the token is not a JWT with a subject") from error
 
     @property
     def renewable(self) -> bool:

@@ -101,6 +101,7 @@ class Feed(Generic[T]):
         *,
         pair: str | None = None,
         start: ResumeToken | EventSequence | None = None,
+        trader: str | None = None,
         patience: float = 10.0,
         ahead: int = 10_000,
     ) -> None:
@@ -111,6 +112,7 @@ class Feed(Generic[T]):
         self._source = source
         self._kind = kind
         self._pair = pair
+        self._trader = trader
         self._patience = patience
         self._ahead = ahead
 
@@ -242,7 +244,9 @@ class Feed(Generic[T]):
             self._put(error, self._next)
 
     def _request(self) -> FeedRequest:
-        return FeedRequest(self._kind, self._pair, self._next, self._incarnation, oldest=bool(self._oldest_at))
+        return FeedRequest(
+            self._kind, self._pair, self._next, self._incarnation, oldest=bool(self._oldest_at), trader=self._trader
+        )
 
     async def _read(self, address: str, connection: FeedConnection) -> None:
         try:

@@ -307,7 +307,9 @@ def connection_problem(error: Exception, address: str) -> str:
     """Describe why no connection was made. aiohttp has no message if the node closes it during the TLS handshake."""
     cause = getattr(error, "os_error", None)
     is_handshake = isinstance(cause, ConnectionResetError | ssl.SSLError) and address.startswith("https:")
-    if is_handshake and not isinstance(cause, ssl.SSLCertVerificationError):
+    if isinstance(cause, ssl.SSLCertVerificationError):
+        return f"its certificate is not trusted ({cause.verify_message}); check the settings ca and server_name"
+    if is_handshake:
         return "the TLS handshake failed; a node without TLS has an address that begins with http://"
     return _TLS_CONTEXT.sub("", str(error))
 

@@ -140,8 +140,8 @@ class Remote:
                 return rows
             query |= _next_page(table, page, is_forwards)
 
-    async def subscribe(self, kind: FeedKind, pair: str | None, start: Start) -> Feed[Any]:
-        feed = self.open_feed(kind, pair, start)
+    async def subscribe(self, kind: FeedKind, pair: str | None, start: Start, trader: str | None = None) -> Feed[Any]:
+        feed = self.open_feed(kind, pair, start, trader=trader)
         try:
             await feed.when(self._longest_wait).subscribed()
         except BaseException as error:
@@ -163,6 +163,9 @@ class Remote:
         stream.on_connected = stream.on_refused = session.reconnected
         self._sessions.append((session, stream))
         return session
+
+    def principal(self) -> str:
+        return self.settings.credentials.subject
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)

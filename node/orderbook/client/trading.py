@@ -128,7 +128,7 @@ class AsyncTrading(Converting):
                 side=Side.parse(side, "side"),
                 price=None if price == MARKET else found.tick.count(price, "price"),
                 quantity=_count(found.lot, quantity, "quantity") or 0,
-                trader=trader or self.trader,
+                trader=trader or self._trader,
                 type=OrderType.MARKET if price == MARKET else OrderType.LIMIT,
                 time_in_force=TimeInForce.parse(time_in_force, "time_in_force"),
                 expires=expires,
@@ -183,7 +183,7 @@ class AsyncTrading(Converting):
                 side=Side.parse(side, "side"),
                 price=found.tick.count(price, "price"),
                 quantity=found.lot.count(quantity, "quantity"),
-                trader=trader or self.trader,
+                trader=trader or self._trader,
                 time_in_force=TimeInForce.parse(time_in_force, "time_in_force"),
                 expires=expires,
                 post_only=post_only,
@@ -216,10 +216,12 @@ class AsyncTrading(Converting):
         ``pair`` is as for ``amend``. Raises CommandRejected with the reason "unknown_order" if the order is not open.
         """
 
+        _check_id(id)
+
         async def command() -> Command:
             found = None if quantity is None else await self._pair_of(id, trader, pair)
             lots = None if found is None else _count(found.lot, quantity, "quantity")
-            return CancelOrder(id, lots, trader or self.trader)
+            return CancelOrder(id, lots, trader or self._trader)
 
         return await self._run(command, key)
 
@@ -238,43 +240,49 @@ class AsyncTrading(Converting):
         It reads the order first, to find its pair; ``execute(AmendOrder(…))`` saves that time. To repeat a ``key``
         after the group has dropped the order, name its ``pair``. Raises CommandRejected.
         """
+        _check_id(id)
         if price is None and quantity is None:
             raise ValueError("amend needs a price, a quantity or both")
 
         async def command() -> Command:
             found = await self._pair_of(id, trader, pair)
             changes = _count(found.tick, price, "price"), _count(found.lot, quantity, "quantity")
-            return AmendOrder(id, *changes, trader or self.trader)
+            return AmendOrder(id, *changes, trader or self._trader)
 
         return await self._run(command, key)
 
     async def cancel_all(self, pair: str | None = None, *, trader: str = "", key: str | None = None) -> Result:
         """Cancel all open orders and waiting stops of a trader, in one pair or in all."""
-        return await self._run(CancelAll(trader or self.trader, pair), key)
+
+        async def command() -> Command:
+            return CancelAll(trader or self._trader, await self._known(pair))
+
+        return await self._run(command, key)
 
     async def cancel_all_after(self, seconds: float, *, trader: str = "", key: str | None = None) -> Result:
         """Cancel all orders of a trader unless this is called again within ``seconds``, up to a day. 0 stops that."""
         timeout_ms = max(round(seconds * 1000), 1) if seconds > 0 else round(seconds * 1000)
-        return await self._run(CancelAllAfter(timeout_ms, trader or self.trader), key)
+        return await self._run(CancelAllAfter(timeout_ms, trader or self._trader), key)
 
     async def order(
         self, id: int | str, *, trader: str = "", consistency: Consistency = "strong"
     ) -> OrderState[Decimal] | None:
         """Return an open order, or a finished one that the group keeps, or None. A string is a client order id."""
-        found, _ = await self._ask(FindOrder(id, trader or self.trader), consistency)
+        _check_id(id)
+        found, _ = await self._ask(FindOrder(id, trader or self._trader), consistency)
         return None if found is None else await self._in_decimals(found)
 
     async def orders(
         self, pair: str | None = None, *, trader: str = "", consistency: Consistency = "strong"
     ) -> list[OrderState[Decimal]]:
         """Return the open orders and waiting stops of a trader, in the order of their arrival."""
-        return await self._rows(Orders(trader or self.trader, await self._known(pair)), consistency)
+        return await self._rows(Orders(trader or self._trader, await self._known(pair)), consistency)
 
     async def finished_orders(
         self, pair: str | None = None, *, trader: str = "", consistency: Consistency = "strong"
     ) -> list[OrderState[Decimal]]:
         """Return the finished orders that the group keeps (by default 100 of each trader), the last one first."""
-        return await self._rows(FinishedOrders(trader or self.trader, await self._known(pair)), consistency)
+        return await self._rows(FinishedOrders(trader or self._trader, await self._known(pair)), consistency)
 
     # --- ticks and lots -----------------------------------------------------------------------------------------------
 
@@ -324,7 +332,7 @@ class AsyncTrading(Converting):
         return await self._rows(Fills(await self._known(pair)), consistency)
 
     async def fills(self, pair: str | None = None, *, start: Start = None) -> AsyncStream[Fill[Decimal]]:
-        """Subscribe to the fills of all traders, in one pair or in all. They name only the client's own trader.
+        """Subscribe to the fills of all traders, in one pair or in all. Only admins see the names of other traders.
 
         The stream begins with the next fill. ``start`` is the ``token`` of an earlier stream, or a sequence; ``(0, 0)``
         is the beginning of the log. Raises SubscriptionRejected.
@@ -332,15 +340,19 @@ class AsyncTrading(Converting):
         items = await self._backend.subscribe(FeedKind.FILLS, await self._known(pair), _position(start))
         return AsyncStream(items, self._in_decimals)
 
-    async def events(self, pair: str | None = None, *, start: Start = None) -> AsyncStream[Event[Decimal]]:
-        """Subscribe to the events of the client's trader, or for an admin to all. ``start`` is as for ``fills``."""
+    async def events(
+        self, pair: str | None = None, *, trader: str = "", start: Start = None
+    ) -> AsyncStream[Event[Decimal]]:
+        """Subscribe to the events of a trader, and those that concern all traders. ``start`` is as for ``fills``.
+
+        An admin gets the events of all traders if neither this call nor the client names one.
+        """
 
         async def convert(logged: LoggedEvent) -> Event[Decimal]:
             return await self._in_decimals(logged.typed)  # type: ignore[no-any-return]
 
-        return AsyncStream(
-            await self._backend.subscribe(FeedKind.EVENTS, await self._known(pair), _position(start)), convert
-        )
+        wanted = await self._known(pair), _position(start), trader or self._trader or None
+        return AsyncStream(await self._backend.subscribe(FeedKind.EVENTS, *wanted), convert)
 
     async def live_book(self, pair: str, depth: int = 10) -> AsyncStream[Book]:
         """Subscribe to the book of a pair. The first item is the present book, and each further one the newest."""
@@ -368,7 +380,7 @@ class AsyncTrading(Converting):
         Both times are inclusive. ``limit`` selects the last rows, or with ``start_ms`` the first ones. Like the two
         methods below, it needs a history (docs/history.md), and otherwise raises ApiRejected with code "no_history".
         """
-        whose = {"own": "true", "trader": trader or self.trader or None} if own or trader else {}
+        whose = {"own": "true", "trader": trader or self._trader or None} if own or trader else {}
         rows = await self._history("fills", await self._known(pair), start_ms, end_ms, limit, whose)
         return [await self._in_decimals(_trade_of(row)) for row in rows]
 
@@ -382,7 +394,7 @@ class AsyncTrading(Converting):
         limit: int | None = None,
     ) -> list[OrderState[Decimal]]:
         """Return all open and finished orders that a trader placed in a period, oldest first."""
-        whose = {"trader": trader or self.trader or None}
+        whose = {"trader": trader or self._trader or None}
         rows = await self._history("orders", await self._known(pair), start_ms, end_ms, limit, whose)
         return [await self._in_decimals(order_of(row)) for row in rows]
 
@@ -409,7 +421,7 @@ class AsyncTrading(Converting):
 
     async def balances(self, *, trader: str = "", consistency: Consistency = "strong") -> dict[str, Balance[Decimal]]:
         """Return the balances of a trader by asset, also those that are 0. The result is empty without accounts."""
-        account, _ = await self._ask(Balances(trader or self.trader), consistency)
+        account, _ = await self._ask(Balances(trader or self._trader), consistency)
         if account is None:
             return {}
         found = {row.asset: await self._in_decimals(Balance(row.asset, row.free, row.held)) for row in account.balances}
@@ -420,7 +432,7 @@ class AsyncTrading(Converting):
 
     async def transfers(self, *, trader: str = "", consistency: Consistency = "strong") -> list[Transfer[Decimal]]:
         """Return the last 1,000 deposits and withdrawals of a trader, oldest first."""
-        rows, _ = await self._ask(Transfers(trader or self.trader), consistency)
+        rows, _ = await self._ask(Transfers(trader or self._trader), consistency)
         return [await self._in_decimals(Transfer(**row._asdict())) for row in rows]
 
     # --- administration -----------------------------------------------------------------------------------------------
@@ -544,6 +556,11 @@ class AsyncTrading(Converting):
 
 def _count(step: Step, value: Amount | None, what: str, *, may_be_zero: bool = False) -> int | None:
     return None if value is None else step.count(value, what, may_be_zero=may_be_zero)
+
+
+def _check_id(id: object) -> None:
+    if type(id) is not int and not isinstance(id, str):
+        raise TypeError(f"id must be an int, such as result.order_id, or a client order id, not a {type(id).__name__}")
 
 
 def _position(start: object) -> Start:

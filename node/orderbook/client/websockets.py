@@ -117,4 +117,6 @@ def _query_of(request: FeedRequest) -> dict[str, str]:
         query["incarnation"] = request.incarnation.hex()
     if request.pair is not None:
         query["pair"] = request.pair
+    if request.trader is not None:
+        query["trader"] = request.trader
     return query

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, Literal, TypeVar
 
 from raftgroup.groups.member import Consistency, GroupMember, QueryResult, When
 
@@ -51,7 +51,7 @@ class Group(Generic[Command, Result]):
     async def query(
         self,
         query: Any = None,
-        consistency: Consistency = Consistency.STRONG,
+        consistency: Consistency | Literal["strong", "weak"] = Consistency.STRONG,
         *,
         min_index: int = 0,
         timeout: float = 10.0,
@@ -63,9 +63,7 @@ class Group(Generic[Command, Result]):
         ``min_index`` is applied. Raises Unavailable after ``timeout`` seconds, NotBootstrapped, and the exceptions of
         the machine's ``query``.
         """
-        if not isinstance(consistency, Consistency):
-            raise TypeError(f"consistency must be Consistency.STRONG or Consistency.WEAK, not {consistency!r}")
-        return await self._member.query(query, consistency, min_index=min_index, timeout=timeout)
+        return await self._member.query(query, Consistency(consistency), min_index=min_index, timeout=timeout)
 
     def when(self, timeout: float | None = None) -> When:
         """Wait for a condition: ``await group.when().online()``, ``.leader()`` or ``.committed().reaches(index)``.

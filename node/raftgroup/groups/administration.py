@@ -16,6 +16,7 @@ from raftgroup.groups.leadership import VersionRaise
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica import Phase, Replica
 from raftgroup.raft import Configuration, Member, NotLeader, RaftRole, RawNode
+from raftgroup.raft.errors import TransferRejected
 from raftgroup.raft.progress import ProgressState, ProgressStatus
 from raftgroup.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, Unavailable
 from raftgroup.storage import Health
@@ -255,7 +256,12 @@ async def transfer_leadership(group: GroupMember, to: str, timeout: float = 10.0
     if target is None:
         known = ", ".join(voter.name for voter in node.configuration.voters)
         raise UnknownMember(f"{to!r} is not a voter; the voters are {known}")
-    node.transfer_leadership(target)
+    try:
+        node.transfer_leadership(target)
+    except TransferRejected as error:  # Raft names members by their ids
+        names = {str(voter.id): voter.name for voter in node.configuration.voters}
+        sentence = " ".join(names.get(word, word) for word in error.sentence.split())
+        raise TransferRejected(error.reason, sentence) from None
     replica.wake()
     await _until(group, lambda: _transfer_ended(replica), timeout, f"{to} to lead")
     if node.leader != target:

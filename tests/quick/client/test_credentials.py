@@ -74,7 +74,7 @@ async def test_a_trader_gets_its_own_name_and_no_other_rights(guarded: Guarded) 
         fills = await alice.fills()
         await alice.place("ask", PAIR, 1, 5)
         [fill] = (await bob.place("bid", PAIR, 1, 5)).fills
-        assert (fill.bid_trader, fill.ask_trader) == ("bob", "")
+        assert (fill.bid_trader, fill.ask_trader) == (bob.trader, "") == ("bob", "")
         assert await fills.next(SECONDS) == replace(fill, bid_trader="", ask_trader="alice")
         with pytest.raises(CommandRejected, match="not owner"):
             await bob.place("bid", PAIR, 1, 5, trader="alice")

@@ -25,8 +25,8 @@ def public(kind: type) -> set[str]:
 
 
 def test_all_clients_have_the_same_methods() -> None:
-    assert public(Trading) == public(AsyncTrading) | {"close", "trader"}
-    assert public(Client) == public(AsyncClient) - {"open_feed", "open_session"} | {"trader"}
+    assert public(Trading) == public(AsyncTrading) | {"close"}
+    assert public(Client) == public(AsyncClient) - {"open_feed", "open_session"}
 
 
 def test_an_order_expires_at_its_time_on_the_clock() -> None:
@@ -90,7 +90,7 @@ def test_without_accounts_values_are_exact_and_there_are_no_balances() -> None:
     exchange.place("ask", PAIR, "0.001", "3000.01")
     assert exchange.order(exchange.place("bid", PAIR, "0.001").order_id).value == Decimal("3.00001")
     assert (exchange.balances(), exchange.transfers()) == ({}, [])
-    with pytest.raises(ValueError, match="only a group with accounts has assets"):
+    with pytest.raises(ValueError, match="it needs --accounts spot"):
         exchange.deposit("me", 1, "ETH")
 
 

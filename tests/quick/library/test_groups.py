@@ -377,8 +377,8 @@ async def test_invalid_arguments_are_rejected(network, tmp_path):
     group = await network.join(Lists(""), key="key")
     with pytest.raises(ValueError, match="already joined"):
         await network.join(Lists(""), key="key")
-    with pytest.raises(TypeError, match=r"Consistency\.WEAK, not 'strong'"):
-        await group.query(None, "strong")
+    with pytest.raises(ValueError, match="'stong' is not a valid Consistency"):
+        await group.query(None, "stong")
     with pytest.raises(RuntimeError, match="async with"):
         await Network("test", tmp_path / "bea").join(Lists(""), key="key")
 

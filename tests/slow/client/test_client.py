@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import re
+import shutil
+import sys
 from collections.abc import Iterator
 from contextlib import AsyncExitStack
 from itertools import pairwise
@@ -11,11 +14,11 @@ from pathlib import Path
 
 import pytest
 
-from orderbook import Client
+from orderbook import Client, Unreachable
 from support.client.contract import TradingContract
 from support.client.programs import python
 from support.paths import ROOT
-from support.process.processes import SECONDS, command, local
+from support.process.processes import SECONDS, command, finish, free_ports, local, start_command, until
 
 _BLOCK = re.compile(r"^```(python|text)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
@@ -66,3 +69,26 @@ async def test_the_market_maker_trades_in_a_backtest_and_on_a_group(
             assert re.fullmatch(report, await python(example, "--live", "--seconds", 2))
             assert len(client.past_orders(trader="maker")) > 0
             assert client.orders(trader="maker") == []
+
+
+async def test_the_recipe_for_tls_and_tokens_works(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    if shutil.which("openssl") is None:
+        pytest.skip("openssl is not installed")
+    serve, trade = re.findall(r"^```sh\n(.*?)^```$", (ROOT / "docs/security.md").read_text(), re.MULTILINE | re.DOTALL)
+    port = free_ports(1)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)
+    serve = f"{serve.strip()} --client-port {port} --peer-port 0 --probe-port 0"
+    node = await start_command("-ec", serve, program=["sh"])
+    try:
+        await until(lambda: (tmp_path / "data").exists() or node.returncode is not None, "the node has started")
+        script = f"{trade.replace('8443', str(port)).strip()} --patience {SECONDS}"
+        placed = await finish(await start_command("-ec", script, program=["sh"]))
+        assert (placed.code, "1.000 resting" in placed.out) == (0, True), placed
+        with Client(f"https://127.0.0.1:{port}", token_file="alice.token", patience=0) as client:
+            with pytest.raises(Unreachable, match=r"not trusted .*check the settings ca and server_name"):
+                client.pairs()
+            assert client.trader == "alice"
+    finally:
+        node.terminate()
+        print((await finish(node)).err)

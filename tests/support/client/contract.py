@@ -138,6 +138,9 @@ class TradingContract:
         for key in (None, "typo"):
             with pytest.raises(ValueError, match=r"side.*bid.*ask.*'buy'"):
                 venue.place("buy", market.pair, 1, 1, key=key)
+        for call in (venue.cancel, venue.order):
+            with pytest.raises(TypeError, match=r"id must be an int, such as result\.order_id"):
+                call(venue.cancel_all())
         with pytest.raises(ValueError, match="unknown asset USCD"):
             venue.deposit(market.bob, 1, "USCD")
         with pytest.raises(ValueError, match="interval must be one of 1s, 1m"):
@@ -202,6 +205,14 @@ class TradingContract:
             assert venue.time_ms() >= before
         with pytest.raises(EOFError, match="this stream is closed"):
             fills.next(SECONDS)
+
+    def test_the_events_of_one_trader_are_those_that_it_would_get(self, venue: Trading, market: Market) -> None:
+        assert venue.trader == "admin"
+        with venue.events(market.pair, trader=market.bob) as events:
+            venue.place("ask", market.pair, "2", "3005", trader=market.alice)
+            venue.place("bid", market.pair, "1", "3005", trader=market.bob)
+            accepted, fill = events.next(SECONDS), events.next(SECONDS)
+        assert (accepted.trader, fill.bid_trader, fill.ask_trader) == (market.bob, market.bob, "")
 
     def test_time_ends_orders(self, venue: Trading, market: Market) -> None:
         venue.place("ask", market.pair, "1", "3005", trader=market.alice)
