@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 from raftgroup.groups.replica import Phase
 from support.groups.members import PAIR, SECONDS, Members
 from support.server.http_client import CheckedClient
@@ -95,6 +97,15 @@ async def test_the_leadership_can_be_transferred(trio: Trio) -> None:
     assert (refused.error["code"], refused.error["reason"]) == ("transfer_rejected", "already_leader")
     refused = await trio.clients[follower].call("POST", "/v1/leadership", {"to": "nobody"}, 404)
     assert refused.error["code"] == "unknown_member"
+
+
+async def test_a_transfer_to_a_dead_voter_names_it(trio: Trio) -> None:
+    leader, follower = trio.leader(), trio.follower
+    await trio.groups[follower].close()
+    while all(member["active"] for member in (await trio.group(leader))["configuration"]["members"]):  # noqa: ASYNC110
+        await asyncio.sleep(0.01)
+    refused = await trio.clients[leader].call("POST", "/v1/leadership", {"to": follower}, 409)
+    assert refused.error["message"] == f"{follower} hasn't responded within an election timeout"
 
 
 async def test_a_voter_becomes_a_learner_and_a_voter_again(trio: Trio) -> None:
