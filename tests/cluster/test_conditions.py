@@ -26,10 +26,12 @@ async def no_small_pods(group: GroupUnderTest) -> AsyncIterator[None]:
         await group.core.delete_namespaced_limit_range("desk", group.namespace, _request_timeout=SECONDS)
 
 
-@pytest.mark.long  # test_company_policies.py also exceeds a quota
 @pytest.mark.parametrize(
     ("how", "expected"),
-    [("quota", f"exceeded quota: {QUOTA}"), ("limits", "minimum memory usage per Container is 1Gi")],
+    [
+        ("quota", f"exceeded quota: {QUOTA}"),
+        pytest.param("limits", "minimum memory usage per Container is 1Gi", marks=pytest.mark.long),
+    ],
 )
 async def test_the_status_names_the_policy_that_rejects_pods(
     operator: OperatorRelease, how: str, expected: str

@@ -142,7 +142,6 @@ async def test_labelling_the_resource_replaces_no_pods(group: GroupUnderTest, op
     assert (await group.stateful_set()).status.update_revision == revision
 
 
-@pytest.mark.long  # test_consent.py has the same conflict
 async def test_an_object_of_another_owner_is_reported_and_not_changed(operator: OperatorRelease) -> None:
     group = GroupUnderTest(operator, "taken")
     core = client.CoreV1Api(operator.api)
@@ -177,7 +176,6 @@ async def _ids(group: GroupUnderTest) -> dict[str, str]:
     return {member["name"]: member["id"] for member in (await group.status())["members"]}
 
 
-@pytest.mark.long  # the operator's simulation covers this, and test_company_policies.py has a real webhook
 async def test_a_change_by_a_webhook_is_reported_and_blocks_nothing(operator: OperatorRelease, tmp_path: Path) -> None:
     await local_cluster()  # the API server must reach the webhook in this process
     group = GroupUnderTest(operator, "overruled")

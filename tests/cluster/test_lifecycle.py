@@ -143,7 +143,6 @@ async def test_a_client_without_a_token_is_rejected(trader: ClientPod, group: Gr
     assert output.strip() == "401"
 
 
-@pytest.mark.long  # test_teardown.py checks the same objects
 async def test_deleting_a_group_deletes_its_objects(operator: OperatorRelease, figures: Figures) -> None:
     group = GroupUnderTest(operator, "brief")
     await group.create(replicas=1)

@@ -54,7 +54,6 @@ async def test_a_group_keeps_working_without_the_operator(
         await group.ready(3)
 
 
-@pytest.mark.long  # the operator's simulation has a crash after every action, and the next test a real takeover
 async def test_an_update_continues_after_the_operator_is_killed(
     own_operator: OperatorRelease, group: GroupUnderTest, privileged: str
 ) -> None:

@@ -11,7 +11,6 @@ pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900
 MORE = [*PAIRS, {"base": "BTC", "quote": "USDC", "tickSize": "0.1", "lotSize": "0.00001"}]
 
 
-@pytest.mark.long  # the operator's simulation covers this
 async def test_a_paused_group_is_not_changed_until_it_is_resumed(operator: OperatorRelease) -> None:
     group = GroupUnderTest(operator, "paused")
     await group.create(replicas=1)

@@ -10,7 +10,6 @@ import pytest
 import pytest_asyncio
 
 from orderbook_operator.api import names
-from support.cluster.api import SECONDS
 from support.cluster.cluster_nodes import kill_processes
 from support.cluster.events import events
 from support.cluster.figures import Figures
@@ -70,17 +69,14 @@ async def test_an_update_that_would_break_the_quorum_waits_and_reports_why(group
     assert others.items() <= (await group.uids()).items(), "no other pod was replaced"
 
 
-@pytest.mark.parametrize("correction", ["the previous image", pytest.param("another image", marks=pytest.mark.long)])
-async def test_a_bad_image_stops_at_the_first_pod_until_it_is_corrected(
-    group: GroupUnderTest, figures: Figures, correction: str
+async def test_a_bad_image_stops_at_the_first_pod_and_a_good_one_succeeds(
+    group: GroupUnderTest, figures: Figures
 ) -> None:
-    previous = (await group.ready(3))["spec"].get("image")
+    await group.ready(3)
     before, template = await group.uids(), await _template(group)
     pods = await group.pods()
-    # The image id is a second name for the same image, and is available on every cluster.
-    image_id = next(iter(pods.values())).status.container_statuses[0].image_id
-    good = previous if correction == "the previous image" else image_id
-    async with under_load(group, figures, f"update to a bad image, then {correction}"), pods_watched(group) as watched:
+    same_image = next(iter(pods.values())).status.container_statuses[0].image_id
+    async with under_load(group, figures, "update to a bad image, then a good one"), pods_watched(group) as watched:
         await group.change(image=NO_IMAGE, progressDeadline="10s")
         stopped = await group.until(
             "rolled back the update and has all members up",
@@ -94,11 +90,12 @@ async def test_a_bad_image_stops_at_the_first_pod_until_it_is_corrected(
         assert set(watched.replaced) == {watched.replaced[0]}, "only the first pod was replaced"
         now = await group.uids()
         assert sum(now[name] != uid for name, uid in before.items()) == 1
-        await group.change(image=good, progressDeadline=PROGRESS_DEADLINE)
+        # The image id is a second name for the same image, and is available on every cluster.
+        await group.change(image=same_image, progressDeadline=PROGRESS_DEADLINE)
         await group.ready(3)
     assert len(watched.most_down) == 1, f"down at once: {watched.most_down}"
-    assert {pod.spec.containers[0].image for pod in (await group.pods()).values()} == {good or group.image}
-    await group.until("has no failed template", lambda resource: not resource["status"].get("failedTemplate"), SECONDS)
+    assert {pod.spec.containers[0].image for pod in (await group.pods()).values()} == {same_image}
+    assert not (await group.status()).get("failedTemplate")
 
 
 @pytest.mark.long

@@ -287,7 +287,7 @@ class AsyncTrading(Converting):
     # --- ticks and lots -----------------------------------------------------------------------------------------------
 
     async def execute(self, command: Command, *, key: str | None = None) -> CommandResult[int]:
-        """Execute a command of ``orderbook.book``, whose numbers are ticks, lots and units.
+        """Execute a command of ``orderbook.book``, of_trader numbers are ticks, lots and units.
 
         A rejection is no error here, but ``result.rejected``. The client's ``trader`` does not apply.
         """
@@ -380,8 +380,8 @@ class AsyncTrading(Converting):
         Both times are inclusive. ``limit`` selects the last rows, or with ``start_ms`` the first ones. Like the two
         methods below, it needs a history (docs/history.md), and otherwise raises ApiRejected with code "no_history".
         """
-        whose = {"own": "true", "trader": trader or self._trader or None} if own or trader else {}
-        rows = await self._history("fills", await self._known(pair), start_ms, end_ms, limit, whose)
+        of_trader = {"own": "true", "trader": trader or self._trader or None} if own or trader else {}
+        rows = await self._history("fills", await self._known(pair), start_ms, end_ms, limit, of_trader)
         return [await self._in_decimals(_trade_of(row)) for row in rows]
 
     async def past_orders(
@@ -394,8 +394,8 @@ class AsyncTrading(Converting):
         limit: int | None = None,
     ) -> list[OrderState[Decimal]]:
         """Return all open and finished orders that a trader placed in a period, oldest first."""
-        whose = {"trader": trader or self._trader or None}
-        rows = await self._history("orders", await self._known(pair), start_ms, end_ms, limit, whose)
+        of_trader = {"trader": trader or self._trader or None}
+        rows = await self._history("orders", await self._known(pair), start_ms, end_ms, limit, of_trader)
         return [await self._in_decimals(order_of(row)) for row in rows]
 
     async def candles(
