@@ -287,7 +287,7 @@ class AsyncTrading(Converting):
     # --- ticks and lots -----------------------------------------------------------------------------------------------
 
     async def execute(self, command: Command, *, key: str | None = None) -> CommandResult[int]:
-        """Execute a command of ``orderbook.book``, of_trader numbers are ticks, lots and units.
+        """Execute a command of ``orderbook.book``. Its numbers are ticks, lots and units.
 
         A rejection is no error here, but ``result.rejected``. The client's ``trader`` does not apply.
         """
