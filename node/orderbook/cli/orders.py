@@ -153,7 +153,8 @@ def orders(
 
     async def job(client: AsyncClient) -> tuple[list[OrderState[Decimal]], Pairs]:
         if order is None:
-            found = await (client.finished_orders if finished else client.orders)(pair, trader=trader or "")
+            read = client.finished_orders if finished else client.orders
+            found = await read(pair, trader=trader or "", limit=limit and limit + 1)  # one more, to set ``more``
         elif (one := await client.order(order, trader=trader or "")) is not None:
             found = [one]
         else:
@@ -177,7 +178,7 @@ async def _require_known(client: AsyncClient, id: int | str, trader: str | None)
     An earlier request with the same key may have removed it. To get that answer again, the same request must be sent,
     and its decimals can only be converted with the pair.
     """
-    if await client.order(id, trader=trader or "") is None:
+    if await client.order(id, trader=trader if trader and isinstance(id, str) else "") is None:
         advice = "an earlier request with this key may have removed it: repeat the command with --pair"
         raise OutcomeUnknown(f"{_unknown(id)}; {advice}")
 

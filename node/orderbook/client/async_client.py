@@ -13,7 +13,7 @@ import aiohttp
 from orderbook.client.addresses import LOCAL_NODES, node_urls
 from orderbook.client.backend import Consistency, Document, Start
 from orderbook.client.credentials import ClientCredentials
-from orderbook.client.errors import GroupError
+from orderbook.client.errors import GroupError, OutcomeUnknown
 from orderbook.client.feed import Feed
 from orderbook.client.http import ANSWER_BYTES
 from orderbook.client.remote import Remote, Settings
@@ -120,11 +120,10 @@ class AsyncClient(AsyncTrading):
         async def ask(node: str) -> None:
             try:
                 answer = await connection.call("GET", "/v1/group", address=node, patience=0)
-            except GroupError as error:
-                found[node] = error
-            else:
                 connection.learn_nodes(node, answer)
                 found[node] = _read("GroupResponse", answer)
+            except GroupError as error:
+                found[node] = error
 
         while missing := [node for node in connection.addresses if node not in found]:
             await asyncio.gather(*map(ask, missing))
@@ -146,7 +145,7 @@ class AsyncClient(AsyncTrading):
         """
         changes = {name: dict(values) for name, values in (("settings", settings), ("limits", limits)) if values}
         answer = await self.request("PUT", "/v1/configuration", body=changes)
-        return _read("ConfigurationResponse", answer)  # type: ignore[no-any-return]
+        return _read("ConfigurationResponse", answer, OutcomeUnknown)  # type: ignore[no-any-return]
 
     async def check_laws(self, node: str | None = None, *, consistency: Consistency = "strong") -> list[str]:
         """Check the laws of accounts on one node, and return a sentence for each violation."""
@@ -173,7 +172,8 @@ class AsyncClient(AsyncTrading):
 
     async def set_log_time_back(self) -> LogTimeResponse:
         """Set log time to the voters' clocks, after they were ahead."""
-        return _read("LogTimeResponse", await self.request("POST", "/v1/log_time"))  # type: ignore[no-any-return]
+        answer = await self.request("POST", "/v1/log_time")
+        return _read("LogTimeResponse", answer, OutcomeUnknown)  # type: ignore[no-any-return]
 
     async def recover(self, node: str, name: str, id: str, last_term: int, last_index: int) -> str:
         """Recover a group that has lost its majority from one member, and return the new incarnation.
@@ -190,7 +190,7 @@ class AsyncClient(AsyncTrading):
         """Make a standby a group. ``source_index`` is the last known log index of the group that it follows."""
         body = {"source_index": source_index}
         answer = await self.request("POST", "/v1/group/promote", body=body, attempt_timeout=PROMOTION_SECONDS)
-        return _read("PromotionResponse", answer)  # type: ignore[no-any-return]
+        return _read("PromotionResponse", answer, OutcomeUnknown)  # type: ignore[no-any-return]
 
     # --- the protocols without conversions ----------------------------------------------------------------------------
 
@@ -230,11 +230,17 @@ class AsyncClient(AsyncTrading):
         return self._remote.open_session(**options)
 
 
-def _read(model: str, answer: Document) -> Any:
+def _read(model: str, answer: Document, failure: type[GroupError] = GroupError) -> Any:
     """Read an answer. The models are imported here, because pydantic doubles the start time of a program."""
+    from pydantic import ValidationError
+
     from orderbook.protocol import responses
 
-    return getattr(responses, model).model_validate(answer, extra="ignore")
+    try:
+        return getattr(responses, model).model_validate(answer, extra="ignore")
+    except ValidationError as error:
+        field = ".".join(map(str, error.errors()[0]["loc"]))
+        raise failure(f"can't read {field} in the answer; the node may have another version") from error
 
 
 def _variable(name: str) -> str | None:

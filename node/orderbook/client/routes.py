@@ -13,6 +13,7 @@ from orderbook import book
 from orderbook.book.ledger import Transfer
 from orderbook.book.queries import AccountView, AssetView, BalanceView, BookView, PairView
 from orderbook.book.raw_events import AMOUNT_FIELDS
+from orderbook.client.records import Trade
 
 Document = dict[str, Any]
 MAX_ROWS = 10_000  # in an answer
@@ -105,6 +106,11 @@ def request_of_query(query: Any) -> tuple[Request, Callable[[Document], Any]]:
 def order_of(document: Document) -> book.OrderState[int]:
     """Read an order of the API or of the history. Lax mode accepts amounts as strings."""
     return msgspec.convert(document, book.OrderState[int], strict=False)
+
+
+def trade_of(row: Document) -> Trade[int]:
+    """Read a fill of the history."""
+    return msgspec.convert(row, Trade[int], strict=False)
 
 
 def pairs_of(answer: Document) -> list[PairView]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import fields
 from decimal import Decimal
 from typing import Any, Literal
 
@@ -51,7 +50,7 @@ from orderbook.client.backend import Consistency, Converting, Document, Result, 
 from orderbook.client.errors import CommandRejected
 from orderbook.client.pairs import MILLIONTH, Amount, Pair, Step, decimal_of
 from orderbook.client.records import Balance, Book, Candle, Trade, Transfer
-from orderbook.client.routes import order_of
+from orderbook.client.routes import order_of, trade_of
 from orderbook.client.streams import AsyncStream, LiveBook
 from orderbook.protocol.candles import INTERVALS
 from orderbook.protocol.feed_frames import FeedKind
@@ -273,16 +272,28 @@ class AsyncTrading(Converting):
         return None if found is None else await self._in_decimals(found)
 
     async def orders(
-        self, pair: str | None = None, *, trader: str = "", consistency: Consistency = "strong"
+        self,
+        pair: str | None = None,
+        *,
+        trader: str = "",
+        limit: int | None = None,
+        consistency: Consistency = "strong",
     ) -> list[OrderState[Decimal]]:
         """Return the open orders and waiting stops of a trader, in the order of their arrival."""
-        return await self._rows(Orders(trader or self._trader, await self._known(pair)), consistency)
+        query = Orders(trader or self._trader, await self._known(pair), _limit(limit))
+        return await self._rows(query, consistency)
 
     async def finished_orders(
-        self, pair: str | None = None, *, trader: str = "", consistency: Consistency = "strong"
+        self,
+        pair: str | None = None,
+        *,
+        trader: str = "",
+        limit: int | None = None,
+        consistency: Consistency = "strong",
     ) -> list[OrderState[Decimal]]:
         """Return the finished orders that the group keeps (by default 100 of each trader), the last one first."""
-        return await self._rows(FinishedOrders(trader or self._trader, await self._known(pair)), consistency)
+        query = FinishedOrders(trader or self._trader, await self._known(pair), _limit(limit))
+        return await self._rows(query, consistency)
 
     # --- ticks and lots -----------------------------------------------------------------------------------------------
 
@@ -382,7 +393,7 @@ class AsyncTrading(Converting):
         """
         of_trader = {"own": "true", "trader": trader or self._trader or None} if own or trader else {}
         rows = await self._history("fills", await self._known(pair), start_ms, end_ms, limit, of_trader)
-        return [await self._in_decimals(_trade_of(row)) for row in rows]
+        return [await self._in_decimals(trade_of(row)) for row in rows]
 
     async def past_orders(
         self,
@@ -549,9 +560,8 @@ class AsyncTrading(Converting):
     async def _history(
         self, table: str, pair: str | None, start_ms: int | None, end_ms: int | None, limit: int | None, more: Document
     ) -> list[Document]:
-        if limit is not None and (type(limit) is not int or limit < 1):
-            raise ValueError(f"limit must be an integer from 1, or None for all rows, not {limit!r}")
-        return await self._backend.history(table, {"pair": pair, "start_ms": start_ms, "end_ms": end_ms, **more}, limit)
+        parameters = {"pair": pair, "start_ms": start_ms, "end_ms": end_ms, **more}
+        return await self._backend.history(table, parameters, _limit(limit))
 
 
 def _count(step: Step, value: Amount | None, what: str, *, may_be_zero: bool = False) -> int | None:
@@ -575,15 +585,13 @@ def _position(start: object) -> Start:
     raise ValueError(f"start must be a ResumeToken(bytes, (index, ordinal)) or (index, ordinal), not {start!r:.80}")
 
 
+def _limit(limit: int | None) -> int | None:
+    if limit is not None and (type(limit) is not int or limit < 1):
+        raise ValueError(f"limit must be an integer from 1, or None for all rows, not {limit!r}")
+    return limit
+
+
 def _depth(depth: int) -> int:
     if type(depth) is not int or not 1 <= depth <= MAX_DEPTH:
         raise ValueError(f"depth must be an integer from 1 to {MAX_DEPTH}, not {depth!r}")
     return depth
-
-
-def _trade_of(row: Document) -> Trade[int]:
-    """Return a trade of the history, still in ticks, lots and units."""
-    fees = {name: None if row[name] is None else int(row[name]) for name in ("bid_fee", "ask_fee")}
-    return Trade(
-        **{each.name: row[each.name] for each in fields(Trade)} | fees | {"taker_side": Side(row["taker_side"])}
-    )

@@ -70,6 +70,9 @@ class _Origin(responses.GroupOrigin):
 class _Status(responses.GroupResponse):
     phase: str  # type: ignore[assignment]  # wider than in the base class
     disk: str  # type: ignore[assignment]  # wider than in the base class
+    engine: str  # type: ignore[assignment]  # wider than in the base class
+    auth: str  # type: ignore[assignment]  # wider than in the base class
+    accounts: str  # type: ignore[assignment]  # wider than in the base class
     archive: _Archive | None
     bootstrap: _Bootstrap | None
     origin: _Origin | None

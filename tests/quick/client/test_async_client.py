@@ -12,7 +12,7 @@ from functools import partial
 import pytest
 
 from orderbook import ApiRejected, AsyncClient, Client, OutcomeUnknown, Unavailable
-from orderbook.book import Accepted, Fill, Order, OrderCount, PlaceOrder
+from orderbook.book import Accepted, Cancelled, Fill, Order, OrderCount, PlaceOrder
 from orderbook.book.codec import encode_commands
 from orderbook.client import routes
 from support.client.nodes import NAMES, PAIR, SECONDS, Nodes, take
@@ -116,6 +116,7 @@ async def test_long_lists_are_read_in_pages(tmp_path, monkeypatch):
         client = nodes.client()
         await client.execute_many(PlaceOrder(Order(id, PAIR, "ask", 300, 1)) for id in range(1, 6))
         assert [order.id for order in await client.orders()] == [1, 2, 3, 4, 5]
+        assert [order.id for order in await client.orders(limit=3)] == [1, 2, 3]
         with pytest.raises(ApiRejected) as rejected:
             await client.trades(PAIR)
         assert rejected.value.code == "no_history"
@@ -136,7 +137,7 @@ async def test_cancel_on_disconnect_applies_when_a_connection_breaks(tmp_path):
         placed = await nodes.client("ada", cancel_on_disconnect=True, session_timeout_ms=1000).place("ask", PAIR, 1, 3)
         events = await nodes.client("bea").events()
         await nodes.stop("ada")
-        while (event := await events.next(SECONDS)).sequence <= placed.sequence:
+        while not isinstance(event := await events.next(SECONDS), Cancelled):
             pass
         assert (event.order_id, event.reason) == (placed.order_id, "session_closed")
 
@@ -192,7 +193,7 @@ def test_a_blocking_client_that_is_dropped_ends_its_thread():
     client = Client("http://127.0.0.1:1", patience=0)
     with pytest.raises(Unavailable, match=r"127\.0\.0\.1:1"):
         client.place("ask", PAIR, 1, 1)
-    [thread] = set(threading.enumerate()) - before
+    [thread] = [each for each in set(threading.enumerate()) - before if each.name == "orderbook client"]
     del client
     gc.collect()
     assert not thread.is_alive()

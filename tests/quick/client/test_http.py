@@ -366,3 +366,12 @@ async def test_an_unanswered_deposit_names_its_number(nodes) -> None:
     async with AsyncClient(node.url, patience=0) as client:
         with pytest.raises(OutcomeUnknown, match=r"may have been executed\. Repeat it only with the number 7$"):
             await client.deposit("bob", 1, "ETH")
+
+
+async def test_an_answer_in_an_unknown_format_is_an_error_of_its_node(nodes) -> None:
+    node = FakeNode("a", OK)
+    await nodes(node)
+    async with AsyncClient(node.url) as client:
+        assert "can't read index" in str((await client.statuses())[node.url])
+        with pytest.raises(OutcomeUnknown, match="can't read log_time_ms"):
+            await client.set_log_time_back()

@@ -53,7 +53,7 @@ class RecorderProcess:
 @asynccontextmanager
 async def recording(running: Running, output: Path) -> AsyncIterator[RecorderProcess]:
     command = [sys.executable, recorder.__file__, "1000000000", *PAIRS]
-    environment = {**os.environ, "ORDERBOOK_NODES": running.nodes, "PYTHONPATH": os.pathsep.join(sys.path)}
+    environment = {**os.environ, "ORDERBOOK_NODES": running.nodes}  # as in a pod, it can't import support
     with output.open("wb") as file:
         process = await asyncio.create_subprocess_exec(*command, env=environment, stdout=file, stderr=file)
     recorded = RecorderProcess(process, output)

@@ -9,7 +9,7 @@ from types import TracebackType
 from typing import Any, Self
 
 from orderbook import AsyncClient
-from orderbook.book import OrderBook
+from orderbook.book import OrderBook, Resume
 from orderbook.server.api.access import OpenAccess
 from orderbook.server.api.application import client_application
 from orderbook.server.api.websockets import ClientSockets
@@ -48,6 +48,7 @@ class Nodes:
             await self.start(name)
         for name in NAMES:
             await self.groups[name].when(SECONDS).online()
+        await self.groups[NAMES[0]].execute(Resume())  # changes nothing, but follows the definition of the pair
         return self
 
     async def __aexit__(

@@ -28,6 +28,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import secrets
 import signal
 import sys
 from contextlib import AsyncExitStack
@@ -43,6 +44,7 @@ from orderbook.book.codec import pack
 from orderbook.client.credentials import ClientCredentials
 from orderbook.client.errors import ApiRejected
 from orderbook.client.feed import Feed
+from orderbook.client.http import HttpConnection
 from orderbook.client.order_stream import OrderStream
 from orderbook.client.websockets import WebSocketFeedSource
 from orderbook.protocol.feed_frames import FeedKind
@@ -51,7 +53,6 @@ from orderbook.protocol.order_frames import BatchAnswer
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.client import SessionClient
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
-from support.client.json_api import ApiClient
 
 CLIENTS = 6
 CONSUMERS = 2
@@ -99,10 +100,12 @@ class World:
         first: int,
         attempt: float = ATTEMPT_SECONDS,
         patience: float = PATIENCE_SECONDS,
-    ) -> ApiClient:
+    ) -> HttpConnection:
         """Create an API client that starts with the address at position ``first``, modulo the number of addresses."""
         addresses = self.addresses_from(first)
-        return ApiClient(self.runtime, http, addresses, self.credentials, attempt_timeout=attempt, patience=patience)
+        return HttpConnection(
+            self.runtime, http, addresses, self.credentials, attempt_timeout=attempt, patience=patience
+        )
 
     def addresses_from(self, first: int) -> list[str]:
         first %= len(self.addresses)
@@ -240,7 +243,8 @@ class Client:
     async def _read(self, pair: str, consistency: str, min_index: int | None) -> None:
         invoked = self._world.runtime.monotonic()
         try:
-            book = await self._reading.book(pair, depth=DEPTH, consistency=consistency, min_index=min_index)
+            query = {"depth": DEPTH, "consistency": consistency, "min_index": min_index}
+            book = await self._reading.call("GET", f"/v1/book/{pair}", query=query)
         except Unavailable:
             return
         self._index = max(self._index, book["index"])
@@ -269,19 +273,20 @@ class HttpClient(Client):
     """Sends one command per request, with an idempotency key."""
 
     async def execute(self, rows: list[Any], patience: float) -> tuple[int, list[Any]]:
-        ((kind, id, *fields),) = rows
+        ((kind, id, *fields),), key = rows, secrets.token_hex(16)
         api = self._world.api(self._http, self._number, min(patience, ATTEMPT_SECONDS), patience)
         try:
             if kind == PLACE:
                 pair, side, price, quantity, trader, _, time_in_force, _, post_only, _ = fields
                 order = {"id": id, "pair": pair, "side": SIDES[side], "price": price, "quantity": quantity}
                 terms = {"time_in_force": TIMES_IN_FORCE[time_in_force], "post_only": post_only}
-                document = await api.place({**order, **terms, "trader": trader})
+                document = await api.call("POST", "/v1/orders", body={**order, **terms, "trader": trader}, key=key)
             elif kind == CANCEL:
-                document = await api.cancel(id, fields[0])
+                document = await api.call("DELETE", f"/v1/orders/{id}", query={"quantity": fields[0]}, key=key)
             else:
                 changes = {"price": fields[0], "quantity": fields[1]}
-                document = await api.amend(id, {name: it for name, it in changes.items() if it is not None})
+                body = {name: it for name, it in changes.items() if it is not None}
+                document = await api.call("PATCH", f"/v1/orders/{id}", body=body, key=key)
         except ApiRejected as rejection:
             if rejection.code != "rejected":
                 raise
@@ -335,7 +340,7 @@ async def record(first_id: int, pairs: list[str]) -> None:
         clients = [await _client(world, number, first_id, pairs) for number in range(CLIENTS)]
         await asyncio.gather(*(client.run() for client in clients))
         last = world.api(await world.http(one_call=True), 0, patience=LAST_SECONDS)
-        index = (await last.book(pairs[0], consistency="strong"))["index"]
+        index = (await last.call("GET", f"/v1/book/{pairs[0]}"))["index"]
         async with asyncio.timeout(LAST_SECONDS):
             await asyncio.gather(*(consumer.reached(index) for consumer in consumers))
         for consumer in consumers:
