@@ -113,6 +113,19 @@ class ByteStateMachine(Protocol):
         """
         return []
 
+    def counters(self) -> tuple[int, ...]:
+        """Return the highest ids that the machine has assigned, for ``taken_over``."""
+        return ()
+
+    def taken_over(self, context: ApplyContext, counters: Sequence[int], predecessors: int) -> Sequence[RawEvent]:
+        """Handle the start of a new incarnation, which may lack the last entries of the earlier ones.
+
+        ``counters`` are from the newest state that is known of them. After a restore to an earlier moment, this is not
+        the present state. ``predecessors`` (at least 1) incarnations may have assigned further ids, one after another.
+        The call follows the end of the old sessions, and precedes all requests.
+        """
+        return []
+
     def visible(self, events: Sequence[RawEvent], start: int, principal: str, role: int) -> Sequence[RawEvent | None]:
         """Return ``events[start:]`` as the requesting principal may see them, with None for hidden ones."""
         return [event if event[1] >= 0 else None for event in events[start:]]
