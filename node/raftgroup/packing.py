@@ -236,3 +236,13 @@ VECTORS: Final[tuple[tuple[bytes, str], ...]] = (
     (b"\x90\x90", _REFUSED),
     (b"\x01\xc1", _REFUSED),
 )
+
+
+def concatenated(parts: list[Sequence[tuple[Any, ...]]], count: int) -> Sequence[tuple[Any, ...]]:
+    """Return the ``count`` events of all parts as one sequence. Packed events stay packed."""
+    if len(parts) == 1:
+        return parts[0]
+    packed = [part.data for part in parts if type(part) is PackedEvents]
+    if count and len(packed) == len(parts):
+        return PackedEvents(b"".join(packed), count, 0)
+    return [event for part in parts for event in part]

@@ -122,7 +122,7 @@ class ByteStateMachine(Protocol):
 
         ``counters`` are from the newest state that is known of them. After a restore to an earlier moment, this is not
         the present state. ``predecessors`` (at least 1) incarnations may have assigned further ids, one after another.
-        The call follows the end of the old sessions, and precedes all requests.
+        The call precedes the end of the old sessions, and all requests.
         """
         return []
 

@@ -1,10 +1,13 @@
 """The archive of a group in an object store: written while the group runs, and read by restores and standbys.
 
-objects   names and formats                        bucket         the interface of a store, and the errors
-catalog   what can be restored, gaps, retention    object_store   S3, GCS, Azure and files, through obstore
-target    an index or a time, as users write it
-writer    archives the log of a running group      reader         lists an archive, and replays it with proofs
-export    events and the audit trail               source         the first state of a restored group or a standby
+objects   names, formats and signatures             bucket         the interface of a store, and the errors
+catalog   what can be restored, gaps, retention     object_store   S3, GCS, Azure and files, through obstore
+fences    how a branch gets exactly one successor   target         an index or a time, as users write it
+
+writer     archives the log of a running group      reader     lists an archive, and reads its objects
+ownership  its place, its branch and its fence      replay     computes a state, and proves it
+holes      checks its newest chain                  source     the first state of a restored group or a standby
+                                                    takeover   the fences that such a group writes
 
 These rules make an archive exact, whichever members write it and whenever they fail:
 
@@ -14,6 +17,7 @@ These rules make an archive exact, whichever members write it and whenever they 
    its end and compares the hash.
 3. Readers derive what can be restored from the names alone. A manifest could disagree with the objects.
 4. The group advances its position only after the object exists, and members keep their logs from this position on.
+5. A successor gets every entry up to this position (``fences``).
 
 Only ``object_store`` does I/O. The simulator runs all other modules.
 """

@@ -10,7 +10,10 @@ from typing import Protocol
 class Reason(StrEnum):
     UNAVAILABLE = "unavailable"  # a request to the store failed; a write may still have been executed
     DENIED = "denied"  # the credentials are missing, wrong or insufficient
-    FOREIGN = "foreign"  # another group or a newer incarnation owns the archive
+    FOREIGN = "foreign"  # another group owns the place
+    FENCED = "fenced"  # a successor has taken over, or the archive continues at another place
+    WRONG_KEY = "wrong_key"  # the archive is signed with another key
+    NOT_DEMOTED = "not_demoted"  # the archive does not end with the demotion of a token
     EMPTY = "empty"
     GAP = "gap"
     DAMAGED = "damaged"
@@ -31,6 +34,10 @@ class Bucket(Protocol):
 
     url: str
 
+    def at(self, url: str) -> Bucket:
+        """Return the objects below another URL, with the same credentials."""
+        ...
+
     async def create(self, name: str, data: bytes) -> bool:
         """Write an object atomically and durably. If the name exists, change nothing and return False."""
         ...
@@ -41,6 +48,10 @@ class Bucket(Protocol):
 
     async def names(self, folder: str, after: str = "") -> list[str]:
         """Return the full names in ``folder`` that sort after ``after``, in any order."""
+        ...
+
+    async def folders(self) -> list[str]:
+        """Return the names of the top-level folders, in any order. A store of files also returns empty ones."""
         ...
 
     async def delete(self, names: Sequence[str]) -> None:

@@ -1,4 +1,4 @@
-"""What follows from the names in an archive: its owner, what can be restored, its gaps, and what has expired. No I/O.
+"""What follows from the names in an archive: what can be restored, its gaps, and what has expired. No I/O.
 
 A *chain* is a snapshot and the log objects that continue it without a missing entry. Each of its indexes can be
 restored. Log objects can overlap, because the first one of a chain starts at the snapshot of one member.
@@ -7,14 +7,15 @@ restored. Log objects can overlap, because the first one of a chain starts at th
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from raftgroup.archive.bucket import ArchiveError, Reason
-from raftgroup.archive.objects import EMPTY_STATE, Branch, LogName, SnapshotName
-from raftgroup.groups.archive_state import Gap
+from raftgroup.archive.objects import EMPTY_STATE, LogName, SnapshotName
+from raftgroup.groups.archive_state import Branch, Gap
 
 DAY_MS = 86_400_000
+UNREAD_DAYS = 7  # for which retention waits for a reader, in addition to its own days
 
 
 class Retention(NamedTuple):
@@ -76,6 +77,11 @@ class Catalog:
             ends.append((self.end, self.logs[-1].time_ms))
         return [Gap(chain.last + 1, *end) for chain, end in zip(self.chains, ends, strict=False)]
 
+    def without(self, name: object) -> Catalog:
+        """Return the catalog without a damaged object."""
+        snapshots = [snapshot for snapshot in self.snapshots if snapshot != name]
+        return Catalog(self.incarnation, snapshots, [log for log in self.logs if log != name])
+
     def require_chains(self) -> None:
         """Raise ArchiveError if nothing can be restored."""
         if not self.logs:
@@ -95,8 +101,13 @@ class Catalog:
                 return chain
         raise gap_error(next(gap for gap in self.gaps if index <= gap.last))
 
-    def expired(self, retention: Retention, archived: int, now_ms: int) -> tuple[list[SnapshotName], list[LogName]]:
-        """Return the objects before the oldest snapshot that ``retention`` needs. ``archived`` is the position."""
+    def expired(
+        self, retention: Retention, archived: int, read: int, now_ms: int
+    ) -> tuple[list[SnapshotName], list[LogName]]:
+        """Return the objects before the oldest snapshot that is needed.
+
+        ``archived`` is the position of the group. A reader still needs the entries after the index ``read``.
+        """
         times = {
             snapshot.index: chain.time_after(snapshot.index)
             for chain in self.chains
@@ -106,7 +117,8 @@ class Catalog:
         oldest = 0
         if any(retention):
             for index in list(times)[: max(0, len(times) - retention.snapshots + 1)]:
-                if retention.days and times[index] > now_ms - retention.days * DAY_MS:
+                days = retention.days + (UNREAD_DAYS if index > read else 0)
+                if days and times[index] > now_ms - days * DAY_MS:
                     break
                 oldest = index
         return [each for each in self.snapshots if each.index < oldest], [log for log in self.logs if log.last < oldest]
@@ -128,27 +140,11 @@ def gap_error(gap: Gap) -> ArchiveError:
     return ArchiveError(Reason.GAP, message)
 
 
-def new_branch(branches: Sequence[Branch], own: str, archived: LogName | None, ancestors: Collection[str]) -> Branch:
-    """Return the record that makes the incarnation ``own`` the owner. Raises ArchiveError if it has no right to it.
-
-    ``archived`` is the object at the group's position. ``ancestors`` are incarnations from which it was recovered.
-    """
-    known = [branch.incarnation for branch in branches]
-    if own in known:
-        raise ArchiveError(Reason.FOREIGN, f"the group was recovered, and incarnation {known[-1]} owns the archive now")
-    if archived is not None and archived.incarnation in known:
-        return Branch(own, archived.incarnation, archived.last)
-    if known and not any(ancestor in known for ancestor in ancestors):
-        message = f"this place holds the archive of another group (incarnation {known[-1]}); choose an empty one"
-        raise ArchiveError(Reason.FOREIGN, message)
-    return Branch(own)
-
-
 def lineage(branches: Sequence[Branch], incarnation: str) -> dict[str, int]:
-    """Return the incarnations of a history, newest first, each with the last index that it contributes."""
+    """Return the incarnations of a history at one place, newest first, each with the last index that it contributes."""
     found, limit = {}, 1 << 63
     for branch in reversed(branches):
         if branch.incarnation == incarnation:
             found[incarnation] = limit
-            incarnation, limit = branch.parent, min(limit, branch.shared)
+            incarnation, limit = "" if branch.parent_url else branch.parent, min(limit, branch.shared)
     return found

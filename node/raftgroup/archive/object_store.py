@@ -46,12 +46,15 @@ _SECRETS = re.compile(
 
 class ObjectStoreBucket:
     def __init__(self, url: str, credentials: Path | None = None) -> None:
-        self.url = url
+        self.url = url.rstrip("/")
         self._credentials = credentials
         parts = urlsplit(url)
         self._scheme = parts.scheme
         self._directory = Path(unquote(parts.path)) if parts.scheme == "file" else None
         self._store: ObjectStore | None = None
+
+    def at(self, url: str) -> ObjectStoreBucket:
+        return self if url == self.url else ObjectStoreBucket(url, self._credentials)
 
     async def create(self, name: str, data: bytes) -> bool:
         async with self._request(len(data)) as store:
@@ -88,6 +91,11 @@ class ObjectStoreBucket:
             if page is None:
                 return names
             names += [f"{folder}/{each['path'].rpartition('/')[2]}" for each in page]
+
+    async def folders(self) -> list[str]:
+        async with self._request() as store:
+            listed = await store.list_with_delimiter_async(self._path("") or None)
+        return [prefix.rpartition("/")[2] for prefix in listed["common_prefixes"]]
 
     async def delete(self, names: Sequence[str]) -> None:
         for start in range(0, len(names), PAGE):

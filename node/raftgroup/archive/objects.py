@@ -1,11 +1,13 @@
-"""The names and formats of the objects in an archive.
+"""The names, formats and signatures of the objects in an archive.
 
-    branches/NUMBER                       ``Branch``: an incarnation that writes here; the last one owns the archive
+    INCARNATION/branch                    ``Branch``: where the objects of this incarnation belong in the history
     INCARNATION/log/LAST-FIRST-TIME       ``Log``: the entries FIRST .. LAST; TIME is the log time of LAST, in ms
     INCARNATION/snapshots/INDEX           ``Snapshot``: the state after the entry INDEX
+    claim, fences/NUMBER                  see ``fences``
 
-Names sort by their first number. An object consists of a signature (8 bytes), the format version (4), a CRC-32 (4) and
-msgpack. The CRC covers the name, too, so an object is valid only under its own name.
+Names sort by their first number. An object consists of a magic number (8 bytes), the format version (4), the SHA-256 of
+its name and body (32), the Ed25519 signature of this digest (64), and the body in msgpack. So an object is valid only
+under its own name. Ed25519 is deterministic (RFC 8032), so all members write the same bytes.
 """
 
 from __future__ import annotations
@@ -13,36 +15,42 @@ from __future__ import annotations
 import re
 import struct
 import sys
+from collections.abc import Collection
+from hashlib import sha256
 from typing import TypeVar
-from zlib import crc32
 
 import msgspec
+from cryptography.exceptions import InvalidSignature
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 from msgspec import Struct
 
 from raftgroup.archive.bucket import ArchiveError, Reason
+from raftgroup.groups.archive_state import Branch
 from raftgroup.raft import Entry
 
 FORMAT = 1
-BRANCHES = "branches"
-_SIGNATURE = b"RFGARC\r\n"
-_HEAD = struct.Struct("<8sII")
-_LOG_NAME = re.compile(r"([0-9a-f]{32})/log/([0-9]{20})-([0-9]{20})-([0-9]+)")
+INCARNATION = re.compile(r"[0-9a-f]{32}")
+_MAGIC = b"RFGARC\r\n"
+_HEAD = struct.Struct("<8sI32s64s")
+_LOG_NAME = re.compile(r"([0-9a-f]{32})/log/([0-9]{20})-([0-9]{20})-([0-9]{1,14})")
 _SNAPSHOT_NAME = re.compile(r"([0-9a-f]{32})/snapshots/([0-9]{20})")
 
 T = TypeVar("T")
+PublicKeys = Collection[str] | None  # each as 64 hexadecimal digits; None accepts any signature
 
 
-class Branch(Struct, frozen=True):
-    """After a recovery, the objects of ``parent`` up to the index ``shared`` belong to this history as well."""
+class Damaged(ArchiveError):
+    """The object ``name`` is invalid."""
 
-    incarnation: str
-    parent: str = ""
-    shared: int = 0
+    def __init__(self, name: object, why: str) -> None:
+        super().__init__(Reason.DAMAGED, f"the object {name} is damaged: {why}")
+        self.name = name
 
 
 class Log(Struct):
     entries: tuple[Entry, ...]
     state_hash: int  # of the majority, after the last entry
+    branch: Branch  # in case its own object is lost
 
 
 class Snapshot(Struct):
@@ -61,7 +69,8 @@ class LogName(Struct, frozen=True, order=True, gc=False):
     @classmethod
     def parse(cls, name: str) -> LogName | None:
         found = _LOG_NAME.fullmatch(name)
-        return cls(int(found[2]), int(found[3]), int(found[4]), sys.intern(found[1])) if found else None
+        log = cls(int(found[2]), int(found[3]), int(found[4]), sys.intern(found[1])) if found else None
+        return log if log is not None and 0 < log.first <= log.last and str(log) == name else None
 
 
 class SnapshotName(Struct, frozen=True, order=True):
@@ -80,31 +89,48 @@ class SnapshotName(Struct, frozen=True, order=True):
 EMPTY_STATE = SnapshotName(0, "")  # the state before the first entry needs no object
 
 
-def branch_name(number: int) -> str:
-    return f"{BRANCHES}/{number:06d}"
+def branch_name(incarnation: str) -> str:
+    return f"{incarnation}/branch"
 
 
-def encode(name: str, contents: Struct) -> bytes:
+def public_key_of(key: Ed25519PrivateKey) -> str:
+    return key.public_key().public_bytes_raw().hex()
+
+
+def encode(name: object, contents: Struct, key: Ed25519PrivateKey) -> bytes:
     body = msgspec.msgpack.encode(contents)
-    return _HEAD.pack(_SIGNATURE, FORMAT, crc32(body, crc32(name.encode()))) + body
+    digest = _digest(name, body)
+    return _HEAD.pack(_MAGIC, FORMAT, digest, key.sign(digest)) + body
 
 
-def decode(name: str, data: bytes, kind: type[T]) -> T:
-    """Check and decode an object. Raises ArchiveError."""
-    if len(data) < _HEAD.size or not data.startswith(_SIGNATURE):
-        raise damaged(name, "it has no signature")
-    _, version, checksum = _HEAD.unpack_from(data)
+def decode(name: object, data: bytes, kind: type[T], keys: PublicKeys) -> T:
+    """Check and decode an object. Raises Damaged, and ArchiveError if a newer version has signed it."""
+    if len(data) < _HEAD.size or not data.startswith(_MAGIC):
+        raise Damaged(name, "it is not an object of an archive")
+    _, version, digest, signature = _HEAD.unpack_from(data)
+    body = memoryview(data)[_HEAD.size :]
+    if _digest(name, body, version) != digest:
+        raise Damaged(name, "its checksum is wrong")
+    if keys is not None and not any(_is_signed(digest, signature, key) for key in keys):
+        raise Damaged(name, "it is not signed with the key of the archive")
     if version != FORMAT:
         message = f"the object {name} has format {version}; this version supports {FORMAT}"
         raise ArchiveError(Reason.UNKNOWN_VERSION, message)
-    body = memoryview(data)[_HEAD.size :]
-    if crc32(body, crc32(name.encode())) != checksum:
-        raise damaged(name, "its checksum is wrong")
     try:
         return msgspec.msgpack.decode(body, type=kind)
-    except msgspec.DecodeError as error:
-        raise damaged(name, str(error)) from error
+    except (msgspec.DecodeError, RecursionError) as error:
+        raise Damaged(name, str(error)) from error
 
 
-def damaged(name: object, why: str) -> ArchiveError:
-    return ArchiveError(Reason.DAMAGED, f"the object {name} is damaged: {why}")
+def _digest(name: object, body: bytes | memoryview, version: int = FORMAT) -> bytes:
+    digest = sha256(f"raftgroup archive {version} {name}\n".encode())
+    digest.update(body)
+    return digest.digest()
+
+
+def _is_signed(digest: bytes, signature: bytes, key: str) -> bool:
+    try:
+        Ed25519PublicKey.from_public_bytes(bytes.fromhex(key)).verify(signature, digest)
+    except InvalidSignature:
+        return False
+    return True

@@ -1,13 +1,14 @@
 """Archives the log of a running group. Each member runs an ``Archiver``; requests never wait for it.
 
 1. When an object is due, the leader proposes a consistency check, and then ARCHIVE_CUT with the majority's hash.
-2. A member writes the entries from the position to this cut, and proposes ARCHIVED, which advances the position.
+2. A member writes the entries from the position to this cut, looks for the fence of its branch, and proposes ARCHIVED,
+   which advances the position.
 
 The member that wrote last continues, unless it has become the leader. The longer the position stands still, the more
 members try (``turn_of``). This order only saves work: any number of them may write at the same time.
 
-A writer starts a new chain if the archive lacks the object at the position, if this object is of an earlier
-incarnation, or if its own log no longer reaches back to the position. The last case leaves a gap.
+A writer starts a new chain if the archive lacks the object at the position, if this object is of another branch, if a
+check has found a hole, or if its own log no longer reaches back to the position. The last case leaves a gap.
 
 Snapshots are those that the member has taken anyway. One is archived only if the member has passed a later check.
 """
@@ -17,32 +18,36 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import Counter, deque
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
+import msgpack
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from msgspec import Struct
 from msgspec.structs import replace
 
 from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
-from raftgroup.archive.catalog import Catalog, Retention, new_branch
-from raftgroup.archive.objects import Log, LogName, Snapshot, SnapshotName, branch_name, encode
-from raftgroup.archive.reader import read_branches, read_catalog, read_object
+from raftgroup.archive.catalog import Catalog, Retention
+from raftgroup.archive.holes import find_hole
+from raftgroup.archive.objects import Damaged, Log, LogName, Snapshot, SnapshotName, encode
+from raftgroup.archive.ownership import Ownership, change, propose
 from raftgroup.backoff import Backoff
-from raftgroup.groups.archive_state import MAX_CUTS, Cut, Gap, Position, encode_record
+from raftgroup.groups.archive_state import MAX_CUTS, Branch, Cut, Demotion, Gap, Hole, Position, encode_record
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica import Replica
 from raftgroup.groups.state import Applied
 from raftgroup.raft import Entry
-from raftgroup.roles import Role
 from raftgroup.runtime import run_on
-from raftgroup.sessions.envelope import EntryType, Request
-from raftgroup.sessions.errors import GroupError
-from raftgroup.sessions.state import Result
+from raftgroup.sessions.envelope import EntryType
+from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
 from raftgroup.storage import SnapshotInfo, StorageError
 
 POLL_SECONDS = 0.05
 CHECK_SECONDS = 5.0  # until the result of a consistency check
+HURRIED_INTERVAL = 0.5  # seconds between the objects that callers of one member wait for
+HOLE_INTERVALS = 12  # between two checks of the names in the newest chain
+HOLE_CHECKS = 60  # of the names, after which the contents are checked
 _CHECK = EntryType.CONSISTENCY_CHECK
 _HOUSEKEEPING = frozenset((_CHECK, EntryType.CHECK_RESULT, EntryType.MARK, EntryType.ARCHIVE_CUT, EntryType.ARCHIVED))
 
@@ -80,26 +85,51 @@ def turn_of(own: str, voters: Sequence[str], leader: str | None, last_writer: st
 
 
 class Archiver:
-    """The part that one member has in the archive of its group, from its creation until ``close``."""
+    """The part that one member has in the archive of its group, from its creation until ``close``.
 
-    def __init__(self, group: GroupMember, bucket: Bucket, options: ArchiveOptions) -> None:
+    ``key`` signs the objects. ``read_index`` returns the index up to which a reader has read the group's entries;
+    retention keeps the later ones for ``catalog.UNREAD_DAYS`` more.
+    """
+
+    def __init__(
+        self,
+        group: GroupMember,
+        bucket: Bucket,
+        key: Ed25519PrivateKey,
+        options: ArchiveOptions,
+        read_index: Callable[[], Awaitable[int]] | None = None,
+    ) -> None:
         self.bucket = bucket
         self.options = options
-        self.problem: ArchiveError | None = None  # until the position advances
+        self.ownership = Ownership(group, bucket, key)
+        self.fence_for_recovery = self.ownership.fence_for_recovery
         self.objects = 0  # statistics
         self.written_bytes = 0
         self.failures: Counter[Reason] = Counter()
         self._group = group
+        self._key = key
+        self._read_index = read_index
+        self._problems: dict[str, ArchiveError] = {}  # by task, until it succeeds
+        self._awaited = 0  # the highest index that a caller has waited for
+        self._blocked_snapshot = 0  # the highest index at which the archive has an invalid snapshot
         self._runtime = runtime = group.setup.runtime
         self._worker = runtime.worker("archive")
         self._checks: deque[tuple[int, int]] = deque(maxlen=MAX_CUTS)  # index and log time
         self._changes: deque[tuple[int, int]] = deque(maxlen=MAX_CUTS)  # likewise, the first change after each check
         self._has_changed = False  # since the last check
         group.on_applied.append(self._applied)
+        group.archiver = self
         self._tasks = [
             runtime.spawn(self._cut_regularly(), "cut the log for the archive"),
             runtime.spawn(self._write_regularly(), "write the archive"),
+            runtime.spawn(self._own_regularly(), "own the place of the archive"),
+            runtime.spawn(self._watch_regularly(), "watch the archive"),
         ]
+
+    @property
+    def problem(self) -> ArchiveError | None:
+        """The present failure of this member, or None."""
+        return next(iter(self._problems.values()), None)
 
     def close(self) -> None:
         self._group.on_applied.remove(self._applied)
@@ -107,17 +137,66 @@ class Archiver:
             task.cancel()
         self._worker.close()
 
+    def hurry(self, index: int) -> None:
+        """Cut an object that contains ``index`` without waiting for the interval."""
+        self._awaited = max(self._awaited, index)
+
     async def flush(self, timeout: float) -> None:
         """Wait for at most ``timeout`` seconds until the changes so far are archived, unless the archive is failing."""
         replica = self._group.replica
-        if replica is None or not replica.is_online or self.problem is not None:
-            return
-        changed = self._last_change(replica)
-        with suppress(GroupError, TimeoutError):
-            async with asyncio.timeout(timeout):
-                if changed > replica.state.archive.last_cut:
-                    await self._cut(replica)
-                await self._group.until(lambda: replica.state.archive.position.index >= changed, None, "the archive")
+        if replica is not None and replica.is_online and self.problem is None and not replica.state.archive.is_fenced:
+            with suppress(GroupError, TimeoutError):
+                await self._reach(replica, self._last_change(replica), timeout)
+
+    async def demote(self, principal: str, timeout: float = 10.0) -> Demotion:
+        """Freeze the group, and return its demotion when it is archived. It is safe to repeat.
+
+        Raises GroupError. After OutcomeUnknown the group may be frozen, but a promotion could still lose entries.
+        """
+        replica = self._member()
+        await propose(replica, EntryType.DEMOTE, msgpack.packb(""), principal)
+        if (demotion := replica.state.archive.demotion) is None:
+            raise Unavailable("superseded")
+        try:
+            await self._reach(replica, demotion.index, timeout)
+        except TimeoutError as error:
+            why = demotion.fence or self.problem or error
+            raise OutcomeUnknown(f"the group is demoted, but not archived to its end: {why}") from error
+        return demotion
+
+    async def undemote(self, principal: str) -> None:
+        """Let a demoted group continue. Raises ArchiveError while it has a fence, and GroupError."""
+        await self.ownership.undemote(self._member(), principal)
+
+    async def check(self, contents: bool = True) -> str:
+        """Look for a hole in the newest chain. If there is one, begin a new chain, and return a description.
+
+        Without ``contents``, only the names of the objects are read. Raises ArchiveError and GroupError.
+        """
+        replica = self._member()
+        archive, branch = replica.state.archive, replica.state.archive.branch
+        if branch is None or not _continues(archive.position, branch):
+            raise ArchiveError(Reason.EMPTY, "the group has not archived anything at its present place yet")
+        if archive.position.holes < archive.holes:
+            return archive.last_hole
+        if self.ownership.writable_branch(replica) is not None:
+            await self.ownership.repair(replica, branch)
+        hole = await find_hole(self.ownership.archive_of(branch), branch.incarnation, archive.position, contents)
+        now = replica.state.archive
+        if not hole or (now.branch, now.position.snapshot_index) != (branch, archive.position.snapshot_index):
+            return ""  # retention may have deleted the chain that was checked
+        _logger.error("the archive has a hole; beginning a new chain", extra={"fields": {"detail": hole}})
+        await change(replica, Hole(hole))
+        return hole
+
+    def _member(self) -> Replica:
+        if (replica := self._group.replica) is None:
+            raise self._group.why_no_member()
+        return replica
+
+    async def _reach(self, replica: Replica, index: int, timeout: float) -> None:
+        self.hurry(index)
+        await self._group.until(lambda: replica.state.archive.position.index >= index, timeout, "the archive")
 
     def lag(self, replica: Replica) -> Lag:
         archive, options, now_ms = replica.state.archive, replica.options, self._runtime.wall_ms()
@@ -145,186 +224,239 @@ class Archiver:
         return max(replica.state.last_change_index, noted)
 
     async def _cut_regularly(self) -> None:
-        await self._cut_after_start()
-        due_at = 0.0
+        cut_at = float("-inf")
         while True:
             await asyncio.sleep(POLL_SECONDS)
             replica, now = self._group.replica, self._runtime.monotonic()
-            if replica is None or not replica.leads or not replica.is_online:
+            if replica is None or not replica.is_online or replica.state.archive.is_fenced:
                 continue
-            last_cut = replica.state.archive.last_cut
-            is_due = now >= due_at or replica.node.bytes_after(last_cut) >= self.options.object_bytes
-            if is_due and self._last_change(replica) > last_cut:
+            last_cut, options = replica.state.archive.last_cut, self.options
+            is_due = now >= cut_at + options.interval or replica.node.bytes_after(last_cut) >= options.object_bytes
+            is_awaited = last_cut < self._awaited <= replica.state.index and now >= cut_at + HURRIED_INTERVAL
+            if is_awaited or (replica.leads and is_due and self._last_change(replica) > last_cut):
                 with suppress(GroupError, TimeoutError):
                     await self._cut(replica)
-                    due_at = now + self.options.interval
+                    cut_at = now
 
-    async def _cut_after_start(self) -> None:
-        """Request one object, because the URL may have changed. An idle group would leave the new place empty."""
-        while True:
-            await asyncio.sleep(POLL_SECONDS)
-            replica = self._group.replica
-            if replica is not None and replica.is_online:
-                with suppress(GroupError, TimeoutError):
-                    if not replica.state.archive.last_cut or await self._cut(replica):
-                        return
-                await asyncio.sleep(self.options.patience)
-
-    async def _cut(self, replica: Replica) -> bool:
-        """Propose a check and its cut. Return False if the check has no usable result."""
-        index = await _propose(replica, _CHECK)
+    async def _cut(self, replica: Replica) -> None:
+        """Propose a check, and its cut if the check has a usable result."""
+        index = await propose(replica, _CHECK)
         async with asyncio.timeout(CHECK_SECONDS):
             while (result := replica.state.check_result) is None or result.check_index < index:  # noqa: ASYNC110
                 await asyncio.sleep(POLL_SECONDS)  # a condition of the group would be evaluated in every turn
         time_ms = dict(self._checks).get(result.check_index)
-        if result.hash is None or time_ms is None:
+        if result.hash is not None and time_ms is not None:
+            await propose(replica, EntryType.ARCHIVE_CUT, encode_record(Cut(result.check_index, time_ms, result.hash)))
+
+    # --- the place and its fence --------------------------------------------------------------------------------------
+
+    async def _own_regularly(self) -> None:
+        backoff = self._backoff()
+        while True:
+            await asyncio.sleep(POLL_SECONDS)
+            replica = self._group.replica
+            if replica is None or not replica.is_online:
+                continue
+            if not self.ownership.has_work(replica):
+                self._set_problem("own", None)
+                backoff.reset()
+            elif not await self._attempt("own", self.ownership.advance(replica)):
+                await asyncio.sleep(backoff.next())
+
+    async def _watch_regularly(self) -> None:
+        """Look for the fence while no objects are written, and let the member that writes them look for holes."""
+        rounds = 0
+        while True:
+            position = self._group.replica and self._group.replica.state.archive.position
+            await asyncio.sleep(self.options.interval)
+            replica = self._group.replica
+            if replica is None or not replica.is_online or not (branch := self.ownership.writable_branch(replica)):
+                self._set_problem("watch", None)
+                continue
+            rounds += 1
+            if (
+                rounds % HOLE_INTERVALS == 0
+                and not _turn(replica)
+                and _continues(replica.state.archive.position, branch)
+            ):
+                await self._attempt("watch", self.check(contents=rounds % (HOLE_INTERVALS * HOLE_CHECKS) == 0))
+            if replica.state.archive.position == position:
+                await self._attempt("watch", self.ownership.obey_fence(replica, branch))
+            else:
+                self._set_problem("watch", None)
+
+    def _backoff(self) -> Backoff:
+        return Backoff(self._runtime.random, self.options.patience / 16, self.options.patience, growth=2)
+
+    async def _attempt(self, task: str, step: Awaitable[object]) -> bool:
+        """Run a step, and return whether it has succeeded."""
+        try:
+            await step
+        except GroupError:
             return False
-        await _propose(replica, EntryType.ARCHIVE_CUT, Cut(result.check_index, time_ms, result.hash))
+        except ArchiveError as error:
+            self.failures[error.reason] += 1
+            self._set_problem(task, ArchiveError(error.reason, str(error)))  # its traceback refers to many entries
+            return False
+        self._set_problem(task, None)
         return True
+
+    def _set_problem(self, task: str, problem: ArchiveError | None) -> None:
+        before = self._problems.pop(task, None)
+        if problem is None:
+            if before is not None and not self._problems:
+                _logger.info("the archive has no problem any more")
+            return
+        if all(other.reason is not problem.reason for other in (before, *self._problems.values()) if other):
+            _logger.error(
+                "can't write the archive", extra={"fields": {"reason": problem.reason, "detail": str(problem)}}
+            )
+        self._problems[task] = problem
 
     # --- writing ------------------------------------------------------------------------------------------------------
 
     async def _write_regularly(self) -> None:
-        monotonic, patience = self._runtime.monotonic, self.options.patience
-        backoff = Backoff(self._runtime.random, patience / 16, patience, growth=2)
+        monotonic, patience, backoff = self._runtime.monotonic, self.options.patience, self._backoff()
         archived, since = 0, monotonic()  # the position, and since when a cut has been waiting there
         while True:
             await asyncio.sleep(POLL_SECONDS)
             replica = self._group.replica
             if replica is None or not replica.is_online:
                 continue
-            archive = replica.state.archive
-            if archive.position.index != archived:
+            archive, branch = replica.state.archive, self.ownership.writable_branch(replica)
+            if archive.position.index != archived or branch is None:
                 archived, since = archive.position.index, monotonic()
                 backoff.reset()
-                self._set_problem(None)
-            if not archive.cuts:
+                self._set_problem("write", None)
+            if not archive.cuts or branch is None:
                 since = monotonic()
-            elif monotonic() - since >= patience * _turn(replica):
-                try:
-                    await self._write(replica)
-                except GroupError:
-                    await asyncio.sleep(backoff.next())
-                except ArchiveError as error:
-                    self.failures[error.reason] += 1
-                    self._set_problem(ArchiveError(error.reason, str(error)))  # its traceback refers to many entries
+            elif monotonic() - since >= patience * _turn(replica):  # noqa: SIM102
+                if not await self._attempt("write", self._write(replica, branch)):
                     await asyncio.sleep(backoff.next())
 
-    def _set_problem(self, problem: ArchiveError | None) -> None:
-        if problem is None and self.problem is not None:
-            _logger.info("the archive advances again")
-        elif problem is not None and (self.problem is None or self.problem.reason is not problem.reason):
-            fields = {"reason": problem.reason, "detail": str(problem)}
-            _logger.error("can't write the archive", extra={"fields": fields})
-        self.problem = problem
-
-    async def _write(self, replica: Replica) -> None:
+    async def _write(self, replica: Replica, branch: Branch) -> None:
         """Write the objects of the waiting cuts. This depends on no earlier attempt, so it may fail at any point."""
-        own, archive = replica.identity.incarnation.hex(), replica.state.archive
-        position, last = archive.position, LogName.parse(archive.position.name)
-        await self._claim(own, last)
-        is_stored = last is not None and await self.bucket.exists(position.name)
+        archive, bucket = replica.state.archive, self.ownership.archive_of(branch).bucket
+        position = archive.position
+        is_whole = position.url == branch.url and position.holes == archive.holes
+        is_stored = is_whole and await bucket.exists(position.name)
         if not self._is_at(replica, position):
             return
-        if is_stored and position.name.startswith(own) and has_log_after(replica, position.index):
+        if is_stored and _continues(position, branch) and has_log_after(replica, position.index):
             entries = replica.node.committed_entries(position.index + 1, archive.last_cut)
-            await self._write_logs(replica, position, entries, archive.cuts)
-            await self._renew_snapshot(replica)
+            await self._write_logs(replica, branch, position, entries, archive.cuts)
+            await self._renew_snapshot(replica, branch)
         else:
-            await self._start_chain(replica, position, archive.cuts, is_stored)
+            await self.ownership.repair(replica, branch)
+            await self._start_chain(replica, branch, replace(position, holes=archive.holes), archive.cuts, is_stored)
 
     def _is_at(self, replica: Replica, position: Position) -> bool:
         """Return whether the member still takes part, and no other writer has advanced the position."""
         return replica.is_online and replica.state.archive.position.index == position.index
 
-    async def _claim(self, own: str, last: LogName | None) -> None:
-        """Ensure that the incarnation ``own`` owns the archive. Of two groups, only one can create a branch's name."""
-        while not (branches := await read_branches(self.bucket)) or branches[-1].incarnation != own:
-            try:
-                ancestors = [ancestor.hex() for ancestor in await self._group.ancestors()]
-            except (OSError, StorageError) as error:
-                raise ArchiveError(Reason.UNAVAILABLE, f"can't read the data directory: {error}") from error
-            if await self._create(branch_name(len(branches) + 1), new_branch(branches, own, last, ancestors)):
-                return
-
-    async def _start_chain(self, replica: Replica, position: Position, cuts: Sequence[Cut], is_stored: bool) -> None:
-        """Write a snapshot and the log after it. ``is_stored``: the archive has the object at the position."""
-        usable = [each for each in self._group.store.snapshots() if has_log_after(replica, each.index)]
-        if not usable and not has_log_after(replica, 0):
-            return  # a snapshot is being installed
-        snapshot = None if has_log_after(replica, 0) else usable[0]
-        base = snapshot.index if snapshot is not None else 0
+    async def _start_chain(
+        self, replica: Replica, branch: Branch, position: Position, cuts: Sequence[Cut], is_stored: bool
+    ) -> None:
+        """Write a snapshot and the log after it. ``is_stored``: the archive has all objects up to the position."""
+        if not self._is_at(replica, position) or (snapshots := self._bases(replica)) is None:
+            return
+        base = snapshots[0].index if snapshots else 0
         if base >= cuts[-1].index:  # no check has confirmed the snapshot, and an idle leader proposes none
             with suppress(TimeoutError):
                 await self._cut(replica)
             return
-        start = min(base, position.index) if is_stored and has_log_after(replica, position.index) else base
+        start = min(base, position.index) if position.index and has_log_after(replica, position.index) else base
         cuts = [cut for cut in cuts if cut.index > start]
         entries = replica.node.committed_entries(start + 1, cuts[-1].index)
-        if snapshot is not None:
-            await self._write_snapshot(replica, snapshot)
+        if snapshots:
+            await self._write_snapshot(replica, branch, snapshots[0])
         end = position.index
         if not is_stored:  # the position describes another place, or objects that were deleted
-            catalog = await read_catalog(self.bucket, replica.identity.incarnation.hex())
-            position, end = _with_gaps_of(position, catalog), catalog.end
+            catalog = await self.ownership.archive_of(branch).catalog(branch.incarnation)
+            planned = LogName(cuts[-1].index, start + 1, cuts[0].time_ms, branch.incarnation)
+            position = _with_gaps_of(position, Catalog("", catalog.snapshots, [*catalog.logs, planned]))
+            end = catalog.end
         if 0 < end < start:
             # The store accepts writes. If another member still has the entries, it can now avoid the gap.
             await asyncio.sleep(self.options.patience * len(replica.node.members))
-            position = _with_gap(position, Gap(end + 1, start, cuts[0].time_ms))
+            position = _with_gap(position, Gap(end + 1, start, cuts[0].time_ms)) if is_stored else position
         position = replace(position, snapshot_index=base, snapshot_ms=cuts[-1].time_ms, log_bytes=0)
-        await self._write_logs(replica, position, entries, cuts)
+        await self._write_logs(replica, branch, position, entries, [cut for cut in cuts if cut.index >= base])
+
+    def _bases(self, replica: Replica) -> list[SnapshotInfo] | None:
+        """Return the snapshots that can start a chain, oldest first. None is needed if the log is whole.
+
+        Return None while there is no such snapshot.
+        """
+        if has_log_after(replica, 0):
+            return []
+        snapshots = [each for each in self._group.store.snapshots() if has_log_after(replica, each.index)]
+        usable = [each for each in snapshots if each.index > self._blocked_snapshot]
+        if snapshots and not usable:
+            replica.snapshots.take()
+        return usable or None
 
     async def _write_logs(
-        self, replica: Replica, position: Position, entries: tuple[Entry, ...], cuts: Sequence[Cut]
+        self, replica: Replica, branch: Branch, position: Position, entries: tuple[Entry, ...], cuts: Sequence[Cut]
     ) -> None:
         """Write ``entries`` as one object for each cut, and report each one."""
-        own = replica.identity.incarnation.hex()
         first = offset = entries[0].index
         for cut in cuts:
             if not self._is_at(replica, position):
                 return
-            name = str(LogName(cut.index, first, cut.time_ms, own))
-            log = Log(entries[first - offset : cut.index + 1 - offset], cut.state_hash)
-            await self._create(name, log)
+            name = LogName(cut.index, first, cut.time_ms, branch.incarnation)
+            log = Log(entries[first - offset : cut.index + 1 - offset], cut.state_hash, branch)
+            try:
+                await self._create(branch, name, log)
+            except Damaged:  # the object of the next cut has another name, and contains these entries too
+                if cut is not cuts[-1]:
+                    continue
+                self.hurry(cut.index + 1)
+                raise
+            await self.ownership.obey_fence(replica, branch)
             size = position.log_bytes + sum(len(entry.payload) for entry in log.entries)
-            position = replace(position, index=cut.index, time_ms=cut.time_ms, name=name, log_bytes=size)
+            position = replace(position, index=cut.index, time_ms=cut.time_ms, name=str(name), log_bytes=size)
+            position = replace(position, url=branch.url)
             await _report(replica, position)
             first = cut.index + 1
 
-    async def _renew_snapshot(self, replica: Replica) -> None:
+    async def _renew_snapshot(self, replica: Replica, branch: Branch) -> None:
         """Archive a newer snapshot if one is due, and then delete what has expired."""
         position, options = replica.state.archive.position, self.options
         is_old = abs(position.time_ms - position.snapshot_ms) >= options.snapshot_interval * 1000
         if not replica.is_online or not (is_old or position.log_bytes >= options.snapshot_bytes):
             return
-        newer = [
-            each for each in self._group.store.snapshots() if position.snapshot_index < each.index <= position.index
-        ]
+        after = max(position.snapshot_index, self._blocked_snapshot)
+        newer = [each for each in self._group.store.snapshots() if after < each.index <= position.index]
         if not newer:
             return
-        await self._write_snapshot(replica, newer[-1])
+        await self._write_snapshot(replica, branch, newer[-1])
         position = replica.state.archive.position
+        if not _continues(position, branch):
+            return
         await _report(
             replica, replace(position, snapshot_index=newer[-1].index, snapshot_ms=position.time_ms, log_bytes=0)
         )
         if any(options.retention):
-            await self._expire(replica)
+            await self._expire(replica, branch)
 
-    async def _expire(self, replica: Replica) -> None:
-        own, position = replica.identity.incarnation.hex(), replica.state.archive.position
-        catalog = await read_catalog(self.bucket, own)
+    async def _expire(self, replica: Replica, branch: Branch) -> None:
+        archive, position = self.ownership.archive_of(branch), replica.state.archive.position
+        catalog = await archive.catalog(branch.incarnation)
+        read = position.index if self._read_index is None else await self._read_index()
         now_ms = min(position.time_ms, self._runtime.wall_ms())  # one clock that is ahead must not delete anything
-        snapshots, logs = catalog.expired(self.options.retention, position.index, now_ms)
+        # A snapshot after the group's own may be forged, and must not make the older ones expire.
+        snapshots, logs = catalog.expired(self.options.retention, position.snapshot_index, read, now_ms)
         # Delete the starting points of a replay first, so that an interrupted deletion leaves no gap.
         first_logs, later_logs = [log for log in logs if log.first == 1], [log for log in logs if log.first > 1]
         for names in (first_logs, snapshots, later_logs):
             if names:
-                await self.bucket.delete([str(name) for name in names])
+                await archive.bucket.delete([str(name) for name in names])
         if logs and position.gaps:
             position = replica.state.archive.position
-            await _report(replica, _with_gaps_of(position, await read_catalog(self.bucket, own)))
+            await _report(replica, _with_gaps_of(position, await archive.catalog(branch.incarnation)))
 
-    async def _write_snapshot(self, replica: Replica, info: SnapshotInfo) -> None:
+    async def _write_snapshot(self, replica: Replica, branch: Branch, info: SnapshotInfo) -> None:
         store = self._group.store
         try:
             chunks = await run_on(self._worker, lambda: list(store.read_snapshot(info)))
@@ -332,17 +464,26 @@ class Archiver:
             if replica.is_online:
                 replica.snapshots.take()  # an idle member would keep a damaged file for long
             raise ArchiveError(Reason.UNAVAILABLE, f"can't read this member's snapshot: {error}") from error
-        await self._create(str(SnapshotName(info.index, replica.identity.incarnation.hex())), Snapshot(chunks))
+        try:
+            await self._create(branch, SnapshotName(info.index, branch.incarnation), Snapshot(chunks))
+        except Damaged:
+            self._blocked_snapshot = max(self._blocked_snapshot, info.index)
+            raise
 
-    async def _create(self, name: str, contents: Struct) -> bool:
-        """Write an object. If it exists, check it and return False."""
-        data = await run_on(self._worker, lambda: encode(name, contents))
-        if not await self.bucket.create(name, data):
-            await read_object(self.bucket, name, type(contents))
-            return False
-        self.objects += 1
-        self.written_bytes += len(data)
-        return True
+    async def _create(self, branch: Branch, name: object, contents: Struct) -> None:
+        """Write an object. If it exists, check its signature."""
+        archive = self.ownership.archive_of(branch)
+        data = await run_on(self._worker, lambda: encode(name, contents, self._key))
+        if await archive.bucket.create(str(name), data):
+            self.objects += 1
+            self.written_bytes += len(data)
+        else:
+            await archive.read(name, type(contents))
+
+
+def _continues(position: Position, branch: Branch) -> bool:
+    """Return whether the object at the position belongs to the branch."""
+    return position.url == branch.url and position.name.startswith(branch.incarnation)
 
 
 def has_log_after(replica: Replica, index: int) -> bool:
@@ -366,19 +507,4 @@ def _with_gaps_of(position: Position, catalog: Catalog) -> Position:
 
 
 async def _report(replica: Replica, position: Position) -> None:
-    await _propose(replica, EntryType.ARCHIVED, replace(position, writer=replica.identity.name))
-
-
-async def _propose(replica: Replica, kind: EntryType, record: Struct | None = None) -> int:
-    """Append an entry, and return its index when it is applied here. Raises GroupError."""
-    future: asyncio.Future[int | GroupError] = asyncio.get_running_loop().create_future()
-
-    def done(result: Result | None, error: GroupError | None) -> None:
-        if not future.done():
-            future.set_result(result.log_index if result is not None else error or GroupError())
-
-    replica.submit("", Role.ADMIN, Request(kind, encode_record(record) if record is not None else b""), done)
-    answer = await future
-    if isinstance(answer, GroupError):
-        raise answer
-    return answer
+    await propose(replica, EntryType.ARCHIVED, encode_record(replace(position, writer=replica.identity.name)))

@@ -8,6 +8,7 @@ is based on.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
@@ -23,6 +24,7 @@ from raftgroup.storage import Health
 
 UNASSIGNED = "unassigned"  # the phase of a node without a group
 STANDBY = "standby"  # the phase of a node that follows the archive of another group
+PROMOTION_POLL_SECONDS = 0.02
 
 
 class NotLeading(GroupError):
@@ -51,6 +53,10 @@ class SnapshotFailed(GroupError):
 
 class NotStandby(GroupError):
     """The group can't be promoted, because it didn't start as a standby."""
+
+
+class PromotionRefused(GroupError):
+    """The standby could not take over safely, and continues to follow the archive. The message says what to do."""
 
 
 class MemberStatus(NamedTuple):
@@ -172,22 +178,23 @@ def _status_without_group(group: GroupMember, unassigned_nodes: tuple[Member, ..
     return found._replace(phase=STANDBY, applied=state.index, state_hash=state.state_hash, log_time_ms=state.now_ms)
 
 
-async def promote(group: GroupMember, principal: str, source_index: int = 0, timeout: float = 10.0) -> Origin:
+async def promote(group: GroupMember, promotion: Promotion, timeout: float = 10.0) -> Origin:
     """Promote a standby, and return its origin when this node is a member of the new group.
 
-    Works on any node. ``source_index`` is the last known index of the followed group. Raises NotStandby,
-    NotBootstrapped and OutcomeUnknown.
+    Works on any node. Raises PromotionRefused, NotStandby, NotBootstrapped and OutcomeUnknown.
     """
-    source = group.setup.source
-    if source is not None and group.standby_state is not None:
-        source.promote(Promotion(principal, group.setup.runtime.wall_ms(), source_index))
+    source = group.setup.source if group.standby_state is not None else None
+    if source is not None:
+        source.promote(promotion)
     elif group.replica is None:
         raise NotBootstrapped(group.waits_for)
-
-    def has_state() -> bool:
-        return group.replica is not None and group.replica.state.index > 0
-
-    await _until(group, has_state, timeout, "all nodes of the standby to start the group")
+    deadline = group.setup.runtime.monotonic() + timeout
+    while group.applied_index == 0:  # a node without a group has no turns in which conditions are evaluated
+        if source is not None and source.refusal is not None:
+            raise PromotionRefused(str(source.refusal))
+        if group.setup.runtime.monotonic() >= deadline:
+            raise OutcomeUnknown(f"the group has not started within {timeout:g} s: {group.waits_for or 'no leader'}")
+        await asyncio.sleep(PROMOTION_POLL_SECONDS)
     origin = _serving(group).state.archive.origin
     if origin is None or origin.promotion is None:
         raise NotStandby("this group did not start as a standby")

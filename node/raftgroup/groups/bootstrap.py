@@ -150,7 +150,7 @@ def decide(group: bytes, own: View, others: Mapping[str, View], given: bytes = b
     if differing:
         return Wait(f"waiting until {', '.join(differing)} find the same members ({names})")
     origins = [view.origin for view in (own, *others.values()) if view.origin is not None]
-    if own.origin != max(origins, key=lambda origin: (origin.index, encode_record(origin)), default=None):
+    if own.origin != max(origins, key=lambda origin: origin.rank, default=None):
         return Wait("waiting for the node with the newest restored state to start the group")
     return Begin(first_incarnation(group, seen, own.origin), seen)
 
@@ -252,6 +252,9 @@ class BootstrapProtocol:
         if self._timer is None:
             return
         seen = tuple(sorted([self._own.member, *(view.member for view in self._views.values())]))
+        if self._source is not None:
+            is_complete = len(seen) == self._own.initial_size
+            self._source.successor = first_incarnation(self._group, seen).hex() if is_complete else ""
         origin = self._source.origin if self._source is not None else None
         has_state = self._source is None or origin is not None
         if seen != self._own.sees and not self._given and has_state:

@@ -58,7 +58,7 @@ class Housekeeping:
         if not self.initial_done:
             self.initial_done = True
             if state.has_foreign_sessions:
-                entries.append(Request(EntryType.RESTORED, msgpack.packb(self._recovery_number)))
+                entries.append(Request(EntryType.RESTORED, msgpack.packb([self._recovery_number, ""])))
             if self._is_new_group and state.machine.version > state.machine_version:  # it has no release to return to
                 self._add(entries, EntryType.SET_MACHINE_VERSION, msgpack.packb(state.machine.version))
             initial = state.machine.initial_commands()

@@ -6,17 +6,19 @@ Programs that only replicate a state machine use ``api.group.Group``, which wrap
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from enum import Enum
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
+from raftgroup.groups.batches import Sequenced, by_command, in_batches, results_of
 from raftgroup.groups.frames import FrameKind
 from raftgroup.groups.identity import MAX_MEMBER_ID
 from raftgroup.groups.local import LocalTransport
 from raftgroup.groups.membership import GroupSetup, Membership
 from raftgroup.groups.recovery import (
     ASK_SECONDS,
+    Note,
     RecoveryRefused,
     check_request,
     is_repeated,
@@ -29,9 +31,7 @@ from raftgroup.groups.state import Applied, ReplicatedState
 from raftgroup.raft import Configuration, HardState, Member, encode_configuration
 from raftgroup.runtime import Conditions, run_on
 from raftgroup.sessions.client import SessionClient
-from raftgroup.sessions.envelope import MAX_BODY_BYTES
 from raftgroup.sessions.errors import (
-    CommandFailed,
     GroupError,
     MemberStopped,
     NotBootstrapped,
@@ -39,13 +39,11 @@ from raftgroup.sessions.errors import (
     Unavailable,
 )
 from raftgroup.sessions.state import Result
-from raftgroup.state_machine import ByteStateMachine, RawEvent
+from raftgroup.state_machine import ByteStateMachine
 from raftgroup.storage import Health, Identity, StorageStatistics, Store, add_ancestor, ancestors, set_aside
 from raftgroup.tracing import Tracer
 
 BATCH_COMMANDS = 1000
-
-Sequenced = list[tuple[tuple[int, int], RawEvent]]  # the events of one command, each with its sequence
 
 
 class Consistency(Enum):
@@ -60,6 +58,14 @@ class QueryResult(NamedTuple):
     at: int
 
 
+class Archiving(Protocol):
+    """What a member needs from ``archive.writer.Archiver``."""
+
+    def hurry(self, index: int) -> None: ...
+
+    async def fence_for_recovery(self, replica: Replica, successor: bytes, force: bool) -> str: ...
+
+
 class GroupMember:
     """One member of a group. Create it with ``open``, and call all methods on its event loop."""
 
@@ -67,6 +73,7 @@ class GroupMember:
         self.setup = setup
         self.on_applied: list[Callable[[Applied], None]] = []
         self.on_change: list[Callable[[], None]] = []
+        self.archiver: Archiving | None = None
         self._runtime = setup.runtime
         self._conditions = Conditions()
         self._session: SessionClient | None = None
@@ -128,13 +135,15 @@ class GroupMember:
 
     # --- recovery from a lost majority --------------------------------------------------------------------------------
 
-    async def recover(self, survivor: Member, last_term: int, last_index: int, principal: str = "") -> bytes:
+    async def recover(
+        self, survivor: Member, last_term: int, last_index: int, principal: str = "", force: bool = False
+    ) -> bytes:
         """Recover from a lost majority, with this member as the only voter. Return the new incarnation.
 
         The module ``recovery`` describes the procedure. A request can be repeated, during the recovery or later, and
         returns the same incarnation. Raises RecoveryRefused and NotBootstrapped. If the member is stopped meanwhile,
         raises Unavailable if nothing has changed yet, and OutcomeUnknown otherwise. ``principal`` is the caller's name
-        for the audit trail.
+        for the audit trail. ``force`` continues if the archive can't be fenced or read, or has more than this log.
         """
         request = (survivor, last_term, last_index)
         if self._recovering not in (None, request):
@@ -143,11 +152,11 @@ class GroupMember:
         async with self._recovery_lock:  # a repeated request finds the recovery completed
             self._recovering = request
             try:
-                return await self._recover(*request, principal)
+                return await self._recover(*request, principal, force)
             finally:
                 self._recovering = None
 
-    async def _recover(self, survivor: Member, last_term: int, last_index: int, principal: str) -> bytes:
+    async def _recover(self, survivor: Member, last_term: int, last_index: int, principal: str, force: bool) -> bytes:
         membership, replica = self._membership, self._member()
         if membership is None or self._reentering.locked():
             raise NotBootstrapped("the group is being opened")
@@ -164,12 +173,18 @@ class GroupMember:
         new_id = self._runtime.random.randrange(1, MAX_MEMBER_ID)
         configuration = encode_configuration(Configuration((Member(identity.name, new_id),)))
         recovered = recovered_identity(identity, end, new_id, configuration)
+        forced = "" if replica.state.archive.branch is None else "this member has no access to the archive of its group"
+        if self.archiver is not None:
+            forced = await self.archiver.fence_for_recovery(replica, recovered.incarnation, force)
+            check_request(own, survivor, (node.last_term, node.last_index), end, bool(node.leader))
+        elif forced and not force:
+            raise RecoveryRefused(f"{forced}; configure it, or force the recovery")
         replica.stop()
         await self._remember_ancestor(identity.incarnation, recovered.incarnation)
         if self._closed:
             raise Unavailable("stopped")
         await self._write_identity(membership, recovered, HardState(node.term + 1, 0, node.commit))
-        await self._reenter(move_directory_aside=False, recovered_by=principal)
+        await self._reenter(move_directory_aside=False, note=Note(principal, forced))
         return recovered.incarnation
 
     async def _write_identity(self, membership: Membership, identity: Identity, hard_state: HardState) -> None:
@@ -218,7 +233,7 @@ class GroupMember:
 
     # --- changing from one membership to the next ---------------------------------------------------------------------
 
-    async def _reenter(self, move_directory_aside: bool, recovered_by: str = "") -> None:
+    async def _reenter(self, move_directory_aside: bool, note: Note | None = None) -> None:
         """End this membership and start the next one, with the same channel.
 
         A removed member waits until it is added to the same group again. It never starts another group.
@@ -241,7 +256,7 @@ class GroupMember:
                 await run_on(worker, lambda: set_aside(setup.filesystem, setup.directory, incarnation))
                 worker.close()
             if not self._closed:
-                self._membership = await Membership.enter(setup, self._entered, self._leave, recovered_by)
+                self._membership = await Membership.enter(setup, self._entered, self._leave, note)
         self._changed()
 
     def _entered(self, replica: Replica) -> None:
@@ -342,6 +357,17 @@ class GroupMember:
     def applied_index(self) -> int:
         return self.replica.state.index if self.replica is not None else 0
 
+    @property
+    def safe_index(self) -> int:
+        """The index up to which the entries survive every takeover that is not forced.
+
+        Only these may have effects outside of the group. They are committed and, if the group has an archive, archived.
+        It is 0 on a standby, in a copy for inspection, and in a demoted group.
+        """
+        if self.replica is None or (archive := self.replica.state.archive).demotion is not None or archive.is_copy:
+            return 0
+        return self.applied_index if archive.branch is None and self.archiver is None else archive.position.index
+
     def _present_membership(self) -> Membership:
         if self._membership is None:
             raise NotBootstrapped("the group is being opened")
@@ -376,7 +402,7 @@ class GroupMember:
         machine = self._member().state.machine
         if self._session is None:
             self._session = SessionClient(self._runtime, LocalTransport(self._member()))
-        batches = list(_batches(machine, commands, BATCH_COMMANDS))
+        batches = list(in_batches(machine, commands, BATCH_COMMANDS))
         futures = [self._submit(self._session, count, body) for count, body in batches]
         try:
             async with asyncio.timeout(timeout):
@@ -388,7 +414,7 @@ class GroupMember:
             if isinstance(answer, BaseException):
                 raise self._with_cause(answer)
             events += answer
-        return _results(machine, events)
+        return results_of(machine, events)
 
     def _submit(self, session: SessionClient, count: int, body: bytes) -> asyncio.Future[list[Sequenced]]:
         future: asyncio.Future[list[Sequenced]] = asyncio.get_running_loop().create_future()
@@ -400,7 +426,7 @@ class GroupMember:
             elif error is not None:
                 future.set_exception(error)
             elif answer is not None:
-                future.set_result(_by_command(answer, count))
+                future.set_result(by_command(answer, count))
 
         self._unanswered.add(future)
         session.submit(count, body, done)
@@ -475,6 +501,12 @@ class GroupMember:
             raise self._why_stopped()
         await self._conditions.until(predicate, timeout, what)
 
+    async def until_safe(self, index: int, timeout: float) -> None:
+        """Wait until ``safe_index`` reaches ``index``, and let the archive cut an object early. Raises as ``until``."""
+        if self.archiver is not None:
+            self.archiver.hurry(index)
+        await self.until(lambda: self.safe_index >= index, timeout, f"index {index} to be archived")
+
     def when(self, timeout: float | None = None) -> When:
         """Wait for a condition, for example ``await group.when(10).online()``. Raises TimeoutError."""
         return When(self, timeout)
@@ -526,43 +558,3 @@ class Committed:
         """Wait until this member has applied the entry at ``index``."""
         member = self._member
         await member.until(lambda: member.applied_index >= index, self._timeout, f"index {index} to be applied")
-
-
-def _batches(machine: ByteStateMachine, commands: Sequence[Any], most: int) -> Iterator[tuple[int, bytes]]:
-    """Yield the count and the body of batches that have up to ``most`` commands and fit into a log entry."""
-    for start in range(0, len(commands), most):
-        batch = commands[start : start + most]
-        body = machine.encode(batch)
-        if len(body) <= MAX_BODY_BYTES:
-            yield len(batch), body
-        elif len(batch) > 1:
-            yield from _batches(machine, batch, len(batch) // 2)
-        else:
-            raise ValueError(f"a command can have at most {MAX_BODY_BYTES} bytes, not {len(body)}")
-
-
-def _results(machine: ByteStateMachine, commands: list[Sequenced]) -> list[Any]:
-    """Return the result of each command. If some have failed, raise the first failure with all results."""
-    results: list[Any] = []
-    first: CommandFailed | None = None
-    for position, events in enumerate(commands):
-        try:
-            results.append(machine.result(events))
-        except CommandFailed as error:
-            error.position, error.results = position, results
-            results.append(error)
-            first = first or error
-    if first is not None:
-        if len(results) > 1:
-            first.add_note(f"The command is at position {first.position}; see `results` for the others.")
-        raise first
-    return results
-
-
-def _by_command(result: Result, count: int) -> list[Sequenced]:
-    """Return the events of each command of a batch."""
-    results: list[Sequenced] = [[] for _ in range(count)]
-    for ordinal, event in enumerate(result.events[result.start :], result.ordinal + result.start):
-        if event[1] >= 0:
-            results[event[1]].append(((result.log_index, ordinal), event))
-    return results

@@ -16,7 +16,7 @@ from raftgroup.groups.frames import Announce, Frame, FrameKind, LogEnd, LogEndWa
 from raftgroup.groups.identity import MAX_MEMBER_ID
 from raftgroup.groups.log_verification import LogVerification, marks_in
 from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.recovery import recovered_entries
+from raftgroup.groups.recovery import Note, recovered_entries
 from raftgroup.groups.replica import Phase, Replica
 from raftgroup.groups.snapshots import ContradictoryData, meta_of, restored_state
 from raftgroup.groups.source import Source, adopt_first_snapshot, write_first_snapshot
@@ -96,7 +96,7 @@ class Membership:
         setup: GroupSetup,
         on_entered: Callable[[Replica], None],
         on_obsolete: Callable[[], None],
-        recovered_by: str = "",
+        note: Note | None = None,
     ) -> Membership:
         """Open or create the data directory, and take part in the group.
 
@@ -104,7 +104,7 @@ class Membership:
         moved aside, because the group continues without it. The directory may belong to an older incarnation than the
         configured one. Then the group was recovered without this member. It doesn't take part, because the members of
         the old incarnation could form a majority. The directory becomes obsolete when a member of the configured
-        incarnation is connected. ``recovered_by`` is the principal whose recovery this call completes.
+        incarnation is connected. ``note`` is the principal whose recovery this call completes.
 
         Raises DecoderDiffers, and what ``Store.open`` raises if the directory is in use or damaged.
         """
@@ -133,7 +133,7 @@ class Membership:
             membership.superseded_by = setup.options.incarnation
             membership._ask_for_incarnations()
         elif identity.incarnation or recovered.snapshot is not None:
-            await membership._start(recovered, recovered_by=recovered_by)
+            await membership._start(recovered, note=note)
         else:
             left = await run_on(worker, lambda: previous_incarnation(setup.filesystem, setup.directory))
             membership._find_group(setup.options.incarnation or left)
@@ -240,14 +240,16 @@ class Membership:
             self.identity = await adopt_first_snapshot(self.store, setup.group_id, own, snapshot, state.archive.origin)
         return state
 
-    async def _start(self, recovered: Recovered, state: ReplicatedState | None = None, recovered_by: str = "") -> None:
+    async def _start(
+        self, recovered: Recovered, state: ReplicatedState | None = None, note: Note | None = None
+    ) -> None:
         snapshot = recovered.snapshot
         state = await self._state_of(snapshot, state)
         configuration = decode_configuration((snapshot or self.identity).configuration)
         configuration_index = snapshot.configuration_index if snapshot is not None else 0
         entries = [Entry(*entry) for entry in recovered.entries]
         hard_state = HardState(*recovered.hard_state)
-        missing = recovered_entries(self._setup.group_id, self.identity, hard_state, entries, snapshot, recovered_by)
+        missing = recovered_entries(self._setup.group_id, self.identity, hard_state, entries, snapshot, note)
         if missing:
             durable = asyncio.Event()
             self.store.write(None, missing, durable.set)

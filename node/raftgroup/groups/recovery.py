@@ -1,7 +1,8 @@
 """Recovery of a group that has lost the majority of its members: one survivor continues alone.
 
 An administrator starts the recovery. The request names the survivor and the last term and index of its log, so that an
-outdated request is rejected. It is also rejected if a reachable member has a longer log. Then the survivor
+outdated request is rejected. It is also rejected if a reachable member has a longer log. If the group has an
+archive, the recovery fences it, and is rejected if the survivor lacks its last entry. Then the survivor
 
 1. writes a new incarnation, a new member id and a higher term in one durable step. The new incarnation is derived from
    the old one, the survivor and the end of its log;
@@ -9,7 +10,7 @@ outdated request is rejected. It is also rejected if a reachable member has a lo
    sessions and discards the idempotency keys, because they may refer to lost entries.
 
 After a crash between the two steps, the next start completes the second one (``recovered_entries``). The entry then
-lacks the administrator's name.
+lacks its ``Note``.
 
 Old members may return, even a majority of them. When the new incarnation is configured on all nodes, the old
 directories don't take part, and are moved aside when a member of the new incarnation is connected. The survivor's
@@ -20,6 +21,7 @@ isn't configured.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 import msgpack
 
@@ -36,6 +38,13 @@ ASK_SECONDS = 2.0
 
 class RecoveryRefused(GroupError):
     """The request doesn't match the state of the group."""
+
+
+class Note(NamedTuple):
+    """What the log records about a recovery: who requested it, and what it was forced to do without."""
+
+    principal: str = ""
+    forced: str = ""
 
 
 def longer_logs(log_ends: Mapping[str, tuple[int, int]], own_end: tuple[int, int]) -> list[str]:
@@ -78,7 +87,7 @@ def recovered_entries(
     hard_state: HardState,
     entries: Sequence[Entry],
     snapshot: SnapshotInfo | None,
-    principal: str = "",
+    note: Note | None = None,
 ) -> list[Entry]:
     """Return the entries that an interrupted recovery still has to append; none for any other directory.
 
@@ -97,7 +106,8 @@ def recovered_entries(
         return []
     last_index = entries[-1].index if entries else snapshot.index if snapshot is not None else 0
     number = int.from_bytes(identity.incarnation[:4], "big") % MAX_RECOVERY_NUMBER + 1
-    request = Request(EntryType.RECOVERY, msgpack.packb(number))
+    principal, forced = note or Note()
+    request = Request(EntryType.RECOVERY, msgpack.packb([number, forced]))
     recovery = encode_entry([encode_proposal(Proposal([request], principal, Role.ADMIN))], 0)
     return [
         Entry(last_index + 1, hard_state.term, EntryKind.CONFIGURATION, identity.configuration),

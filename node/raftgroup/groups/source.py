@@ -32,9 +32,15 @@ FIRST_TERM = 1
 class Source(Protocol):
     """Provides the first state of a group. ``archive.source`` implements it."""
 
-    state: ReplicatedState | None  # None until it is complete; a standby then keeps applying entries to it
     origin: Origin | None  # set at most once; ``state`` doesn't change any more
     is_standby: bool
+    refusal: Exception | None  # why the last promotion has failed; the node is still a standby
+    successor: str  # names the new group before it has an incarnation; empty until all its nodes are connected
+
+    @property
+    def state(self) -> ReplicatedState | None:
+        """None until it is complete; a standby then keeps applying entries to it."""
+        ...
 
     @property
     def waits_for(self) -> str:
@@ -44,7 +50,7 @@ class Source(Protocol):
     def start(self, on_origin: Callable[[], None]) -> None: ...
 
     def promote(self, promotion: Promotion) -> None:
-        """Make a standby stop following, and set its origin. Later calls have no effect."""
+        """Make a standby take over, and set its origin or its refusal. Until then, further calls have no effect."""
         ...
 
     def stop(self) -> None:

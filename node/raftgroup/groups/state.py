@@ -12,6 +12,9 @@ A committed entry changes the state in the same way on every member, and has no 
 Log time (``now_ms``) is used for dates, such as the end of a lease. It follows the voters' clocks and never
 decreases. If they were ahead, it stands still until they reach it, or until an administrator sets it back. Elapsed time
 (``elapsed_ms``) is used for durations. It advances only while there is a leader. See ``LeaderClocks``.
+
+While the group is demoted, the state machine is not called and no session begins or ends. Repeated requests still get
+their stored results.
 """
 
 from __future__ import annotations
@@ -21,10 +24,21 @@ from typing import Any, NamedTuple
 
 import msgpack
 from msgspec import Struct
+from msgspec.structs import replace
 
-from raftgroup.groups.archive_state import NO_ARCHIVE, ArchiveState, Cut, Origin, Position, decode_record, encode_record
+from raftgroup.groups.archive_state import (
+    NO_ARCHIVE,
+    ArchiveState,
+    Change,
+    Cut,
+    Demotion,
+    Origin,
+    Position,
+    decode_record,
+    encode_record,
+)
 from raftgroup.groups.settings import Settings, changed, restored, shares
-from raftgroup.packing import PackedEvents, shown, unpack
+from raftgroup.packing import PackedEvents, concatenated, shown, unpack
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Proposal, Request, UnknownFormat, decode_entry
 from raftgroup.sessions.idempotency_keys import MAX_DIGEST_BYTES, MAX_KEY_BYTES, IdempotencyKeys
@@ -126,6 +140,8 @@ class ReplicatedState:
 
     def is_due(self, now_ms: int, elapsed_ms: int) -> bool:
         """Return whether a TICK entry with these times would do anything."""
+        if self.archive.demotion is not None:
+            return False
         deadline, timeout = self.machine.next_deadline(), self.machine.next_timeout()
         if deadline is not None and deadline <= max(now_ms, self.now_ms):
             return True
@@ -144,6 +160,8 @@ class ReplicatedState:
         """Turn the state of another group into the first state of a new one. This change uses up one index."""
         self.index += 1
         self.archive = ArchiveState(origin=origin)
+        if origin.takeover is not None:
+            self.archive = replace(self.archive, branch=origin.takeover.branch, forced=origin.takeover.forced)
         self.marks = {}
         self.recovery_number = 0
 
@@ -170,7 +188,7 @@ class ReplicatedState:
         context.machine_version = self.machine_version
         context.machine_bytes = self.shares.machine
         self._entry = Applied(index, self.now_ms, (), entry_type, envelope.proposals, first.metadata)
-        if self.sessions.are_due(self.elapsed_ms):
+        if self.sessions.are_due(self.elapsed_ms) and self.archive.demotion is None:
             self._closed(self.sessions.take_due(self.elapsed_ms))
         return self._entry
 
@@ -182,13 +200,15 @@ class ReplicatedState:
             context.session = request.session
             if request.type in _FOR_ADMINS and proposal.role != Role.ADMIN:
                 yield self._result(Outcome.NOT_PERMITTED)
+            elif self.archive.demotion is not None and request.type in _FROZEN:
+                yield self._result(Outcome.DEMOTED)
             else:
                 yield _HANDLERS[request.type](self, request)
 
     def end(self) -> None:
         """Complete the entry after its last proposal."""
         entry = self._entry
-        entry.now_ms, entry.events = self.now_ms, _concatenated(self._events, self._event_count)
+        entry.now_ms, entry.events = self.now_ms, concatenated(self._events, self._event_count)
         self._events, self._event_count = [], 0
         self.index = entry.log_index
         self.is_within_entry = False
@@ -232,7 +252,9 @@ class ReplicatedState:
         if not isinstance(session, Session):
             return self._result(session, request.session)
         known = sessions.find_batch(session, first, commands, body)
-        if known is None:
+        if known is None and self.archive.demotion is not None:
+            result = self._result(Outcome.DEMOTED)
+        elif known is None:
             result = self._record(self.machine.apply(self._context, body, commands))
             size = len(body) + EVENT_BYTES * (self._event_count - result.ordinal)
             sessions.keep(session, KeptResult(first, commands, body, False, result, size), self._bounds)
@@ -257,6 +279,8 @@ class ReplicatedState:
         kept = self.keys.find(principal, key, since_ms)
         if kept is not None:
             return kept.replay() if kept.body == digest else self._result(Outcome.KEY_REUSED, kept.result.log_index)
+        if self.archive.demotion is not None:
+            return self._result(Outcome.DEMOTED)
         result = self._record(self.machine.apply(self._context, body, request.commands))
         kept = KeptResult(1, request.commands, digest, True, result, len(body) + EVENT_BYTES * len(result.events))
         self.keys.keep(principal, key, kept, self.elapsed_ms, self.settings.max_keys, self.shares.keys)
@@ -343,15 +367,25 @@ class ReplicatedState:
         return self._result()
 
     def _recovery(self, request: Request) -> Result:
-        number = _unpacked(request.body)
-        if type(number) is not int or not 1 <= number <= MAX_RECOVERY_NUMBER:
+        fields = _unpacked(request.body)
+        if type(fields) is not list or [*map(type, fields)] != [int, str] or not 1 <= fields[0] <= MAX_RECOVERY_NUMBER:
             return self._result(Outcome.MALFORMED)
-        self.recovery_number = number
+        is_recovery = request.type is EntryType.RECOVERY
+        origin = self.archive.origin if self.has_foreign_sessions else None
+        predecessors = int(is_recovery)
+        if origin is not None:  # a recovery can come before RESTORED, and then replaces it
+            predecessors += origin.takeover.predecessors if origin.takeover is not None else 1
+        if is_recovery:
+            self.archive = self.archive.recovered(fields[1])
+        self.recovery_number = fields[0]
+        counters = origin.counters if origin is not None else self.machine.counters()
+        self._record(self.machine.taken_over(self._context, counters, predecessors))
         sessions = list(self.sessions.by_id.values())
         for session in sessions:
             self.sessions.remove(session)
         self._closed(sessions)
-        self.keys = IdempotencyKeys()
+        if origin is None or origin.promotion is None or not origin.promotion.token:  # keys may refer to lost entries
+            self.keys = IdempotencyKeys()
         return self._result()
 
     def _restored(self, request: Request) -> Result:
@@ -369,6 +403,25 @@ class ReplicatedState:
         if archive.last_cut >= self._context.index:
             return self._result(Outcome.MALFORMED)
         self.archive = archive
+        return self._result()
+
+    def _archive_changed(self, request: Request) -> Result:
+        try:
+            self.archive = self.archive.with_change(decode_record(request.body, Change))
+        except ValueError:
+            return self._result(Outcome.MALFORMED)
+        return self._result()
+
+    def _demote(self, request: Request) -> Result:
+        fence = _unpacked(request.body)
+        if type(fence) is not str:
+            return self._result(Outcome.MALFORMED)
+        demotion = self.archive.demotion or Demotion(self._context.index, self.state_hash)
+        self.archive = replace(self.archive, demotion=replace(demotion, fence=fence or demotion.fence))
+        return self._result()
+
+    def _undemote(self, request: Request) -> Result:
+        self.archive = replace(self.archive, demotion=None)
         return self._result()
 
     def _set_log_time_back(self, request: Request) -> Result:
@@ -475,16 +528,6 @@ class ReplicatedState:
         return int(contents_hash)
 
 
-def _concatenated(parts: list[Sequence[RawEvent]], count: int) -> Sequence[RawEvent]:
-    """Return the ``count`` events of all parts as one sequence. Packed events stay packed."""
-    if len(parts) == 1:
-        return parts[0]
-    packed = [part.data for part in parts if type(part) is PackedEvents]
-    if count and len(packed) == len(parts):
-        return PackedEvents(b"".join(packed), count, 0)
-    return [event for part in parts for event in part]
-
-
 def _in_chunks(kind: bytes, rows: Iterable[tuple[list[Any], int]]) -> Iterator[bytes]:
     """Pack rows, given with their approximate sizes, into chunks of about _CHUNK_BYTES or one row."""
     chunk: list[list[Any]] = []
@@ -523,7 +566,11 @@ _FOR_ADMINS = {
     EntryType.ARCHIVE_CUT,
     EntryType.ARCHIVED,
     EntryType.RESTORED,
+    EntryType.ARCHIVE_CHANGED,
+    EntryType.DEMOTE,
+    EntryType.UNDEMOTE,
 }
+_FROZEN = {EntryType.PLAIN_COMMANDS, EntryType.OPEN_SESSION, EntryType.CLOSE_SESSION, EntryType.TICK}
 _HANDLERS: dict[int, Callable[[ReplicatedState, Request], Result]] = {
     EntryType.COMMANDS: ReplicatedState._commands,
     EntryType.PLAIN_COMMANDS: ReplicatedState._plain_commands,
@@ -542,4 +589,7 @@ _HANDLERS: dict[int, Callable[[ReplicatedState, Request], Result]] = {
     EntryType.ARCHIVE_CUT: ReplicatedState._archive_progress,
     EntryType.ARCHIVED: ReplicatedState._archive_progress,
     EntryType.RESTORED: ReplicatedState._restored,
+    EntryType.ARCHIVE_CHANGED: ReplicatedState._archive_changed,
+    EntryType.DEMOTE: ReplicatedState._demote,
+    EntryType.UNDEMOTE: ReplicatedState._undemote,
 }

@@ -32,7 +32,7 @@ from raftgroup.sessions.state import Outcome
 from raftgroup.tracing import Context
 
 _RETRIED = (Outcome.SEQUENCE_GAP, Outcome.SESSION_UNKNOWN)
-_NUMBER_NOT_USED = (Outcome.NOT_OWNER, Outcome.NOT_PERMITTED, Outcome.MALFORMED)
+_NUMBER_NOT_USED = (Outcome.NOT_OWNER, Outcome.NOT_PERMITTED, Outcome.MALFORMED, Outcome.DEMOTED)
 
 Answered = Callable[[Any, GroupError | None], None]
 

@@ -56,12 +56,15 @@ class EntryType(IntEnum):
     CHECK_RESULT = 9  # body: msgpack [index of the check, hash of the majority or nil]
     CONFIGURE = 10  # body: msgpack map of settings
     SET_MACHINE_VERSION = 11  # body: msgpack int
-    RECOVERY = 12  # ends all sessions and keys after a lost majority; body: msgpack int, the recovery number
+    RECOVERY = 12  # ends all sessions and keys after a lost majority; body: msgpack [recovery number, forced]
     SET_LOG_TIME_BACK = 13  # sets log time to the time of this entry, even if it is earlier
     MARK = 14  # the log of the sender has reached an index; body: msgpack int
     ARCHIVE_CUT = 15  # an object of the archive ends at a consistency check; body: ``groups.archive_state.Cut``
     ARCHIVED = 16  # the archive is complete up to an index; body: ``groups.archive_state.Position``
     RESTORED = 17  # like RECOVERY, in a group that started from an archive; only the first one has an effect
+    ARCHIVE_CHANGED = 18  # the place of the archive, or a hole in it; body: ``groups.archive_state.Change``
+    DEMOTE = 19  # no commands are executed any more; body: msgpack str, the fence that was found, or empty
+    UNDEMOTE = 20
 
 
 COMMAND_TYPES = frozenset((EntryType.COMMANDS, EntryType.PLAIN_COMMANDS, EntryType.KEYED_COMMANDS))

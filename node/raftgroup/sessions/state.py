@@ -63,6 +63,7 @@ class Outcome(IntEnum):
     NOT_PERMITTED = 9  # the role doesn't allow this
     TOO_MANY_OF_PRINCIPAL = 10  # detail: the limit for one principal
     CLOCKS_UNKNOWN = 11  # the leader doesn't know the clocks of enough voters
+    DEMOTED = 12  # another group has taken over, or is about to
 
 
 class Result(Struct, gc=False):

@@ -12,15 +12,21 @@ from raftgroup.archive.bucket import ArchiveError, Reason
 class FaultyBucket:
     """A ``Bucket``. It has no faults until its attributes are set."""
 
-    url = "memory://"
-
-    def __init__(self, random: Random | None = None) -> None:
+    def __init__(self, random: Random | None = None, url: str = "memory://first") -> None:
+        self.url = url
+        self.places = {url: self}  # all buckets of the store
         self.objects: dict[str, bytes] = {}
         self.failure_rate = 0.0  # of requests, and again of their answers
         self.longest_delay = 0.0  # seconds, in each direction
         self.is_full = False
         self.on_create: Callable[[str, bytes], None] = lambda name, data: None  # also if the name exists
         self._random = random or Random(0)
+
+    def at(self, url: str) -> FaultyBucket:
+        if url not in self.places:
+            self.places[url] = FaultyBucket(self._random, url)
+            self.places[url].places = self.places
+        return self.places[url]
 
     async def create(self, name: str, data: bytes) -> bool:
         await self._travel()
@@ -45,6 +51,11 @@ class FaultyBucket:
 
     async def names(self, folder: str, after: str = "") -> list[str]:
         found = [name for name in self.objects if name.startswith(folder + "/") and name > after]
+        await self._travel()
+        return self._random.sample(found, len(found))
+
+    async def folders(self) -> list[str]:
+        found = sorted({name.partition("/")[0] for name in self.objects if "/" in name})
         await self._travel()
         return self._random.sample(found, len(found))
 

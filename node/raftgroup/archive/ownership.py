@@ -1,0 +1,261 @@
+"""A running group's right to write at a place: it claims the place, opens a branch there, and obeys its fence.
+
+The place is replicated state, so all members write at the same one, whatever their configuration says.
+
+=====================================  ==============================================================================
+state                                  what a member does
+=====================================  ==============================================================================
+no place, or not the configured one    claims the configured place, which must be empty (``Claimed``)
+a second place is claimed              fences the present branch with the name of the new place (``Left``)
+the branch is not of its incarnation   fences that branch, unless a recovery has done so, and opens one (``Opened``)
+its branch has a fence                 demotes the group
+=====================================  ==============================================================================
+
+Each step can be repeated, by any member. During a rolling update, one with the old credentials can leave the old place.
+"""
+
+from __future__ import annotations
+
+import asyncio
+
+import msgpack
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from msgspec.structs import replace
+
+from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
+from raftgroup.archive.fences import Fence, Fenced, claim, create_fence, read_fence, succeed
+from raftgroup.archive.objects import Log, branch_name, encode, public_key_of
+from raftgroup.archive.reader import Archive, incarnations_in
+from raftgroup.groups.archive_state import Branch, Change, Claimed, Left, Opened, encode_record
+from raftgroup.groups.member import GroupMember
+from raftgroup.groups.recovery import RecoveryRefused
+from raftgroup.groups.replica import Replica
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import EntryType, Request
+from raftgroup.sessions.errors import GroupError
+from raftgroup.sessions.state import Result
+from raftgroup.storage import StorageError
+
+READ_SECONDS = 5.0
+
+
+class Ownership:
+    """``bucket`` and ``key`` are those that this member was configured with. Methods raise ArchiveError, GroupError."""
+
+    def __init__(self, group: GroupMember, bucket: Bucket, key: Ed25519PrivateKey) -> None:
+        self.public_key = public_key_of(key)
+        self._group = group
+        self._bucket = bucket
+        self._key = key
+        self._archive = Archive(bucket, [self.public_key])
+
+    def archive_of(self, branch: Branch) -> Archive:
+        """Return the archive that contains a branch."""
+        if (self._archive.bucket.url, self._archive.keys) != (branch.url, [branch.public_key]):
+            self._archive = Archive(self._bucket.at(branch.url), [branch.public_key])
+        return self._archive
+
+    def writable_branch(self, replica: Replica) -> Branch | None:
+        """Return the branch of the group if this member can write its objects."""
+        archive, branch = replica.state.archive, replica.state.archive.branch
+        if branch is None or not _is_open(replica, branch) or archive.is_fenced:
+            return None
+        return branch if branch.public_key == self.public_key else None
+
+    def has_work(self, replica: Replica) -> bool:
+        """Return whether ``advance`` has something to do or to report."""
+        archive, branch = replica.state.archive, self.writable_branch(replica)
+        if archive.is_fenced:
+            return False
+        return branch is None or branch.url != self._bucket.url or archive.next_branch is not None
+
+    async def advance(self, replica: Replica) -> None:
+        """Do the next step of the table."""
+        await _catch_up(replica)
+        archive, branch = replica.state.archive, replica.state.archive.branch
+        if archive.is_copy:
+            raise ArchiveError(Reason.FOREIGN, "this group is a copy for inspection, and can't have an archive")
+        if branch is None:
+            await self._claim(replica, None)
+        elif not _is_open(replica, branch):
+            await self._open(replica, branch)
+        elif archive.next_branch is not None:
+            await self._leave(replica, branch, archive.next_branch)
+        elif branch.url != self._bucket.url:
+            await self._claim(replica, branch)
+        else:
+            self._require_key(branch)
+
+    async def _claim(self, replica: Replica, old: Branch | None) -> None:
+        bucket = self._bucket
+        if old is not None and await incarnations_in(bucket):
+            message = f"the archive is at {old.url}, and can't move to {bucket.url}, which is not empty"
+            raise ArchiveError(Reason.FOREIGN, message)
+        new = Branch(await claim(bucket, _own(replica), await self._predecessors(replica)), bucket.url, self.public_key)
+        if old is not None:
+            new = replace(new, parent_url=old.url, parent_key=old.public_key)
+        await change(replica, Claimed(new))
+
+    async def _leave(self, replica: Replica, branch: Branch, following: Branch) -> None:
+        bucket, own = self.archive_of(branch).bucket, Fence(following.incarnation, following.url)
+        if (found := await create_fence(bucket, branch.number, own)) != own:
+            raise await _demote(replica, Fenced(bucket, branch.number, found))
+        await change(replica, Left(branch.url))
+
+    async def _open(self, replica: Replica, old: Branch) -> None:
+        self._require_key(old)
+        own, bucket = _own(replica), self.archive_of(old).bucket
+        predecessors = await self._predecessors(replica)
+        if not old.number:
+            await claim(bucket, old.incarnation, (own, *predecessors))  # a forced takeover may not have done it
+        try:
+            number = await succeed(bucket, old.number, own, predecessors)
+        except Fenced as fenced:
+            # After two recoveries, only the survivor can tell a fence of the first one from that of a rival.
+            if fenced.fence.url != bucket.url or await self._ancestors():
+                await _demote(replica, fenced)
+            raise
+        branch = replace(old, incarnation=own, number=number)
+        if old.number:
+            shared = replica.state.archive.position.index
+            branch = Branch(own, old.url, old.public_key, number, old.incarnation, shared)
+        await bucket.create(branch_name(own), encode(branch_name(own), branch, self._key))
+        await change(replica, Opened(branch))
+
+    async def repair(self, replica: Replica, branch: Branch) -> None:
+        """Write the record of the branch again if it is lost, and the claim if the whole place was emptied."""
+        bucket, name = self.archive_of(branch).bucket, branch_name(branch.incarnation)
+        if not await bucket.exists(name):
+            if branch.incarnation not in await incarnations_in(bucket):
+                await claim(bucket, branch.incarnation, await self._predecessors(replica))
+            await bucket.create(name, encode(name, branch, self._key))
+
+    async def obey_fence(self, replica: Replica, branch: Branch) -> None:
+        """If the branch has a fence, raise Fenced. Demote the group, unless it has left the place itself."""
+        bucket = self.archive_of(branch).bucket
+        if (found := await read_fence(bucket, branch.number)) is None:
+            return
+        await _catch_up(replica)
+        archive, fenced = replica.state.archive, Fenced(bucket, branch.number, found)
+        following = archive.next_branch
+        if archive.branch != branch or (following and found == Fence(following.incarnation, following.url)):
+            raise GroupError(str(fenced))
+        raise await _demote(replica, fenced)
+
+    async def undemote(self, replica: Replica, principal: str) -> None:
+        """Let a demoted group execute commands again. Raises Fenced while its branch has a fence."""
+        await _catch_up(replica)
+        branch = replica.state.archive.branch
+        if branch is not None and _is_open(replica, branch):  # otherwise the opening looks for the fence
+            bucket = self.archive_of(branch).bucket
+            if (found := await read_fence(bucket, branch.number)) is not None:
+                raise Fenced(bucket, branch.number, found, "; delete it only if this successor has never started")
+        await propose(replica, EntryType.UNDEMOTE, b"", principal)
+
+    async def fence_for_recovery(self, replica: Replica, successor: bytes, force: bool) -> str:
+        """Fence the archive, and check that this member's log contains its last entry. Raises RecoveryRefused.
+
+        With ``force``, return what has failed instead. The fence of another successor is always obeyed.
+        """
+        own, branch = _own(replica), replica.state.archive.branch
+        try:
+            predecessors = (own, *await self._predecessors(replica))
+            if branch is None:
+                branch = Branch(own, self._bucket.url, self.public_key)
+            archive = self.archive_of(branch)
+            if not force:
+                await _require_last_entry(archive, replica)  # so that most refusals leave no fence behind
+            if not branch.number:
+                await claim(archive.bucket, successor.hex(), predecessors)
+            await succeed(archive.bucket, branch.number, successor.hex(), predecessors)
+            await _require_last_entry(archive, replica)
+        except Fenced as fenced:
+            raise RecoveryRefused(f"{fenced}; use this successor, or supersede it with a restore") from fenced
+        except ArchiveError as error:
+            if not force:
+                advice = "restore from the archive instead, or force the recovery and reconcile afterwards"
+                raise RecoveryRefused(f"{error}; {advice}") from error
+            return str(error)
+        return ""
+
+    def _require_key(self, branch: Branch) -> None:
+        if branch.public_key != self.public_key:
+            keys = f"{branch.url} has the public key {branch.public_key}, but this member has {self.public_key}"
+            raise ArchiveError(Reason.WRONG_KEY, f"{keys}; a new key needs a new place")
+
+    async def _predecessors(self, replica: Replica) -> list[str]:
+        """Return the earlier names of this group in claims and fences, as far as this member knows them."""
+        archive = replica.state.archive
+        takeover = archive.origin.takeover if archive.origin is not None else None
+        branches = (archive.branch, takeover.branch if takeover is not None else None)
+        return [*(branch.incarnation for branch in branches if branch is not None), *await self._ancestors()]
+
+    async def _ancestors(self) -> list[str]:
+        try:
+            return [ancestor.hex() for ancestor in await self._group.ancestors()]
+        except (OSError, StorageError) as error:
+            raise ArchiveError(Reason.UNAVAILABLE, f"can't read the data directory: {error}") from error
+
+
+async def abandon(replica: Replica, url: str, principal: str) -> None:
+    """Leave the place ``url`` without a fence, for a new place or for none. Raises GroupError.
+
+    A takeover from this place would lack all later entries, and would not stop the group.
+    """
+    await change(replica, Left(url, is_forced=True), principal)
+
+
+async def change(replica: Replica, record: Change, principal: str = "") -> None:
+    await propose(replica, EntryType.ARCHIVE_CHANGED, encode_record(record), principal)
+
+
+async def propose(replica: Replica, kind: EntryType, body: bytes = b"", principal: str = "") -> int:
+    """Append an entry, and return its index when it is applied here. Raises GroupError."""
+    future: asyncio.Future[int | GroupError] = asyncio.get_running_loop().create_future()
+
+    def done(result: Result | None, error: GroupError | None) -> None:
+        if not future.done():
+            future.set_result(result.log_index if result is not None else error or GroupError())
+
+    replica.submit(principal, Role.ADMIN, Request(kind, body), done)
+    answer = await future
+    if isinstance(answer, GroupError):
+        raise answer
+    return answer
+
+
+async def _catch_up(replica: Replica) -> None:
+    """Wait until this member has applied all that is committed now."""
+    future: asyncio.Future[GroupError | None] = asyncio.get_running_loop().create_future()
+    replica.read(lambda error: None if future.done() else future.set_result(error), READ_SECONDS)
+    if (error := await future) is not None:
+        raise error
+
+
+async def _demote(replica: Replica, fenced: Fenced) -> Fenced:
+    await propose(replica, EntryType.DEMOTE, msgpack.packb(str(fenced)))
+    return fenced
+
+
+async def _require_last_entry(archive: Archive, replica: Replica) -> None:
+    """Raise ArchiveError unless the log of this member contains the last entry of the archive, by index and term."""
+    try:
+        logs = (await archive.catalog()).logs
+    except ArchiveError as error:
+        if error.reason is Reason.EMPTY:
+            return
+        raise
+    node = replica.node
+    if logs and (last := logs[-1]).last > node.commit:
+        term = (await archive.read(last, Log)).entries[-1].term
+        if node.term_at(last.last) != term:
+            message = f"the archive ends at term {term}, index {last.last}, which the log of this member lacks"
+            raise ArchiveError(Reason.OUT_OF_RANGE, message)
+
+
+def _own(replica: Replica) -> str:
+    return replica.identity.incarnation.hex()
+
+
+def _is_open(replica: Replica, branch: Branch) -> bool:
+    return branch.number > 0 and branch.incarnation == _own(replica)
