@@ -181,7 +181,7 @@ class Replica:
     def is_online(self) -> bool:
         """Whether this member follows a leader and has caught up with the log."""
         keeps_up = self._apply_lag.keeps_up(self.state.index, self.node.known_commit)
-        return self._follows and self.state.has_begun and keeps_up
+        return self._follows and self.state.has_begun and keeps_up and not self.state.has_foreign_sessions
 
     @property
     def _follows(self) -> bool:

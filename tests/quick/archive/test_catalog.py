@@ -3,10 +3,10 @@
 import pytest
 
 from raftgroup.archive.bucket import ArchiveError
-from raftgroup.archive.catalog import DAY_MS, Catalog, Retention, lineage, new_branch
-from raftgroup.archive.objects import Branch, LogName, SnapshotName
+from raftgroup.archive.catalog import DAY_MS, Catalog, Retention, lineage
+from raftgroup.archive.objects import LogName, SnapshotName
 from raftgroup.archive.writer import turn_of
-from raftgroup.groups.archive_state import MAX_CUTS, NO_ARCHIVE, Cut, Position
+from raftgroup.groups.archive_state import MAX_CUTS, ArchiveState, Branch, Cut, Position
 
 
 def catalog_of(snapshots, *logs):
@@ -55,24 +55,21 @@ def test_an_index_outside_of_the_chains_is_rejected(index, reason):
 )
 def test_retention_keeps_one_chain_from_the_oldest_needed_snapshot(retention, archived, first):
     catalog = catalog_of([15, 30, 35], (1, 10), (11, 20), (21, 30), (31, 40))
-    snapshots, logs = catalog.expired(retention, archived, 40 * DAY_MS)
+    snapshots, logs = catalog.expired(retention, archived, archived, 40 * DAY_MS)
     rest = Catalog("a", set(catalog.snapshots) - set(snapshots), set(catalog.logs) - set(logs))
     assert [(chain.first, chain.last) for chain in rest.chains] == [(first, 40)]
 
 
-def test_only_a_descendant_can_take_over_an_archive():
-    first, position = Branch("a"), LogName(20, 11, 0, "a")
-    assert new_branch([], "a", None, []) == first
-    assert new_branch([first], "b", position, []) == Branch("b", "a", 20)
-    assert new_branch([first], "b", None, ["a"]) == Branch("b")
-    with pytest.raises(ArchiveError, match="another group"):
-        new_branch([first], "x", LogName(20, 11, 0, "x"), ["y"])
-    with pytest.raises(ArchiveError, match="incarnation b owns the archive"):
-        new_branch([first, Branch("b", "a", 20)], "a", position, [])
+@pytest.mark.parametrize(("read", "now", "first"), [(35, 40, 35), (31, 40, 30), (0, 36, 15), (0, 37, 30), (0, 47, 35)])
+def test_retention_waits_a_week_for_a_reader(read, now, first):
+    catalog = catalog_of([15, 30, 35], (1, 10), (11, 20), (21, 30), (31, 40))
+    snapshots, _ = catalog.expired(Retention(snapshots=1), 40, read, now * DAY_MS)
+    assert min(set(catalog.snapshots) - set(snapshots)).index == first
 
 
 def test_a_history_includes_its_ancestors_up_to_the_shared_index():
-    branches = [Branch("a"), Branch("b", "a", 20), Branch("c", "a", 10), Branch("d", "b", 30)]
+    parts = [("a", 1, "z", 5, "memory://old"), ("b", 2, "a", 20), ("c", 3, "a", 10), ("d", 4, "b", 30)]
+    branches = [Branch(incarnation, "", "", *rest) for incarnation, *rest in parts]
     assert list(lineage(branches, "d").items())[1:] == [("b", 30), ("a", 20)]
 
 
@@ -82,10 +79,11 @@ def test_the_last_writer_continues_unless_it_leads():
 
 
 def test_cuts_are_bounded_and_outdated_reports_have_no_effect():
-    archive = NO_ARCHIVE
+    archive = ArchiveState(branch=Branch("a", "", ""))
     for index in range(1, MAX_CUTS + 10):
         archive = archive.with_cut(Cut(index, 0, 0))
     assert (len(archive.cuts), archive.last_cut) == (MAX_CUTS, MAX_CUTS + 9)
     archive = archive.with_position(Position(5))
     assert archive.cuts[0].index == 6
+    assert archive.with_position(Position(9, url="memory://old")) == archive
     assert archive.with_position(Position(4)) == archive.with_cut(Cut(7, 0, 0)) == archive

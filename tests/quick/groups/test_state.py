@@ -5,6 +5,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from raftgroup.groups.archive_state import Origin, Promotion
 from raftgroup.groups.settings import ALLOWED, Settings, encode_changes
 from raftgroup.groups.state import CheckResult, ReplicatedState
 from raftgroup.roles import Role
@@ -14,7 +15,7 @@ from raftgroup.sessions.envelope import (
 )
 from raftgroup.sessions.state import KeptResult, Outcome, Result, Session, Sessions
 from support.groups.counter_machine import Counter
-from support.groups.log_writer import LogWriter
+from support.groups.log_writer import LogWriter, restored
 
 
 @pytest.fixture
@@ -222,7 +223,7 @@ def test_a_recovery_ends_all_sessions_and_keys(state, log):
     sessions = (log.open(timeout_ms=5_000), log.open(timeout_ms=1_000, cancel=True), log.open())
     log.batch(sessions[0], 1, 5)
     log.keyed("order-1", 1)
-    reborn = log.by_admin(EntryType.RECOVERY, 77)
+    reborn = log.by_admin(EntryType.RECOVERY, [77, ""])
     assert reborn.closed == sessions
     assert reborn.events == [("closed", -1, session) for session in sessions]
     assert state.machine.closed[1] == [sessions[1], "alice", 2, True]
@@ -234,7 +235,7 @@ def test_a_recovery_ends_all_sessions_and_keys(state, log):
 
 def test_session_ids_are_not_reused_after_a_recovery(state, log):
     first = log.open()
-    log.by_admin(EntryType.RECOVERY, 77)
+    log.by_admin(EntryType.RECOVERY, [77, ""])
     second = log.open()
     assert (first >> 43, second >> 43) == (0, 77)
     assert log.by_admin(EntryType.RECOVERY, None).outcome is Outcome.MALFORMED
@@ -245,6 +246,31 @@ def test_only_the_group_itself_records_a_recovery(state, log):
     session = log.open()
     assert log.write(EntryType.RECOVERY).outcome is Outcome.NOT_PERMITTED
     assert session in state.sessions.by_id
+
+
+@pytest.mark.parametrize("token", ["", "5-0"])
+def test_only_a_promotion_that_loses_nothing_keeps_the_keys(state, log, token):
+    log.keyed("order-1", 1)
+    state.start_from(Origin(state.index, 0, 0, bytes(16), Promotion("admin", 0, token=token)))
+    log.by_admin(EntryType.RESTORED, [77, ""])
+    assert log.keyed("order-1", 1).result.replayed == bool(token)
+
+
+def test_a_demoted_group_changes_nothing_but_answers_repeats(state, log):
+    session = log.open(timeout_ms=5_000, cancel=True)
+    log.batch(session, 1, 5)
+    log.keyed("order-1", 1)
+    log.plain(["alarm", 10])
+    log.by_admin(EntryType.DEMOTE, "")
+    frozen = state.machine.state_hash
+    assert log.batch(session, 1, 5).result.replayed and log.keyed("order-1", 1).result.replayed
+    rejected = [log.batch(session, 2, 5), log.keyed("order-2", 1), log.plain(["add", 1]), log.close(session)]
+    rejected += [log.write(EntryType.OPEN_SESSION, msgpack.packb([1000, False])), log.tick(60_000)]
+    assert {each.outcome for each in rejected} == {Outcome.DEMOTED}
+    assert not state.is_due(log.clock_ms, log.elapsed_ms) and state.machine.state_hash == frozen
+    assert restored(state, Counter()).archive.demotion == state.archive.demotion
+    log.by_admin(EntryType.UNDEMOTE)
+    assert [event[0] for event in log.tick().events] == ["closed", "rang"]
 
 
 # --- consistency checks -----------------------------------------------------------------------------------------------

@@ -43,7 +43,7 @@ def test_a_mark_names_an_earlier_entry(reached, kept):
     [(0, Outcome.MALFORMED), (1, Outcome.OK), (2**20 - 1, Outcome.OK), (2**20, Outcome.MALFORMED)],
 )
 def test_a_recovery_number_is_positive_and_has_20_bits(number, outcome):
-    assert LogWriter(ReplicatedState(Counter())).by_admin(EntryType.RECOVERY, number).outcome is outcome
+    assert LogWriter(ReplicatedState(Counter())).by_admin(EntryType.RECOVERY, [number, ""]).outcome is outcome
 
 
 def test_keys_and_digests_are_limited_in_bytes():
