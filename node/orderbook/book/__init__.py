@@ -13,7 +13,8 @@ queries                       queries and their results
 command_reader                reads the bytes of a batch into integers
 command_fields                the positions of the fields of each command
 trading                       runs a batch, and the commands of traders in it
-administration, transfers     the commands of admins
+administration, assets        the commands of admins
+transfers                     deposits, withdrawals and moves
 order_reader, order_checks    validate an order: its fields, and then against the state
 execution, matching           execute accepted orders and triggered stops; trade them
 mass_cancel, endings          cancel and expire orders
@@ -25,7 +26,8 @@ pairs                         pairs, their levels sorted by price, and their new
 orders, order_index           orders, the lists that contain them, and their index by id
 order_table                   finished orders in a compact form
 stops, timers                 waiting stops; the deadlines of "cancel all after"
-ledger, amounts               assets and kept transfers; exact arithmetic
+ledger, references            assets and open withdrawals; the digests of other transfers
+amounts, minimum_tree         exact arithmetic; a search tree
 pending_cancels               the remaining work of mass cancels
 state_hash, snapshots         the state as a number, and as bytes (with ``order_rows``)
 constants, _compiled          limits and codes; the choice of the compiled or interpreted form
@@ -50,15 +52,20 @@ from orderbook.book.commands import (
     EnableAccounts,
     Halt,
     HaltPair,
+    Move,
+    Movement,
     Order,
     PairSpec,
     PlaceOco,
     PlaceOrder,
     Reinstate,
+    RequestWithdrawal,
     Resume,
+    ResumeAfterTakeover,
     ResumePair,
+    SettleWithdrawal,
     Suspend,
-    Withdraw,
+    VoidWithdrawal,
 )
 from orderbook.book.constants import FEE_ACCOUNT
 from orderbook.book.enums import (
@@ -71,6 +78,8 @@ from orderbook.book.enums import (
     SelfTrade,
     Side,
     TimeInForce,
+    TransferStatus,
+    TransferType,
 )
 from orderbook.book.events import (
     Accepted,
@@ -94,8 +103,11 @@ from orderbook.book.events import (
     Report,
     Resumed,
     Suspended,
+    TakenOver,
+    TakeoverResumed,
     TimerSet,
     Transferred,
+    TransferRepeated,
 )
 from orderbook.book.machine import OrderBook
 from orderbook.book.queries import (
@@ -105,6 +117,7 @@ from orderbook.book.queries import (
     Expiries,
     Fills,
     FindOrder,
+    FindTransfer,
     FinishedOrders,
     Limits,
     MemoryUsed,
@@ -112,8 +125,9 @@ from orderbook.book.queries import (
     Orders,
     OrderState,
     Pairs,
+    References,
     TopOfBook,
-    Transfers,
+    Withdrawals,
 )
 from orderbook.book.raw_events import from_json, to_json, typed
 from orderbook.book.results import CommandResult
@@ -144,7 +158,12 @@ __all__ = [
     "EnableAccounts",
     "DefineAsset",
     "Deposit",
-    "Withdraw",
+    "RequestWithdrawal",
+    "SettleWithdrawal",
+    "VoidWithdrawal",
+    "Move",
+    "Movement",
+    "ResumeAfterTakeover",
     "Command",
     "encode_commands",
     # their fields
@@ -178,10 +197,15 @@ __all__ = [
     "AccountsEnabled",
     "AssetDefined",
     "Transferred",
+    "TransferRepeated",
+    "TakenOver",
+    "TakeoverResumed",
     "EventKind",
     "RejectReason",
     "CancelReason",
     "OrderStatus",
+    "TransferType",
+    "TransferStatus",
     "Execution",
     "typed",
     "from_json",
@@ -200,6 +224,8 @@ __all__ = [
     "FinishedOrders",
     "Assets",
     "Balances",
-    "Transfers",
+    "Withdrawals",
+    "FindTransfer",
+    "References",
     "BrokenLaws",
 ]

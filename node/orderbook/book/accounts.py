@@ -6,7 +6,7 @@ overflow, because the supply of each asset is bounded.
 
 from __future__ import annotations
 
-from librt.vecs import append
+from librt.vecs import append, vec
 from mypy_extensions import i64
 
 from orderbook.book import constants as c
@@ -31,6 +31,16 @@ def _extend_account(book: Book, trader: Trader, asset: i64) -> None:
     while trader.count_assets() <= asset:
         trader.balances = append(append(trader.balances, 0), 0)
         book.size += c.BALANCE_BYTES
+
+
+def close_if_empty(book: Book, trader: Trader) -> None:
+    """Free the memory of an account whose balances are all 0. It has no open orders, because those hold something."""
+    for units in trader.balances:
+        if units:
+            return
+    book.size -= trader.count_assets() * c.BALANCE_BYTES
+    trader.balances = vec[i64]()
+    book.forget_idle(trader)
 
 
 def can_hold(order: LiveOrder, price: i64, quantity: i64) -> bool:
@@ -89,6 +99,8 @@ def settle(book: Book, order: LiveOrder, quantity: i64, value: i64, is_maker: bo
     if fee:
         details.fee = capped_sum(details.fee, fee)
         change_balance(book, book.trader_of(book.fee_account), asset, fee, 0)
+        if fee == received:
+            close_if_empty(book, order.trader)
     return fee
 
 
@@ -108,7 +120,7 @@ def broken_laws(book: Book) -> list[str]:
             if free < 0 or held < 0:
                 broken.append(f"{trader.name} has a negative balance of {name}: {free} free, {held} held")
             if int(held) != needed:
-                broken.append(f"{trader.name} holds {held} of {name}, but its orders need {needed}")
+                broken.append(f"{trader.name} holds {held} of {name}, but its orders and withdrawals need {needed}")
     for asset, total in zip(assets, totals, strict=True):
         if total != int(asset.supply):
             broken.append(f"the balances of {asset.name} are {total}, but its supply is {asset.supply}")
@@ -116,9 +128,11 @@ def broken_laws(book: Book) -> list[str]:
 
 
 def _sum_needs(book: Book) -> dict[str, list[int]]:
-    """Return what the open orders need, by trader and by the place of the asset."""
+    """Return what the open orders and withdrawals need, by trader and by the place of the asset."""
     needs = {name: [0] * trader.count_assets() for name, trader in book.traders.items()}
     for orders in book.orders.in_groups():
         for order in orders:
             needs[order.trader.name][order.side.gives] += int(need(order))
+    for request in book.ledger.requests.values():
+        needs[request.trader][book.ledger.assets[request.asset].place] += request.amount
     return needs

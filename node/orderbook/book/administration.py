@@ -1,4 +1,4 @@
-"""Commands that need the admin role: pairs, limits, halts and suspensions. See also ``transfers``.
+"""Commands that need the admin role: pairs, limits, halts and suspensions. See also ``assets`` and ``transfers``.
 
 Pairs and limits are replicated state, because nothing outside the log may affect the engine. In CHANGE_PAIR, nil leaves
 a limit unchanged. The *controls* of a pair are max value, collar, reference price, maker fee and taker fee.
@@ -21,13 +21,14 @@ from mypy_extensions import i64
 
 from orderbook.book import command_fields as at
 from orderbook.book import constants as c
+from orderbook.book.assets import connect_assets, define_asset, enable_accounts, is_asset_name
 from orderbook.book.command_reader import ABSENT, NO, YES, CommandReader
 from orderbook.book.mass_cancel import cancel_of_trader, clear_pair
 from orderbook.book.orders import Trader
 from orderbook.book.pairs import Pair, maker_rate, taker_rate
 from orderbook.book.pending_cancels import EVERY_PAIR
 from orderbook.book.state import Book
-from orderbook.book.transfers import connect_assets, define_asset, enable_accounts, is_asset_name, transfer
+from orderbook.book.transfers import decide_withdrawal, start_transfer
 
 _DIGITS = "0123456789"
 _MOST_DIGITS = 36
@@ -39,12 +40,15 @@ _LIMIT_RANGES = {
     at.CONFIGURE_RATE_WINDOW: (1, c.MAX_WINDOW_MS),
     at.CONFIGURE_MAX_STOPS: (0, _MAX_LIMIT),
     at.CONFIGURE_FINISHED_KEPT: (1, c.MAX_FINISHED_KEPT),
+    at.CONFIGURE_REFERENCE_DAYS: (1, c.MAX_REFERENCE_DAYS),
 }
+_TRANSFER_TYPES = {c.DEPOSIT: c.TYPE_DEPOSIT, c.REQUEST_WITHDRAWAL: c.TYPE_WITHDRAWAL, c.MOVE: c.TYPE_MOVE}
+_DECISIONS = {c.SETTLE_WITHDRAWAL: c.SETTLED, c.VOID_WITHDRAWAL: c.VOIDED}
 
 
 def administer(book: Book, operation: i64, command: CommandReader) -> i64:
     if book.role != c.ADMIN:
-        return c.NOT_PERMITTED if c.DEFINE_PAIR <= operation <= c.WITHDRAW else c.MALFORMED
+        return c.NOT_PERMITTED if c.DEFINE_PAIR <= operation <= c.RESUME_AFTER_TAKEOVER else c.MALFORMED
     if operation == c.DEFINE_PAIR:
         return _define_pair(book, command)
     if operation == c.CHANGE_PAIR:
@@ -65,8 +69,14 @@ def administer(book: Book, operation: i64, command: CommandReader) -> i64:
         return enable_accounts(book, command)
     if operation == c.DEFINE_ASSET:
         return define_asset(book, command)
-    if operation in (c.DEPOSIT, c.WITHDRAW):
-        return transfer(book, command, is_deposit=operation == c.DEPOSIT)
+    if operation in _TRANSFER_TYPES:
+        return start_transfer(book, command, _TRANSFER_TYPES[operation])
+    if operation in _DECISIONS:
+        return decide_withdrawal(book, command, _DECISIONS[operation])
+    if operation == c.RESUME_AFTER_TAKEOVER and command.ends_at(at.OPERATION):
+        book.events.write(c.TAKEOVER_RESUMED, book.awaits_resume)
+        book.awaits_resume = False
+        return c.OK
     return c.MALFORMED
 
 
@@ -127,6 +137,7 @@ def _add_pair(book: Book, pair: Pair) -> i64:
         return c.TOO_MANY_PAIRS
     reason: i64 = connect_assets(book, pair) if book.has_accounts else c.OK
     if reason == c.OK:
+        pair.last_trade_id = book.trade_floor
         book.pairs[pair.name] = pair
     return reason
 
@@ -242,7 +253,7 @@ def _suspend(book: Book, command: CommandReader, is_suspended: bool) -> i64:
 
 
 def _configure(book: Book, command: CommandReader) -> i64:
-    if not command.ends_between(at.CONFIGURE_TRADER, at.CONFIGURE_FINISHED_KEPT):
+    if not command.ends_between(at.CONFIGURE_TRADER, at.CONFIGURE_REFERENCE_DAYS):
         return c.MALFORMED
     name = command.name(at.CONFIGURE_TRADER)
     if command.field(at.CONFIGURE_TRADER) != ABSENT and (name is None or not name.is_valid_trader):
@@ -250,14 +261,17 @@ def _configure(book: Book, command: CommandReader) -> i64:
     for position, (least, most) in _LIMIT_RANGES.items():
         if not least <= command.field_or(position, least) <= most:
             return c.INVALID_LIMIT
+    is_common = (
+        command.field(at.CONFIGURE_FINISHED_KEPT) != ABSENT or command.field(at.CONFIGURE_REFERENCE_DAYS) != ABSENT
+    )
     if name is None:
         limits = _configure_defaults(book, command)
-    elif command.field(at.CONFIGURE_FINISHED_KEPT) == ABSENT:
-        limits = _configure_trader(book, book.trader_of(name), command)
+    elif is_common:
+        return book.explain(c.INVALID_LIMIT, "finished_kept and reference_days are the same for all traders")
     else:
-        return book.explain(c.INVALID_LIMIT, "finished_kept is the same for all traders")
-    if command.field(at.CONFIGURE_MAX_STOPS) == ABSENT and command.field(at.CONFIGURE_FINISHED_KEPT) == ABSENT:
-        del limits[at.CONFIGURE_MAX_STOPS - at.CONFIGURE_MAX_OPEN_ORDERS :]  # the event omits both
+        limits = _configure_trader(book, book.trader_of(name), command)
+    if command.field(at.CONFIGURE_MAX_STOPS) == ABSENT and not is_common:
+        del limits[at.CONFIGURE_MAX_STOPS - at.CONFIGURE_MAX_OPEN_ORDERS :]  # the event omits all three
     book.events.write(c.CONFIGURED, "" if name is None else name.text, *limits)
     return c.OK
 
@@ -268,7 +282,9 @@ def _configure_defaults(book: Book, command: CommandReader) -> list[int]:
     book.rate_window_ms = command.field_or(at.CONFIGURE_RATE_WINDOW, book.rate_window_ms)
     book.max_stops = command.field_or(at.CONFIGURE_MAX_STOPS, book.max_stops)
     book.finished_kept = command.field_or(at.CONFIGURE_FINISHED_KEPT, book.finished_kept)
-    return [book.max_open_orders, book.rate_commands, book.rate_window_ms, book.max_stops, book.finished_kept]
+    book.ledger.reference_days = command.field_or(at.CONFIGURE_REFERENCE_DAYS, book.ledger.reference_days)
+    limits: list[int] = [book.max_open_orders, book.rate_commands, book.rate_window_ms, book.max_stops]
+    return [*limits, book.finished_kept, book.ledger.reference_days]
 
 
 def _configure_trader(book: Book, trader: Trader, command: CommandReader) -> list[int]:
@@ -281,4 +297,4 @@ def _configure_trader(book: Book, trader: Trader, command: CommandReader) -> lis
     trader.max_stops = command.field_or(at.CONFIGURE_MAX_STOPS, trader.max_stops)
     book.touch(trader)
     book.forget_idle(trader)
-    return [trader.max_open_orders, trader.rate_commands, trader.rate_window_ms, trader.max_stops, -1]
+    return [trader.max_open_orders, trader.rate_commands, trader.rate_window_ms, trader.max_stops, -1, -1]

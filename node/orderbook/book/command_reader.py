@@ -38,7 +38,7 @@ NO: Final = -3
 YES: Final = -4
 _TEXT: Final = -5
 
-_MAX_FIELDS: Final = 26  # more than any command has; further fields are dropped
+_MAX_FIELDS: Final = 69  # more than any command has; further fields are dropped
 _SCANNED_FIELDS: Final = 15  # longer commands have another format, and need ``decode``
 _AMOUNT_DIGITS: Final = 19
 _PADDING: Final = bytes(16)  # lets ``scan`` read whole words at the end of a body

@@ -6,6 +6,7 @@ only their enums. ``OrderBook.apply`` validates each command on every node, and 
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol
 
@@ -260,7 +261,8 @@ class Configure:
     window of ``rate_window_ms``. A window begins with its first command. ``max_stops`` of its open orders may be
     waiting stops. If all four are None, the trader returns to the defaults.
 
-    ``finished_kept`` is the number of finished orders that are kept for each trader, from 1. It has only a default.
+    ``finished_kept`` is the number of finished orders that are kept for each trader, from 1. ``reference_days`` is the
+    time for which the references of transfers are kept, 1 to 3,650. Both have only a default.
     """
 
     max_open_orders: int | None = None
@@ -269,10 +271,11 @@ class Configure:
     trader: str = ""
     max_stops: int | None = None
     finished_kept: int | None = None
+    reference_days: int | None = None
 
     def encoded(self) -> Row:
-        limits = (self.max_open_orders, self.rate_commands, self.rate_window_ms, self.max_stops, self.finished_kept)
-        return (c.CONFIGURE, self.trader or None, *_trimmed(limits))
+        limits = (self.max_open_orders, self.rate_commands, self.rate_window_ms, self.max_stops)
+        return (c.CONFIGURE, self.trader or None, *_trimmed((*limits, self.finished_kept, self.reference_days)))
 
 
 @dataclass(frozen=True, slots=True)
@@ -291,6 +294,14 @@ class Resume:
 
     def encoded(self) -> Row:
         return (c.RESUME,)
+
+
+@dataclass(frozen=True, slots=True)
+class ResumeAfterTakeover:
+    """Let a book with accounts trade and pay out again after a recovery, a restore or a promotion. Halts stay."""
+
+    def encoded(self) -> Row:
+        return (c.RESUME_AFTER_TAKEOVER,)
 
 
 @dataclass(frozen=True, slots=True)
@@ -322,39 +333,102 @@ class EnableAccounts:
 
 @dataclass(frozen=True, slots=True)
 class DefineAsset:
-    """Define an asset whose unit is 10^-``decimals``. A new pair defines its unknown assets with the default."""
+    """Define an asset whose unit is 10^-``decimals``. A new pair defines its unknown assets with the default.
+
+    With 10 or more decimals, the supply stays below a billion. ``small_supply`` must confirm that this is enough.
+    """
 
     asset: str
     decimals: int = c.DEFAULT_DECIMALS
+    small_supply: bool = False
 
     def encoded(self) -> Row:
-        return (c.DEFINE_ASSET, self.asset, self.decimals)
+        return (c.DEFINE_ASSET, self.asset, self.decimals, *_trimmed((self.small_supply or None,)))
 
 
 @dataclass(frozen=True, slots=True)
 class Deposit:
-    """Add ``amount`` units to a balance. ``number`` counts the transfers of the trader from 1; a repeat is safe."""
+    """Add ``amount`` units to a balance.
 
+    ``reference`` identifies the payment with 1 to 128 ASCII characters, and ``time_ms`` is its time in milliseconds
+    since 1970. A repeat with the same two changes nothing. ``reason`` has up to 200 characters. docs/money.md has the
+    rules of all transfers.
+    """
+
+    reference: str
+    time_ms: int
     trader: str
     asset: str
     amount: int
-    number: int
+    reason: str = ""
 
     def encoded(self) -> Row:
-        return (c.DEPOSIT, self.trader, self.asset, _amount(self.amount), self.number)
+        return (c.DEPOSIT, *_identity(self), self.trader, self.asset, _amount(self.amount))
 
 
 @dataclass(frozen=True, slots=True)
-class Withdraw:
-    """Take ``amount`` free units from a balance. Deposits and withdrawals share their numbers."""
+class RequestWithdrawal:
+    """Hold ``amount`` free units until the request is settled or voided. The fields are those of ``Deposit``."""
 
+    reference: str
+    time_ms: int
     trader: str
     asset: str
     amount: int
-    number: int
+    reason: str = ""
 
     def encoded(self) -> Row:
-        return (c.WITHDRAW, self.trader, self.asset, _amount(self.amount), self.number)
+        return (c.REQUEST_WITHDRAWAL, *_identity(self), self.trader, self.asset, _amount(self.amount))
+
+
+@dataclass(frozen=True, slots=True)
+class SettleWithdrawal:
+    """Remove the amount that a request holds, because it is paid out."""
+
+    reference: str
+    reason: str = ""
+
+    def encoded(self) -> Row:
+        return (c.SETTLE_WITHDRAWAL, self.reference, *_trimmed((self.reason or None,)))
+
+
+@dataclass(frozen=True, slots=True)
+class VoidWithdrawal:
+    """Free the amount that a request holds, because it will never be paid out."""
+
+    reference: str
+    reason: str = ""
+
+    def encoded(self) -> Row:
+        return (c.VOID_WITHDRAWAL, self.reference, *_trimmed((self.reason or None,)))
+
+
+@dataclass(frozen=True, slots=True)
+class Movement:
+    """A part of a ``Move``, in units of the asset."""
+
+    from_trader: str
+    to_trader: str
+    asset: str
+    amount: int
+
+
+@dataclass(frozen=True, slots=True)
+class Move:
+    """Move free units between accounts: 1 to 16 movements in order, all or none. See ``Deposit`` for the rest."""
+
+    reference: str
+    time_ms: int
+    movements: Sequence[Movement]
+    reason: str
+
+    def encoded(self) -> Row:
+        rows = ((each.from_trader, each.asset, _amount(each.amount), each.to_trader) for each in self.movements)
+        return (c.MOVE, *_identity(self), *(field for row in rows for field in row))
+
+
+def _identity(transfer: Deposit | RequestWithdrawal | Move) -> Row:
+    return (transfer.reference, transfer.reason or None, transfer.time_ms)
 
 
 def _pair_limits(pair: PairSpec | ChangePair) -> Row:

@@ -21,7 +21,7 @@ LAST_ASSIGNED_ID: Final = 999999999999999
 MAX_LEVEL_TOTAL: Final = 9223372036854775807  # 2^63 - 1
 NEVER: Final = 4611686018427387903  # the expiry of an order that does not expire
 MAX_TRADER: Final = 256  # characters of a trader's name
-MAX_COMMAND_BYTES: Final = 2048  # enough for any command with the longest names
+MAX_COMMAND_BYTES: Final = 2048  # enough for the longest names, except in a move
 MAX_PAIRS: Final = 1024
 MAX_FILLS_KEPT: Final = 100000
 MAX_WINDOW_MS: Final = 86400000
@@ -37,7 +37,15 @@ DEFAULT_DECIMALS: Final = 8
 MAX_FINISHED_KEPT: Final = 10000  # orders of one trader
 DEFAULT_FINISHED_KEPT: Final = 100
 RESERVED_MS: Final = 120000  # for the client order id of a finished order
-TRANSFERS_KEPT: Final = 1000  # of one account
+MAX_UNCONFIRMED_DECIMALS: Final = 9  # with more, the largest supply is below a billion
+MAX_REFERENCE: Final = 128  # characters
+MAX_TRANSFER_REASON: Final = 200  # characters
+MAX_MOVEMENTS: Final = 16
+MAX_WITHDRAWALS_OF_ONE: Final = 100  # open requests of one trader
+DAY_MS: Final = 86400000
+MAX_REFERENCE_DAYS: Final = 3650
+DEFAULT_REFERENCE_DAYS: Final = 35
+IDS_PER_INCARNATION: Final = 100000000000  # that a takeover skips for each predecessor
 BASIS_POINTS: Final = 10000  # in a whole
 MILLIONTHS: Final = 1000000
 
@@ -47,10 +55,11 @@ EXPIRY_BYTES: Final = 140  # in addition for its expiry,
 LEVEL_BYTES: Final = 180  # for a price level,
 TRADER_BYTES: Final = 230  # for a trader,
 DETAILS_BYTES: Final = 400  # for the details of an order,
-BALANCE_BYTES: Final = 16  # for each asset of an account,
-TRANSFER_BYTES: Final = 250  # and for a kept transfer
+BALANCE_BYTES: Final = 16  # and for each asset of an account
 ROOM_PER_FINISHED: Final = 4096  # bytes of the book's memory limit that allow one finished order,
-ROOM_PER_RESERVED: Final = 2048  # and one reserved client order id
+ROOM_PER_RESERVED: Final = 2048  # one reserved client order id,
+ROOM_PER_REFERENCE: Final = 128  # one reference of a transfer,
+ROOM_PER_WITHDRAWAL: Final = 8192  # and one open request for a withdrawal
 
 # Work
 EXPIRIES_PER_BATCH: Final = 1000
@@ -79,7 +88,11 @@ REINSTATE: Final = 18
 ENABLE_ACCOUNTS: Final = 19
 DEFINE_ASSET: Final = 20
 DEPOSIT: Final = 21
-WITHDRAW: Final = 22
+REQUEST_WITHDRAWAL: Final = 22
+SETTLE_WITHDRAWAL: Final = 23
+VOID_WITHDRAWAL: Final = 24
+MOVE: Final = 25
+RESUME_AFTER_TAKEOVER: Final = 26
 
 # The values of raftgroup.roles.Role that may send commands
 TRADER: Final = 2
@@ -121,6 +134,16 @@ EXECUTION_AMENDED: Final = 4
 EXECUTION_ENDED: Final = 5
 EXECUTION_DUPLICATE: Final = 6
 
+# Types of transfers
+TYPE_DEPOSIT: Final = 1
+TYPE_WITHDRAWAL: Final = 2
+TYPE_MOVE: Final = 3
+
+# Statuses of a transfer
+HELD: Final = 1
+SETTLED: Final = 2
+VOIDED: Final = 3
+
 # Event kinds
 ACCEPTED: Final = 1
 REJECTED: Final = 2
@@ -143,6 +166,9 @@ REINSTATED: Final = 18
 ACCOUNTS_ENABLED: Final = 19
 ASSET_DEFINED: Final = 20
 TRANSFERRED: Final = 21
+TRANSFER_REPEATED: Final = 22
+TAKEN_OVER: Final = 23
+TAKEOVER_RESUMED: Final = 24
 
 # Reasons for a cancellation. From IOC_REMAINDER on, the order was not resting.
 REQUESTED: Final = 1
@@ -222,9 +248,18 @@ TOO_MANY_ASSETS: Final = 58
 TOO_FEW_DECIMALS: Final = 59
 INVALID_AMOUNT: Final = 60
 SUPPLY_ABOVE_LIMIT: Final = 61
-INVALID_TRANSFER_NUMBER: Final = 62
-TRANSFER_NUMBER_USED: Final = 63
-LAST_REASON: Final = 63
+SMALL_SUPPLY_UNCONFIRMED: Final = 62
+INVALID_REFERENCE: Final = 63
+INVALID_TIME: Final = 64
+INVALID_REASON: Final = 65
+REFERENCE_CONFLICT: Final = 66
+TRANSFER_TOO_OLD: Final = 67
+TOO_MANY_WITHDRAWALS: Final = 68
+REFERENCES_FULL: Final = 69
+UNKNOWN_REFERENCE: Final = 70
+DECISION_CONFLICT: Final = 71
+AWAITS_RESUME: Final = 72
+LAST_REASON: Final = 72
 
 # The first byte of a msgpack value, with the names of its specification
 MAX_FIXINT: Final = 0x7F  # up to here, the byte is the integer

@@ -118,6 +118,20 @@ class CancelReason(CodedEnum):
     PRICE_LIMIT = "price_limit", c.PRICE_LIMIT
 
 
+class TransferType(CodedEnum):
+    DEPOSIT = "deposit", c.TYPE_DEPOSIT
+    WITHDRAWAL = "withdrawal", c.TYPE_WITHDRAWAL
+    MOVE = "move", c.TYPE_MOVE
+
+
+class TransferStatus(CodedEnum):
+    """A withdrawal is HELD until it is SETTLED or VOIDED. A deposit and a move are SETTLED at once."""
+
+    HELD = "held", c.HELD
+    SETTLED = "settled", c.SETTLED
+    VOIDED = "voided", c.VOIDED
+
+
 class RejectReason(CodedEnum):
     """The reason for a rejection."""
 
@@ -182,8 +196,17 @@ class RejectReason(CodedEnum):
     TOO_FEW_DECIMALS = "too_few_decimals", c.TOO_FEW_DECIMALS
     INVALID_AMOUNT = "invalid_amount", c.INVALID_AMOUNT
     SUPPLY_ABOVE_LIMIT = "supply_above_limit", c.SUPPLY_ABOVE_LIMIT
-    INVALID_TRANSFER_NUMBER = "invalid_transfer_number", c.INVALID_TRANSFER_NUMBER
-    TRANSFER_NUMBER_USED = "transfer_number_used", c.TRANSFER_NUMBER_USED
+    SMALL_SUPPLY_UNCONFIRMED = "small_supply_unconfirmed", c.SMALL_SUPPLY_UNCONFIRMED
+    INVALID_REFERENCE = "invalid_reference", c.INVALID_REFERENCE
+    INVALID_TIME = "invalid_time", c.INVALID_TIME
+    INVALID_REASON = "invalid_reason", c.INVALID_REASON
+    REFERENCE_CONFLICT = "reference_conflict", c.REFERENCE_CONFLICT
+    TRANSFER_TOO_OLD = "transfer_too_old", c.TRANSFER_TOO_OLD
+    TOO_MANY_WITHDRAWALS = "too_many_withdrawals", c.TOO_MANY_WITHDRAWALS
+    REFERENCES_FULL = "references_full", c.REFERENCES_FULL
+    UNKNOWN_REFERENCE = "unknown_reference", c.UNKNOWN_REFERENCE
+    DECISION_CONFLICT = "decision_conflict", c.DECISION_CONFLICT
+    AWAITS_RESUME = "awaits_resume", c.AWAITS_RESUME
 
 
 class EventKind(IntEnum):
@@ -210,3 +233,6 @@ class EventKind(IntEnum):
     ACCOUNTS_ENABLED = c.ACCOUNTS_ENABLED
     ASSET_DEFINED = c.ASSET_DEFINED
     TRANSFERRED = c.TRANSFERRED
+    TRANSFER_REPEATED = c.TRANSFER_REPEATED
+    TAKEN_OVER = c.TAKEN_OVER
+    TAKEOVER_RESUMED = c.TAKEOVER_RESUMED

@@ -34,6 +34,8 @@ from orderbook.book.enums import (
     SelfTrade,
     Side,
     TimeInForce,
+    TransferStatus,
+    TransferType,
 )
 
 Number = TypeVar("Number", int, Decimal)
@@ -48,6 +50,16 @@ _RULES = {
     RejectReason.WORST_PRICE_REQUIRED: "with accounts, a market bid needs worst_price or funds",
     RejectReason.NOT_AMENDABLE: "waiting stops and linked orders can only be cancelled completely",
     RejectReason.NO_ACCOUNTS: "this group was created with accounts = none",
+    RejectReason.INVALID_REFERENCE: "a reference has 1 to 128 ASCII characters from space to ~",
+    RejectReason.INVALID_TIME: "time_ms is in milliseconds since 1970, and at most a day after log time",
+    RejectReason.INVALID_REASON: "a reason has up to 200 characters, and a move needs one",
+    RejectReason.REFERENCE_CONFLICT: "the reference belongs to a transfer with another type, time, trader, asset or "
+    "amount",
+    RejectReason.UNKNOWN_REFERENCE: "nothing is held for it; the request was never made, was lost in a takeover, or "
+    "was decided and then forgotten",
+    RejectReason.REFERENCES_FULL: "all kept references are of open requests or of the future; safe to retry",
+    RejectReason.AWAITS_RESUME: "the group was recovered, restored or promoted, and an administrator has not resumed "
+    "it yet; see the runbook OrderBookAwaitsResume",
 }
 
 
@@ -106,7 +118,8 @@ class Rejected(BaseEvent):
 class Fill(BaseEvent, Generic[Number]):
     """A trade at the resting order's price. ``bid_open`` and ``ask_open`` are the remaining quantities of both orders.
 
-    ``trade_id`` counts the fills of the pair from 1. The name of a trader is empty if the reader may not see it.
+    ``trade_id`` counts the fills of the pair from 1, and skips ahead after a takeover. The name of a trader is empty if
+    the reader may not see it.
     """
 
     kind = EventKind.FILL
@@ -239,6 +252,7 @@ class Configured(BaseEvent):
     rate_window_ms: int
     max_stops: int = -1
     finished_kept: int = -1
+    reference_days: int = -1
 
 
 @dataclass(slots=True)
@@ -351,18 +365,60 @@ class AssetDefined(BaseEvent):
 
 @dataclass(slots=True)
 class Transferred(BaseEvent, Generic[Number]):
-    """A deposit or withdrawal, and the balance after it. A repeat has the same fields, except for ``is_new``."""
+    """The effect of a transfer on one balance, and that balance after it. A movement has one for each of its traders.
+
+    ``is_credit`` is true for a deposit, and for the receiver of a movement. ``transfer_ms`` is the time that the caller
+    gave the transfer. ``author`` is the principal of this command.
+    """
 
     kind = EventKind.TRANSFERRED
 
     trader: str
-    number: int
+    reference: str
+    type: TransferType
+    status: TransferStatus
     asset: str
     amount: Number
-    is_deposit: bool
+    is_credit: bool
     free: Number
     held: Number
+    transfer_ms: int
     time_ms: int
+    author: str
+    reason: str
+
+
+@dataclass(slots=True)
+class TransferRepeated(BaseEvent):
+    """The answer to a repeat, which changed nothing. ``status`` is the present one, and ``trader`` the principal."""
+
+    kind = EventKind.TRANSFER_REPEATED
+
+    trader: str
+    reference: str
+    type: TransferType
+    status: TransferStatus
+    transfer_ms: int
+
+
+@dataclass(slots=True)
+class TakenOver(BaseEvent):
+    """A new incarnation has begun. ``next_trade_id`` is that of every pair."""
+
+    kind = EventKind.TAKEN_OVER
+
+    predecessors: int
+    next_order_id: int
+    next_trade_id: int
+    awaits_resume: bool
+
+
+@dataclass(slots=True)
+class TakeoverResumed(BaseEvent):
+    """``is_new`` is false if the book did not await a resume."""
+
+    kind = EventKind.TAKEOVER_RESUMED
+
     is_new: bool
 
 
@@ -388,4 +444,7 @@ Event: TypeAlias = (
     | AccountsEnabled
     | AssetDefined
     | Transferred[Number]
+    | TransferRepeated
+    | TakenOver
+    | TakeoverResumed
 )

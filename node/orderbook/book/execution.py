@@ -97,7 +97,7 @@ def _continue(book: Book, order: LiveOrder) -> None:
 
 def continue_busy_pairs(book: Book) -> None:
     """Continue the unfinished orders and triggered stops of earlier entries. The pairs take turns."""
-    if book.is_halted:
+    if book.is_halted or book.awaits_resume:
         return
     book.matches_left = min(book.matches_left, c.ORDERS_PER_TICK)
     for pair in list(book.busy.values()):

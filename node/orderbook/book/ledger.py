@@ -1,28 +1,30 @@
-"""The assets of a book with accounts, and the kept transfers. Balances belong to their traders."""
+"""The assets of a book with accounts, its open withdrawals, and its references. Balances belong to their traders."""
 
 from __future__ import annotations
 
 from typing import Final, NamedTuple, final
+from zlib import crc32
 
 from mypy_extensions import i64
 
-from orderbook.book.constants import TRANSFER_BYTES, TRANSFERS_KEPT
+from orderbook.book.constants import DEFAULT_REFERENCE_DAYS
+from orderbook.book.references import ReferenceTable
 from orderbook.book.state_hash import HASH_MASK, mix_integers, mix_text
 
 _ASSET_SEED: Final = 21
-_TRANSFER_SEED: Final = 22
+_REQUEST_SEED: Final = 22
 
 
-class Transfer(NamedTuple):
-    """A deposit or withdrawal. ``free`` and ``held`` are the balance after it."""
+class Request(NamedTuple):
+    """An open request for a withdrawal. ``log_index`` and ``ordinal`` are the sequence of its event."""
 
-    number: int
+    reference: str
+    trader: str
     asset: str
     amount: int
-    is_deposit: bool
-    free: int
-    held: int
-    time_ms: int
+    log_index: int
+    ordinal: int
+    record: bytes  # see ``references``
 
 
 @final
@@ -34,17 +36,20 @@ class Asset:
         self.text: i64 = mix_text(name, _ASSET_SEED)
         self.place = place  # in the order of definition, from 0
         self.decimals = decimals
-        self.supply: i64 = 0  # deposits minus withdrawals
+        self.supply: i64 = 0  # deposits minus settled withdrawals
 
 
 @final
 class Ledger:
-    __slots__ = ("_hash", "assets", "transfers")
+    __slots__ = ("_hash", "assets", "reference_days", "references", "requests", "requests_of")
 
     def __init__(self) -> None:
         self.assets: Final[dict[str, Asset]] = {}
-        self.transfers: Final[dict[str, list[Transfer]]] = {}  # by trader, oldest first
-        self._hash: i64 = 0
+        self.requests: Final[dict[str, Request]] = {}  # by reference, oldest first
+        self.requests_of: Final[dict[str, int]] = {}  # their number, by trader
+        self.references: Final = ReferenceTable()  # of all other transfers
+        self.reference_days: i64 = DEFAULT_REFERENCE_DAYS
+        self._hash: i64 = 0  # of the requests
 
     def define(self, name: str, decimals: i64) -> Asset:
         """Return the asset with this name. If there is none, add it with ``decimals``."""
@@ -52,29 +57,35 @@ class Ledger:
             self.assets[name] = Asset(name, len(self.assets), decimals)
         return self.assets[name]
 
-    def next_number(self, trader: str) -> int:
-        kept = self.transfers.get(trader)
-        return kept[-1].number + 1 if kept else 1
+    def find(self, reference: str) -> bytes | None:
+        """Return the record of a known reference."""
+        request = self.requests.get(reference)
+        return self.references.find(reference) if request is None else request.record
 
-    def keep(self, trader: str, transfer: Transfer) -> i64:
-        """Store a transfer, and return the bytes by which the memory has grown."""
-        kept = self.transfers.setdefault(trader, [])
-        kept.append(transfer)
-        self._hash = (self._hash + _mix_transfer(trader, transfer)) & HASH_MASK
-        if len(kept) <= TRANSFERS_KEPT:
-            return TRANSFER_BYTES
-        self._hash = (self._hash - _mix_transfer(trader, kept.pop(0))) & HASH_MASK
-        return 0
+    def count_references(self) -> i64:
+        return self.references.count + len(self.requests)
+
+    def open(self, request: Request) -> None:
+        self.requests[request.reference] = request
+        self.requests_of[request.trader] = self.requests_of.get(request.trader, 0) + 1
+        self._hash = (self._hash + _mix_request(request)) & HASH_MASK
+
+    def close(self, request: Request) -> None:
+        del self.requests[request.reference]
+        self.requests_of[request.trader] -= 1
+        if self.requests_of[request.trader] == 0:
+            del self.requests_of[request.trader]
+        self._hash = (self._hash - _mix_request(request)) & HASH_MASK
 
     def mixed(self) -> i64:
         """Return this part of the state hash."""
-        total = self._hash
+        references = self.references
+        total = mix_integers([self._hash, references.checksum, references.horizon, self.reference_days])
         for asset in self.assets.values():
             total = (total + mix_integers([asset.text, asset.place, asset.decimals, asset.supply])) & HASH_MASK
         return total
 
 
-def _mix_transfer(trader: str, transfer: Transfer) -> i64:
-    number, asset, amount, is_deposit, free, held, time_ms = transfer
-    names = mix_text(f"{asset} {trader}", _TRANSFER_SEED)
-    return mix_integers([names, number, amount, int(is_deposit), free, held, time_ms])
+def _mix_request(request: Request) -> i64:
+    names = mix_text(f"{request.asset} {request.trader}", _REQUEST_SEED)
+    return mix_integers([names, request.amount, request.log_index, request.ordinal, crc32(request.record)])

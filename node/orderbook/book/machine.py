@@ -39,7 +39,8 @@ _RELEASED_PER_SLICE = 2_000
 class OrderBook:
     """The state machine. Its arguments become state only when a leader proposes the ``initial_commands``.
 
-    ``assets`` has the decimals of those assets that do not use the default. It needs ``accounts``.
+    ``assets`` has the decimals of those assets that do not use the default. It needs ``accounts``. The caller
+    has confirmed their ``small_supply``; see ``DefineAsset``.
     """
 
     signature = "orderbook"
@@ -79,7 +80,7 @@ class OrderBook:
 
     def initial_commands(self) -> list[bytes]:
         commands: list[Command] = [EnableAccounts()] if self.accounts else []
-        commands += [DefineAsset(asset, decimals) for asset, decimals in self.assets.items()]
+        commands += [DefineAsset(asset, decimals, small_supply=True) for asset, decimals in self.assets.items()]
         commands += [DefinePair(pair) for pair in self.pairs]
         return [encode_commands([command]) for command in commands]
 
@@ -111,6 +112,16 @@ class OrderBook:
         book = self._begin(context)
         if cancel:
             clear_session(book, context.session)
+        return book.end()
+
+    def counters(self) -> tuple[int, ...]:
+        """Return the highest assigned order id, and the highest trade id of any pair."""
+        return self._book.counters()
+
+    def taken_over(self, context: ApplyContext, counters: Sequence[int], predecessors: int) -> Sequence[RawEvent]:
+        """Skip ids for a new incarnation. A book with accounts then awaits ``ResumeAfterTakeover``."""
+        book = self._begin(context)
+        book.take_over(counters, predecessors)
         return book.end()
 
     def query(self, query: Any) -> Any:

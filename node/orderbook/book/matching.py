@@ -217,7 +217,8 @@ def _record_fill(book: Book, taker: LiveOrder, maker: LiveOrder, quantity: i64) 
     trade.ask, trade.ask_open, trade.ask_trader = ask.number, ask.shown(), ask.trader.name
     pair.fills.commit(trade)
     pair.count_trade(quantity)
-    trade.number = pair.fills.count
+    pair.last_trade_id += 1
+    trade.number = pair.last_trade_id
     if pair.stops.count and trade.price != pair.last_price:
         pair.stops.observe(trade.number, trade.price)
     pair.last_price = trade.price

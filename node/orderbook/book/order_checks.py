@@ -54,6 +54,8 @@ def _check_client_order_id(book: Book, order: LiveOrder) -> i64:
 
 
 def _check_halts(book: Book, order: LiveOrder) -> i64:
+    if book.awaits_resume:
+        return c.AWAITS_RESUME
     if book.is_halted:
         return c.IS_HALTED
     if order.side.pair.is_halted:

@@ -123,9 +123,9 @@ class Pair:
     """
 
     __slots__ = (
-        "asks", "base_units", "bids", "collar_bps", "fee_rates", "fills", "is_halted", "last_price", "lot", "max_price",
-        "max_quantity", "max_value", "min_price", "name", "packed_name", "place", "quote_units", "reference_price",
-        "stops", "text", "tick", "traded", "triggered",
+        "asks", "base_units", "bids", "collar_bps", "fee_rates", "fills", "is_halted", "last_price", "last_trade_id",
+        "lot", "max_price", "max_quantity", "max_value", "min_price", "name", "packed_name", "place", "quote_units",
+        "reference_price", "stops", "text", "tick", "traded", "triggered",
     )  # fmt: skip
 
     def __init__(self, name: str, place: i64, tick: str, lot: str, fills_kept: i64) -> None:
@@ -144,6 +144,7 @@ class Pair:
         self.reference_price: i64 = 0
         self.fee_rates: i64 = 0
         self.last_price: i64 = 0
+        self.last_trade_id: i64 = 0  # or the book's ``trade_floor``
         self.base_units: i64 = 1  # in a lot
         self.quote_units: i64 = 1  # in a tick times a lot
         self.stops: Final = Stops()
@@ -194,7 +195,7 @@ class Pair:
         increments: list[int] = [mix_text(self.tick, _INCREMENT_SEED), mix_text(self.lot, _INCREMENT_SEED)]
         limits: list[int] = [self.max_quantity, self.min_price, self.max_price, 1 if self.is_halted else 0]
         fills: list[int] = [self.fills.capacity, self.fills.count, self.fills.chain]
-        trading: list[int] = [*self.controls(), self.last_price, self.stops.mixed()]
+        trading: list[int] = [*self.controls(), self.last_price, self.last_trade_id, self.stops.mixed()]
         return mix_integers([self.text, self.place, *increments, *limits, *fills, *trading])
 
 

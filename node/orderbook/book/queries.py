@@ -4,18 +4,31 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from decimal import Decimal
+from itertools import islice
 from struct import Struct
 from typing import Any, Generic, NamedTuple
 
 from orderbook.book import constants as c
 from orderbook.book.accounts import broken_laws
-from orderbook.book.enums import CancelReason, OrderStatus, OrderType, SelfTrade, Side, TimeInForce
+from orderbook.book.enums import (
+    CancelReason,
+    OrderStatus,
+    OrderType,
+    SelfTrade,
+    Side,
+    TimeInForce,
+    TransferStatus,
+    TransferType,
+)
 from orderbook.book.events import Number
 from orderbook.book.finished import find_kept, kept_orders
+from orderbook.book.ledger import Request
 from orderbook.book.orders import Details, LiveOrder, Trigger
 from orderbook.book.pairs import BookSide, FillRing, Pair
 from orderbook.book.raw_events import typed
+from orderbook.book.references import status_of, time_of, type_of
 from orderbook.book.state import Book
+from orderbook.book.transfers import is_reference, reference_limit
 from raftgroup.state_machine import RawEvent
 
 PACKED_LEVEL = Struct(">qqq")  # price, quantity, orders
@@ -99,10 +112,25 @@ class Balances(NamedTuple):
     trader: str
 
 
-class Transfers(NamedTuple):
-    """Get the kept transfers of a trader as a list of ``ledger.Transfer``, oldest first."""
+class Withdrawals(NamedTuple):
+    """Get the open requests of one or all traders as a list of Withdrawal, oldest first.
 
-    trader: str
+    ``limit`` is the maximum number, from 1. ``after`` is the sequence of the last request of the previous page.
+    """
+
+    trader: str = ""
+    limit: int | None = None
+    after: tuple[int, int] | None = None
+
+
+class FindTransfer(NamedTuple):
+    """Get a TransferState, or None if the reference is unknown or forgotten."""
+
+    reference: str
+
+
+class References(NamedTuple):
+    """Get a ReferencesView."""
 
 
 class BrokenLaws(NamedTuple):
@@ -129,7 +157,7 @@ class MemoryUsed(NamedTuple):
 
 Query = (
     TopOfBook | PackedLevels | Fills | KeptFills | OrderCount | Orders | Pairs | Limits | Expiries | MemoryUsed
-    | FindOrder | FinishedOrders | Assets | Balances | Transfers | BrokenLaws
+    | FindOrder | FinishedOrders | Assets | Balances | Withdrawals | FindTransfer | References | BrokenLaws
 )  # fmt: skip
 
 
@@ -212,7 +240,7 @@ class PairView(NamedTuple):
 
 
 class AssetView(NamedTuple):
-    """``supply`` is deposits minus withdrawals."""
+    """``supply`` is deposits minus settled withdrawals."""
 
     asset: str
     decimals: int
@@ -227,11 +255,41 @@ class BalanceView(NamedTuple):
 
 
 class AccountView(NamedTuple):
-    """``balances`` are those that are not 0, sorted by asset. ``next_transfer`` is the number for the next transfer."""
+    """``balances`` are those that are not 0, sorted by asset."""
 
     trader: str
     balances: list[BalanceView]
-    next_transfer: int
+
+
+class Withdrawal(NamedTuple):
+    """An open request. ``sequence`` is that of its first event, and ``awaits_resume`` is the state of the book."""
+
+    reference: str
+    trader: str
+    asset: str
+    amount: int
+    time_ms: int
+    sequence: tuple[int, int]
+    awaits_resume: bool
+
+
+class TransferState(NamedTuple):
+    """``withdrawal`` is the open request while the status is HELD. Of other transfers, the book keeps only this."""
+
+    reference: str
+    type: TransferType
+    status: TransferStatus
+    time_ms: int
+    withdrawal: Withdrawal | None
+
+
+class ReferencesView(NamedTuple):
+    """``count`` includes the open withdrawals. ``horizon_ms`` is the newest time that was forgotten, or 0."""
+
+    count: int  # type: ignore[assignment]  # hides a method of tuples
+    limit: int
+    horizon_ms: int
+    open_withdrawals: int
 
 
 class LimitsView(NamedTuple):
@@ -245,6 +303,8 @@ class LimitsView(NamedTuple):
     finished_kept: int = c.DEFAULT_FINISHED_KEPT
     suspended: bool = False
     has_timer: bool = False
+    reference_days: int = c.DEFAULT_REFERENCE_DAYS
+    awaits_resume: bool = False
 
 
 class ExpiriesView(NamedTuple):
@@ -316,8 +376,17 @@ def answer(book: Book, query: Any) -> Any:
     if isinstance(query, FindOrder):
         order = _find_order(book, query)
         return None if order is None else _order_state(order)
-    if isinstance(query, Assets | Balances | Transfers | BrokenLaws):
+    if isinstance(query, Assets | Balances | BrokenLaws):
         return _about_accounts(book, query)
+    if isinstance(query, Withdrawals):
+        return _withdrawals(book, query)
+    if isinstance(query, FindTransfer):
+        return _find_transfer(book, query.reference)
+    if isinstance(query, References):
+        ledger = book.ledger
+        return ReferencesView(
+            ledger.count_references(), reference_limit(book), ledger.references.horizon, len(ledger.requests)
+        )
     if isinstance(query, Pairs):
         return [_pair_view(pair) for pair in book.pairs.values()]
     if isinstance(query, Limits):
@@ -350,11 +419,9 @@ def _count_orders(book: Book) -> int:
     return len(book.orders) - sum(pair.stops.count for pair in book.pairs.values())
 
 
-def _about_accounts(book: Book, query: Assets | Balances | Transfers | BrokenLaws) -> Any:
+def _about_accounts(book: Book, query: Assets | Balances | BrokenLaws) -> Any:
     if isinstance(query, BrokenLaws):
         return broken_laws(book)
-    if isinstance(query, Transfers):
-        return list(book.ledger.transfers.get(query.trader, ()))
     if not book.has_accounts:
         return None
     assets = list(book.ledger.assets.values())
@@ -363,7 +430,33 @@ def _about_accounts(book: Book, query: Assets | Balances | Transfers | BrokenLaw
     trader = book.trader_named(query.trader)
     views = (BalanceView(asset.name, asset.decimals, *trader.balance(asset.place)) for asset in assets)
     balances = [view for view in views if view.free or view.held]
-    return AccountView(query.trader, sorted(balances), book.ledger.next_number(query.trader))
+    return AccountView(query.trader, sorted(balances))
+
+
+def _withdrawals(book: Book, query: Withdrawals) -> list[Withdrawal]:
+    after = tuple(query.after or ())
+    requests = (
+        request
+        for request in book.ledger.requests.values()
+        if query.trader in ("", request.trader) and (request.log_index, request.ordinal) > after
+    )
+    return [_withdrawal(book, request) for request in islice(requests, _checked_limit(query.limit))]
+
+
+def _withdrawal(book: Book, request: Request) -> Withdrawal:
+    reference, trader, asset, amount, index, ordinal, record = request
+    return Withdrawal(reference, trader, asset, amount, time_of(record), (index, ordinal), book.awaits_resume)
+
+
+def _find_transfer(book: Book, reference: str) -> TransferState | None:
+    record = book.ledger.find(reference) if is_reference(reference) else None
+    if record is None:
+        return None
+    request = book.ledger.requests.get(reference)
+    type, status = TransferType.of(type_of(record)), TransferStatus.of(status_of(record))
+    return TransferState(
+        reference, type, status, time_of(record), None if request is None else _withdrawal(book, request)
+    )
 
 
 def _top_of_book(book: Book, query: TopOfBook) -> BookView | None:
@@ -410,18 +503,21 @@ def _has_gap(ring: FillRing, since: tuple[int, int]) -> bool:
     return (last_index, last_ordinal + 1) < (index, ordinal)
 
 
-def _orders(book: Book, query: Orders | FinishedOrders) -> list[LiveOrder]:
-    limit = query.limit
+def _checked_limit(limit: int | None) -> int:
     if limit is not None and (type(limit) is not int or limit < 1):
         raise ValueError(f"limit must be an integer from 1, not {limit!r}")
+    return c.MAX_INTEGER if limit is None else min(limit, c.MAX_INTEGER)
+
+
+def _orders(book: Book, query: Orders | FinishedOrders) -> list[LiveOrder]:
+    limit = _checked_limit(query.limit)
     if isinstance(query, FinishedOrders):
         kept = reversed(kept_orders(book, book.trader_named(query.trader)))
         return [order for order in kept if query.pair in (None, order.side.pair.name)][:limit]
     after = query.after
     if after is not None and [*map(_is_positive, after)] != [True, True]:
         raise ValueError(f"after must be (id, arrival), integers from 1 to {c.MAX_INTEGER}, not {after!r}")
-    most = c.MAX_INTEGER if limit is None else min(limit, c.MAX_INTEGER)
-    return book.orders_of(query.trader, query.pair, after, most)
+    return book.orders_of(query.trader, query.pair, after, limit)
 
 
 def _find_order(book: Book, query: FindOrder) -> LiveOrder | None:
@@ -500,6 +596,8 @@ def _limits(book: Book, name: str) -> LimitsView:
         book.finished_kept,
         trader.is_suspended,
         trader.deadline != 0,
+        book.ledger.reference_days,
+        book.awaits_resume,
     )
 
 

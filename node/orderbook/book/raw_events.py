@@ -136,7 +136,9 @@ _CONTINUED_RESTING = position_of(Continued, "resting")
 _CANCELLED_QUANTITY = position_of(Cancelled, "quantity")
 _CANCELLED_REASON = position_of(Cancelled, "reason")
 _PRIVATE_REASONS = {c.LINKED_ORDER, c.TIMER, c.SUSPENSION}  # they would reveal a stop, or the trader's state
-_PRIVATE = {c.REJECTED, c.CANCELLED_ALL, c.REPORT, c.TIMER_SET, c.SUSPENDED, c.REINSTATED, c.TRANSFERRED}
+_PRIVATE = {
+    c.REJECTED, c.CANCELLED_ALL, c.REPORT, c.TIMER_SET, c.SUSPENDED, c.REINSTATED, c.TRANSFERRED, c.TRANSFER_REPEATED,
+}  # fmt: skip
 
 
 def traders_of(event: RawEvent) -> tuple[str, ...]:

@@ -4,17 +4,18 @@ Each chunk is a msgpack array of a letter and rows. Chunks without rows are omit
 
 ===  ================================================================================================================
 b    once, without rows: format, arrivals, next id, is halted, max open orders, rate commands, rate window, max
-     stops, finished kept, hash of finished orders, has accounts
+     stops, finished kept, hash of finished orders, has accounts, trade floor, awaits resume, reference days, horizon
 a    assets: name, decimals, supply
 p    pairs: name, tick, lot, fills kept, max quantity, min price, max price, is halted, fills, chain, last price,
-     controls
+     last trade id, controls
 f    the place of a pair, and its fills, oldest first: log index, ordinal, event
 u    busy pairs, in turn: pair, id of the unfinished order, lowest and highest price that triggered stops
 q    the place of a pair, and the fills that triggered its stops: trade id, price
 t    traders: name, max open orders, rate commands, rate window, window end, window count, max stops, is suspended,
      deadline
 m    balances: trader, asset, free, held
-d    transfers: trader, and the fields of a ``Transfer``
+w    open withdrawals: the fields of a ``Request``
+d    runs of records, see ``references``
 o    open orders, see ``order_rows``
 k    kept orders, by trader in turn
 r    reservations: trader, client order id, end, and the order unless it is kept
@@ -38,15 +39,15 @@ import msgpack
 from mypy_extensions import i64
 
 from orderbook.book.accounts import change_balance, need
+from orderbook.book.assets import connect_assets
 from orderbook.book.constants import OK, STATUS_WAITING
 from orderbook.book.finished import keep, kept_orders, reserve
-from orderbook.book.ledger import Transfer
+from orderbook.book.ledger import Request
 from orderbook.book.order_rows import SESSION_AT, from_row, has_partner, to_row
 from orderbook.book.orders import LiveOrder, Trader
 from orderbook.book.pairs import Pair
 from orderbook.book.pending_cancels import TraderCancel
 from orderbook.book.state import Book
-from orderbook.book.transfers import connect_assets
 from raftgroup.packing import unpack
 
 FORMAT = 1
@@ -56,12 +57,16 @@ _TRADERS_PER_CHUNK = 160
 _SHORT_ROWS_PER_CHUNK = 600
 _ORDERS_PER_CHUNK = 180
 _CANCELS_PER_CHUNK = 50
+_REQUESTS_PER_CHUNK = 48
+_RECORDS_PER_RUN = 32
+_RUNS_PER_CHUNK = 60
 
 
 def dump(book: Book) -> Iterator[bytes]:
     """Yield the state in chunks of at most 64 KiB. The book must not change meanwhile."""
     settings: list[int] = [book.max_open_orders, book.rate_commands, book.rate_window_ms]
     settings += [book.max_stops, book.finished_kept, book.finished_hash, book.has_accounts]
+    settings += [book.trade_floor, book.awaits_resume, book.ledger.reference_days, book.ledger.references.horizon]
     yield _packed("b", [FORMAT, book.arrivals, book.next_id, book.is_halted, *settings])
     assets = [(asset.name, asset.decimals, asset.supply) for asset in book.ledger.assets.values()]
     yield from _chunks("a", [], assets, _SHORT_ROWS_PER_CHUNK)
@@ -74,7 +79,8 @@ def dump(book: Book) -> Iterator[bytes]:
     yield from _chunks("t", [], _trader_rows(book), _TRADERS_PER_CHUNK)
     places = {name: place for place, name in enumerate(book.traders)}
     yield from _chunks("m", [], _balance_rows(book), _SHORT_ROWS_PER_CHUNK)
-    yield from _chunks("d", [], _transfer_rows(book, places), _SHORT_ROWS_PER_CHUNK)
+    yield from _chunks("w", [], book.ledger.requests.values(), _REQUESTS_PER_CHUNK)
+    yield from _chunks("d", [], book.ledger.references.runs(_RECORDS_PER_RUN), _RUNS_PER_CHUNK)
     yield from _chunks("o", [], _order_rows(book.orders.by_arrival(), places), _ORDERS_PER_CHUNK)
     kept = [order for trader in book.keepers for order in kept_orders(book, trader)]
     yield from _chunks("k", [], _order_rows(kept, places), _ORDERS_PER_CHUNK)
@@ -124,7 +130,7 @@ class _Loader:
             self.pairs[place].stops.fills.extend(fills)
         elif letter == "c":
             _load_cancels(self.book, rows)
-        elif letter in ("o", "k", "r", "t", "m", "d", "p", "u", "a"):
+        elif letter in ("o", "k", "r", "t", "m", "w", "d", "p", "u", "a"):
             for row in rows:
                 self._load_row(letter, row)
         elif letter != "e" or rows != [len(self.book.orders)]:
@@ -149,8 +155,9 @@ class _Loader:
                 raise _contradiction(f"a balance has asset number {asset}, of {len(book.ledger.assets)}")
             change_balance(book, self.traders[trader], asset, free, held)
         elif letter == "d":
-            trader, *transfer = row
-            book.size += book.ledger.keep(self.traders[trader].name, Transfer(*transfer))
+            book.ledger.references.restore(row)
+        elif letter == "w":
+            book.ledger.open(Request(*row))
         elif letter == "p":
             self.pairs.append(_load_pair(book, row))
         elif letter == "u":
@@ -219,12 +226,6 @@ def _balance_rows(book: Book) -> Iterator[tuple[Any, ...]]:
             yield (place, asset, *trader.balance(asset))
 
 
-def _transfer_rows(book: Book, places: dict[str, int]) -> Iterator[tuple[Any, ...]]:
-    for name, transfers in book.ledger.transfers.items():
-        for transfer in transfers:
-            yield (places[name], *transfer)
-
-
 def _busy_row(book: Book, pair: Pair) -> tuple[Any, ...]:
     order = book.unfinished.get(pair.name)
     return (pair.place, None if order is None else order.number, pair.stops.lowest, pair.stops.highest)
@@ -234,17 +235,18 @@ def _load_settings(book: Book, format: Any, *settings: Any) -> None:
     if format != FORMAT:
         raise ValueError(f"the snapshot of the book has format {format!r}; this version supports {FORMAT}")
     book.arrivals, book.next_id, book.is_halted, book.max_open_orders, book.rate_commands, *rest = settings
-    book.rate_window_ms, book.max_stops, book.finished_kept, book.finished_hash, book.has_accounts = rest
+    book.rate_window_ms, book.max_stops, book.finished_kept, book.finished_hash, book.has_accounts, *rest = rest
+    book.trade_floor, book.awaits_resume, book.ledger.reference_days, book.ledger.references.horizon = rest
 
 
 def _pair_row(pair: Pair) -> tuple[Any, ...]:
     limits = (pair.max_quantity, pair.min_price, pair.max_price, pair.is_halted)
-    trading = (pair.fills.count, pair.fills.chain, pair.last_price, *pair.controls())
+    trading = (pair.fills.count, pair.fills.chain, pair.last_price, pair.last_trade_id, *pair.controls())
     return (pair.name, pair.tick, pair.lot, pair.fills.capacity, *limits, *trading)
 
 
 def _load_pair(book: Book, row: Any) -> Pair:
-    name, tick, lot, capacity, max_quantity, min_price, max_price, is_halted, count, chain, last_price, *controls = row
+    name, tick, lot, capacity, max_quantity, min_price, max_price, is_halted, *trading = row
     if name in book.pairs:
         raise _contradiction(f"it contains pair {name} twice")
     pair = Pair(name, len(book.pairs), tick, lot, capacity)
@@ -252,9 +254,7 @@ def _load_pair(book: Book, row: Any) -> Pair:
     pair.min_price = min_price
     pair.max_price = max_price
     pair.is_halted = is_halted
-    pair.fills.count = count
-    pair.fills.chain = chain
-    pair.last_price = last_price
+    pair.fills.count, pair.fills.chain, pair.last_price, pair.last_trade_id, *controls = trading
     pair.set_controls(controls)
     if book.has_accounts and connect_assets(book, pair) != OK:
         raise _contradiction(f"pair {name} does not fit its assets")

@@ -37,12 +37,13 @@ class Book:
     """The replicated state, followed by the context of the batch that is being applied."""
 
     __slots__ = (
-        "arrivals", "base", "busy", "commands", "dirty", "duplicate", "elapsed", "events", "expiries", "fee_account",
-        "finished", "finished_hash", "finished_kept", "has_accounts", "has_run_batch", "index", "is_halted", "keepers",
-        "ledger", "matches_left", "matches_limit", "max_open_orders", "max_stops", "message", "next_id", "now",
-        "orders", "orders_hash", "overdue", "pairs", "pending", "principal", "rate_commands", "rate_window_ms",
-        "rejected", "reserved", "reserved_hash", "role", "room", "search_steps_left", "session", "sessions", "size",
-        "stale", "table", "timers", "traders", "traders_hash", "unfinished", "windows",
+        "arrivals", "awaits_resume", "base", "busy", "commands", "dirty", "duplicate", "elapsed", "events", "expiries",
+        "fee_account", "finished", "finished_hash", "finished_kept", "has_accounts", "has_run_batch", "index",
+        "is_halted", "keepers", "ledger", "matches_left", "matches_limit", "max_open_orders", "max_stops", "message",
+        "next_id", "now", "orders", "orders_hash", "overdue", "pairs", "pending", "principal", "rate_commands",
+        "rate_window_ms", "rejected", "reserved", "reserved_hash", "role", "room", "search_steps_left", "session",
+        "sessions", "size", "stale", "table", "timers", "trade_floor", "traders", "traders_hash", "unfinished",
+        "windows",
     )  # fmt: skip
 
     def __init__(self) -> None:
@@ -69,7 +70,9 @@ class Book:
         self.size: i64 = 0  # approximate memory of orders, price levels, traders and accounts, in bytes
         self.arrivals: i64 = 0
         self.next_id: i64 = c.FIRST_ASSIGNED_ID
+        self.trade_floor: i64 = 0  # trades since the last takeover have greater ids
         self.is_halted = False
+        self.awaits_resume = False
         self.max_open_orders: i64 = 0  # default limits of a trader; 0 means unlimited
         self.rate_commands: i64 = 0
         self.rate_window_ms: i64 = 1000
@@ -134,7 +137,13 @@ class Book:
         """Return the hash of the replicated state, 1 .. 2^62 - 1."""
         self._settle_all()
         settings: list[int] = [self.max_open_orders, self.rate_commands, self.rate_window_ms]
-        counters: list[int] = [self.arrivals, self.next_id, 1 if self.is_halted else 0]
+        counters: list[int] = [
+            self.arrivals,
+            self.next_id,
+            self.trade_floor,
+            int(self.is_halted),
+            int(self.awaits_resume),
+        ]
         settings += [int(self.has_accounts), self.max_stops, self.finished_kept]
         counters += [self.finished, self.finished_hash, self.reserved_hash, self.ledger.mixed()]
         counters += [pair.place for pair in self.busy.values()]
@@ -154,6 +163,27 @@ class Book:
 
     def is_busy(self, pair: Pair) -> bool:
         return bool(self.busy) and pair.name in self.busy
+
+    # Takeovers
+
+    def counters(self) -> tuple[int, int]:
+        """Return the highest order id and the highest trade id that were assigned or skipped."""
+        last_trade_id = self.trade_floor
+        for pair in self.pairs.values():
+            last_trade_id = max(last_trade_id, pair.last_trade_id)
+        return self.next_id - 1, last_trade_id
+
+    def take_over(self, known: Sequence[int], predecessors: int) -> None:
+        """Skip all ids that the predecessors may have assigned after the ``known`` counters, and await a resume."""
+        skipped = predecessors * c.IDS_PER_INCARNATION
+        own_order_id, own_trade_id = self.counters()
+        known_order_id, known_trade_id = known or (0, 0)
+        self.next_id = max(own_order_id, known_order_id) + skipped + 1
+        self.trade_floor = max(own_trade_id, known_trade_id) + skipped
+        for pair in self.pairs.values():
+            pair.last_trade_id = self.trade_floor
+        self.awaits_resume = self.has_accounts
+        self.events.write(c.TAKEN_OVER, predecessors, self.next_id, self.trade_floor + 1, self.awaits_resume)
 
     # Orders
 
@@ -355,7 +385,7 @@ class Book:
         return expiry
 
     def _can_continue_matching(self) -> bool:
-        if not self.busy or self.is_halted:
+        if not self.busy or self.is_halted or self.awaits_resume:
             return False
         return any(not pair.is_halted for pair in self.busy.values())
 

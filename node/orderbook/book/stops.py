@@ -13,45 +13,14 @@ from __future__ import annotations
 from collections import deque
 from typing import Final, final
 
-from librt.vecs import vec
 from mypy_extensions import i64
 
 from orderbook.book.constants import NEVER
+from orderbook.book.minimum_tree import MinimumTree
 from orderbook.book.orders import LiveOrder, Trader, Trigger
 from orderbook.book.state_hash import mix_integers
 
 _FEW_SLOTS: Final = 16
-
-
-@final
-class _MinimumTree:
-    """A segment tree: a key for each slot, and above each two nodes the smaller one. ``size`` is a power of two."""
-
-    __slots__ = ("_nodes", "size")
-
-    def __init__(self, size: i64) -> None:
-        self.size = size
-        self._nodes = vec[i64]([NEVER] * (2 * size))
-
-    def set(self, slot: i64, key: i64) -> None:
-        nodes = self._nodes
-        at = self.size + slot
-        while at > 0 and nodes[at] != key:
-            nodes[at] = key
-            key = min(key, nodes[at ^ 1])
-            at >>= 1
-
-    def first_up_to(self, limit: i64) -> i64:
-        """Return the first slot whose key is at most ``limit``, or NEVER."""
-        nodes = self._nodes
-        if nodes[1] > limit:
-            return NEVER
-        at: i64 = 1
-        while at < self.size:
-            at *= 2
-            if nodes[at] > limit:
-                at += 1
-        return at - self.size
 
 
 @final
@@ -69,8 +38,8 @@ class Stops:
         self.highest: i64 = 0
         self._slots: list[LiveOrder | None] = []
         self._head: i64 = 0  # all slots before it are empty
-        self._rising = _MinimumTree(_FEW_SLOTS)  # fixed trigger prices that a rising price reaches
-        self._falling = _MinimumTree(_FEW_SLOTS)  # the other ones, negated
+        self._rising = MinimumTree(_FEW_SLOTS)  # fixed trigger prices that a rising price reaches
+        self._falling = MinimumTree(_FEW_SLOTS)  # the other ones, negated
         self._trailing: Final[list[Trigger]] = []  # by arrival
         self._fired: Final[list[Trigger]] = []  # those of them that are triggered, in the order in which they start
 
@@ -185,7 +154,7 @@ class Stops:
             size *= 2
         orders = self._slots
         self._slots, self._head = [], 0
-        self._rising, self._falling = _MinimumTree(size), _MinimumTree(size)
+        self._rising, self._falling = MinimumTree(size), MinimumTree(size)
         for order in orders:
             if order is not None:
                 self._place(order)

@@ -1,136 +1,256 @@
-"""Commands of admins about accounts: assets, deposits and withdrawals.
+"""Commands of admins that transfer money: deposits, withdrawals in two steps, and moves between accounts.
 
-Repeating any of them changes nothing.
+No transfer is executed twice. Its reference is either known, or its time is not later than the horizon, and then it is
+rejected. docs/money.md has the rules and the order of the checks.
 """
 
 from __future__ import annotations
 
 import re
-from typing import Final
+from typing import Final, NamedTuple, final
 
 from mypy_extensions import i64
 
 from orderbook.book import command_fields as at
 from orderbook.book import constants as c
-from orderbook.book.accounts import change_balance
-from orderbook.book.command_reader import CommandReader
-from orderbook.book.ledger import Asset, Transfer
-from orderbook.book.orders import Trader
-from orderbook.book.pairs import Pair
+from orderbook.book.accounts import change_balance, close_if_empty
+from orderbook.book.assets import supply_limit
+from orderbook.book.command_reader import ABSENT, CommandReader
+from orderbook.book.ledger import Asset, Request
+from orderbook.book.references import is_same_transfer, make_record, status_of, time_of, type_of, with_status
 from orderbook.book.state import Book
 
-_ASSET_NAME: Final = re.compile(r"[A-Za-z0-9._-]{1,32}")
+_REFERENCE: Final = re.compile(f"[ -~]{{1,{c.MAX_REFERENCE}}}")
+_FORGOTTEN: Final = 2  # for each new transfer; more than one, so that a lowered limit is reached
 
 
-def is_asset_name(text: str) -> bool:
-    return _ASSET_NAME.fullmatch(text) is not None
+class _Posting(NamedTuple):
+    """What a transfer gives to one account, or takes from it."""
+
+    trader: str
+    asset: Asset
+    amount: int
+    is_credit: bool
 
 
-def enable_accounts(book: Book, command: CommandReader) -> i64:
-    if not command.ends_at(at.OPERATION):
-        return c.MALFORMED
-    if book.pairs and not book.has_accounts:
-        return c.ACCOUNTS_FIXED
-    book.events.write(c.ACCOUNTS_ENABLED, not book.has_accounts)
-    book.has_accounts = True
+@final
+class _Transfer:
+    """The fields of a command. ``record`` is set when they are valid."""
+
+    __slots__ = ("postings", "reason", "record", "reference")
+
+    def __init__(self, command: CommandReader) -> None:
+        self.reference: Final = command.text(at.TRANSFER_REFERENCE) or ""
+        self.reason: Final = command.text(at.TRANSFER_REASON) or ""
+        self.postings: Final[list[_Posting]] = []
+        self.record = b""
+
+
+def is_reference(text: str) -> bool:
+    return _REFERENCE.fullmatch(text) is not None
+
+
+def reference_limit(book: Book) -> i64:
+    return book.room // c.ROOM_PER_REFERENCE
+
+
+def start_transfer(book: Book, command: CommandReader, type: i64) -> i64:
+    """Execute a deposit, a request for a withdrawal or a move, or answer its repeat."""
+    transfer = _Transfer(command)
+    reason = _read(book, transfer, command, type)
+    if reason != c.OK:
+        return reason
+    known = book.ledger.find(transfer.reference)
+    if known is not None:
+        return _repeat(book, transfer, known) if is_same_transfer(known, transfer.record) else c.REFERENCE_CONFLICT
+    reason = _check_time(book, time_of(transfer.record)) or _check_funds(book, transfer) or _check_room(book, transfer)
+    if reason != c.OK:
+        return reason
+    _forget_old_references(book)
+    if type == c.TYPE_WITHDRAWAL:
+        _hold(book, transfer)
+    else:
+        _post(book, transfer)
     return c.OK
 
 
-def define_asset(book: Book, command: CommandReader) -> i64:
-    if not command.ends_between(at.ASSET_NAME, at.ASSET_DECIMALS):
+def decide_withdrawal(book: Book, command: CommandReader, status: i64) -> i64:
+    """Settle or void a request, or answer the repeat of this decision."""
+    if not command.ends_between(at.TRANSFER_REFERENCE, at.TRANSFER_REASON):
         return c.MALFORMED
     if not book.has_accounts:
         return c.NO_ACCOUNTS
-    name = command.text(at.ASSET_NAME)
-    decimals = command.field_or(at.ASSET_DECIMALS, c.DEFAULT_DECIMALS)
-    if name is None or not is_asset_name(name) or not 0 <= decimals <= c.MAX_DECIMALS:
-        return c.INVALID_ASSET
-    known = book.ledger.assets.get(name)
-    if known is not None and known.decimals != decimals:
-        return book.explain(c.ASSET_EXISTS, f"{name} has {known.decimals} decimals, which cannot change")
-    if known is None and len(book.ledger.assets) >= c.MAX_ASSETS:
-        return c.TOO_MANY_ASSETS
-    book.ledger.define(name, decimals)
-    book.events.write(c.ASSET_DEFINED, name, decimals, known is None)
+    transfer = _Transfer(command)
+    if not is_reference(transfer.reference):
+        return c.INVALID_REFERENCE
+    if not _has_valid_reason(command):
+        return c.INVALID_REASON
+    known = book.ledger.find(transfer.reference)
+    if known is None:
+        return c.UNKNOWN_REFERENCE
+    if type_of(known) != c.TYPE_WITHDRAWAL:
+        return c.REFERENCE_CONFLICT
+    if status_of(known) == status:
+        return _repeat(book, transfer, known)
+    if status_of(known) != c.HELD:
+        return book.explain(c.DECISION_CONFLICT, f"the withdrawal was {'settled' if status == c.VOIDED else 'voided'}")
+    transfer.record = with_status(known, status)
+    _release(book, transfer)
     return c.OK
 
 
-def connect_assets(book: Book, pair: Pair) -> i64:
-    """Give a new pair its assets and units, and define unknown assets. Return OK, or the reason against the pair."""
-    assets = book.ledger.assets
-    base, quote = pair.name.split("/")
-    if len(assets) + (base not in assets) + (quote not in assets) > c.MAX_ASSETS:
-        return c.TOO_MANY_ASSETS
-    units: list[int] = []
-    for name, factors in ((base, [pair.lot]), (quote, [pair.tick, pair.lot])):
-        digits, needed = _multiply(factors)
-        decimals = int(assets[name].decimals) if name in assets else c.DEFAULT_DECIMALS
-        if decimals < needed:
-            return book.explain(c.TOO_FEW_DECIMALS, f"{name} has {decimals} decimals, but the pair needs {needed}")
-        units.append(digits * 10 ** (decimals - needed))
-    if max(units) > c.MAX_AMOUNT:
-        return book.explain(c.INVALID_INCREMENT, f"a lot, and a tick times a lot, can be at most {c.MAX_AMOUNT} units")
-    pair.base_units, pair.quote_units = units
-    pair.asks.gives = book.ledger.define(base, c.DEFAULT_DECIMALS).place
-    pair.bids.gives = book.ledger.define(quote, c.DEFAULT_DECIMALS).place
-    return c.OK
+# Reading
 
 
-def _multiply(decimals: list[str]) -> tuple[int, int]:
-    """Return the exact product as its digits and its number of decimal places, for example (25, 3) for 0.025."""
-    digits, places = 1, 0
-    for text in decimals:
-        whole, _, fraction = text.partition(".")
-        digits *= int(whole + fraction)
-        places += len(fraction)
-    while places > 0 and digits % 10 == 0:
-        digits, places = digits // 10, places - 1
-    return digits, places
-
-
-def transfer(book: Book, command: CommandReader, is_deposit: bool) -> i64:
-    """Execute a deposit or a withdrawal, or repeat its answer."""
-    if not command.ends_at(at.TRANSFER_NUMBER):
+def _read(book: Book, transfer: _Transfer, command: CommandReader, type: i64) -> i64:
+    movements = _count_movements(command, type)
+    if not 1 <= movements <= c.MAX_MOVEMENTS:
         return c.MALFORMED
-    name = command.name(at.TRANSFER_TRADER)
-    if name is None or not name.is_valid_trader:
+    if not book.has_accounts:
+        return c.NO_ACCOUNTS
+    if not is_reference(transfer.reference):
+        return c.INVALID_REFERENCE
+    time_ms = command.field(at.TRANSFER_TIME)
+    if not 1 <= time_ms <= c.MAX_EXPIRY:
+        return c.INVALID_TIME
+    if not _has_valid_reason(command) or (type == c.TYPE_MOVE and not transfer.reason):
+        return c.INVALID_REASON
+    for number in range(movements):
+        reason = _read_movement(book, transfer, command, at.TRANSFER_MOVEMENTS + number * at.MOVEMENT_FIELDS, type)
+        if reason != c.OK:
+            return reason
+    parts = [f"{each.asset.name} {each.amount} {len(each.trader)} {each.trader}" for each in transfer.postings]
+    status = c.HELD if type == c.TYPE_WITHDRAWAL else c.SETTLED
+    transfer.record = make_record(transfer.reference, time_ms, " ".join(parts), type, status)
+    return c.OK
+
+
+def _count_movements(command: CommandReader, type: i64) -> i64:
+    """Return 0 if the command has a wrong length."""
+    if type != c.TYPE_MOVE:
+        return 1 if command.ends_at(at.TRANSFER_MOVEMENTS + at.MOVEMENT_AMOUNT) else 0
+    fields = command.length - at.TRANSFER_MOVEMENTS
+    return 0 if fields % at.MOVEMENT_FIELDS else fields // at.MOVEMENT_FIELDS
+
+
+def _has_valid_reason(command: CommandReader) -> bool:
+    reason = command.text(at.TRANSFER_REASON)
+    return command.field(at.TRANSFER_REASON) == ABSENT if reason is None else len(reason) <= c.MAX_TRANSFER_REASON
+
+
+def _read_movement(book: Book, transfer: _Transfer, command: CommandReader, first: i64, type: i64) -> i64:
+    trader, receiver = command.name(first + at.MOVEMENT_TRADER), command.name(first + at.MOVEMENT_RECEIVER)
+    if trader is None or not trader.is_valid_trader:
         return c.INVALID_TRADER
-    if not book.has_accounts:
-        return c.NO_ACCOUNTS
-    asset = book.ledger.assets.get(command.text(at.TRANSFER_ASSET) or "")
+    if type == c.TYPE_MOVE and (receiver is None or not receiver.is_valid_trader or receiver.text == trader.text):
+        return book.explain(c.INVALID_TRADER, "a movement needs two different traders")
+    asset = book.ledger.assets.get(command.text(first + at.MOVEMENT_ASSET) or "")
     if asset is None:
         return c.UNKNOWN_ASSET
-    amount = command.amount_or(at.TRANSFER_AMOUNT, 0)
+    amount = command.amount_or(first + at.MOVEMENT_AMOUNT, 0)
     if amount < 1:
         return book.explain(c.INVALID_AMOUNT, f"an amount is 1 to {c.MAX_AMOUNT} units")
-    next_number = book.ledger.next_number(name.text)
-    age = next_number - int(command.field(at.TRANSFER_NUMBER))
-    if age == 0:
-        return _move(book, book.trader_of(name), asset, amount, is_deposit)
-    kept = book.ledger.transfers.get(name.text, [])
-    advice = f"the next transfer number is {next_number}"
-    if not 0 < age <= len(kept):
-        return book.explain(c.INVALID_TRANSFER_NUMBER, advice)
-    first = kept[-age]
-    if first.asset != asset.name or first.amount != amount or first.is_deposit != is_deposit:
-        return book.explain(c.TRANSFER_NUMBER_USED, advice)
-    book.events.write(c.TRANSFERRED, name.text, *first, False)
+    transfer.postings.append(_Posting(trader.text, asset, amount, type == c.TYPE_DEPOSIT))
+    if receiver is not None:
+        transfer.postings.append(_Posting(receiver.text, asset, amount, True))
     return c.OK
 
 
-def _move(book: Book, trader: Trader, asset: Asset, amount: i64, is_deposit: bool) -> i64:
+# Checks against the state
+
+
+def _check_time(book: Book, time_ms: i64) -> i64:
+    horizon = book.ledger.references.horizon
+    if time_ms <= horizon:
+        advice = "it may have been executed, so look it up in the history"
+        return book.explain(c.TRANSFER_TOO_OLD, f"references up to time_ms {horizon} are forgotten; {advice}")
+    return c.INVALID_TIME if time_ms > book.now + c.DAY_MS else c.OK
+
+
+def _check_funds(book: Book, transfer: _Transfer) -> i64:
+    if type_of(transfer.record) == c.TYPE_DEPOSIT:
+        _, asset, amount, _ = transfer.postings[0]
+        if asset.supply > c.MAX_AMOUNT - amount:
+            return book.explain(c.SUPPLY_ABOVE_LIMIT, supply_limit(asset.name, asset.decimals))
+        return c.OK
+    free: dict[tuple[str, str], int] = {}  # after the postings so far
+    for trader, asset, amount, is_credit in transfer.postings:
+        before = free.get((trader, asset.name), int(book.trader_named(trader).balance(asset.place)[0]))
+        if not is_credit and before < amount:
+            return c.INSUFFICIENT_FUNDS
+        free[trader, asset.name] = before + amount if is_credit else before - amount
+    return c.OK
+
+
+def _check_room(book: Book, transfer: _Transfer) -> i64:
+    ledger = book.ledger
+    if type_of(transfer.record) == c.TYPE_WITHDRAWAL:
+        of_one, of_all = c.MAX_WITHDRAWALS_OF_ONE, book.room // c.ROOM_PER_WITHDRAWAL
+        if ledger.requests_of.get(transfer.postings[0].trader, 0) >= of_one or len(ledger.requests) >= of_all:
+            limits = f"a trader can have at most {of_one} open requests, and all together {of_all}"
+            return book.explain(c.TOO_MANY_WITHDRAWALS, limits)
+    if book.size >= book.room:
+        for posting in transfer.postings:
+            if posting.is_credit and book.trader_named(posting.trader).count_assets() <= posting.asset.place:
+                return c.BOOK_FULL
+    if ledger.count_references() >= reference_limit(book) and ledger.references.oldest_time() >= book.now:
+        return c.REFERENCES_FULL
+    return c.OK
+
+
+# Effects
+
+
+def _forget_old_references(book: Book) -> None:
+    ledger = book.ledger
+    for _reference in range(_FORGOTTEN):
+        is_full = ledger.count_references() >= reference_limit(book)
+        if ledger.references.oldest_time() < (book.now if is_full else book.now - ledger.reference_days * c.DAY_MS):
+            ledger.references.forget_oldest()
+
+
+def _post(book: Book, transfer: _Transfer) -> None:
+    """Execute a deposit or a move."""
+    book.ledger.references.add(transfer.record)
+    for posting in transfer.postings:
+        change: i64 = posting.amount if posting.is_credit else -posting.amount
+        _change(book, transfer, posting, change, 0)
+    for posting in transfer.postings:
+        close_if_empty(book, book.trader_named(posting.trader))
+
+
+def _hold(book: Book, transfer: _Transfer) -> None:
+    [posting] = transfer.postings
+    trader, asset, amount, _ = posting
+    ordinal = book.base + book.events.count
+    book.ledger.open(Request(transfer.reference, trader, asset.name, amount, book.index, ordinal, transfer.record))
+    _change(book, transfer, posting, -amount, amount)
+
+
+def _release(book: Book, transfer: _Transfer) -> None:
+    """End an open request with the status of ``transfer``."""
+    request = book.ledger.requests[transfer.reference]
+    book.ledger.close(request)
+    book.ledger.references.add(transfer.record)
+    posting = _Posting(request.trader, book.ledger.assets[request.asset], request.amount, False)
+    _change(book, transfer, posting, request.amount if status_of(transfer.record) == c.VOIDED else 0, -request.amount)
+    close_if_empty(book, book.trader_named(request.trader))
+
+
+def _change(book: Book, transfer: _Transfer, posting: _Posting, free: i64, held: i64) -> None:
+    """Add to both parts of a balance and to the supply, and write the event."""
+    name, asset, amount, is_credit = posting
+    trader, record = book.trader_named(name), transfer.record
+    change_balance(book, trader, asset.place, free, held)
+    asset.supply += free + held
     free, held = trader.balance(asset.place)
-    if not is_deposit and free < amount:
-        return c.INSUFFICIENT_FUNDS
-    if is_deposit and asset.supply + amount > c.MAX_AMOUNT:
-        return book.explain(c.SUPPLY_ABOVE_LIMIT, f"all accounts together can have at most {c.MAX_AMOUNT} units")
-    if is_deposit and book.size >= book.room:
-        return c.BOOK_FULL
-    change = amount if is_deposit else -amount
-    change_balance(book, trader, asset.place, change, 0)
-    asset.supply += change
-    number = book.ledger.next_number(trader.name)
-    done = Transfer(number, asset.name, amount, is_deposit, free + change, held, book.now)
-    book.size += book.ledger.keep(trader.name, done)
-    book.events.write(c.TRANSFERRED, trader.name, *done, True)
+    book.events.write(
+        c.TRANSFERRED, name, transfer.reference, type_of(record), status_of(record), asset.name, amount, is_credit,
+        free, held, time_of(record), book.now, book.principal.text, transfer.reason,
+    )  # fmt: skip
+
+
+def _repeat(book: Book, transfer: _Transfer, known: bytes) -> i64:
+    state = (type_of(known), status_of(known), time_of(known))
+    book.events.write(c.TRANSFER_REPEATED, book.principal.text, transfer.reference, *state)
     return c.OK

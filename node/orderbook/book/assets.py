@@ -1,0 +1,93 @@
+"""Commands of admins that enable accounts and define assets. Repeating them changes nothing."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from mypy_extensions import i64
+
+from orderbook.book import command_fields as at
+from orderbook.book import constants as c
+from orderbook.book.command_reader import NO, YES, CommandReader
+from orderbook.book.pairs import Pair
+from orderbook.book.state import Book
+
+_ASSET_NAME: Final = re.compile(r"[A-Za-z0-9._-]{1,32}")
+
+
+def is_asset_name(text: str) -> bool:
+    return _ASSET_NAME.fullmatch(text) is not None
+
+
+def supply_limit(asset: str, decimals: int) -> str:
+    """Describe the largest supply of an asset in its own unit."""
+    whole, fraction = divmod(c.MAX_AMOUNT, 10**decimals)
+    largest = f"{whole}.{str(fraction).zfill(decimals)}" if decimals else str(whole)
+    return f"with {decimals} decimals, all accounts together can have at most {largest} {asset}"
+
+
+def enable_accounts(book: Book, command: CommandReader) -> i64:
+    if not command.ends_at(at.OPERATION):
+        return c.MALFORMED
+    if book.pairs and not book.has_accounts:
+        return c.ACCOUNTS_FIXED
+    book.events.write(c.ACCOUNTS_ENABLED, not book.has_accounts)
+    book.has_accounts = True
+    return c.OK
+
+
+def define_asset(book: Book, command: CommandReader) -> i64:
+    small_supply = command.field_or(at.ASSET_SMALL_SUPPLY, NO)
+    if not command.ends_between(at.ASSET_NAME, at.ASSET_SMALL_SUPPLY) or small_supply not in (NO, YES):
+        return c.MALFORMED
+    if not book.has_accounts:
+        return c.NO_ACCOUNTS
+    name = command.text(at.ASSET_NAME)
+    decimals = command.field_or(at.ASSET_DECIMALS, c.DEFAULT_DECIMALS)
+    if name is None or not is_asset_name(name) or not 0 <= decimals <= c.MAX_DECIMALS:
+        return c.INVALID_ASSET
+    known = book.ledger.assets.get(name)
+    if known is not None and known.decimals != decimals:
+        return book.explain(c.ASSET_EXISTS, f"{name} has {known.decimals} decimals, which cannot change")
+    if known is None and len(book.ledger.assets) >= c.MAX_ASSETS:
+        return c.TOO_MANY_ASSETS
+    if known is None and decimals > c.MAX_UNCONFIRMED_DECIMALS and small_supply == NO:
+        advice = f"use at most {c.MAX_UNCONFIRMED_DECIMALS} decimals, or confirm with small_supply"
+        return book.explain(c.SMALL_SUPPLY_UNCONFIRMED, f"{supply_limit(name, decimals)}; {advice}")
+    book.ledger.define(name, decimals)
+    book.events.write(c.ASSET_DEFINED, name, decimals, known is None)
+    return c.OK
+
+
+def connect_assets(book: Book, pair: Pair) -> i64:
+    """Give a new pair its assets and units, and define unknown assets. Return OK, or the reason against the pair."""
+    assets = book.ledger.assets
+    base, quote = pair.name.split("/")
+    if len(assets) + (base not in assets) + (quote not in assets) > c.MAX_ASSETS:
+        return c.TOO_MANY_ASSETS
+    units: list[int] = []
+    for name, factors in ((base, [pair.lot]), (quote, [pair.tick, pair.lot])):
+        digits, needed = _multiply(factors)
+        decimals = int(assets[name].decimals) if name in assets else c.DEFAULT_DECIMALS
+        if decimals < needed:
+            return book.explain(c.TOO_FEW_DECIMALS, f"{name} has {decimals} decimals, but the pair needs {needed}")
+        units.append(digits * 10 ** (decimals - needed))
+    if max(units) > c.MAX_AMOUNT:
+        return book.explain(c.INVALID_INCREMENT, f"a lot, and a tick times a lot, can be at most {c.MAX_AMOUNT} units")
+    pair.base_units, pair.quote_units = units
+    pair.asks.gives = book.ledger.define(base, c.DEFAULT_DECIMALS).place
+    pair.bids.gives = book.ledger.define(quote, c.DEFAULT_DECIMALS).place
+    return c.OK
+
+
+def _multiply(decimals: list[str]) -> tuple[int, int]:
+    """Return the exact product as its digits and its number of decimal places, for example (25, 3) for 0.025."""
+    digits, places = 1, 0
+    for text in decimals:
+        whole, _, fraction = text.partition(".")
+        digits *= int(whole + fraction)
+        places += len(fraction)
+    while places > 0 and digits % 10 == 0:
+        digits, places = digits // 10, places - 1
+    return digits, places
