@@ -22,10 +22,12 @@ from orderbook.book import (
     EnableAccounts,
     Fill,
     FindOrder,
+    FindTransfer,
     Limits,
     OrderBook,
     Pairs,
     TopOfBook,
+    Withdrawals,
     typed,
 )
 from orderbook.book.constants import MAX_EXPIRY
@@ -43,6 +45,7 @@ from orderbook.protocol.candles import INTERVALS, Candle, series
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import BookSnapshot, EventSequence, LoggedEvent, ResumeToken
 from orderbook.protocol.order_frames import BatchAnswer
+from orderbook.protocol.payable import transfer_document, withdrawal_document
 from raftgroup.roles import Role
 from raftgroup.state_machine import ApplyContext, RawEvent
 
@@ -243,6 +246,18 @@ class _Engine:
         if table == "fills":
             return [trade.document(None) for trade in self._history.trades(*wanted)[selected]]
         return [order.document() for order in self._history.orders(*wanted)[selected]]
+
+    async def withdrawals(self, trader: str) -> Document:
+        rows = [withdrawal_document(each, len(self.entries)) for each in self.machine.query(Withdrawals(trader))]
+        return {"incarnation": "", "withdrawals": rows}
+
+    async def transfer(self, reference: str, wait: float) -> Document:
+        """Every open request is payable at once, because an exchange has no takeovers."""
+        found = self.machine.query(FindTransfer(reference))
+        return {"incarnation": "", "transfer": transfer_document(found, len(self.entries))}
+
+    def new_reference(self) -> str:
+        return f"entry-{len(self.entries) + 1}"
 
     async def subscribe(self, kind: FeedKind, pair: str | None, start: Start, trader: str | None = None) -> Items:
         if kind is FeedKind.BOOK:

@@ -65,8 +65,8 @@ def open_book(context: EntryContext, accounts: bool = False) -> OrderBook:
     book = OrderBook(pairs, accounts)
     for body in book.initial_commands():
         book.apply(context, body, 1)
-    for number, asset in enumerate(book.query(Assets()) or (), start=1):
-        deposits = [Deposit(trader, asset.asset, 10**16, number) for trader in TRADERS]
+    for asset, _, _ in book.query(Assets()) or ():
+        deposits = [Deposit(f"{asset} for {trader}", 1, trader, asset, 10**16) for trader in TRADERS]
         book.apply(context, encode_commands(deposits), len(deposits))
     return book
 

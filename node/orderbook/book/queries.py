@@ -354,8 +354,10 @@ class Statistics(NamedTuple):
     traders: int
     size: int
     room: int
-    finished: int = 0  # kept orders
-    reserved: int = 0  # client order ids of finished orders
+    finished: int  # kept orders
+    reserved: int  # client order ids of finished orders
+    references: ReferencesView
+    awaits_resume: bool
 
 
 def answer(book: Book, query: Any) -> Any:
@@ -383,10 +385,7 @@ def answer(book: Book, query: Any) -> Any:
     if isinstance(query, FindTransfer):
         return _find_transfer(book, query.reference)
     if isinstance(query, References):
-        ledger = book.ledger
-        return ReferencesView(
-            ledger.count_references(), reference_limit(book), ledger.references.horizon, len(ledger.requests)
-        )
+        return _references(book)
     if isinstance(query, Pairs):
         return [_pair_view(pair) for pair in book.pairs.values()]
     if isinstance(query, Limits):
@@ -411,8 +410,8 @@ def statistics(book: Book) -> Statistics:
         )
         for pair in book.pairs.values()
     ]
-    memory = (book.size, book.room, book.finished, len(book.reserved))
-    return Statistics(pairs, list(book.rejected), _count_orders(book), len(book.traders), *memory)
+    memory = (book.size, book.room, book.finished, len(book.reserved), _references(book))
+    return Statistics(pairs, list(book.rejected), _count_orders(book), len(book.traders), *memory, book.awaits_resume)
 
 
 def _count_orders(book: Book) -> int:
@@ -431,6 +430,12 @@ def _about_accounts(book: Book, query: Assets | Balances | BrokenLaws) -> Any:
     views = (BalanceView(asset.name, asset.decimals, *trader.balance(asset.place)) for asset in assets)
     balances = [view for view in views if view.free or view.held]
     return AccountView(query.trader, sorted(balances))
+
+
+def _references(book: Book) -> ReferencesView:
+    ledger = book.ledger
+    count, horizon = ledger.count_references(), ledger.references.horizon
+    return ReferencesView(count, reference_limit(book), horizon, len(ledger.requests))
 
 
 def _withdrawals(book: Book, query: Withdrawals) -> list[Withdrawal]:

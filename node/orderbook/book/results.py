@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, field, fields
 from typing import Any, Generic
 
 from orderbook.book.enums import OrderStatus
@@ -23,6 +23,7 @@ class CommandResult(Generic[Number]):
 
     events: list[Event[Number]]
     events_omitted: int = 0  # the answer to a command with an idempotency key has a limited size
+    incarnation: str = field(default="", repr=False, compare=False)  # that answered a transfer with such a key
 
     @property
     def sequence(self) -> tuple[int, int]:
@@ -105,7 +106,7 @@ def _cancellation(event: Cancelled[Any]) -> str:
 
 
 def _in_words(event: Event[Any]) -> str:
-    values = {field.name: getattr(event, field.name) for field in fields(event) if not field.kw_only}
+    values = {each.name: getattr(event, each.name) for each in fields(event) if not each.kw_only}
     details = ", ".join(f"{name}={value}" for name, value in values.items() if value != "")
     kind = event.kind.name.lower().replace("_", " ")
     return f"{kind}: {details}" if details else kind

@@ -38,7 +38,7 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
         ("orders", ("cancel", "cancel-after", "amend", "orders")),
         ("replay.command", ("replay",)),
     ),
-    "Accounts": (("accounts", ("balances", "deposit", "withdraw", "assets")),),
+    "Accounts": (("accounts", ("balances", "deposit", "withdraw", "withdrawals", "move", "transfer", "assets")),),
     "Market data": (("market", ("book", "fills", "pairs")), ("watch.command", ("watch",))),
     "Administer a group": (
         ("status", ("status",)),

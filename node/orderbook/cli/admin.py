@@ -153,18 +153,28 @@ def halt(
 def resume(
     pair: Annotated[str | None, typer.Argument(help="Pair, such as ETH/USDC.")] = None,
     every: Annotated[bool, typer.Option("--all", help="Turn off the kill switch.")] = False,
+    takeover: Annotated[bool, typer.Option("--takeover", help="End the wait after a takeover.")] = False,
     node: Nodes = DEFAULT_NODES,
     patience: Patience = 15.0,
     as_json: AsJson = False,
 ) -> None:
-    """Resume trading in a halted pair, or turn off the kill switch.
+    """Resume trading in a halted pair or after a takeover, or turn off the kill switch.
 
     Pairs that were also halted one by one stay halted when the kill switch is turned off.
+
+    After a recovery, a restore or a promotion, a group with accounts accepts no orders and pays nothing out until
+    --takeover. Reconcile the wallet first; see the runbook OrderBookAwaitsResume. Halts stay in place.
 
     Exit codes: 0 resumed, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
     Example: orderbook admin resume ETH/USDC
     """
+    if takeover:
+        if pair is not None or every:
+            raise typer.BadParameter("--takeover ends no halt, so use it without a pair and without --all")
+        result = run(node, AsyncClient.resume_after_takeover, patience=patience, as_json=as_json)
+        _print_executed(result, "resumed after the takeover", as_json)
+        return
     _one_or_all(pair, every)
     result = run(node, lambda client: client.resume(pair), patience=patience, as_json=as_json)
     _print_executed(result, f"resumed {pair or 'trading'}", as_json)

@@ -12,7 +12,7 @@ from orderbook.client.async_client import AsyncClient
 from orderbook.protocol.responses import ConfigurationResponse
 from orderbook.protocol.strict import whole_number
 
-LIMITS = ("max_open_orders", "rate_commands", "rate_window_ms", "max_stops", "finished_kept")
+LIMITS = ("max_open_orders", "rate_commands", "rate_window_ms", "max_stops", "finished_kept", "reference_days")
 
 
 def configuration(
@@ -26,7 +26,8 @@ def configuration(
 
     The limits are max_open_orders, max_stops, and rate_commands in each rate_window_ms; 0 is no limit. Without
     --trader they apply to all traders that have no limits of their own. finished_kept is the number of finished orders
-    that the group keeps for each trader. All other names are settings of the group.
+    that the group keeps for each trader, and reference_days the time for which it keeps the references of transfers.
+    All other names are settings of the group.
 
     Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 

@@ -54,10 +54,10 @@ async def _is_ready(http: aiohttp.ClientSession, probe_port: int) -> bool:
 
 
 async def _fund(client: AsyncClient) -> None:
-    """Deposit each asset of which the trader has had no transfer yet."""
+    """Deposit each asset of which the trader has nothing."""
     while not await client.pairs():  # noqa: ASYNC110 - a new group is still defining them
         await asyncio.sleep(_POLL_SECONDS)
-    funded = {transfer.asset for transfer in await client.transfers()}
+    funded = {asset for asset, balance in (await client.balances()).items() if balance.total}
     for asset, decimals, _ in sorted(await client.query(Assets())):
         if asset not in funded:
             await client.deposit(TRADER, min(Decimal(FUNDS), Decimal(f"{MAX_AMOUNT // 4}E-{decimals}")), asset)

@@ -56,7 +56,7 @@ def status(
         typer.echo("warning: auth is none, so every client that reaches these nodes is an admin", err=True)
     split = _different_groups(found)
     conflicts = sorted({line for one in found for line in _name_conflicts(one)})
-    checks = (log_time_problem, full_book_problem, version_problem, engine_problem)
+    checks = (takeover_problem, log_time_problem, full_book_problem, version_problem, engine_problem)
     for problem in (*(check(found) for check in checks), split, *conflicts):
         if problem:
             typer.echo(f"warning: {problem}", err=True)
@@ -123,6 +123,16 @@ def _print_status(found: list[dict[str, Any]]) -> None:
             typer.echo(printable(one["error"]), err=True)
     for laws in (one["laws"] for one in found if "laws" in one):
         typer.echo(printable(f"laws of accounts: {_laws_text(laws)}"))
+
+
+def takeover_problem(documents: Iterable[dict[str, Any]]) -> str:
+    """Return a warning if an answer to /v1/group shows that the book awaits a resume, otherwise ""."""
+    if not any(document.get("awaits_resume") for document in documents):
+        return ""
+    return (
+        "after a takeover, the group accepts no orders and pays nothing out; reconcile the wallet (runbook "
+        "OrderBookAwaitsResume), and then: admin resume --takeover"
+    )
 
 
 def log_time_problem(documents: Iterable[dict[str, Any]]) -> str:

@@ -13,7 +13,7 @@ from decimal import Decimal
 from html import escape
 from typing import Any, Generic, NamedTuple
 
-from orderbook.book import Number, Side
+from orderbook.book import Number, Side, TransferStatus, TransferType
 from orderbook.client.pairs import EXACT, Pair, plain
 
 
@@ -82,7 +82,7 @@ class Book:
 
 @dataclass(slots=True)
 class Balance(Generic[Number]):
-    """``held`` is reserved for open orders; ``free`` can be spent or withdrawn."""
+    """``held`` is reserved for open orders and withdrawals; ``free`` can be spent or withdrawn."""
 
     asset: str
     free: Number
@@ -97,16 +97,32 @@ class Balance(Generic[Number]):
 
 
 @dataclass(slots=True)
-class Transfer(Generic[Number]):
-    """A deposit or a withdrawal. ``free`` and ``held`` are the balance after it."""
+class Withdrawal(Generic[Number]):
+    """An open request for a withdrawal. A wallet may pay it out only if it is ``payable``; see docs/money.md."""
 
-    number: int
+    reference: str
+    trader: str
     asset: str
     amount: Number
-    is_deposit: bool
-    free: Number
-    held: Number
     time_ms: int
+    payable: bool
+    incarnation: str
+
+
+@dataclass(slots=True)
+class Transfer:
+    """The state of a deposit, a withdrawal or a move in the ``incarnation`` that answered.
+
+    ``is_new`` is True if this call changed it. Only the method ``transfer`` sets ``withdrawal``, for an open request.
+    """
+
+    reference: str
+    type: TransferType
+    status: TransferStatus
+    time_ms: int
+    incarnation: str
+    is_new: bool = False
+    withdrawal: Withdrawal[Decimal] | None = None
 
 
 @dataclass(slots=True)

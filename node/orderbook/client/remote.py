@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import secrets
 import time
 from collections.abc import Awaitable, Mapping, Sequence
 from functools import cached_property, partial
@@ -11,7 +12,7 @@ from typing import Any, NamedTuple
 
 import aiohttp
 
-from orderbook.book import Command, CommandResult, Fills, FinishedOrders, Orders, Transfers
+from orderbook.book import Command, CommandResult, Fills, FinishedOrders, Orders
 from orderbook.client import routes
 from orderbook.client.backend import Consistency, Start
 from orderbook.client.batches import Batches
@@ -29,8 +30,9 @@ from raftgroup.sessions.client import SessionClient
 from raftgroup.tracing import Tracer
 
 HISTORY_ROWS = 1000  # in an answer
+_LONGEST_POLL = 2.0  # seconds
 _ABSENT = ("unknown_order", "unknown_pair", "no_accounts")  # errors of the API for which a query finds nothing
-_LISTS = (Fills, Orders, FinishedOrders, Transfers)
+_LISTS = (Fills, Orders, FinishedOrders)
 
 logger = logging.getLogger("orderbook.client")
 
@@ -139,6 +141,26 @@ class Remote:
             if len(wanted) < size or len(rows) == limit:
                 return rows
             query |= _next_page(table, page, is_forwards)
+
+    async def withdrawals(self, trader: str) -> Document:
+        """Read pages. If the incarnation changes meanwhile, begin again."""
+        read = partial(self.connection.call, "GET", "/v1/withdrawals")
+        query = {"trader": trader or None, "limit": routes.MAX_ROWS}
+        answer = await read(query=query)
+        while answer["more"]:
+            page = await read(query=query | {"after": routes.joined(answer["withdrawals"][-1]["sequence"])})
+            if page["incarnation"] != answer["incarnation"]:
+                return await self.withdrawals(trader)
+            answer = page | {"withdrawals": answer["withdrawals"] + page["withdrawals"]}
+        return answer
+
+    async def transfer(self, reference: str, wait: float) -> Document:
+        wait = min(wait, _LONGEST_POLL)
+        query, timeout = {"reference": reference, "wait_ms": round(wait * 1000)}, wait + self.settings.attempt_timeout
+        return await self.connection.call("GET", "/v1/transfer", query=query, attempt_timeout=timeout)
+
+    def new_reference(self) -> str:
+        return secrets.token_hex(16)
 
     async def subscribe(self, kind: FeedKind, pair: str | None, start: Start, trader: str | None = None) -> Feed[Any]:
         feed = self.open_feed(kind, pair, start, trader=trader)

@@ -10,7 +10,6 @@ from urllib.parse import quote
 import msgspec
 
 from orderbook import book
-from orderbook.book.ledger import Transfer
 from orderbook.book.queries import AccountView, AssetView, BalanceView, BookView, PairView
 from orderbook.book.raw_events import AMOUNT_FIELDS
 from orderbook.client.records import Trade
@@ -51,6 +50,10 @@ def request_of_command(command: book.Command) -> Request:
             return Request("POST", f"/v1/pairs/{_path_of(command.pair)}/resume")
         case book.Resume():
             return Request("POST", "/v1/resume")
+        case book.ResumeAfterTakeover():
+            return Request("POST", "/v1/takeover/resume")
+        case book.Move():
+            return Request("POST", "/v1/moves", body=_body(command) | {"movements": [*map(_body, command.movements)]})
     if type(command) not in _POSTED:
         raise ValueError(f"{type(command).__name__} can't have a key")
     return Request("POST", _POSTED[type(command)], body=_body(command))
@@ -64,13 +67,16 @@ _POSTED: dict[type, str] = {  # commands whose fields are the body
     book.Reinstate: "/v1/reinstate",
     book.DefineAsset: "/v1/assets",
     book.Deposit: "/v1/deposits",
-    book.Withdraw: "/v1/withdrawals",
+    book.RequestWithdrawal: "/v1/withdrawals",
+    book.SettleWithdrawal: "/v1/withdrawals/settle",
+    book.VoidWithdrawal: "/v1/withdrawals/void",
 }
 
 
 def result_of(answer: Document) -> book.CommandResult[int]:
     """Read the answer to a command, or the error for a rejected one."""
-    return book.CommandResult([*map(book.from_json, answer["events"])], answer.get("events_omitted", 0))
+    events = [*map(book.from_json, answer["events"])]
+    return book.CommandResult(events, answer.get("events_omitted", 0), answer.get("incarnation", ""))
 
 
 def request_of_query(query: Any) -> tuple[Request, Callable[[Document], Any]]:
@@ -98,8 +104,6 @@ def request_of_query(query: Any) -> tuple[Request, Callable[[Document], Any]]:
             return get("/v1/assets"), lambda answer: _views(AssetView, answer["assets"])
         case book.Balances():
             return get("/v1/balances"), _account
-        case book.Transfers():
-            return get("/v1/transfers"), lambda answer: _views(Transfer, answer["transfers"])
     raise ValueError(f"a client can't send the query {query!r}")
 
 
@@ -162,4 +166,4 @@ def _orders(answer: Document) -> list[Any]:
 
 
 def _account(answer: Document) -> AccountView:
-    return AccountView(answer["trader"], _views(BalanceView, answer["balances"]), answer["next_transfer"])
+    return AccountView(answer["trader"], _views(BalanceView, answer["balances"]))

@@ -17,7 +17,6 @@ from orderbook.book import (
     CommandResult,
     DefineAsset,
     DefinePair,
-    Deposit,
     Event,
     Fill,
     Fills,
@@ -33,25 +32,22 @@ from orderbook.book import (
     PlaceOco,
     PlaceOrder,
     Reinstate,
-    RejectReason,
     Resume,
+    ResumeAfterTakeover,
     ResumePair,
     SelfTrade,
     Side,
     Suspend,
     TimeInForce,
     TopOfBook,
-    Transferred,
-    Transfers,
-    Withdraw,
 )
 from orderbook.book.constants import DEFAULT_DECIMALS
-from orderbook.client.backend import Consistency, Converting, Document, Result, Start
-from orderbook.client.errors import CommandRejected
+from orderbook.client.backend import Consistency, Document, Result, Start
 from orderbook.client.pairs import MILLIONTH, Amount, Pair, Step, decimal_of
-from orderbook.client.records import Balance, Book, Candle, Trade, Transfer
+from orderbook.client.records import Balance, Book, Candle, Trade
 from orderbook.client.routes import order_of, trade_of
 from orderbook.client.streams import AsyncStream, LiveBook
+from orderbook.client.transfers import AsyncTransfers
 from orderbook.protocol.candles import INTERVALS
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import LoggedEvent, ResumeToken
@@ -64,7 +60,7 @@ MAX_DEPTH = 1000
 MARKET = "market"  # not None, because an empty book has that as its best price
 
 
-class AsyncTrading(Converting):
+class AsyncTrading(AsyncTransfers):
     """Orders, market data, accounts and the administration of a market.
 
     Prices, quantities and amounts are a ``Decimal``, a string or an int, in the units that people use. One that is not
@@ -319,7 +315,7 @@ class AsyncTrading(Converting):
     async def query(self, query: Any, *, consistency: Consistency = "strong") -> Any:
         """Answer a query of ``orderbook.book`` in ticks, lots and units.
 
-        These are possible: TopOfBook, Fills, FindOrder, Orders, FinishedOrders, Pairs, Assets, Balances, Transfers.
+        These are possible: TopOfBook, Fills, FindOrder, Orders, FinishedOrders, Pairs, Assets, Balances.
         """
         return (await self._ask(query, consistency))[0]
 
@@ -441,32 +437,15 @@ class AsyncTrading(Converting):
         zero = {name: Balance(name, Decimal(0), Decimal(0)) for name in self._listing.assets}
         return dict(sorted((zero | found).items()))
 
-    async def transfers(self, *, trader: str = "", consistency: Consistency = "strong") -> list[Transfer[Decimal]]:
-        """Return the last 1,000 deposits and withdrawals of a trader, oldest first."""
-        rows, _ = await self._ask(Transfers(trader or self._trader), consistency)
-        return [await self._in_decimals(Transfer(**row._asdict())) for row in rows]
-
     # --- administration -----------------------------------------------------------------------------------------------
 
-    async def deposit(
-        self, trader: str, amount: Amount, asset: str, *, number: int | None = None
-    ) -> Transferred[Decimal]:
-        """Add to a balance: ``deposit("alice", "1000", "USDC")``. This and all methods below need the role admin.
+    async def define_asset(self, asset: str, decimals: int = DEFAULT_DECIMALS, *, small_supply: bool = False) -> Result:
+        """Define an asset with 0 to 18 decimals. This and all methods below need the role admin.
 
-        ``number`` counts the transfers of the trader from 1, and defaults to the next one. Store and pass it if your
-        program may repeat a transfer: a repeat changes nothing, and has ``is_new`` False. Raises CommandRejected.
+        With 10 or more decimals, the supply stays below a billion; ``small_supply`` confirms that. A new pair defines
+        its unknown assets with the default.
         """
-        return await self._transfer(Deposit, trader, amount, asset, number)
-
-    async def withdraw(
-        self, trader: str, amount: Amount, asset: str, *, number: int | None = None
-    ) -> Transferred[Decimal]:
-        """Take from the free part of a balance. Deposits and withdrawals share their numbers."""
-        return await self._transfer(Withdraw, trader, amount, asset, number)
-
-    async def define_asset(self, asset: str, decimals: int = DEFAULT_DECIMALS) -> Result:
-        """Define an asset with 0 to 18 decimals. A new pair defines its unknown assets with the default."""
-        return await self._administer(DefineAsset(asset, decimals))
+        return await self._administer(DefineAsset(asset, decimals, small_supply))
 
     async def define_pair(self, pair: str, tick: Amount, lot: Amount, *, fills_kept: int = 1000) -> Result:
         """Make a pair tradable: ``define_pair("ETH/USDC", tick="0.01", lot="0.001")``. A repeat changes nothing."""
@@ -512,6 +491,10 @@ class AsyncTrading(Converting):
         """Undo ``halt`` of a pair, or the kill switch."""
         return await self._administer(Resume() if pair is None else ResumePair(pair))
 
+    async def resume_after_takeover(self) -> Result:
+        """Allow orders and payouts again after a recovery, a restore or a promotion. Halts stay in place."""
+        return await self._administer(ResumeAfterTakeover())
+
     async def suspend(self, trader: str, *, cancel: bool = False) -> Result:
         """Reject the new orders of a trader until ``reinstate``. ``cancel`` also cancels its open orders."""
         return await self._administer(Suspend(trader, cancel))
@@ -537,25 +520,6 @@ class AsyncTrading(Converting):
     async def _administer(self, command: Command) -> Result:
         async with self._turn:
             return await self._run_alone(command)
-
-    async def _transfer(
-        self, kind: type[Deposit | Withdraw], trader: str, amount: Amount, asset: str, number: int | None
-    ) -> Transferred[Decimal]:
-        async with self._turn:
-            units = (await self._asset(asset)).count(amount, "amount")
-            await self._backend.settle()
-            while True:
-                chosen = number if number is not None else (await self.query(Balances(trader))).next_transfer
-                command, advice = kind(trader, asset, units, chosen), f". Repeat it only with the number {chosen}"
-                try:
-                    event = (await self._run_alone(command, advice)).events[0]
-                except CommandRejected as error:
-                    if number is None and error.reason == RejectReason.TRANSFER_NUMBER_USED:
-                        continue  # another client has taken the number
-                    raise
-                assert isinstance(event, Transferred)
-                if event.is_new or number is not None:
-                    return event
 
     async def _history(
         self, table: str, pair: str | None, start_ms: int | None, end_ms: int | None, limit: int | None, more: Document

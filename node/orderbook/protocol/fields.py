@@ -90,6 +90,11 @@ ClientOrderId = Annotated[
     StringConstraints(pattern=patterns.CLIENT_ORDER_ID),
     Field(description="client order id: unique among the open and recent orders of a trader, so a retry is safe"),
 ]
+Reference = Annotated[
+    str,
+    StringConstraints(pattern=patterns.REFERENCE),
+    Field(description="identifies a transfer, for example by the id of its payment at the bank"),
+]
 Amount = Annotated[
     str,
     StringConstraints(pattern=patterns.AMOUNT),

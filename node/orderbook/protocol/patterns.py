@@ -25,6 +25,7 @@ DECIMAL = r"^[0-9]+(\.[0-9]+)?$"
 MEMBER_ID = f"^({up_to((1 << 63) - 1)})$"
 AMOUNT = f"^(0|{up_to(MAX_AMOUNT)})$"
 CLIENT_ORDER_ID = r"^[A-Za-z0-9.:/_-]{1,36}$"
+REFERENCE = r"^[ -~]{1,128}$"
 CURSOR = r"^[1-9][0-9]{0,15},[1-9][0-9]{0,15}$"
 SEQUENCE = r"^[0-9]{1,18},[0-9]{1,18}$"
 NODE_NAME = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
@@ -44,6 +45,7 @@ MEANINGS = {
     MEMBER_ID: "expected a whole number from 1 to 2^63-1",
     AMOUNT: f"expected a whole number of the asset's smallest units, up to {MAX_AMOUNT}, as a string",
     CLIENT_ORDER_ID: "expected 1 to 36 characters from A-Z a-z 0-9 . : / _ -",
+    REFERENCE: "expected 1 to 128 ASCII characters from space to ~",
     CURSOR: "expected id,arrival",
     SEQUENCE: "expected a sequence, index,ordinal",
     NODE_NAME: "expected lower-case letters, digits, - and ., with a letter or digit at both ends",

@@ -13,6 +13,8 @@ from pydantic import Field, create_model
 from orderbook import book
 from orderbook.book import (
     RejectReason,
+    TransferStatus,
+    TransferType,
 )
 from orderbook.book.raw_events import AMOUNT_FIELDS, LAYOUTS, Layout, enum_in
 from orderbook.protocol import fields as f
@@ -44,6 +46,7 @@ class Error(f.Document):
     problems: tuple[Problem, ...] = ()
     index: f.Index = 0
     events: tuple[dict[str, Any], ...] = ()
+    incarnation: Annotated[str, Field(description="that rejected a transfer")] = ""
 
 
 class ErrorResponse(f.Document):
@@ -76,7 +79,8 @@ _DESCRIPTIONS = {
     "linked_order_id": "the other order, if one cancels the other",
     "bid_trader": _OWNER,
     "ask_trader": _OWNER,
-    "trade_id": "counts the fills of the pair",
+    "trade_id": "counts the fills of the pair, and skips ahead after a takeover",
+    "transfer_ms": "the `time_ms` that the caller gave the transfer",
 }
 
 
@@ -209,7 +213,7 @@ class FinishedOrdersResponse(f.Document):
 
 
 class Balance(f.Document):
-    """`held` is reserved for open orders."""
+    """`held` is reserved for open orders and withdrawals."""
 
     asset: f.Asset
     decimals: f.Decimals
@@ -223,30 +227,58 @@ class BalancesResponse(f.Document):
     index: f.Index
     trader: f.Name
     balances: list[Balance]
-    next_transfer: Annotated[int, Field(ge=1, description="the `number` for the next deposit or withdrawal")]
+
+
+Incarnation = Annotated[str, Field(description="that answered, in hexadecimal; if it changes, a wallet must reconcile")]
+
+
+class TransferExecuted(Executed):
+    """The events are `transferred`, or with status 200 one `transfer_repeated`."""
+
+    incarnation: Incarnation
+
+
+class Withdrawal(f.Document):
+    """An open request for a withdrawal."""
+
+    reference: f.Reference
+    trader: f.Name
+    asset: f.Asset
+    amount: f.Amount
+    time_ms: int
+    sequence: f.Sequence
+    payable: Annotated[bool, Field(description="the request survives every takeover, so a wallet may pay it out")]
+
+
+class WithdrawalsResponse(f.Document):
+    """The open requests, oldest first."""
+
+    index: f.Index
+    incarnation: Incarnation
+    withdrawals: list[Withdrawal]
+    more: Annotated[bool, Field(description="true if there are more; request them with `after` the last sequence")]
 
 
 class Transfer(f.Document):
-    """A deposit or withdrawal, and the balance after it."""
+    """`withdrawal` is the open request while the status is `held`."""
 
-    number: int
-    asset: f.Asset
-    amount: f.Amount
-    is_deposit: bool
-    free: f.Amount
-    held: f.Amount
+    reference: f.Reference
+    type: _names(TransferType)  # type: ignore[valid-type]
+    status: _names(TransferStatus)  # type: ignore[valid-type]
     time_ms: int
+    withdrawal: Withdrawal | None
 
 
-class TransfersResponse(f.Document):
-    """The last 1,000 transfers, oldest first."""
+class TransferResponse(f.Document):
+    """`transfer` is null if the reference is unknown or forgotten."""
 
     index: f.Index
-    transfers: list[Transfer]
+    incarnation: Incarnation
+    transfer: Transfer | None
 
 
 class Asset(f.Document):
-    """`supply` is deposits minus withdrawals."""
+    """`supply` is deposits minus settled withdrawals, and is below 2^62 units."""
 
     asset: f.Asset
     decimals: f.Decimals
@@ -261,7 +293,7 @@ class AssetsResponse(f.Document):
 
 
 class LawsResponse(f.Document):
-    """Without violations, the balances add up to the supply, none is negative, and holds match the open orders."""
+    """Without violations, the balances add up to the supply, none is negative, and holds match what is open."""
 
     index: f.Index
     violations: list[str]
@@ -337,6 +369,7 @@ class Limits(f.Document):
     rate_window_ms: f.Window
     max_stops: f.Limit
     finished_kept: int
+    reference_days: int
 
 
 class ConfigurationResponse(f.Document):
@@ -527,6 +560,9 @@ class GroupResponse(f.Document):
     version_supported: int
     version_raise: Annotated[VersionRaise | None, Field(description="null except on the leader")]
     accounts: f.AccountsName
+    awaits_resume: Annotated[
+        bool, Field(description="after a takeover: no orders and no payouts until /v1/takeover/resume")
+    ] = False
     engine: Annotated[Literal["compiled", "interpreted"], Field(description="form of this node's matching engine")]
     book_filled: Annotated[
         float, Field(description="used share of the memory for open orders; new orders are rejected from 1 on")

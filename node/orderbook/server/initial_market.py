@@ -8,7 +8,8 @@ from dataclasses import fields
 from typing import Any
 
 from orderbook.book import OrderBook, PairSpec, Role, typed
-from orderbook.book.constants import MAX_DECIMALS
+from orderbook.book.assets import supply_limit
+from orderbook.book.constants import MAX_DECIMALS, MAX_UNCONFIRMED_DECIMALS
 from orderbook.book.events import Rejected
 from orderbook.protocol import patterns
 from orderbook.protocol.strict import whole_number
@@ -36,10 +37,14 @@ def parse_pair(text: str) -> PairSpec:
 
 
 def parse_asset(text: str) -> tuple[str, int]:
-    """Parse an asset and its decimals, such as ``USDC:6``. Raises ValueError."""
-    name, _, decimals = text.partition(":")
+    """Parse an asset and its decimals, such as ``USDC:6`` or ``ETH:18:small_supply``. Raises ValueError."""
+    unconfirmed = text.removesuffix(":small_supply")
+    name, _, decimals = unconfirmed.partition(":")
     if not re.fullmatch(patterns.ASSET, name) or decimals not in map(str, range(MAX_DECIMALS + 1)):
         raise ValueError(f"expected an asset and its 0 to {MAX_DECIMALS} decimals, such as USDC:6, not {text!r}")
+    if int(decimals) > MAX_UNCONFIRMED_DECIMALS and text == unconfirmed:
+        advice = f"use at most {MAX_UNCONFIRMED_DECIMALS} decimals, or confirm with {text}:small_supply"
+        raise ValueError(f"{supply_limit(name, int(decimals))}; {advice}")
     return name, int(decimals)
 
 

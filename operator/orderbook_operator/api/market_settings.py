@@ -7,7 +7,7 @@ from typing import Annotated
 
 from pydantic import Field
 
-from orderbook.book.constants import DEFAULT_DECIMALS, MAX_DECIMALS
+from orderbook.book.constants import DEFAULT_DECIMALS, MAX_DECIMALS, MAX_UNCONFIRMED_DECIMALS
 from orderbook_operator.api.model import Model, Rule
 from orderbook_operator.api.scalars import (
     AnyIncrement,
@@ -38,6 +38,18 @@ class Asset(Model):
 
     decimals: Annotated[int, Field(ge=0, le=MAX_DECIMALS)]
     """Number of digits after the point in a balance. With 6, the unit of the asset is 0.000001."""
+
+    small_supply: bool = False
+    """Confirms 10 or more decimals. All accounts together can have 4.6 billion with 9 decimals, but 4.6 with 18."""
+
+    rules = (
+        Rule(
+            f"self.decimals <= {MAX_UNCONFIRMED_DECIMALS} || self.smallSupply",
+            f"with more than {MAX_UNCONFIRMED_DECIMALS} decimals, the supply of an asset stays below a billion (4.6 with"
+            " 18 decimals); use fewer, or confirm with smallSupply: true",
+            lambda asset: asset.decimals <= MAX_UNCONFIRMED_DECIMALS or asset.small_supply,
+        ),
+    )
 
 
 class PairFees(Model):

@@ -206,9 +206,8 @@ class NodeClients:
         await self._change(access, pod, address, "POST", "/v1/leadership", {"to": to})
 
     async def define_asset(self, access: NodeAccess, pod: str, address: str, asset: str, decimals: int) -> None:
-        await self._change(
-            access, pod, address, "POST", "/v1/assets", {"asset": asset, "decimals": decimals}, self._key()
-        )
+        document = {"asset": asset, "decimals": decimals, "small_supply": True}  # a valid spec has confirmed it
+        await self._change(access, pod, address, "POST", "/v1/assets", document, self._key())
 
     async def define_pair(self, access: NodeAccess, pod: str, address: str, pair: PairDefinition) -> None:
         document = {"pair": f"{pair.base}/{pair.quote}", "tick": pair.tick, "lot": pair.lot, **_limits(pair)}

@@ -34,7 +34,9 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
         ("diagnose", ("diagnose",)),
     ),
     "Trade": (("client_commands", ("place", "oco", "cancel", "cancel-after", "amend", "orders")),),
-    "Accounts": (("client_commands", ("balances", "deposit", "withdraw", "assets")),),
+    "Accounts": (
+        ("client_commands", ("balances", "deposit", "withdraw", "withdrawals", "move", "transfer", "assets")),
+    ),
     "Market data": (("client_commands", ("book", "fills", "pairs", "watch")),),
     "Administer a group": (("client_commands", ("admin",)),),
     "Access": (("token", ("token",)), ("connect", ("connect",))),

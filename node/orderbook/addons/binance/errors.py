@@ -81,6 +81,7 @@ _REJECTIONS = {
     "insufficient_funds": "Account has insufficient balance for requested action.",
     "would_cross": "Order would immediately match and take.",
     "would_trigger": "Order would trigger immediately.",
+    "awaits_resume": "Market is closed.",
     "halted": "Market is closed.",
     "pair_halted": "Market is closed.",
     "trader_suspended": "This action is disabled on this account.",

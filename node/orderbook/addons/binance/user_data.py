@@ -11,7 +11,7 @@ from orderbook.addons.binance.keys import ApiKey
 from orderbook.addons.binance.reports import execution_report
 from orderbook.addons.binance.streams import Streams, Subscriber
 from orderbook.addons.binance.venue import Venue
-from orderbook.book import Balances, Event, Execution, Rejected, Report, Transferred
+from orderbook.book import Balances, Event, Execution, Rejected, Report, Transferred, TransferStatus, TransferType
 from orderbook.book.raw_events import traders_of
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import FeedBroken, SubscriptionRejected
@@ -96,9 +96,9 @@ class _Follower:
             await self._venue.load_symbols()  # this feed is ahead of the market's
         symbols = self._venue.symbols
         if isinstance(event, Transferred):
-            change = symbols.units[event.asset].text(event.amount if event.is_deposit else -event.amount)
-            times = {"E": event.time_ms, "T": event.time_ms}
-            self._streams.publish(self._trader, {"e": "balanceUpdate", "a": event.asset, "d": change, **times})
+            if change := _change_of_free(event):
+                update = {"e": "balanceUpdate", "a": event.asset, "d": symbols.units[event.asset].text(change)}
+                self._streams.publish(self._trader, update | {"E": event.time_ms, "T": event.time_ms})
             self._changed(event.asset)
         elif pair:
             if isinstance(event, Report) and pair in symbols.by_pair:
@@ -126,3 +126,10 @@ class _Follower:
                 now = self._venue.runtime.wall_ms()
                 self._streams.publish(self._trader, {"e": "outboundAccountPosition", "E": now, "u": now, "B": rows})
             await asyncio.sleep(BALANCE_SECONDS)
+
+
+def _change_of_free(event: Transferred[int]) -> int:
+    """As at Binance, a withdrawal leaves the free balance with its request, and returns to it if it is voided."""
+    if event.type is TransferType.WITHDRAWAL and event.status is TransferStatus.SETTLED:
+        return 0
+    return event.amount if event.is_credit or event.status is TransferStatus.VOIDED else -event.amount

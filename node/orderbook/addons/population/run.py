@@ -8,9 +8,9 @@ from decimal import Decimal
 from typing import Self
 
 from orderbook.addons.population.traders import MAX_TRADERS, MIN_TRADERS, Population, Quote, Terms
-from orderbook.book import Assets, Balances, Deposit, Pairs, PlaceOrder, RejectReason, TopOfBook
+from orderbook.book import Assets, Balances, Pairs, PlaceOrder, RejectReason, TopOfBook
 from orderbook.book.queries import PairView
-from orderbook.client.errors import NotAuthorized, OutcomeUnknown, Unavailable
+from orderbook.client.errors import CommandRejected, NotAuthorized, OutcomeUnknown, Unavailable
 from orderbook.client.trading import AsyncTrading
 
 FIRST_PRICE = 3000  # in the quote asset, for a pair without a trade or a reference price
@@ -45,6 +45,7 @@ class PopulationRun:
         self.problems: Counter[str] = Counter()
         self._warn = warn
         self._populations = [Population(seed, size, terms_of(pair)) for pair in pairs]
+        self._decimals: dict[str, int] = {}  # by asset
         self._funds: Counter[str] = Counter()
         for pair in pairs:
             terms, (base, quote) = terms_of(pair), pair.pair.split("/")
@@ -61,7 +62,7 @@ class PopulationRun:
         warn: Callable[[str], None],
         guests: Sequence[str] = (),
     ) -> Self:
-        """Create a run in ``pairs``, or in all. With accounts, fund its traders, and the ``guests`` that are new.
+        """Create a run in ``pairs``, or in all. With accounts, fund its traders, and the ``guests`` without money.
 
         Raises ValueError if a pair is unknown or there is none, and GroupError.
         """
@@ -72,8 +73,9 @@ class PopulationRun:
         if not chosen:
             raise ValueError("simulated traders need a pair, and none is defined")
         run = cls(chosen, seed, size, warn)
-        if await client.query(Assets()) is not None:
-            new_guests = [guest for guest in guests if (await client.query(Balances(guest))).next_transfer == 1]
+        if (assets := await client.query(Assets())) is not None:
+            run._decimals = {asset.asset: asset.decimals for asset in assets}
+            new_guests = [guest for guest in guests if not (await client.query(Balances(guest))).balances]
             for trader in (*new_guests, *(each.name for each in run._populations[0].traders)):
                 await run._fund(client, trader)
         return run
@@ -111,14 +113,14 @@ class PopulationRun:
         """Fill up each balance that has fallen below half."""
         account = await client.query(Balances(trader))
         owned = {balance.asset: balance.free + balance.held for balance in account.balances}
-        number = account.next_transfer
         for asset, wanted in self._funds.items():
             missing = min(wanted, MAX_DEPOSIT) - owned.get(asset, 0)
             if missing > owned.get(asset, 0):
-                if rejected := (await client.execute(Deposit(trader, asset, missing, number))).rejected:
-                    self._note("deposit", f"a deposit for {trader} was rejected: {rejected.explanation}")
+                try:
+                    await client.deposit(trader, Decimal(f"{missing}E-{self._decimals[asset]}"), asset)
+                except CommandRejected as rejected:
+                    self._note("deposit", f"a deposit for {trader} was rejected: {rejected}")
                     return
-                number += 1
 
     def _note(self, problem: str, message: str) -> None:
         self.problems[problem] += 1

@@ -34,9 +34,16 @@ _AUDITED = {
     EventKind.CONFIGURED,
     EventKind.SUSPENDED,
     EventKind.REINSTATED,
+    EventKind.TRANSFERRED,
+    EventKind.TAKEN_OVER,
 }
-# Each new leader repeats the definitions, and clients may repeat transfers.
-_AUDITED_IF_NEW = {EventKind.PAIR_DEFINED, EventKind.ASSET_DEFINED, EventKind.ACCOUNTS_ENABLED, EventKind.TRANSFERRED}
+# Each new leader repeats the definitions, and an administrator may repeat a resume.
+_AUDITED_IF_NEW = {
+    EventKind.PAIR_DEFINED,
+    EventKind.ASSET_DEFINED,
+    EventKind.ACCOUNTS_ENABLED,
+    EventKind.TAKEOVER_RESUMED,
+}
 
 
 async def export(

@@ -63,6 +63,7 @@ def _positions(keys: tuple[str, ...]) -> dict[str, int]:
     return positions | {"tif": positions["time_in_force"]} if "time_in_force" in positions else positions
 
 
+_TRANSFER_KEYS = ("reference", "reason", "time_ms", "trader", "asset", "amount")
 # For each "op": its code, and its keys in the order of the command's fields
 _COMMANDS: dict[str, tuple[int, tuple[str, ...]]] = {
     "place": (c.PLACE, _keys(Order)),
@@ -72,16 +73,26 @@ _COMMANDS: dict[str, tuple[int, tuple[str, ...]]] = {
     "cancel_all": (c.CANCEL_ALL, ("trader", "pair")),
     "cancel_all_after": (c.CANCEL_ALL_AFTER, ("timeout_ms", "trader")),
     "enable_accounts": (c.ENABLE_ACCOUNTS, ()),
-    "define_asset": (c.DEFINE_ASSET, ("asset", "decimals")),
+    "define_asset": (c.DEFINE_ASSET, ("asset", "decimals", "small_supply")),
     "define_pair": (c.DEFINE_PAIR, _keys(PairSpec)),
     "change_pair": (c.CHANGE_PAIR, _keys(ChangePair)),
-    "deposit": (c.DEPOSIT, ("trader", "asset", "amount", "number")),
-    "withdraw": (c.WITHDRAW, ("trader", "asset", "amount", "number")),
+    "deposit": (c.DEPOSIT, _TRANSFER_KEYS),
+    "request_withdrawal": (c.REQUEST_WITHDRAWAL, _TRANSFER_KEYS),
+    "settle_withdrawal": (c.SETTLE_WITHDRAWAL, ("reference", "reason")),
+    "void_withdrawal": (c.VOID_WITHDRAWAL, ("reference", "reason")),
     "suspend": (c.SUSPEND, ("trader", "cancel")),
     "reinstate": (c.REINSTATE, ("trader",)),
 }
 _POSITIONS = {op: _positions(keys) for op, (_, keys) in _COMMANDS.items()}
-_USUAL_LENGTHS = {c.PLACE: 12, c.DEFINE_PAIR: 8, c.CHANGE_PAIR: 5, c.CONFIGURE: 5}  # longer only if fields are used
+# These commands are longer only if further fields are used.
+_USUAL_LENGTHS = {
+    c.PLACE: 12,
+    c.DEFINE_PAIR: 8,
+    c.CHANGE_PAIR: 5,
+    c.DEFINE_ASSET: 3,
+    c.SETTLE_WITHDRAWAL: 2,
+    c.VOID_WITHDRAWAL: 2,
+}
 _ENUMS = {"side": Side, "type": OrderType, "time_in_force": TimeInForce, "tif": TimeInForce, "self_trade": SelfTrade}
 _KEYS = frozenset(("op", "t", "tif", *(key for _, keys in _COMMANDS.values() for key in keys)))
 _SPELLED = {key.replace("_", ""): key for key in _KEYS}

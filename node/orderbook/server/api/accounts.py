@@ -1,19 +1,48 @@
-"""Handlers for accounts: assets, balances, deposits and withdrawals, and the check of their laws."""
+"""Handlers for accounts: assets, balances, transfers, and the check of their laws. docs/money.md has the rules."""
 
 from __future__ import annotations
 
+import asyncio
+from contextlib import suppress
 from typing import Annotated, Any
 
-from pydantic import Field
+from pydantic import BeforeValidator, Field, StringConstraints
 
-from orderbook.book import Assets, Balances, BrokenLaws, DefineAsset, Deposit, Transfers, Withdraw
-from orderbook.book.constants import DEFAULT_DECIMALS, MAX_INTEGER
+from orderbook.book import (
+    Assets,
+    Balances,
+    BrokenLaws,
+    Command,
+    DefineAsset,
+    Deposit,
+    EventKind,
+    FindTransfer,
+    Limits,
+    Move,
+    Movement,
+    RequestWithdrawal,
+    SettleWithdrawal,
+    VoidWithdrawal,
+    Withdrawals,
+)
+from orderbook.book.codec import pack_command
+from orderbook.book.constants import DEFAULT_DECIMALS, MAX_EXPIRY, MAX_MOVEMENTS, MAX_TRANSFER_REASON
 from orderbook.protocol import fields as f
 from orderbook.protocol.fields import NoParameters, Reading, TraderReading
+from orderbook.protocol.payable import is_payable, transfer_document, withdrawal_document
+from orderbook.protocol.strict import whole_number
 from orderbook.server.api.calls import INDEX_HEADER, Call, Response, document_of, read_at
-from orderbook.server.api.errors import ApiError
-from orderbook.server.api.orders import create
-from raftgroup.groups.member import QueryResult
+from orderbook.server.api.errors import ApiError, invalid
+from orderbook.server.api.orders import create, executed
+from raftgroup.groups.member import GroupMember, QueryResult
+from raftgroup.roles import Role
+
+MAX_WAIT_MS = 10_000
+
+_Reason = Annotated[str, StringConstraints(max_length=MAX_TRANSFER_REASON), Field(description="the trader can read it")]
+_Time = Annotated[
+    int, Field(ge=1, le=MAX_EXPIRY, description="of the payment, in milliseconds since 1970; the same in every repeat")
+]
 
 
 class NewAsset(f.Document):
@@ -21,29 +50,110 @@ class NewAsset(f.Document):
 
     asset: f.Asset
     decimals: f.Decimals = DEFAULT_DECIMALS
+    small_supply: Annotated[
+        bool, Field(description="confirms 10 or more decimals, with which the supply stays below a billion")
+    ] = False
 
 
 class NewTransfer(f.Document):
-    """A deposit or withdrawal. A repeat with the same `number` changes nothing, and gets status 200."""
+    """A deposit, or a request for a withdrawal. A repeat changes nothing, and gets status 200."""
 
+    reference: f.Reference
+    time_ms: _Time
     trader: f.Name
     asset: f.Asset
     amount: f.Amount
-    number: Annotated[int, Field(ge=1, le=MAX_INTEGER, description="`next_transfer` from /v1/balances")]
+    reason: _Reason = ""
+
+    def command(self, kind: type[Deposit | RequestWithdrawal]) -> Command:
+        return kind(self.reference, self.time_ms, self.trader, self.asset, int(self.amount), self.reason)
+
+
+class Decision(f.Document):
+    """The decision on a request for a withdrawal. A repeat changes nothing, and gets status 200."""
+
+    reference: f.Reference
+    reason: _Reason = ""
+
+
+class NewMovement(f.Document):
+    from_trader: f.Name
+    to_trader: f.Name
+    asset: f.Asset
+    amount: f.Amount
+
+
+class NewMove(f.Document):
+    """Movements between free balances: in order, all or none. A repeat changes nothing, and gets status 200."""
+
+    reference: f.Reference
+    time_ms: _Time
+    movements: Annotated[list[NewMovement], Field(min_length=1, max_length=MAX_MOVEMENTS)]
+    reason: Annotated[_Reason, StringConstraints(min_length=1)]
+
+
+class WithdrawalsReading(Reading):
+    trader: Annotated[f.Name | None, Field(description="by default all for an admin, else the client itself")] = None
+    limit: f.QueryLimit = 1000
+    after: f.QuerySequence | None = None
+
+
+class TransferReading(Reading):
+    reference: f.Reference
+    wait_ms: Annotated[
+        int,
+        Field(ge=0, le=MAX_WAIT_MS, description="if it is an open request, wait up to this long until it is payable"),
+        BeforeValidator(whole_number),
+    ] = 0
 
 
 async def define_asset(call: Call[NoParameters, NoParameters, NewAsset]) -> Response:
-    return await create(call, DefineAsset(call.body.asset, call.body.decimals))
+    return await create(call, DefineAsset(**call.body.model_dump()))
 
 
 async def deposit(call: Call[NoParameters, NoParameters, NewTransfer]) -> Response:
-    body = call.body
-    return await create(call, Deposit(body.trader, body.asset, int(body.amount), body.number))
+    return await _transfer(call, call.body.command(Deposit))
 
 
-async def withdraw(call: Call[NoParameters, NoParameters, NewTransfer]) -> Response:
+async def request_withdrawal(call: Call[NoParameters, NoParameters, NewTransfer]) -> Response:
+    return await _transfer(call, call.body.command(RequestWithdrawal))
+
+
+async def settle_withdrawal(call: Call[NoParameters, NoParameters, Decision]) -> Response:
+    return await _transfer(call, SettleWithdrawal(call.body.reference, call.body.reason))
+
+
+async def void_withdrawal(call: Call[NoParameters, NoParameters, Decision]) -> Response:
+    return await _transfer(call, VoidWithdrawal(call.body.reference, call.body.reason))
+
+
+async def move(call: Call[NoParameters, NoParameters, NewMove]) -> Response:
     body = call.body
-    return await create(call, Withdraw(body.trader, body.asset, int(body.amount), body.number))
+    movements = [Movement(each.from_trader, each.to_trader, each.asset, int(each.amount)) for each in body.movements]
+    command = Move(body.reference, body.time_ms, movements, body.reason)
+    try:
+        pack_command(command.encoded())
+    except ValueError as error:
+        raise invalid([("body.movements", str(error))]) from error
+    return await _transfer(call, command)
+
+
+async def list_withdrawals(call: Call[NoParameters, WithdrawalsReading, None]) -> Response:
+    wanted = call.query
+    trader = "" if wanted.trader is None and call.principal.role is Role.ADMIN else call.trader(wanted.trader)
+    index, _, ordinal = (wanted.after or "0,0").partition(",")
+    found, read_index = await _ask(call, Withdrawals(trader, wanted.limit + 1, (int(index), int(ordinal))))
+    rows = [withdrawal_document(each, call.group.safe_index) for each in found[: wanted.limit]]
+    return read_at(read_index, incarnation=_incarnation(call), withdrawals=rows, more=len(found) > wanted.limit)
+
+
+async def get_transfer(call: Call[NoParameters, TransferReading, None]) -> Response:
+    group, query = call.group, FindTransfer(call.query.reference)
+    found, index = await _ask(call, query)
+    if call.query.wait_ms and found and found.withdrawal and not is_payable(found.withdrawal, group.safe_index):
+        await _wait_until_payable(group, found.withdrawal.sequence[0], call.query.wait_ms / 1000)
+        found, index = await _ask(call, query)
+    return read_at(index, incarnation=_incarnation(call), transfer=transfer_document(found, group.safe_index))
 
 
 async def list_assets(call: Call[NoParameters, Reading, None]) -> Response:
@@ -54,17 +164,35 @@ async def list_assets(call: Call[NoParameters, Reading, None]) -> Response:
 async def get_balances(call: Call[NoParameters, TraderReading, None]) -> Response:
     account, index = await _ask(call, Balances(call.trader(call.query.trader)))
     balances = list(map(document_of, account.balances))
-    return read_at(index, trader=account.trader, balances=balances, next_transfer=account.next_transfer)
-
-
-async def list_transfers(call: Call[NoParameters, TraderReading, None]) -> Response:
-    transfers, index = await _ask(call, Transfers(call.trader(call.query.trader)))
-    return read_at(index, transfers=list(map(document_of, transfers)))
+    return read_at(index, trader=account.trader, balances=balances)
 
 
 async def check_laws(call: Call[NoParameters, Reading, None]) -> Response:
     violations, index = await _ask(call, BrokenLaws())
     return read_at(index, violations=violations)
+
+
+async def _transfer(call: Call[Any, Any, Any], command: Command) -> Response:
+    """Execute a transfer. The status is 201, or 200 for a repeat."""
+    try:
+        outcomes = await call.run_one(command)
+    except ApiError as rejection:
+        rejection.more["incarnation"] = _incarnation(call)
+        raise
+    status = 200 if outcomes.find(EventKind.TRANSFER_REPEATED) else 201
+    return Response(executed(outcomes, incarnation=_incarnation(call)), status, outcomes.headers)
+
+
+async def _wait_until_payable(group: GroupMember, index: int, seconds: float) -> None:
+    """Wait for the conditions of ``is_payable``, or until the time has passed."""
+    with suppress(TimeoutError):
+        async with asyncio.timeout(seconds):
+            await group.until_safe(index, seconds)
+            await group.until(lambda: not group.machine.query(Limits()).awaits_resume, None, "a resume")
+
+
+def _incarnation(call: Call[Any, Any, Any]) -> str:
+    return call.group.identity.incarnation.hex()
 
 
 async def _ask(call: Call[Any, Any, Any], query: Any) -> QueryResult:

@@ -17,10 +17,11 @@ from orderbook.book import (
     PairSpec,
     Reinstate,
     Resume,
+    ResumeAfterTakeover,
     ResumePair,
     Suspend,
 )
-from orderbook.book.constants import MAX_FILLS_KEPT, MAX_FINISHED_KEPT
+from orderbook.book.constants import MAX_FILLS_KEPT, MAX_FINISHED_KEPT, MAX_REFERENCE_DAYS
 from orderbook.protocol import fields as f
 from orderbook.protocol.fields import NoParameters, PairPath, Reading
 from orderbook.server.api.calls import INDEX_HEADER, Call, Response, read_at
@@ -101,6 +102,7 @@ class TraderLimits(f.Document):
     rate_window_ms: f.Window | None = None
     max_stops: f.Limit | None = None
     finished_kept: Annotated[int, Field(ge=1, le=MAX_FINISHED_KEPT, description="not with `trader`")] | None = None
+    reference_days: Annotated[int, Field(ge=1, le=MAX_REFERENCE_DAYS, description="not with `trader`")] | None = None
     trader: f.Name | None = None
 
     def command(self) -> Configure:
@@ -164,6 +166,10 @@ async def resume(call: Call[NoParameters, NoParameters, None]) -> Response:
     return await execute(call, Resume())
 
 
+async def resume_after_takeover(call: Call[NoParameters, NoParameters, None]) -> Response:
+    return await execute(call, ResumeAfterTakeover())
+
+
 async def suspend(call: Call[NoParameters, NoParameters, Suspension]) -> Response:
     return await execute(call, Suspend(call.body.trader, call.body.cancel))
 
@@ -221,6 +227,6 @@ def _configuration(call: Call[Any, Any, Any], trader: str | None, index: int) ->
     state = call.group.state
     assert state is not None  # it has just answered
     limits = state.machine.query(Limits(trader or ""))._asdict()
-    del limits["halted"]
+    del limits["halted"], limits["awaits_resume"]
     flags = {name: limits.pop(name) for name in ("suspended", "has_timer")}
     return read_at(index, settings=state.settings._asdict(), trader=trader, limits=limits, **flags)

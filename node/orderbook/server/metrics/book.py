@@ -27,6 +27,13 @@ STOPS = Family.gauge("orderbook_waiting_stops", "Stop orders that have not start
 TRIGGERED = Family.counter("orderbook_triggered_stops", "Stop orders that were triggered.", "pair")
 FINISHED = Family.gauge("orderbook_finished_orders", "Finished orders that are kept for queries.")
 RESERVED = Family.gauge("orderbook_reserved_client_order_ids", "Client order ids that finished orders still reserve.")
+REFERENCES = Family.gauge("orderbook_transfer_references", "References of transfers that are kept.")
+MAX_REFERENCES = Family.gauge("orderbook_max_transfer_references", "References from which on the oldest go early.")
+HORIZON = Family.gauge(
+    "orderbook_transfer_horizon_timestamp_seconds", "Newest time of a forgotten reference, or 0. Older transfers fail."
+)
+WITHDRAWALS = Family.gauge("orderbook_open_withdrawals", "Requests for withdrawals that are not settled or voided.")
+AWAITS_RESUME = Family.gauge("orderbook_awaits_resume", "1 from a takeover until an administrator resumes the book.")
 
 FAMILIES = (
     ORDERS,
@@ -44,6 +51,11 @@ FAMILIES = (
     RESERVED,
     BOOK_BYTES,
     BOOK_MAX_BYTES,
+    REFERENCES,
+    MAX_REFERENCES,
+    HORIZON,
+    WITHDRAWALS,
+    AWAITS_RESUME,
 )
 
 
@@ -69,8 +81,13 @@ def book_metrics(statistics: Statistics) -> Iterator[Metric]:
     yield FINISHED.of(statistics.finished)
     yield RESERVED.of(statistics.reserved)
     yield BOOK_BYTES.of(statistics.size)
+    yield REFERENCES.of(statistics.references.count)
+    yield HORIZON.of(statistics.references.horizon_ms / 1000)
+    yield WITHDRAWALS.of(statistics.references.open_withdrawals)
+    yield AWAITS_RESUME.of(int(statistics.awaits_resume))
     if statistics.room:  # known from the first entry on
         yield BOOK_MAX_BYTES.of(statistics.room)
+        yield MAX_REFERENCES.of(statistics.references.limit)
 
 
 def _sides(statistics: Statistics) -> Iterator[tuple[str, str, SideStatistics]]:

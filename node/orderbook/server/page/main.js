@@ -183,6 +183,7 @@ class Page {
     const obstacle = [
       [role === "observer", "To trade, use the token of a trader."],
       [market === NO_MARKET, "No pair is selected."],
+      [this.group.seen?.awaitsResume, "Trading waits for an administrator."],
       [pairs.halted, "Trading is halted."],
       [market.pair.halted, "Trading in this pair is halted."],
     ].find(([holds]) => holds);
@@ -202,6 +203,7 @@ class Page {
       return ["unknown", this.pairs.units.size === 0 ? "No pair is defined yet." : "The pair in the address does not exist."];
     }
     if (!this.market.live) return known && this.shown !== "connecting" ? ["disconnected", `Reconnecting…${known}`] : ["connecting", "Connecting…"];
+    if (seen.awaitsResume) return ["halted", "Trading waits for an administrator after a takeover (runbook OrderBookAwaitsResume)"];
     if (this.pairs.halted) return ["halted", "All trading is halted"];
     if (this.market.pair.halted) return ["halted", "Trading in this pair is halted"];
     const down = seen.members.filter((member) => !member.heard).map((member) => member.name);

@@ -137,6 +137,7 @@ export function warning(order, seen, far, { tick, lot, base, book }) {
 const REASONS = {
   token_missing: "This group requires a token: press Token.",
   token_expired: "The token has expired: press Token and give a new one.",
+  awaits_resume: "Trading waits for an administrator after a takeover.",
   halted: "Trading is halted in all pairs.",
   pair_halted: "Trading in this pair is halted.",
   pair_busy: "A large order is still being matched in this pair: try again in a moment.",
