@@ -45,8 +45,8 @@ class Asset(Model):
     rules = (
         Rule(
             f"self.decimals <= {MAX_UNCONFIRMED_DECIMALS} || self.smallSupply",
-            f"with more than {MAX_UNCONFIRMED_DECIMALS} decimals, the supply of an asset stays below a billion (4.6 with"
-            " 18 decimals); use fewer, or confirm with smallSupply: true",
+            f"with more than {MAX_UNCONFIRMED_DECIMALS} decimals, the supply of an asset stays below a billion;"
+            " use fewer, or confirm with smallSupply: true",
             lambda asset: asset.decimals <= MAX_UNCONFIRMED_DECIMALS or asset.small_supply,
         ),
     )

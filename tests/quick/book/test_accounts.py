@@ -1,6 +1,5 @@
-"""Holds, settlement, fees and transfers. The driver checks the laws after every entry."""
+"""Holds, settlement, fees and assets. The driver checks the laws after every entry."""
 
-from dataclasses import replace
 
 import pytest
 
@@ -10,13 +9,13 @@ from orderbook.book import (
     Balances,
     BrokenLaws,
     ChangePair,
+    DefineAsset,
     DefinePair,
     Deposit,
     EnableAccounts,
     PairSpec,
     PlaceOco,
     Side,
-    Withdraw,
 )
 from orderbook.book import constants as c
 from support.book.market import PAIR, Market, RestartingMarket, order
@@ -93,19 +92,20 @@ def test_linked_orders_hold_the_larger_need_once():
     assert market.balances("bob")["USDC"] == (500, 400)
 
 
-def test_a_transfer_happens_once():
+def test_an_account_that_a_fee_empties_costs_no_memory():
+    market = funded(eth=1, maker_fee=c.MILLIONTHS)
+    market.sell(1, 1, at=100)
+    market.buy(2, 1, at=100)
+    assert market.machine._book.traders["alice"].count_assets() == 0
+
+
+def test_an_asset_with_a_small_supply_needs_a_confirmation():
     market = funded()
-    market.buy(1, 6, at=100)
-    assert market.do(Withdraw("bob", "USDC", 401, 2)) == ["rejected 0 insufficient_funds"]
-    market.do(Withdraw("bob", "USDC", 400, 2))
-    [first] = market.events
-    market.do(*(Deposit("bob", "USDC", 1, number) for number in range(3, 1002)))
-    market.do(Withdraw("bob", "USDC", 400, 2))
-    assert market.events == [replace(first, is_new=False, sequence=(market.context.index, 0))]
-    assert market.do(Deposit("bob", "USDC", 400, 2)) == ["rejected 0 transfer_number_used"]
-    for number in (1, 1003):
-        assert market.do(Deposit("bob", "USDC", 1000, number)) == ["rejected 0 invalid_transfer_number"]
-    assert market.balances("bob") == {"USDC": (999, 600)}
+    assert market.do(DefineAsset("A", 9), DefineAsset("B", 18))[1] == "rejected 0 small_supply_unconfirmed"
+    assert "at most 4.611686018427387903 B" in market.events[1].message
+    market.do(DefineAsset("B", 18, small_supply=True))
+    assert market.deposit("bob", "B", 4 * 10**18) != market.deposit("bob", "B", 10**18)
+    assert market.events[0].explanation.endswith("all accounts together can have at most 4.611686018427387903 B")
 
 
 def test_a_pair_must_fit_the_decimals_of_its_assets():
@@ -118,7 +118,7 @@ def test_a_pair_must_fit_the_decimals_of_its_assets():
 def test_a_book_with_pairs_cannot_get_accounts():
     market = Market()
     assert market.do(EnableAccounts()) == ["rejected 0 accounts_fixed"]
-    assert market.do(Deposit("bob", "ETH", 1, 1), ChangePair(PAIR, maker_fee=1)) == ["rejected 0 no_accounts"] * 2
+    assert market.do(Deposit("r", 1, "bob", "ETH", 1), ChangePair(PAIR, maker_fee=1)) == ["rejected 0 no_accounts"] * 2
     assert market.machine.query(Balances("bob")) is None
 
 
@@ -127,6 +127,6 @@ def test_each_broken_law_is_reported():
     machine._book.traders["alice"].balances[1] = -1
     assert machine.query(BrokenLaws()) == [
         "alice has a negative balance of ETH: 100 free, -1 held",
-        "alice holds -1 of ETH, but its orders need 0",
+        "alice holds -1 of ETH, but its orders and withdrawals need 0",
         "the balances of ETH are 99, but its supply is 100",
     ]

@@ -86,7 +86,9 @@ def test_a_text_is_accepted_up_to_its_length(row, longest, why):
         ((c.SUSPEND, "bob"), 3),
         ((c.REINSTATE, "bob"), 2),
         ((c.PLACE_OCO, *BID[1:], *[None] * 14, 200), 25),
-        ((c.DEPOSIT, "bob", "A", 1, 1), 5),
+        ((c.DEPOSIT, "r", None, 1, "bob", "A", 1), 7),
+        ((c.VOID_WITHDRAWAL, "r"), 3),
+        ((c.RESUME_AFTER_TAKEOVER,), 1),
         ((c.CANCEL, 1), 4),
         ((c.AMEND, 1), 5),
         ((c.CANCEL_ALL,), 3),
@@ -95,7 +97,7 @@ def test_a_text_is_accepted_up_to_its_length(row, longest, why):
         ((c.HALT_PAIR, PAIR), 3),
         ((c.RESUME_PAIR, PAIR), 2),
         ((c.HALT,), 2),
-        ((c.CONFIGURE, None), 7),
+        ((c.CONFIGURE, None), 8),
     ],
 )
 def test_a_command_has_a_limited_number_of_fields(shortest, most):

@@ -11,8 +11,10 @@ from orderbook.book import (
     EnableAccounts,
     PairSpec,
     Reinstate,
+    RequestWithdrawal,
+    ResumeAfterTakeover,
     Suspend,
-    Withdraw,
+    VoidWithdrawal,
 )
 from orderbook.book import constants as c
 from orderbook.book.raw_events import public
@@ -90,8 +92,10 @@ def test_renewals_do_not_accumulate():
         Reinstate("bob"),
         EnableAccounts(),
         DefineAsset("A"),
-        Deposit("bob", "A", 1, 1),
-        Withdraw("bob", "A", 1, 1),
+        Deposit("r", 1, "bob", "A", 1),
+        RequestWithdrawal("r", 1, "bob", "A", 1),
+        VoidWithdrawal("r"),
+        ResumeAfterTakeover(),
     ],
 )
 def test_a_trader_cannot_use_the_controls_of_the_venue(command):

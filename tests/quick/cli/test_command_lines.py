@@ -13,7 +13,7 @@ from orderbook.cli.match.files import INVALID, read_json_lines
 
 ASK = {"pair": "A/B", "side": "ask", "price": 9, "quantity": 4}
 ORDER = (None, "A/B", book.Side.ASK, 9, 4)
-TRANSFER = {"trader": "bob", "asset": "A", "number": 2}
+TRANSFER = {"trader": "bob", "asset": "A", "reference": "r", "time_ms": 2}
 
 
 @pytest.mark.parametrize(
@@ -30,8 +30,9 @@ TRANSFER = {"trader": "bob", "asset": "A", "number": 2}
         ("cancel", {"id": "7"}, book.CancelOrder(INVALID)),
         ("cancel_all", {"trader": "bob", "pair": "A/B"}, book.CancelAll("bob", "A/B")),
         ("change_pair", {"pair": "A/B", "max_value": "8"}, book.ChangePair("A/B", max_value=8)),
-        ("deposit", {**TRANSFER, "amount": "1.5"}, book.Deposit("bob", "A", INVALID, 2)),
-        ("withdraw", {**TRANSFER, "amount": 2**61}, book.Withdraw("bob", "A", 2**61, 2)),
+        ("deposit", {**TRANSFER, "amount": "1.5"}, book.Deposit("r", 2, "bob", "A", INVALID)),
+        ("request_withdrawal", {**TRANSFER, "amount": 2**61}, book.RequestWithdrawal("r", 2, "bob", "A", 2**61)),
+        ("void_withdrawal", {"reference": "r", "reason": "why"}, book.VoidWithdrawal("r", "why")),
         ("suspend", {"trader": "bob", "cancel": True}, book.Suspend("bob", cancel=True)),
         ("reinstate", {"trader": "bob"}, book.Reinstate("bob")),
     ],

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from orderbook.cli.status import _print_status, full_book_problem, log_time_problem, version_problem
+from orderbook.cli.status import _print_status, full_book_problem, log_time_problem, takeover_problem, version_problem
 
 DAY_MS = 86_400_000
 NODE = {
@@ -57,3 +57,8 @@ def test_a_coming_raise_of_the_version_is_reported() -> None:
     others = [{"version_raise": None}, {"error": "does not answer"}]
     assert version_problem(others) == ""
     assert "raised to 2 in 0:01:30" in version_problem([*others, {"version_raise": {"version": 2, "in_ms": 90_000}}])
+
+
+def test_a_book_that_awaits_a_resume_names_the_runbook() -> None:
+    assert takeover_problem([{"awaits_resume": False}, {"error": "does not answer"}]) == ""
+    assert "OrderBookAwaitsResume" in takeover_problem([{"awaits_resume": True}])

@@ -89,7 +89,7 @@ def test_without_accounts_values_are_exact_and_there_are_no_balances() -> None:
     exchange = Exchange()
     exchange.place("ask", PAIR, "0.001", "3000.01")
     assert exchange.order(exchange.place("bid", PAIR, "0.001").order_id).value == Decimal("3.00001")
-    assert (exchange.balances(), exchange.transfers()) == ({}, [])
+    assert (exchange.balances(), exchange.withdrawals()) == ({}, [])
     with pytest.raises(ValueError, match="it needs --accounts spot"):
         exchange.deposit("me", 1, "ETH")
 

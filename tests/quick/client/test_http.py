@@ -359,12 +359,13 @@ async def test_closing_during_a_change_leaves_its_outcome_unknown(nodes) -> None
         await cancelling
 
 
-async def test_an_unanswered_deposit_names_its_number(nodes) -> None:
-    pairs, account = {"pairs": [], "decimals": {"ETH": 8}, "halted": False}, {"trader": "bob", "balances": []}
-    node = FakeNode("a", (200, pairs), (200, {"index": 1, "next_transfer": 7, **account}), "breaks")
+async def test_an_unanswered_deposit_names_its_reference_and_time(nodes) -> None:
+    node = FakeNode("a", (200, {"pairs": [], "decimals": {"ETH": 8}, "halted": False}), "breaks")
     await nodes(node)
     async with AsyncClient(node.url, patience=0) as client:
-        with pytest.raises(OutcomeUnknown, match=r"may have been executed\. Repeat it only with the number 7$"):
+        with pytest.raises(
+            OutcomeUnknown, match=r"executed\. Repeat it only with the reference \w{32} and the time \d+$"
+        ):
             await client.deposit("bob", 1, "ETH")
 
 

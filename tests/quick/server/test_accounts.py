@@ -76,7 +76,13 @@ async def venue(tmp_path: Path) -> AsyncIterator[Venue]:
     application = client_application(members.runtime, members.groups["a"], feeds, MINTER.access())
     venue = Venue(members, await CheckedClient.open(application))
     for trader, asset in (("alice", "ETH"), ("bob", "USDC")):
-        deposit = {"trader": trader, "asset": asset, "amount": str(RICH), "number": 1}
+        deposit = {
+            "trader": trader,
+            "asset": asset,
+            "amount": str(RICH),
+            "reference": f"{trader} {asset}",
+            "time_ms": 1,
+        }
         await venue.call("root", "POST deposits", deposit, 201)
     yield venue
     await venue.http.close()
@@ -105,10 +111,11 @@ async def test_traders_reach_only_their_own_orders_and_accounts(venue: Venue) ->
     for path in ("orders/1", "client_order?id=../secret"):
         await venue.call("bob", f"GET {path}", expect=404)
         assert (await venue.call("alice", f"GET {path}"))["order"]["status"] == "cancelled"
-    for path in ("balances?", "transfers?", "finished_orders?", "orders/1?", "client_order?id=../secret&"):
+    for path in ("balances?", "withdrawals?", "finished_orders?", "orders/1?", "client_order?id=../secret&"):
         for name, status in (("alice", 200), ("root", 200), ("bob", 403), ("eve", 403)):
             await venue.call(name, f"GET {path}trader=alice", expect=status)
-    for request in ("POST deposits", "POST withdrawals", "POST reinstate", "GET assets", "GET laws"):
+    posted = ("deposits", "withdrawals", "withdrawals/settle", "withdrawals/void", "moves", "takeover/resume")
+    for request in (*(f"POST {path}" for path in (*posted, "reinstate")), "GET transfer", "GET assets", "GET laws"):
         await venue.call("bob", request, expect=403)
     await venue.call("bob", "GET streams/events?trader=alice", expect=403)
 
@@ -159,8 +166,47 @@ async def test_status_fails_if_a_law_is_broken(venue: Venue) -> None:
     assert await status("eve") == (0, "not checked")
 
 
+async def request_withdrawal(venue: Venue, trader: str, asset: str) -> Any:
+    request = {"reference": trader, "time_ms": 1, "trader": trader, "asset": asset, "amount": "5"}
+    return await venue.call("root", "POST withdrawals", request, 201)
+
+
+async def test_open_withdrawals_are_listed_in_pages_and_a_trader_sees_its_own(venue: Venue) -> None:
+    requested = await request_withdrawal(venue, "alice", "ETH")
+    await request_withdrawal(venue, "bob", "USDC")
+    first = await venue.call("root", "GET withdrawals?limit=1")
+    [row] = first["withdrawals"]
+    assert (row["trader"], row["payable"], first["more"]) == ("alice", True, True)
+    rest = await venue.call("root", "GET withdrawals?after={},{}".format(*row["sequence"]))
+    assert ([row["trader"] for row in rest["withdrawals"]], rest["more"]) == (["bob"], False)
+    assert await venue.call("bob", "GET withdrawals") == rest
+    rejected = await venue.call("root", "POST withdrawals/void", {"reference": "lost"}, 422)
+    incarnations = {answer["incarnation"] for answer in (requested, first, rejected)}
+    assert incarnations == {venue.group.identity.incarnation.hex()}
+
+
+async def test_nothing_is_payable_until_the_resume_after_a_takeover(venue: Venue) -> None:
+    await request_withdrawal(venue, "alice", "ETH")
+    venue.group.machine._book.awaits_resume = True
+    await venue.call("root", "POST resume")
+    assert (await venue.call("eve", "GET group"))["awaits_resume"]
+    assert "OrderBookAwaitsResume" in (await venue.call("alice", "POST orders", ASK, 422))["message"]
+    waiting = asyncio.ensure_future(venue.call("root", "GET transfer?reference=alice&wait_ms=10000"))
+    assert not (await venue.call("root", "GET transfer?reference=alice&wait_ms=20"))["transfer"]["withdrawal"][
+        "payable"
+    ]
+    await venue.call("root", "POST takeover/resume")
+    assert (await waiting)["transfer"]["withdrawal"]["payable"]
+
+
+async def test_a_move_must_fit_into_a_command(venue: Venue) -> None:
+    movements = [{"from_trader": "a" * 256, "to_trader": "b", "asset": "ETH", "amount": "1"}] * 8
+    move = {"reference": "r", "time_ms": 1, "movements": movements, "reason": "why"}
+    assert "at most 2048 bytes" in (await venue.call("root", "POST moves", move, 400))["message"]
+
+
 async def test_a_group_without_accounts_says_so(http: CheckedClient) -> None:
-    for name in ("balances", "transfers", "assets", "laws"):
+    for name in ("balances", "withdrawals", "transfer?reference=r", "assets", "laws"):
         assert (await http.call("GET", f"/v1/{name}", expect=404)).error["code"] == "no_accounts"
     assert (await http.call("GET", "/v1/pairs")).document["accounts"] == "none"
 

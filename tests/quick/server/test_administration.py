@@ -86,6 +86,7 @@ async def test_settings_can_be_changed_and_read(http: CheckedClient) -> None:
         "rate_window_ms": 1000,
         "max_stops": 0,
         "finished_kept": 100,
+        "reference_days": 35,
     }
     answer = (await http.call("PUT", "/v1/configuration", {"settings": {"max_sessions": 7}})).document
     assert answer["settings"] == {**before["settings"], "max_sessions": 7}

@@ -69,11 +69,18 @@ async def use_accounts(root: Path) -> set[tuple[str, str, int]]:
     await members.begin("spot")
     http = await CheckedClient.open(client_application(members.runtime, members.groups["spot"]))
     try:
-        transfer = {"trader": "admin", "asset": "ETH"}
+        transfer = {"trader": "admin", "asset": "ETH", "time_ms": 1, "amount": "1"}
+        movement = {"from_trader": "admin", "to_trader": "bob", "asset": "ETH", "amount": "1"}
+        move = {"reference": "move", "time_ms": 1, "movements": [movement], "reason": "gift"}
         for status in (201, 200):
             await http.call("POST", "/v1/assets", {"asset": "SOL"}, status)
-            await http.call("POST", "/v1/deposits", {**transfer, "amount": "900000000", "number": 1}, status)
-            await http.call("POST", "/v1/withdrawals", {**transfer, "amount": "1", "number": 2}, status)
+            await http.call("POST", "/v1/deposits", {**transfer, "amount": "900000000", "reference": "in"}, status)
+            await http.call("POST", "/v1/moves", move, status)
+            for decision in ("settle", "void"):
+                await http.call("POST", "/v1/withdrawals", {**transfer, "reference": decision}, status)
+                await http.call("GET", f"/v1/transfer?reference={decision}")
+                await http.call("POST", f"/v1/withdrawals/{decision}", {"reference": decision}, status)
+        await http.call("POST", "/v1/takeover/resume")
         order = {"pair": PAIR, "side": "ask", "price": 5, "quantity": 1}
         await http.call("POST", "/v1/oco_orders", {"order": order, "trigger_price": 3}, 201)
         await http.call("POST", "/v1/orders", {**order, "client_order_id": "x"}, 201)
@@ -82,7 +89,7 @@ async def use_accounts(root: Path) -> set[tuple[str, str, int]]:
         await http.call("POST", "/v1/cancel_all_after", {"timeout_ms": 0})
         await http.call("POST", "/v1/suspend", {"trader": "bob"})
         await http.call("POST", "/v1/reinstate", {"trader": "bob"})
-        for name in ("orders", "finished_orders", "balances", "transfers", "assets", "laws", "pairs"):
+        for name in ("orders", "finished_orders", "balances", "withdrawals", "assets", "laws", "pairs"):
             await http.call("GET", f"/v1/{name}")
     finally:
         await http.close()

@@ -35,7 +35,7 @@ async def funded(exchange: Exchange, pair: str, **settings: Any) -> str:
     await api.define_pair({"pair": pair, "tick": TICK, "lot": LOT, **settings})
     for trader in ("admin", "maker", "taker"):
         for asset in pair.split("/"):
-            await api.deposit(trader, asset, 1000 * 10**8, (await api.balances(trader))["next_transfer"])
+            await api.deposit(trader, asset, 1000 * 10**8)
     return pair
 
 

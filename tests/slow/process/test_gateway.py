@@ -84,8 +84,8 @@ class Spot:
             {"pair": self.pair, "tick": "0.01", "lot": "0.1", "maker_fee": 1000, "taker_fee": 2000}
         )
         for trader in self.traders.values():
-            await self.admin.deposit(trader, self.base, 100 * 10**8, 1)
-            await self.admin.deposit(trader, "USD", 10_000 * 10**8, 2)
+            await self.admin.deposit(trader, self.base, 100 * 10**8)
+            await self.admin.deposit(trader, "USD", 10_000 * 10**8)
         self.gateway = await self.another_gateway(request_weight=10**9)
         self.alice, self.bob = self.client("alice"), self.client("bob")
 
@@ -328,14 +328,14 @@ async def test_a_listen_key_works_at_every_gateway(spot: Spot) -> None:
     await spot.alice.limit("BUY", 2, 100, newClientOrderId="mine")  # has no report
     await spot.bob.limit("SELL", 0.5, 100)
     await spot.alice("DELETE order", origClientOrderId="mine")
-    await spot.admin.withdraw(spot.traders["alice"], "USD", 50 * 10**8, 3)
+    await spot.admin.request_withdrawal(spot.traders["alice"], "USD", 50 * 10**8)
 
     new, trade, end = [await first(stream, e="executionReport") for _ in range(3)]
     check(new, x="NEW", X="NEW", c="mine", q="2.0", t=-1, w=True)
     check(trade, x="TRADE", X="PARTIALLY_FILLED", l="0.5", L="100.00", n="0.00050000", N=spot.base, m=True, t=1)
     check(end, x="CANCELED", X="CANCELED", C="mine", z="0.5", Z="50.00000000", w=False)
     check(await first(stream, e="balanceUpdate"), a="USD", d="-50.00000000")
-    while {"a": "USD", "f": "9900.00000000", "l": "0.00000000"} not in (await first(stream))["B"]:
+    while {"a": "USD", "f": "9900.00000000", "l": "50.00000000"} not in (await first(stream))["B"]:
         pass
 
 

@@ -14,7 +14,6 @@ from orderbook.book.constants import (
     NEVER,
     ORDER_BYTES,
     TRADER_BYTES,
-    TRANSFER_BYTES,
 )
 from orderbook.book.enums import Execution
 from orderbook.book.finished import kept_orders
@@ -131,7 +130,6 @@ def _check_size(book: Any) -> None:
         + sum(order.details is not None for order in orders) * DETAILS_BYTES
         + len(book.reserved) * (ORDER_BYTES + DETAILS_BYTES)
         + sum(trader.count_assets() for trader in book.traders.values()) * BALANCE_BYTES
-        + sum(map(len, book.ledger.transfers.values())) * TRANSFER_BYTES
     )
 
 

@@ -80,6 +80,10 @@ class Market:
         self.context.session = 0
         return described(events)
 
+    def take_over(self, counters: Sequence[int] = (), predecessors: int = 1) -> list[str]:
+        self.context.index += 1
+        return described(self._checked(self.machine.taken_over(self.context, counters, predecessors)))
+
     def rows(self, *rows: Any) -> list[str]:
         """Apply commands in their positional form. They may be invalid."""
         return described(self.entry(pack(rows), len(rows)))
@@ -126,7 +130,7 @@ class Market:
         return following
 
     def deposit(self, trader: str, asset: str, amount: int) -> list[str]:
-        return self.do(Deposit(trader, asset, amount, self.machine.query(Balances(trader)).next_transfer))
+        return self.do(Deposit(f"entry {self.context.index}", self.context.now_ms + 1, trader, asset, amount))
 
     # Queries
 

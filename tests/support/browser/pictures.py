@@ -24,7 +24,7 @@ PHONE = {"viewport": {"width": 390, "height": 844}, "is_mobile": True, "has_touc
 async def place_own_orders(api: ApiClient) -> None:
     """Place a few orders as the user of the page."""
     for asset, amount in (("ETH", 12), ("USDC", 50_000)):
-        await api.deposit("admin", asset, amount * 10**8, (await api.balances("admin"))["next_transfer"])
+        await api.deposit("admin", asset, amount * 10**8)
     book = await api.book(PAIR, depth=20)
     low, high = book["bids"][-1][0], book["asks"][-1][0]
     orders = [

@@ -169,11 +169,31 @@ class TradingContract:
         venue.reinstate(bob)
         venue.place("bid", pair, "1", "3000", trader=bob)
 
-    def test_a_transfer_with_its_number_happens_once(self, venue: Trading, market: Market) -> None:
-        first, again = (venue.withdraw(market.bob, "0.5", market.quote, number=2) for _ in "12")
-        assert (first.is_new, again.is_new, again.free) == (True, False, Decimal("999999.5"))
-        assert venue.deposit(market.bob, "0.5", market.quote).number == 3
-        assert [each.amount for each in venue.transfers(trader=market.bob)] == [*decimals("1000000", "0.5", "0.5")]
+    def test_a_transfer_with_its_reference_happens_once(self, venue: Trading, market: Market) -> None:
+        _, _, quote, alice, bob = market
+        payment = {"reference": f"bank/{bob}&1", "time_ms": venue.time_ms()}
+        first, again = (venue.deposit(alice, "0.5", quote, **payment) for _ in "12")
+        assert (first.is_new, again.is_new, venue.transfer(first.reference)) == (True, False, again)
+        with pytest.raises(CommandRejected, match="reference conflict"):
+            venue.deposit(bob, "0.5", quote, **payment)
+        with pytest.raises(ValueError, match="both its reference and its time"):
+            venue.deposit(alice, "0.5", quote, reference="without a time")
+        assert venue.move([(bob, alice, 2, quote), (alice, bob, "2.25", quote)], reason="correction").type == "move"
+        assert (venue.balances(trader=alice)[quote].free, venue.transfer("unknown")) == (Decimal("0.25"), None)
+
+    def test_a_withdrawal_is_held_until_it_is_decided(self, venue: Trading, market: Market) -> None:
+        _, _, quote, _, bob = market
+        paid, dropped = (venue.request_withdrawal(bob, "0.5", quote) for _ in "12")
+        request = venue.wait_until_payable(paid.reference, SECONDS)
+        assert (request.trader, request.amount, request.incarnation) == (bob, Decimal("0.5"), paid.incarnation)
+        assert [each.reference for each in venue.withdrawals(trader=bob)] == [paid.reference, dropped.reference]
+        assert request in venue.withdrawals()
+        assert venue.settle_withdrawal(paid.reference).status == "settled"
+        assert venue.void_withdrawal(dropped.reference, reason="wrong address").status == "voided"
+        assert str(venue.balances(trader=bob)[quote]) == f"999999.5 {quote} free, 0 held"
+        with pytest.raises(ApiRejected, match="is voided, not an open request"):
+            venue.wait_until_payable(dropped.reference)
+        assert not venue.resume_after_takeover().events[0].is_new
 
     def test_batches_are_in_ticks_and_lots(self, venue: Trading, market: Market) -> None:
         asks = [PlaceOrder(Order(None, market.pair, "ask", 300_000 + n % 3, 1, market.alice)) for n in range(2500)]

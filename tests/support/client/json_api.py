@@ -51,15 +51,17 @@ class ApiClient(HttpConnection):
     async def balances(self, trader: str | None = None, **reading: Any) -> Document:
         return await self.call("GET", "/v1/balances", query={"trader": trader, **reading})
 
-    async def deposit(self, trader: str, asset: str, amount: int, number: int) -> Document:
-        """Add units to a balance. ``number`` is ``next_transfer`` of ``balances``; a repeat with it is safe."""
-        body = {"trader": trader, "asset": asset, "amount": str(amount), "number": number}
-        return await self.call("POST", "/v1/deposits", body=body, key=self._key())
+    async def deposit(self, trader: str, asset: str, amount: int) -> Document:
+        """Add units to a balance, as a new payment."""
+        return await self._transfer("/v1/deposits", trader, asset, amount)
 
-    async def withdraw(self, trader: str, asset: str, amount: int, number: int) -> Document:
-        """Take free units from a balance. ``number`` is as for ``deposit``."""
-        body = {"trader": trader, "asset": asset, "amount": str(amount), "number": number}
-        return await self.call("POST", "/v1/withdrawals", body=body, key=self._key())
+    async def request_withdrawal(self, trader: str, asset: str, amount: int) -> Document:
+        return await self._transfer("/v1/withdrawals", trader, asset, amount)
+
+    async def _transfer(self, path: str, trader: str, asset: str, amount: int) -> Document:
+        key = self._key()
+        body = {"reference": key, "time_ms": 1, "trader": trader, "asset": asset, "amount": str(amount)}
+        return await self.call("POST", path, body=body, key=key)
 
     async def laws(self, address: str | None = None, **reading: Any) -> Document:
         """Check the laws of accounts on the node at ``address``, or on any."""

@@ -94,8 +94,8 @@ class Exchange:
                 assert gateway.running, gateway.log_file.read_text()
                 await asyncio.sleep(0.1)
         for trader in ("alice", "bob", "carol"):
-            await self.api.deposit(trader, "ETH", 10**4 * 10**8, 1)
-            await self.api.deposit(trader, "USDC", 10**7 * 10**8, 2)
+            await self.api.deposit(trader, "ETH", 10**4 * 10**8)
+            await self.api.deposit(trader, "USDC", 10**7 * 10**8)
 
     @property
     def gateway_url(self) -> str:

@@ -26,8 +26,8 @@ class Log:
         if accounts:
             self.do(book.EnableAccounts())
         self.do(*(book.DefinePair(book.PairSpec(pair, **fees)) for pair in PAIRS))
-        for number, asset in enumerate("ABQ" if accounts else "", 1):
-            self.do(*(book.Deposit(trader, asset, 10**17, number) for trader in TRADERS))
+        for asset in "ABQ" if accounts else "":
+            self.do(*(book.Deposit(f"{asset} {trader}", 1, trader, asset, 10**17) for trader in TRADERS))
 
     def do(self, *commands: Command) -> Entry:
         self.context.index += 1

@@ -89,11 +89,16 @@ def _accounts() -> Iterator[Refusal]:
     ):
         yield Refusal(f"too few decimals of {name}", change, "needs as many decimals as lotSize", before=SPOT)
     for name, change in (
-        ("a base asset", {"assets": [{"name": "ETH", "decimals": 18}], **_pair(lotSize="1000")}),
-        ("a quote asset", {"assets": [{"name": "USDC", "decimals": 18}], **_pair(tickSize="2.5", lotSize="2")}),
+        ("a base asset", {"assets": [{"name": "ETH", "decimals": 18, "smallSupply": True}], **_pair(lotSize="1000")}),
+        (
+            "a quote asset",
+            {"assets": [{"name": "USDC", "decimals": 18, "smallSupply": True}], **_pair(tickSize="2.5", lotSize="2")},
+        ),
         ("an unlisted asset", {"assets": None, **_pair(lotSize="50000000000")}),
     ):
         yield Refusal(f"too many units of {name}", change, "can be at most 4.6e+18 units", before=SPOT)
+    unconfirmed = {"assets": [*SPOT["assets"], {"name": "SOL", "decimals": 10}]}
+    yield Refusal("a small supply", unconfirmed, "confirm with smallSupply: true", before=SPOT)
     for name, assets, says in (
         ("removed", None, "assets cannot be removed or changed"),
         ("changed", [{"name": "USDC", "decimals": 7}], "assets cannot be removed or changed"),
