@@ -158,9 +158,18 @@ spec:
                       format: int32
                       maximum: 18
                       minimum: 0
+                    smallSupply:
+                      description: Confirms 10 or more decimals. All accounts together can have 4.6 billion with 9 decimals,
+                        but 4.6 with 18.
+                      type: boolean
+                      default: false
                   required:
                   - name
                   - decimals
+                  x-kubernetes-validations:
+                  - message: 'with more than 9 decimals, the supply of an asset stays below a billion; use fewer, or confirm
+                      with smallSupply: true'
+                    rule: self.decimals <= 9 || self.smallSupply
                 maxItems: 64
                 x-kubernetes-list-map-keys:
                 - name

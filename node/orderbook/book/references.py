@@ -36,7 +36,7 @@ _BUCKET_BITS: Final = 14
 
 
 def make_record(reference: str, time_ms: int, content: str, type: int, status: int) -> bytes:
-    digests = digest_of(reference) + sha256(content.encode()).digest()[: _CODES - _CONTENT]
+    digests = digest_of(reference) + sha256(content.encode("utf-8", "surrogatepass")).digest()[: _CODES - _CONTENT]
     return time_ms.to_bytes(_DIGEST, "big") + digests + (type << 4 | status).to_bytes(1, "big")
 
 

@@ -1,6 +1,5 @@
 """Holds, settlement, fees and assets. The driver checks the laws after every entry."""
 
-
 import pytest
 
 from orderbook.book import (

@@ -101,6 +101,7 @@ export function merged(answers, current) {
   return {
     node: (current ?? best).name,
     auth: best.auth,
+    awaitsResume: best.awaits_resume,
     leader: best.leader,
     term: best.term,
     commit: best.commit,
