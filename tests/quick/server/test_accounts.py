@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
@@ -23,6 +24,7 @@ from support.waiting import until
 
 MINTER = Minter()
 ROLES = {"alice": "trader", "bob": "trader", "root": "admin", "eve": "observer"}
+NOW_MS = int(time.time() * 1000)
 RICH = 2**61 + 1  # a float can't represent it
 ASK = {"pair": PAIR, "side": "ask", "price": 100, "quantity": 9}
 ICEBERG = {**ASK, "id": 1, "quantity": 777, "display": 10, "client_order_id": "../secret"}
@@ -81,7 +83,7 @@ async def venue(tmp_path: Path) -> AsyncIterator[Venue]:
             "asset": asset,
             "amount": str(RICH),
             "reference": f"{trader} {asset}",
-            "time_ms": 1,
+            "time_ms": NOW_MS,
         }
         await venue.call("root", "POST deposits", deposit, 201)
     yield venue
@@ -167,7 +169,7 @@ async def test_status_fails_if_a_law_is_broken(venue: Venue) -> None:
 
 
 async def request_withdrawal(venue: Venue, trader: str, asset: str) -> Any:
-    request = {"reference": trader, "time_ms": 1, "trader": trader, "asset": asset, "amount": "5"}
+    request = {"reference": trader, "time_ms": NOW_MS, "trader": trader, "asset": asset, "amount": "5"}
     return await venue.call("root", "POST withdrawals", request, 201)
 
 
@@ -201,7 +203,7 @@ async def test_nothing_is_payable_until_the_resume_after_a_takeover(venue: Venue
 
 async def test_a_move_must_fit_into_a_command(venue: Venue) -> None:
     movements = [{"from_trader": "a" * 256, "to_trader": "b", "asset": "ETH", "amount": "1"}] * 8
-    move = {"reference": "r", "time_ms": 1, "movements": movements, "reason": "why"}
+    move = {"reference": "r", "time_ms": NOW_MS, "movements": movements, "reason": "why"}
     assert "at most 2048 bytes" in (await venue.call("root", "POST moves", move, 400))["message"]
 
 

@@ -69,9 +69,10 @@ async def use_accounts(root: Path) -> set[tuple[str, str, int]]:
     await members.begin("spot")
     http = await CheckedClient.open(client_application(members.runtime, members.groups["spot"]))
     try:
-        transfer = {"trader": "admin", "asset": "ETH", "time_ms": 1, "amount": "1"}
+        now_ms = members.groups["spot"].state.now_ms
+        transfer = {"trader": "admin", "asset": "ETH", "time_ms": now_ms, "amount": "1"}
         movement = {"from_trader": "admin", "to_trader": "bob", "asset": "ETH", "amount": "1"}
-        move = {"reference": "move", "time_ms": 1, "movements": [movement], "reason": "gift"}
+        move = {"reference": "move", "time_ms": now_ms, "movements": [movement], "reason": "gift"}
         for status in (201, 200):
             await http.call("POST", "/v1/assets", {"asset": "SOL"}, status)
             await http.call("POST", "/v1/deposits", {**transfer, "amount": "900000000", "reference": "in"}, status)

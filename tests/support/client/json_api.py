@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
 from typing import Any
 from urllib.parse import quote
@@ -59,8 +60,8 @@ class ApiClient(HttpConnection):
         return await self._transfer("/v1/withdrawals", trader, asset, amount)
 
     async def _transfer(self, path: str, trader: str, asset: str, amount: int) -> Document:
-        key = self._key()
-        body = {"reference": key, "time_ms": 1, "trader": trader, "asset": asset, "amount": str(amount)}
+        key, now_ms = self._key(), time.time_ns() // 1_000_000
+        body = {"reference": key, "time_ms": now_ms, "trader": trader, "asset": asset, "amount": str(amount)}
         return await self.call("POST", path, body=body, key=key)
 
     async def laws(self, address: str | None = None, **reading: Any) -> Document:
