@@ -8,7 +8,7 @@ machine                       ``OrderBook``: apply, tick, query, snapshot, resto
 events, results, enums        the events of commands, ``CommandResult``, and the enums of their fields
 raw_events                    events as tuples and as JSON, and their public part
 levels, visibility            the sum of events by price, and the events that a trader may see
-queries                       queries and their results
+queries, order_state          queries and their results
 
 command_reader                reads the bytes of a batch into integers
 command_fields                the positions of the fields of each command
@@ -110,6 +110,7 @@ from orderbook.book.events import (
     TransferRepeated,
 )
 from orderbook.book.machine import OrderBook
+from orderbook.book.order_state import OrderState
 from orderbook.book.queries import (
     Assets,
     Balances,
@@ -123,7 +124,6 @@ from orderbook.book.queries import (
     MemoryUsed,
     OrderCount,
     Orders,
-    OrderState,
     Pairs,
     References,
     TopOfBook,

@@ -2,28 +2,20 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from decimal import Decimal
 from itertools import islice
 from struct import Struct
-from typing import Any, Generic, NamedTuple
+from typing import Any, NamedTuple
 
 from orderbook.book import constants as c
 from orderbook.book.accounts import broken_laws
 from orderbook.book.enums import (
-    CancelReason,
-    OrderStatus,
-    OrderType,
-    SelfTrade,
-    Side,
-    TimeInForce,
     TransferStatus,
     TransferType,
 )
-from orderbook.book.events import Number
 from orderbook.book.finished import find_kept, kept_orders
 from orderbook.book.ledger import Request
-from orderbook.book.orders import Details, LiveOrder, Trigger
+from orderbook.book.order_state import state_of
+from orderbook.book.orders import LiveOrder
 from orderbook.book.pairs import BookSide, FillRing, Pair
 from orderbook.book.raw_events import typed
 from orderbook.book.references import status_of, time_of, type_of
@@ -180,46 +172,6 @@ class FillsView(NamedTuple):
     gap: bool
 
 
-@dataclass(slots=True)
-class OrderState(Generic[Number]):
-    """An order with its terms, as in ``Order``, and with the sums of its fills, as in ``Report``.
-
-    ``average_price`` is None before the first fill. It is a float in ticks if ``Number`` is int. ``arrival`` numbers
-    the orders as they enter the book; an order that loses its priority gets a new number. It is 0 in the history.
-    """
-
-    id: int
-    client_order_id: str
-    pair: str
-    side: Side
-    type: OrderType
-    price: Number | None
-    quantity: Number
-    open: Number
-    filled: Number
-    value: Number
-    average_price: float | Decimal | None
-    fee: Number
-    status: OrderStatus
-    reason: CancelReason | None
-    created_ms: int
-    updated_ms: int
-    trader: str
-    time_in_force: TimeInForce
-    expires: int | None
-    post_only: bool
-    self_trade: SelfTrade
-    display: Number | None
-    funds: Number | None
-    worst_price: Number | None
-    trigger_price: Number | None
-    take_profit: bool
-    trailing_ticks: int | None
-    trailing_bps: int | None
-    linked_order_id: int | None
-    arrival: int = 0
-
-
 class PairView(NamedTuple):
     pair: str
     tick: str
@@ -374,10 +326,10 @@ def answer(book: Book, query: Any) -> Any:
     if isinstance(query, OrderCount):
         return _count_orders(book)
     if isinstance(query, Orders | FinishedOrders):
-        return [_order_state(order) for order in _orders(book, query)]
+        return [state_of(order) for order in _orders(book, query)]
     if isinstance(query, FindOrder):
         order = _find_order(book, query)
-        return None if order is None else _order_state(order)
+        return None if order is None else state_of(order)
     if isinstance(query, Assets | Balances | BrokenLaws):
         return _about_accounts(book, query)
     if isinstance(query, Withdrawals):
@@ -539,45 +491,6 @@ def _find_order(book: Book, query: FindOrder) -> LiveOrder | None:
 
 def _is_positive(value: object) -> bool:
     return type(value) is int and 1 <= value <= c.MAX_INTEGER
-
-
-def _order_state(order: LiveOrder) -> OrderState[int]:
-    details = order.details or Details()
-    trigger = details.trigger or Trigger(order.side.is_bid, 0, 0, 0)
-    quantity, open = order.reported()
-    filled = order.filled()
-    return OrderState(
-        id=order.number,
-        pair=order.side.pair.name,
-        side=Side.of(order.side.code),
-        price=order.limit_price() or None,
-        quantity=quantity,
-        open=open,
-        trader=order.trader.name,
-        time_in_force=TimeInForce.of(order.time_in_force),
-        expires=None if order.expiry == c.NEVER else order.expiry,
-        post_only=order.post_only,
-        arrival=order.arrival,
-        type=OrderType.of(order.kind),
-        self_trade=SelfTrade.of(order.self_trade),
-        status=OrderStatus.of(order.status),
-        reason=CancelReason.of(order.reason) if order.reason else None,
-        filled=filled,
-        value=order.value,
-        average_price=int(order.value) / (int(filled) * int(order.side.pair.quote_units)) if filled else None,
-        fee=details.fee,
-        created_ms=order.created,
-        updated_ms=order.updated,
-        client_order_id=details.client_order_id,
-        display=details.display or None,
-        funds=details.funds or None,
-        worst_price=details.worst_price or None,
-        trigger_price=trigger.price or None,
-        take_profit=trigger.on_rise != order.side.is_bid,
-        trailing_ticks=trigger.ticks or None,
-        trailing_bps=trigger.points or None,
-        linked_order_id=details.linked_id or None,
-    )
 
 
 def _pair_view(pair: Pair) -> PairView:

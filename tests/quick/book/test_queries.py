@@ -12,13 +12,14 @@ from orderbook.book import (
     FindOrder,
     OrderCount,
     Orders,
+    OrderState,
     Pairs,
     PairSpec,
     Side,
     TimeInForce,
     TopOfBook,
 )
-from orderbook.book.queries import BookView, KeptFills, OrderState, PairView
+from orderbook.book.queries import BookView, KeptFills, PairView
 from support.book.market import PAIR, Market
 
 

@@ -20,10 +20,11 @@ from orderbook.addons.binance.calls import Call
 from orderbook.addons.binance.errors import DUPLICATE_ORDER, UNKNOWN_ORDER, Code, SpotError, translate
 from orderbook.addons.binance.reports import OrdersById
 from orderbook.addons.binance.symbols import Symbol
+from orderbook.book import OrderState
 from orderbook.book.commands import CancelAll, CancelOrder, Order, PlaceOco, PlaceOrder
 from orderbook.book.enums import CancelReason, OrderStatus, RejectReason
 from orderbook.book.events import Cancelled
-from orderbook.book.queries import Balances, OrderState, TopOfBook
+from orderbook.book.queries import Balances, TopOfBook
 from orderbook.book.results import CommandResult
 from orderbook.client.backend import Document
 from orderbook.client.errors import CommandRejected

@@ -19,6 +19,7 @@ from orderbook.book import (
     FinishedOrders,
     Order,
     Orders,
+    OrderState,
     OrderType,
     PlaceOco,
     PlaceOrder,
@@ -29,7 +30,6 @@ from orderbook.book import (
 )
 from orderbook.book.commands import Row
 from orderbook.book.constants import BASIS_POINTS, MAX_CHOSEN_ID, MAX_INTEGER, MAX_TIMEOUT_MS, MAX_TRADER, PLACE
-from orderbook.book.queries import OrderState
 from orderbook.protocol import fields as f
 from orderbook.protocol.fields import NoParameters, TraderReading
 from orderbook.protocol.patterns import PAIR
