@@ -61,7 +61,7 @@ def test_the_unmodified_command_is_valid() -> None:
         [4, "bob", PAIR, None],
         [10], [10, PAIR, "1", "1", 5, 5, 5, 5, *[None] * 6], [11], [11, PAIR, 5, 5, 5, *[None] * 6],
         [12], [12, PAIR, 1], [12, PAIR, True, None], [13], [13, PAIR, None],
-        [14], [14, None, *[5] * 6], [15, 1], [15, True, None], [16, None],
+        [14], [14, None, *[5] * 7], [15, 1], [15, True, None], [16, None],
     ],
 )  # fmt: skip
 def test_unknown_operations_and_wrong_lengths_are_malformed(row: object) -> None:
