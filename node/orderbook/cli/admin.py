@@ -20,7 +20,7 @@ from orderbook.cli.tables import PlainTable, print_json, print_result, show
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.backend import Result
 from orderbook.client.errors import ApiRejected, GroupError, Unavailable
-from orderbook.protocol.responses import GroupResponse
+from orderbook.protocol.responses import GroupResponse, RecoveryResponse
 from raftgroup.raft.errors import TransferReason
 
 CATCH_UP_SECONDS = 60.0
@@ -234,6 +234,9 @@ def recover(
     last_term: Annotated[int, typer.Option(help="Term of its log end, as shown by status.", min=0)],
     last_index: Annotated[int, typer.Option(help="Index of its log end, as shown by status.", min=0)],
     node: Annotated[str, typer.Option("--node", metavar="URL", help="URL of this member.")],
+    force: Annotated[
+        bool, typer.Option("--force", help="Continue if the archive is unreachable or has more; reconcile afterwards.")
+    ] = False,
     patience: Patience = 15.0,
     as_json: AsJson = False,
 ) -> None:
@@ -242,7 +245,8 @@ def recover(
     The group continues with the data of one member. Entries that exist only on other members are lost. Stop the other
     members first; otherwise two of them could form a majority and continue the old group.
 
-    The recovered group has a new incarnation: it rejects members of the old one and ends all client sessions.
+    The recovered group has a new incarnation: it rejects members of the old one and ends all client sessions. If the
+    group has an archive, the recovery fences it, and is rejected if the member lacks archived entries.
 
     Exit codes: 0 recovered, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
@@ -252,11 +256,12 @@ def recover(
     if not name or not id.isdecimal():
         raise typer.BadParameter(f"a member has the form NAME/ID, not {survivor!r}")
 
-    async def job(client: AsyncClient) -> str:
-        return await client.recover(client.nodes[0], name, id, last_term, last_index)
+    async def job(client: AsyncClient) -> RecoveryResponse:
+        return await client.recover(client.nodes[0], name, id, last_term, last_index, force=force)
 
-    incarnation = run(node, job, patience=patience, as_json=as_json)
-    print_result({"incarnation": incarnation}, f"incarnation: {incarnation}", as_json)
+    recovered = run(node, job, patience=patience, as_json=as_json)
+    forced = f"\nforced, so reconcile the money: {recovered.forced}" if recovered.forced else ""
+    print_result(recovered.model_dump(), f"incarnation: {recovered.incarnation}{forced}", as_json)
     if not as_json:
         typer.echo(_AFTER_RECOVERY, err=True)
 

@@ -23,10 +23,12 @@ from raftgroup.sessions.client import SessionClient
 from raftgroup.tracing import Tracer
 
 if TYPE_CHECKING:
-    from orderbook.protocol.responses import ConfigurationResponse, GroupResponse, LogTimeResponse, PromotionResponse
+    from orderbook.protocol.archive_responses import Demotion, PromotionResponse
+    from orderbook.protocol.responses import ConfigurationResponse, GroupResponse, LogTimeResponse, RecoveryResponse
 
 SESSION_TIMEOUT_MS = 30_000
-PROMOTION_SECONDS = 15.0
+TAKEOVER_SECONDS = 15.0  # a node waits for 10 s
+CHECK_SECONDS = 600.0
 SNAPSHOT_SECONDS = 60.0
 
 
@@ -175,22 +177,59 @@ class AsyncClient(AsyncTrading):
         answer = await self.request("POST", "/v1/log_time")
         return _read("LogTimeResponse", answer, OutcomeUnknown)  # type: ignore[no-any-return]
 
-    async def recover(self, node: str, name: str, id: str, last_term: int, last_index: int) -> str:
+    async def recover(
+        self, node: str, name: str, id: str, last_term: int, last_index: int, *, force: bool = False
+    ) -> RecoveryResponse:
         """Recover a group that has lost its majority from one member, and return the new incarnation.
 
-        ``node`` is the member's URL, and the other arguments are from its status. Entries that it lacks are lost.
+        ``node`` is the member's URL, and the other arguments are from its status. Entries that it lacks are lost. If
+        the archive has such entries or can't be fenced, the recovery is rejected unless ``force`` is set.
         """
-        body = {"name": name, "id": id, "last_term": last_term, "last_index": last_index}
+        body = {"name": name, "id": id, "last_term": last_term, "last_index": last_index, "force": force}
         settings = self._remote.settings
         seconds = max(settings.attempt_timeout, settings.patience)  # the one attempt gets all the time
         answer = await self.request("POST", "/v1/recovery", body=body, node=node, attempt_timeout=seconds)
-        return str(answer["incarnation"])
+        return _read("RecoveryResponse", answer, OutcomeUnknown)  # type: ignore[no-any-return]
 
-    async def promote(self, source_index: int | None = None) -> PromotionResponse:
-        """Make a standby a group. ``source_index`` is the last known log index of the group that it follows."""
-        body = {"source_index": source_index}
-        answer = await self.request("POST", "/v1/group/promote", body=body, attempt_timeout=PROMOTION_SECONDS)
+    async def promote(
+        self, source_index: int | None = None, *, token: str = "", force: bool = False, supersede: bool = False
+    ) -> PromotionResponse:
+        """Make a standby a group, and fence the archive of the group that it follows.
+
+        source_index: the last known log index of that group, to count the lost entries.
+        token: from its ``demote``. The promotion then loses nothing.
+        force: continue without the fence or the end of the archive. The money must be reconciled afterwards.
+        supersede: also fence a successor that has already taken over, and continue from its archive.
+
+        Raises ApiRejected with the code ``promotion_refused`` if the standby can't take over safely.
+        """
+        body = {"source_index": source_index, "token": token, "force": force, "supersede": supersede}
+        answer = await self.request("POST", "/v1/group/promote", body=body, attempt_timeout=TAKEOVER_SECONDS)
         return _read("PromotionResponse", answer, OutcomeUnknown)  # type: ignore[no-any-return]
+
+    async def demote(self) -> Demotion:
+        """Freeze the group, and return the token for ``promote`` when the group is archived to its end.
+
+        After OutcomeUnknown, the group may be frozen. Repeat the call, or use ``undemote``.
+        """
+        answer = await self.request("POST", "/v1/group/demotion", attempt_timeout=TAKEOVER_SECONDS)
+        return _read("Demotion", answer, OutcomeUnknown)  # type: ignore[no-any-return]
+
+    async def undemote(self) -> None:
+        """Let a demoted group continue. Raises ApiRejected with the code ``fenced`` while its archive has a fence."""
+        await self.request("DELETE", "/v1/group/demotion", attempt_timeout=TAKEOVER_SECONDS)
+
+    async def check_archive(self) -> str | None:
+        """Read the newest chain of the archive. If it has a hole, begin a new chain, and return a description."""
+        hole = (await self.request("POST", "/v1/group/archive/check", attempt_timeout=CHECK_SECONDS))["hole"]
+        return None if hole is None else str(hole)
+
+    async def abandon_archive(self, url: str) -> None:
+        """Give up the archive at ``url`` without a fence there. Never restore or promote from it afterwards.
+
+        Raises ApiRejected if the group has no archive there, or if the node still has this ``archive.url``.
+        """
+        await self.request("POST", "/v1/group/archive/abandon", body={"url": url})
 
     # --- the protocols without conversions ----------------------------------------------------------------------------
 
@@ -234,10 +273,12 @@ def _read(model: str, answer: Document, failure: type[GroupError] = GroupError) 
     """Read an answer. The models are imported here, because pydantic doubles the start time of a program."""
     from pydantic import ValidationError
 
-    from orderbook.protocol import responses
+    from orderbook.protocol import archive_responses, responses
 
     try:
-        return getattr(responses, model).model_validate(answer, extra="ignore")
+        return getattr(responses if hasattr(responses, model) else archive_responses, model).model_validate(
+            answer, extra="ignore"
+        )
     except ValidationError as error:
         field = ".".join(map(str, error.errors()[0]["loc"]))
         raise failure(f"can't read {field} in the answer; the node may have another version") from error

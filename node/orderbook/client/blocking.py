@@ -197,6 +197,10 @@ class Client(Trading):
     set_log_time_back = _blocking(AsyncClient.set_log_time_back)
     recover = _blocking(AsyncClient.recover)
     promote = _blocking(AsyncClient.promote)
+    demote = _blocking(AsyncClient.demote)
+    undemote = _blocking(AsyncClient.undemote)
+    check_archive = _blocking(AsyncClient.check_archive)
+    abandon_archive = _blocking(AsyncClient.abandon_archive)
     request = _blocking(AsyncClient.request)
 
     def close(self) -> None:

@@ -8,6 +8,8 @@ GroupError
  ├── Unavailable           not executed; safe to repeat
  │    └── Unreachable
  └── OutcomeUnknown        may have been executed; repeat it only with the same key or client order id
+
+A demoted group rejects every command with a RequestRejected whose ``outcome`` is ``Outcome.DEMOTED``.
 """
 
 from __future__ import annotations
@@ -58,7 +60,8 @@ class ApiRejected(RequestRejected):
     """
 
     def __init__(self, status: int, document: dict[str, Any]) -> None:
-        super().__init__(Outcome.NOT_PERMITTED if status in UNAUTHORIZED else Outcome.MALFORMED)
+        outcome = Outcome.DEMOTED if document.get("code") == "demoted" else Outcome.MALFORMED
+        super().__init__(Outcome.NOT_PERMITTED if status in UNAUTHORIZED else outcome)
         self.args = (str(document.get("message") or f"rejected with status {status}"),)
         self.status = status
         self.code = str(document.get("code", ""))

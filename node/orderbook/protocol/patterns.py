@@ -34,6 +34,8 @@ HOST_NAME = r"^[A-Za-z0-9_]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9_])?$"
 ORIGIN = r"^https?://([a-z0-9.-]+|\[[0-9a-f:]+\])(:[0-9]{1,5})?$"
 COLLECTOR = r"^https?://[^\s/?#@]+(/[^\s?#]*)?$"
 ARCHIVE = r"^((s3|gs|az)://[^\s/?#@]+(/[^\s?#]*)?|file:///[^?#]+)$"
+PUBLIC_KEY = r"^[0-9a-f]{64}$"
+DEMOTION_TOKEN = r"^([1-9][0-9]{0,18}-[0-9a-f]{16})?$"
 
 LOOPBACK = ("127.0.0.1", "::1", "localhost")  # the names of this machine
 
@@ -53,6 +55,8 @@ MEANINGS = {
     ORIGIN: "expected http://host:port or https://host:port, in lower case and without a path",
     COLLECTOR: "expected the base URL of a collector, such as http://host:4318",
     INCARNATION: "expected 32 lower-case hexadecimal digits, or nothing",
+    PUBLIC_KEY: "expected a public key of 64 lower-case hexadecimal digits",
+    DEMOTION_TOKEN: "expected the token of a demotion, such as 5012-00c0ffee12345678",
 }
 
 

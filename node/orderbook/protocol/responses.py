@@ -18,6 +18,7 @@ from orderbook.book import (
 )
 from orderbook.book.raw_events import AMOUNT_FIELDS, LAYOUTS, Layout, enum_in
 from orderbook.protocol import fields as f
+from orderbook.protocol.archive_responses import Forced, GroupArchive, GroupBootstrap, GroupDemotion, GroupOrigin
 from raftgroup.storage import Health
 
 ERROR_CODES = (
@@ -25,7 +26,8 @@ ERROR_CODES = (
     "body_too_large", "unsupported_media_type", "unknown_pair", "unknown_order", "unknown_member", "rejected",
     "key_reused", "not_leader", "membership_rejected", "transfer_rejected", "not_transferred",
     "recovery_refused", "snapshot_failed", "unavailable", "outcome_unknown", "upgrade_required", "internal",
-    "too_many_requests", "not_standby", "no_accounts", "no_history",
+    "too_many_requests", "not_standby", "no_accounts", "no_history", "demoted", "promotion_refused", "fenced",
+    "no_archive", "archive_refused",
 )  # fmt: skip
 
 
@@ -452,70 +454,6 @@ class LogTimeResponse(f.Document):
     first_expiry_ms: int | None
 
 
-class ArchiveProblem(f.Document):
-    """The last failure of this node with an archive."""
-
-    reason: Literal["unavailable", "denied", "foreign", "empty", "gap", "damaged", "unknown_version", "out_of_range"]
-    message: str
-
-
-class ArchiveGap(f.Document):
-    """Entries that the archive lacks, and the log time at which it continues."""
-
-    first: f.Index
-    last: f.Index
-    time_ms: int
-
-
-class GroupArchive(f.Document):
-    """The archive of this group. It is complete up to `index` and `time_ms`, except for its gaps."""
-
-    url: str
-    interval: float
-    index: f.Index
-    time_ms: int
-    snapshot_index: f.Index
-    lag_entries: int
-    lag_seconds: Annotated[float, Field(description="age of the oldest change that is not archived")]
-    writer: str | None
-    overflowed: Annotated[bool, Field(description="this member lacks entries that are not archived")]
-    gaps: int
-    last_gap: ArchiveGap | None
-    problem: ArchiveProblem | None
-
-
-class GroupBootstrap(f.Document):
-    """This node replays the archive of another group, which ends at `archive_index`. It has applied `index`."""
-
-    mode: Literal["restore", "standby"]
-    url: str
-    index: f.Index
-    time_ms: int
-    archive_index: f.Index
-    promoting: bool
-    problem: ArchiveProblem | None
-
-
-class GroupOrigin(f.Document):
-    """The state of another group from which this one started. It has none of that group's later entries."""
-
-    mode: Literal["restore", "standby"]
-    incarnation: str
-    index: f.Index
-    time_ms: int
-    state_hash: str
-    promoted_by: str | None
-    promoted_ms: int | None
-    lost_entries: Annotated[int | None, Field(description="a lower bound, or null if none is known")]
-
-
-class PromotionResponse(f.Document):
-    """The standby has become a group with this incarnation."""
-
-    incarnation: str
-    origin: GroupOrigin
-
-
 class VersionRaise(f.Document):
     """The leader will activate this version of the matching rules. Then older programs can't run the group."""
 
@@ -574,6 +512,9 @@ class GroupResponse(f.Document):
     archive: GroupArchive | None
     bootstrap: GroupBootstrap | None
     origin: GroupOrigin | None
+    demotion: GroupDemotion | None
+    forced: Forced
+    safe_index: Annotated[int, Field(ge=0, description="entries up to it survive every takeover that is not forced")]
 
 
 class MembershipResponse(f.Document):
@@ -592,6 +533,7 @@ class RecoveryResponse(f.Document):
     """This node continues as the only member, with a new incarnation."""
 
     incarnation: Annotated[str, Field(description="the new incarnation, in hexadecimal")]
+    forced: Forced
 
 
 class SnapshotResponse(f.Document):

@@ -4,10 +4,16 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from orderbook.server.configuration import ArchiveSection, BootstrapSection
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
+from orderbook.protocol.tokens import read_private_key
+from orderbook.server.configuration import ArchiveSection, NodeConfiguration
+from orderbook.server.credentials import CredentialError
 from raftgroup.archive.bucket import Bucket
 from raftgroup.archive.catalog import Retention
-from raftgroup.archive.source import ArchiveSource
+from raftgroup.archive.objects import public_key_of
+from raftgroup.archive.reader import Archive
+from raftgroup.archive.source import ArchiveSource, Place, Start
 from raftgroup.archive.target import parse_target
 from raftgroup.archive.writer import ArchiveOptions, Archiver
 from raftgroup.groups.member import GroupMember
@@ -28,21 +34,38 @@ def with_unarchived_log(options: ReplicaOptions, archive: ArchiveSection) -> Rep
     return options._replace(unarchived_bytes=size, unarchived_entries=size // ENTRY_BYTES)
 
 
-def start_archiver(group: GroupMember, archive: ArchiveSection) -> Archiver | None:
-    if archive.url is None:
+def signing_key_of(archive: ArchiveSection) -> Ed25519PrivateKey | None:
+    """Read the key of the archive, if there is an archive. Raises CredentialError."""
+    if archive.url is None or archive.signing_key is None:
+        return None
+    try:
+        return read_private_key(archive.signing_key.read_text(errors="replace"))
+    except (OSError, ValueError) as error:
+        why = error.strerror if isinstance(error, OSError) else error
+        raise CredentialError(f"archive.signing_key = {str(archive.signing_key)!r}: {why}") from error
+
+
+def start_archiver(group: GroupMember, archive: ArchiveSection, key: Ed25519PrivateKey | None) -> Archiver | None:
+    if archive.url is None or key is None:
         return None
     if archive.hashes_file is not None:
         _record_hashes(group, archive.hashes_file)
     retention = Retention(archive.retention_days, archive.retention_snapshots)
     options = ArchiveOptions(archive.interval, snapshot_interval=archive.snapshot_interval, retention=retention)
-    return Archiver(group, _bucket(archive.url, archive.credentials), options)
+    return Archiver(group, _bucket(archive.url, archive.credentials), key, options)
 
 
-def source_of(runtime: Runtime, machine: ByteStateMachine, bootstrap: BootstrapSection) -> ArchiveSource | None:
+def source_of(
+    runtime: Runtime, machine: ByteStateMachine, configuration: NodeConfiguration, key: Ed25519PrivateKey | None
+) -> ArchiveSource | None:
+    bootstrap, own = configuration.bootstrap, configuration.archive
     if bootstrap.url is None:
         return None
-    target = parse_target(bootstrap.until) if bootstrap.mode == "restore" else None
-    return ArchiveSource(runtime, _bucket(bootstrap.url, bootstrap.credentials), machine, target, bootstrap.incarnation)
+    place = Place(_bucket(own.url, own.credentials), public_key_of(key)) if own.url and key else None
+    target = None if bootstrap.mode == "standby" else parse_target(bootstrap.until)
+    keys = None if bootstrap.unverified else bootstrap.public_keys
+    start = Start(place, target, bootstrap.incarnation, bootstrap.force, bootstrap.supersede)
+    return ArchiveSource(runtime, Archive(_bucket(bootstrap.url, bootstrap.credentials), keys), machine, start)
 
 
 def _bucket(url: str, credentials: Path | None) -> Bucket:

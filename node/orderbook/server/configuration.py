@@ -54,6 +54,13 @@ FLAGS = {
 FILE_KEYS = ("key", "initial_size", "incarnation")  # ``key_file`` names a file that contains the value of ``key``
 MAY_BE_ABSENT = "incarnation"  # its file is empty or missing until the group has bootstrapped
 MAX_VALUE_BYTES = 4096
+_MODES_OF_KEYS = {  # of the section ``bootstrap``
+    "until": ("restore", "inspect"),
+    "incarnation": ("restore", "inspect"),
+    "force": ("restore",),
+    "supersede": ("restore",),
+}
+_LISTS = ("pairs", "assets", "host_names", "discovery.addresses", "page.nodes", "bootstrap.public_keys")
 Port = Annotated[int, Field(ge=0, le=65535)]
 Seconds = Annotated[float, Field(gt=0, le=3600)]
 
@@ -217,6 +224,7 @@ class ArchiveSection(_Section):
 
     url: Annotated[str, Field(pattern=patterns.ARCHIVE)] | None = None
     credentials: Path | None = None
+    signing_key: Path | None = None
     interval: Annotated[float, Field(ge=0.05, le=3600)] = 5.0
     snapshot_interval: Annotated[float, Field(gt=0, le=365 * 86_400)] = 3600.0
     retention_days: Annotated[int, Field(ge=0, le=36_500)] = 0
@@ -224,15 +232,25 @@ class ArchiveSection(_Section):
     keep_bytes: Annotated[int, Field(ge=64 << 10, le=64 << 30)] | None = None
     hashes_file: Path | None = None
 
+    @model_validator(mode="after")
+    def _is_signed(self) -> Self:
+        if self.url is not None and self.signing_key is None:
+            raise ValueError("archive.url requires archive.signing_key; create one with: orderbook archive keygen FILE")
+        return self
+
 
 class BootstrapSection(_Section):
     """The first state of a new group: ``empty``, or from the archive at ``url``. A node with a group ignores it."""
 
-    mode: Literal["empty", "restore", "standby"] = "empty"
+    mode: Literal["empty", "restore", "standby", "inspect"] = "empty"
     url: Annotated[str, Field(pattern=patterns.ARCHIVE)] | None = None
     credentials: Path | None = None
+    public_keys: tuple[Annotated[str, Field(pattern=patterns.PUBLIC_KEY)], ...] = ()
+    unverified: bool = False
     until: str = ""
     incarnation: Annotated[str, Field(pattern=patterns.INCARNATION)] = ""
+    force: bool = False
+    supersede: bool = False
 
     @field_validator("until", mode="before")
     @classmethod
@@ -243,9 +261,17 @@ class BootstrapSection(_Section):
     @model_validator(mode="after")
     def _complete(self) -> Self:
         if (self.mode == "empty") != (self.url is None):
-            raise ValueError("bootstrap.url and bootstrap.mode = 'restore' or 'standby' must be set together")
-        if self.until and self.mode != "restore":
-            raise ValueError("bootstrap.until requires bootstrap.mode = 'restore'")
+            raise ValueError(
+                "bootstrap.url and a bootstrap.mode other than 'empty' must be set together"
+            )
+        for name, modes in _MODES_OF_KEYS.items():
+            if getattr(self, name) and self.mode not in modes:
+                raise ValueError(f"bootstrap.{name} requires bootstrap.mode = {' or '.join(map(repr, modes))}")
+        if self.url is not None and bool(self.public_keys) == self.unverified:
+            raise ValueError(
+                "bootstrap.url requires either bootstrap.public_keys, which the status of the archived group shows, "
+                "or bootstrap.unverified = true, which also accepts forged objects"
+            )
         return self
 
 
@@ -325,7 +351,15 @@ class NodeConfiguration(_Section):
         return self
 
     @model_validator(mode="after")
-    def _archives_differ(self) -> Self:
+    def _only_a_successor_has_its_own_archive(self) -> Self:
+        mode = self.bootstrap.mode
+        if mode in ("restore", "standby") and self.archive.url is None:
+            raise ValueError(
+                f"bootstrap.mode = {mode!r} requires archive.url, an empty place for the archive of the new group; "
+                "a copy that doesn't replace the old group has the mode 'inspect'"
+            )
+        if mode == "inspect" and self.archive.url is not None:
+            raise ValueError("a copy with bootstrap.mode = 'inspect' can't have an archive.url")
         if self.archive.url and self.archive.url.rstrip("/") == (self.bootstrap.url or "").rstrip("/"):
             raise ValueError("archive.url must differ from bootstrap.url, which holds the archive of another group")
         return self
@@ -432,8 +466,7 @@ def _read_value(key: str, values: dict[str, Any], sources: dict[str, str]) -> No
 
 
 def _from_text(path: list[str], text: str) -> Any:
-    lists = ("pairs",), ("assets",), ("host_names",), ("discovery", "addresses"), ("page", "nodes")
-    return tuple(part.strip() for part in text.split(",") if part.strip()) if tuple(path) in lists else text
+    return tuple(part.strip() for part in text.split(",") if part.strip()) if ".".join(path) in _LISTS else text
 
 
 def _nested(path: list[str], value: Any) -> dict[str, Any]:

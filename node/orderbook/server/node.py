@@ -27,7 +27,7 @@ from orderbook.server.api.application import HTTP_STATISTICS, client_application
 from orderbook.server.api.history_link import HistoryLink
 from orderbook.server.api.order_stream import ORDER_STREAM_STATISTICS
 from orderbook.server.api.websockets import ClientSockets
-from orderbook.server.archiving import source_of, start_archiver, with_unarchived_log
+from orderbook.server.archiving import signing_key_of, source_of, start_archiver, with_unarchived_log
 from orderbook.server.configuration import NodeConfiguration, StreamsSection
 from orderbook.server.credentials import CredentialError, CredentialFiles, Credentials, CredentialWatcher, load
 from orderbook.server.endpoints import Endpoints, write_endpoints
@@ -101,6 +101,7 @@ class Node:
     def __init__(self, configuration: NodeConfiguration, credentials: Credentials, runtime: AsyncioRuntime) -> None:
         self.configuration = configuration
         self._runtime = runtime
+        self._archive_key = signing_key_of(configuration.archive)
         self._credentials = CredentialWatcher(runtime, CredentialFiles.of(configuration), credentials)
         self._credentials.on_change = self._replace_token_keys
         self._access = _access(configuration, credentials, runtime)
@@ -142,7 +143,7 @@ class Node:
             lookup = ServiceLookup(configuration.discovery.service, configuration.peer_port)
             self._peers.discovery.watch_service(lookup, configuration.discovery.refresh)
         group = self._health.group = await self._open_group(on_failure)
-        self._health.archiver = start_archiver(group, configuration.archive)
+        self._health.archiver = start_archiver(group, configuration.archive, self._archive_key)
         self._state_logger = StateLogger(self._runtime, group)
         clients = await self._serve_clients(group)
         write_endpoints(configuration.data, Endpoints(self._peers.address, clients, probes))
@@ -168,7 +169,7 @@ class Node:
                 store_options=StoreOptions(segment_bytes, ballast_snapshot_bytes=segment_bytes),
                 on_failure=on_failure,
                 tracer=self._tracing.tracer if self._tracing is not None else None,
-                source=source_of(self._runtime, machine, configuration.bootstrap),
+                source=source_of(self._runtime, machine, configuration, self._archive_key),
             )
         )
 
@@ -335,7 +336,7 @@ async def _serve(configuration: NodeConfiguration, credentials: Credentials) -> 
     runtime = AsyncioRuntime(fail)
     try:
         node = Node(configuration, credentials, runtime)
-    except TracingMissing as error:
+    except (CredentialError, TracingMissing) as error:
         logger.error("%s", error)
         return EXIT_CONFIGURATION
     logs.set_up(configuration.log, configuration.name, node.status_fields)

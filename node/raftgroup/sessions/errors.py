@@ -17,6 +17,8 @@ from typing import Any
 
 from raftgroup.sessions.state import Outcome
 
+_DEMOTED = "not executed: this group is demoted; use its successor"
+
 
 class GroupError(Exception):
     """Base class of the errors of a group."""
@@ -26,7 +28,8 @@ class RequestRejected(GroupError):
     """The group rejected the request with ``outcome``, and didn't execute it."""
 
     def __init__(self, outcome: Outcome, detail: int = 0) -> None:
-        super().__init__(f"{outcome.name.lower()}({detail})" if detail else outcome.name.lower())
+        name = _DEMOTED if outcome is Outcome.DEMOTED else outcome.name.lower()
+        super().__init__(f"{name}({detail})" if detail else name)
         self.outcome = outcome
         self.detail = detail
 

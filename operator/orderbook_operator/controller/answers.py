@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from orderbook.protocol import responses
+from orderbook.protocol import archive_responses, responses
 from orderbook_operator.policy.observation import (
     LIMITS,
     ArchiveProblem,
@@ -31,14 +31,14 @@ PROBLEM_CHARACTERS = 400  # an error of an object store may contain a whole page
 LAST_TIME_MS = 253_402_300_799_999  # the end of the year 9999
 
 
-class _Problem(responses.ArchiveProblem):
+class _Problem(archive_responses.ArchiveProblem):
     reason: str  # type: ignore[assignment]  # wider than in the base class
 
     def observed(self) -> ArchiveProblem:
         return ArchiveProblem(self.reason, self.message[:PROBLEM_CHARACTERS])
 
 
-class _Archive(responses.GroupArchive):
+class _Archive(archive_responses.GroupArchive):
     problem: _Problem | None
 
     def observed(self) -> ObservedArchive:
@@ -54,14 +54,14 @@ class _Archive(responses.GroupArchive):
         )
 
 
-class _Bootstrap(responses.GroupBootstrap):
+class _Bootstrap(archive_responses.GroupBootstrap):
     problem: _Problem | None
 
     def observed(self) -> Replay:
         return Replay(self.url, self.problem.observed() if self.problem else None)
 
 
-class _Origin(responses.GroupOrigin):
+class _Origin(archive_responses.GroupOrigin):
     def observed(self) -> Origin:
         time_ms = min(max(self.time_ms, 0), LAST_TIME_MS)
         return Origin(self.mode, self.incarnation, self.index, time_ms, self.state_hash, self.lost_entries)

@@ -26,6 +26,7 @@ from orderbook_operator.policy.actions import EvictPod
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.client.json_api import ApiClient
 from support.observability.prometheus_server import Prometheus, Target, running_prometheus
+from support.process.archive_variables import archiving_to, starting_from
 from support.process.processes import SECONDS, STABLE_LEADER, end_group, finish, free_ports, raise_it, start_command
 from support.waiting import until
 
@@ -42,7 +43,7 @@ async def scraped_group(directory: Path) -> AsyncIterator[Prometheus]:
     group = LocalGroup(runtime, directory / "group", 3, options, free_ports(3), tls=True)
     standby, archive = LocalGroup(runtime, directory / "standby", 1), (directory / "archive").as_uri()
     try:
-        await group.start({**STABLE_LEADER, "ORDERBOOK_RAFT__CHECK_EVERY": "50", "ORDERBOOK_ARCHIVE__URL": archive})
+        await group.start({**STABLE_LEADER, "ORDERBOOK_RAFT__CHECK_EVERY": "50", **archiving_to(archive, directory)})
         async with (
             group.http_session() as http,
             TestServer(application(OperatorHealth(), metrics)) as operator,
@@ -52,7 +53,7 @@ async def scraped_group(directory: Path) -> AsyncIterator[Prometheus]:
             at_operator = Target(
                 f"{operator.host}:{operator.port}", _labels("orderbook-operator", "system", "operator-0")
             )
-            source = {"ORDERBOOK_BOOTSTRAP__MODE": "standby", "ORDERBOOK_BOOTSTRAP__URL": archive}
+            source = starting_from(archive, "standby") | archiving_to(f"{archive}-2", directory)
             await standby.start(STABLE_LEADER | source)
             others = [at_operator, _target(standby.nodes[0], "spare")]
             prometheus.scrape([*others, *map(_target, group.nodes)])

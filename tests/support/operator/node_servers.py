@@ -73,7 +73,8 @@ def status(name: str, id: int, **fields: Any) -> Json:
         "auth": "none",
         "name_refused": "",
         **dict.fromkeys(("index", "first_index", "applied", "log_time_ms", "snapshot_index", "book_filled"), 0),
-        **dict.fromkeys(("log_time_ahead_ms", "version_raise", "archive", "bootstrap", "origin")),
+        **dict.fromkeys(("log_time_ahead_ms", "version_raise", "archive", "bootstrap", "origin", "demotion", "forced")),
+        "safe_index": 40,
         **fields,
     }
 

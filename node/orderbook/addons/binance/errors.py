@@ -17,7 +17,8 @@ from typing import Any
 
 from orderbook.client.backend import Document
 from orderbook.client.errors import ApiRejected, CommandRejected
-from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
+from raftgroup.sessions.errors import GroupError, OutcomeUnknown, RequestRejected, Unavailable
+from raftgroup.sessions.state import Outcome
 
 RETRY_MS = 1_000
 NO_HISTORY = "no_history"
@@ -109,6 +110,8 @@ def translate(error: GroupError) -> SpotError:
         if error.reason == "over_budget":
             return SpotError(Code.TOO_MANY_REQUESTS, "the trader's budget is used up", 429, retry_ms=RETRY_MS)
         return unavailable(error.reason)
+    if isinstance(error, RequestRejected) and error.outcome is Outcome.DEMOTED:
+        return unavailable("demoted")
     if isinstance(error, CommandRejected):
         return _rejection(error.reason, f"rejected: {error}")
     if isinstance(error, ApiRejected) and error.status == 422:

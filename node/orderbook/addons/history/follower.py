@@ -27,7 +27,6 @@ from orderbook.protocol.market_data import Reset, SubscriptionRejected
 from orderbook.protocol.responses import GroupResponse
 from raftgroup.archive.bucket import ArchiveError
 from raftgroup.archive.catalog import lineage
-from raftgroup.archive.reader import read_branches
 from raftgroup.backoff import Backoff
 from raftgroup.runtime import Conditions, Runtime
 from raftgroup.sessions.errors import GroupError, Unavailable
@@ -121,7 +120,7 @@ class Follower:
         fills = await self._source.client.query(Fills(None))
         shared = await self._database.write(writer.last_shared_fill, fills)
         if self._source.archive is not None:
-            shared = max(shared, lineage(await read_branches(self._source.archive), new).get(old, 0))
+            shared = max(shared, lineage(await self._source.archive.branches(), new).get(old, 0))
         async with aclosing(self._source.batches(new, min(shared, end))) as batches:
             async for batch in batches:
                 equal = await self._database.write(writer.count_shared_entries, batch.entries)

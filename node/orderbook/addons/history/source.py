@@ -19,7 +19,8 @@ from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import Gap, LoggedEvent, ResumeToken
 from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
 from raftgroup.archive.catalog import Chain
-from raftgroup.archive.reader import Replay, read_catalog
+from raftgroup.archive.reader import Archive
+from raftgroup.archive.replay import Replay
 from raftgroup.groups.state import Applied
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.errors import GroupError
@@ -40,7 +41,7 @@ class Source:
 
     def __init__(self, runtime: Runtime, client: AsyncClient, archive: Bucket | None) -> None:
         self.client = client
-        self.archive = archive
+        self.archive = None if archive is None else Archive(archive, None)
         self._runtime = runtime
         self._replay: Replay | None = None  # kept while the feed is out of reach, since a snapshot can be far back
 
@@ -90,7 +91,7 @@ class Source:
         """Yield what the archive has after an index. The nodes have dropped the entries through ``dropped``."""
         assert self.archive is not None
         status = (await self.client.status(consistency="strong")).archive
-        catalog = await read_catalog(self.archive, incarnation)
+        catalog = await self.archive.catalog(incarnation)
         chain = next((chain for chain in catalog.chains if chain.last > after), None)
         if chain is None:
             if status is None or status.lag_entries or status.index > after:
@@ -104,7 +105,7 @@ class Source:
                 async for batch in batches:
                     yield batch
 
-    async def _from_chain(self, archive: Bucket, chain: Chain, after: int) -> Batches:
+    async def _from_chain(self, archive: Archive, chain: Chain, after: int) -> Batches:
         """Replay a chain to its end. The entries of an object are yielded after its hash has proven them."""
         if self._replay is None or self._replay.state.index != after:
             self._replay = Replay(self._runtime, archive, OrderBook())

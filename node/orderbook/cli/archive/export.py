@@ -12,7 +12,7 @@ from typing import Any
 from orderbook.book import EventKind, OrderBook, to_json
 from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
 from raftgroup.archive.catalog import Catalog, gap_error
-from raftgroup.archive.reader import Replay
+from raftgroup.archive.replay import Replay
 from raftgroup.archive.target import time_text
 from raftgroup.groups.state import Applied, ReplicatedState
 from raftgroup.packing import unpack

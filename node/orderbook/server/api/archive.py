@@ -1,4 +1,4 @@
-"""The status of archive, restore and standby in /v1/group, and the promotion of a standby."""
+"""The status of archive, restore and standby in /v1/group, and the handlers that promote, demote and check."""
 
 from __future__ import annotations
 
@@ -8,29 +8,93 @@ from typing import Annotated, Any
 from msgspec.structs import asdict
 from pydantic import Field
 
+from orderbook.book import OrderCount
 from orderbook.protocol import fields as f
-from orderbook.protocol.fields import NoParameters
+from orderbook.protocol import patterns
+from orderbook.protocol.fields import NoParameters, Reading
 from orderbook.server.api.calls import Call, Response, Route
-from raftgroup.archive.bucket import ArchiveError
+from orderbook.server.api.errors import ApiError
+from raftgroup.archive import ownership
+from raftgroup.archive.bucket import ArchiveError, Reason
 from raftgroup.archive.source import ArchiveSource
-from raftgroup.archive.writer import Archiver
-from raftgroup.groups import administration
-from raftgroup.groups.archive_state import Origin
+from raftgroup.archive.writer import Archiver, Lag
+from raftgroup.groups import administration, archive_state
+from raftgroup.groups.administration import PromotionRefused
+from raftgroup.groups.archive_state import NO_ARCHIVE, Demotion, Origin
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica import Replica
+from raftgroup.sessions.envelope import EntryType
 
 STANDBY_HEADER = "Orderbook-Standby"
+_FORCEABLE = (Reason.UNAVAILABLE, Reason.DENIED, Reason.DAMAGED, Reason.GAP)
 
 
 class Promotion(f.Document):
-    """What is known about the group that the standby has followed."""
+    """What is known about the group that the standby has followed, and what the takeover may do without."""
 
     source_index: Annotated[f.Index | None, Field(description="its last known index, to count lost entries")] = None
+    token: Annotated[str, Field(pattern=patterns.DEMOTION_TOKEN, description="of its demotion")] = ""
+    force: Annotated[bool, Field(description="continue without the fence or the end of the archive")] = False
+    supersede: Annotated[bool, Field(description="also fence a successor that has already taken over")] = False
+
+
+class Abandonment(f.Document):
+    url: Annotated[str, Field(pattern=patterns.ARCHIVE, description="`archive.url` from /v1/group")]
 
 
 async def promote(call: Call[NoParameters, NoParameters, Promotion]) -> Response:
-    origin = await administration.promote(call.group, call.principal.name, call.body.source_index or 0)
-    return Response({"incarnation": call.group.identity.incarnation.hex(), "origin": _origin(origin)})
+    group, source, wanted = call.group, call.group.source, call.body
+    by = call.principal.name, group.setup.runtime.wall_ms()
+    promotion = archive_state.Promotion(*by, wanted.source_index or 0, wanted.token, wanted.force, wanted.supersede)
+    try:
+        origin = await administration.promote(group, promotion)
+    except PromotionRefused as error:
+        raise PromotionRefused(_refusal(source) if isinstance(source, ArchiveSource) else str(error)) from error
+    forced = origin.takeover.forced if origin.takeover is not None else ""
+    incarnation = group.identity.incarnation.hex()
+    return Response({"incarnation": incarnation, "origin": _origin(origin), "forced": forced or None})
+
+
+async def demote(call: Call[NoParameters, NoParameters, None]) -> Response:
+    return Response(_demotion(await _archiver(call).demote(call.principal.name)))
+
+
+async def undemote(call: Call[NoParameters, NoParameters, None]) -> Response:
+    replica = await _caught_up(call)
+    if replica.state.archive.branch is None:  # an abandoned archive has no fence to obey
+        await ownership.propose(replica, EntryType.UNDEMOTE, b"", call.principal.name)
+    else:
+        await _archiver(call).undemote(call.principal.name)
+    return Response({"index": replica.state.index})
+
+
+async def check(call: Call[NoParameters, NoParameters, None]) -> Response:
+    return Response({"hole": await _archiver(call).check() or None})
+
+
+async def abandon(call: Call[NoParameters, NoParameters, Abandonment]) -> Response:
+    replica, url, archiver = await _caught_up(call), call.body.url.rstrip("/"), call.node.archiver
+    if (branch := replica.state.archive.branch) is None:
+        raise ApiError(409, "no_archive", "the group has no archive")
+    if branch.url != url:
+        raise ArchiveError(Reason.FOREIGN, f"the archive of the group is at {branch.url}, not at {url}")
+    if archiver is not None and archiver.bucket.url == url:
+        raise ApiError(409, "archive_refused", f"first remove or change archive.url = {url!r} on all members")
+    await ownership.abandon(replica, url, call.principal.name)
+    return Response({"index": replica.state.index})
+
+
+def _archiver(call: Call[Any, Any, Any]) -> Archiver:
+    if call.node.archiver is None:
+        raise ApiError(409, "no_archive", "this needs an archive, but this node has no archive.url")
+    return call.node.archiver
+
+
+async def _caught_up(call: Call[Any, Any, Any]) -> Replica:
+    await call.ask(OrderCount(), Reading())
+    if (replica := call.group.replica) is None:
+        raise call.group.why_no_member()
+    return replica
 
 
 def marked_on_standby(route: Route) -> Route:
@@ -46,21 +110,38 @@ def marked_on_standby(route: Route) -> Route:
 
 
 def archive_fields(group: GroupMember, archiver: Archiver | None) -> dict[str, Any]:
-    """Return the fields ``archive``, ``bootstrap`` and ``origin`` of /v1/group."""
+    """Return the fields of /v1/group that concern archives and takeovers."""
     replica, source = group.replica, group.source
-    origin = replica.state.archive.origin if replica is not None else None
+    state = replica.state.archive if replica is not None else NO_ARCHIVE
+    demotion = state.demotion
     return {
-        "archive": _archive(archiver, replica) if archiver is not None and replica is not None else None,
+        "archive": _archive(archiver, replica) if replica is not None else None,
         "bootstrap": _bootstrap(source) if isinstance(source, ArchiveSource) else None,
-        "origin": _origin(origin) if origin is not None else None,
+        "origin": state.origin and _origin(state.origin),
+        "demotion": demotion and _demotion(demotion) | {"is_archived": state.position.index >= demotion.index},
+        "forced": state.forced or None,
+        "safe_index": group.safe_index,
     }
 
 
-def _archive(archiver: Archiver, replica: Replica) -> dict[str, Any]:
-    position, lag = replica.state.archive.position, archiver.lag(replica)
+def _archive(archiver: Archiver | None, replica: Replica) -> dict[str, Any] | None:
+    state = replica.state.archive
+    position, branch = state.position, state.branch
+    if archiver is not None:
+        url, lag, problem = branch.url if branch else archiver.bucket.url, archiver.lag(replica), archiver.problem
+    elif branch is not None:
+        entries = max(0, replica.state.last_change_index - position.index)
+        seconds = max(0, replica.state.now_ms - position.time_ms) / 1000 if entries and position.time_ms else 0.0
+        url, lag = branch.url, Lag(entries, seconds, 0.0, False)
+        advice = f"set it, or give up the archive with: orderbook archive abandon {url}"
+        problem = ArchiveError(Reason.UNAVAILABLE, f"this member has no archive.url; {advice}")
+    else:
+        return None
     return {
-        "url": archiver.bucket.url,
-        "interval": archiver.options.interval,
+        "url": url,
+        "public_key": branch and branch.public_key,
+        "moving_to": state.next_branch and state.next_branch.url,
+        "interval": archiver.options.interval if archiver is not None else 0.0,
         "index": position.index,
         "time_ms": position.time_ms,
         "snapshot_index": position.snapshot_index,
@@ -70,36 +151,67 @@ def _archive(archiver: Archiver, replica: Replica) -> dict[str, Any]:
         "overflowed": lag.overflowed,
         "gaps": position.gaps,
         "last_gap": asdict(position.last_gap) if position.last_gap is not None else None,
-        "problem": _problem(archiver.problem),
+        "holes": state.holes,
+        "last_hole": state.last_hole or None,
+        "problem": problem and {"reason": problem.reason.value, "message": str(problem)},
     }
 
 
 def _bootstrap(source: ArchiveSource) -> dict[str, Any]:
+    problem = source.problem
     return {
-        "mode": "standby" if source.is_standby else "restore",
-        "url": source.bucket.url,
+        "mode": "inspect" if source.is_copy else "standby" if source.is_standby else "restore",
+        "url": source.archive.bucket.url,
         "index": source.progress.index,
         "time_ms": source.progress.now_ms,
         "archive_index": source.archive_index,
+        "skipped": list(source.skipped),
         "promoting": source.promotion is not None,
-        "problem": _problem(source.problem),
+        "refusal": _refusal(source),
+        "problem": problem and {"reason": problem.reason.value, "message": _with_advice(source, problem)},
     }
 
 
+def _refusal(source: ArchiveSource) -> str | None:
+    return _with_advice(source, source.refusal) if isinstance(source.refusal, ArchiveError) else None
+
+
+def _with_advice(source: ArchiveSource, error: ArchiveError) -> str:
+    """Return the message of an error, and the option that overcomes it."""
+    option = "promote with --{}" if source.is_standby else "set bootstrap.{} = true"
+    if error.reason is Reason.WRONG_KEY:
+        return f"{error}; set bootstrap.public_keys to the key in the status of the archived group"
+    if error.reason is Reason.FENCED:
+        return f"{error}: add its key to bootstrap.public_keys, and {option.format('supersede')}"
+    if error.reason is Reason.NOT_DEMOTED:
+        return f"{error}; repeat orderbook archive demote at the old group, and use the token that it prints"
+    if error.reason in _FORCEABLE and source.state is not None and not source.is_copy:
+        risk = "the old group may then run on, or have entries that the new one lacks, so reconcile afterwards"
+        return f"{error}; if this can't be repaired, {option.format('force')}: {risk}"
+    return str(error)
+
+
 def _origin(origin: Origin) -> dict[str, Any]:
-    promotion = origin.promotion
+    promotion, takeover = origin.promotion, origin.takeover
+    is_planned = promotion is not None and bool(promotion.token)
     known = promotion.source_index if promotion is not None else 0
     return {
-        "mode": "restore" if promotion is None else "standby",
+        "mode": "inspect" if takeover is None else "restore" if promotion is None else "standby",
+        "url": takeover and takeover.branch.parent_url,
         "incarnation": origin.incarnation.hex(),
         "index": origin.index,
         "time_ms": origin.time_ms,
         "state_hash": f"{origin.state_hash:016x}",
+        "predecessors": takeover.predecessors if takeover is not None else 0,
+        "end_index": takeover and takeover.end_index,
+        "skipped": list(takeover.skipped) if takeover is not None else [],
+        "is_planned": is_planned,
         "promoted_by": promotion.principal if promotion is not None else None,
         "promoted_ms": promotion.time_ms if promotion is not None else None,
-        "lost_entries": known - origin.index if known >= origin.index else None,
+        "lost_entries": 0 if is_planned else known - origin.index if known >= origin.index else None,
     }
 
 
-def _problem(problem: ArchiveError | None) -> dict[str, str] | None:
-    return {"reason": problem.reason.value, "message": str(problem)} if problem is not None else None
+def _demotion(demotion: Demotion) -> dict[str, Any]:
+    state_hash = f"{demotion.state_hash:016x}"
+    return {"index": demotion.index, "state_hash": state_hash, "token": demotion.token, "fence": demotion.fence or None}

@@ -9,7 +9,7 @@ status  meaning
 404     unknown route, pair, order or member, or the group has no accounts
 405     the route doesn't support the method
 408     the body did not arrive in time; not executed
-409     the change conflicts with the present membership or leadership; see ``reason``
+409     the request conflicts with the present membership, leadership or archive, or the group is demoted
 413     the body is larger than 1 MiB
 415     the body is not declared as application/json, or it is compressed
 421     only the leader can do this; ``leader`` is its name
@@ -32,7 +32,15 @@ from aiohttp import web
 from pydantic import ValidationError
 
 from orderbook.protocol.patterns import message_of
-from raftgroup.groups.administration import NotLeading, NotStandby, NotTransferred, SnapshotFailed, UnknownMember
+from raftgroup.archive.bucket import ArchiveError, Reason
+from raftgroup.groups.administration import (
+    NotLeading,
+    NotStandby,
+    NotTransferred,
+    PromotionRefused,
+    SnapshotFailed,
+    UnknownMember,
+)
 from raftgroup.groups.recovery import RecoveryRefused
 from raftgroup.network.http_server import JsonResponse
 from raftgroup.raft.errors import MembershipReason, MembershipRejected, TransferRejected
@@ -127,6 +135,10 @@ def error_of(error: Exception) -> ApiError | None:
         return ApiError(504, "outcome_unknown", f"outcome unknown: {error}")
     if isinstance(error, RequestRejected):
         return _rejected(error)
+    return _of_administration(error)
+
+
+def _of_administration(error: Exception) -> ApiError | None:
     if isinstance(error, NotLeading):
         return ApiError(421, "not_leader", str(error), leader=error.leader)
     if isinstance(error, UnknownMember):
@@ -142,6 +154,11 @@ def error_of(error: Exception) -> ApiError | None:
         return ApiError(409, "recovery_refused", str(error))
     if isinstance(error, NotStandby):
         return ApiError(409, "not_standby", str(error))
+    if isinstance(error, PromotionRefused):
+        return ApiError(409, "promotion_refused", str(error))
+    if isinstance(error, ArchiveError):
+        code = "fenced" if error.reason is Reason.FENCED else "archive_refused"
+        return ApiError(409, code, str(error), reason=error.reason.value)
     if isinstance(error, SnapshotFailed):
         return ApiError(500, "snapshot_failed", str(error))
     return None
@@ -152,6 +169,8 @@ def _rejected(error: RequestRejected) -> ApiError:
     if error.outcome is Outcome.KEY_REUSED:
         message = f"the Idempotency-Key was already used for another request, at log index {error.detail}"
         return ApiError(422, "key_reused", message, reason=reason)
+    if error.outcome is Outcome.DEMOTED:
+        return ApiError(409, "demoted", str(error), reason=reason)
     if error.outcome is Outcome.NOT_PERMITTED:
         return ApiError(403, "forbidden", "the client's role does not permit this", reason=reason)
     return ApiError(422, "rejected", str(error), reason=reason)

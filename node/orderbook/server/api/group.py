@@ -22,6 +22,9 @@ from raftgroup.groups.administration import GroupStatus, MemberStatus
 from raftgroup.groups.member import Consistency
 from raftgroup.network.admission import NameOwnership
 from raftgroup.raft.types import Member
+from raftgroup.sessions.errors import OutcomeUnknown
+
+RECOVERY_SECONDS = 10.0
 
 
 class LeadershipTransfer(f.Document):
@@ -48,6 +51,7 @@ class Recovery(f.Document):
     id: f.MemberId
     last_term: Annotated[int, Field(ge=0)]
     last_index: f.Index
+    force: Annotated[bool, Field(description="continue although the archive is unreachable or has more")] = False
 
 
 class GroupReading(Reading):
@@ -94,9 +98,14 @@ async def take_snapshot(call: Call[NoParameters, NoParameters, None]) -> Respons
 
 async def recover(call: Call[NoParameters, NoParameters, Recovery]) -> Response:
     wanted = call.body
-    survivor = Member(wanted.name, int(wanted.id))
-    incarnation = await call.group.recover(survivor, wanted.last_term, wanted.last_index, call.principal.name)
-    return Response({"incarnation": incarnation.hex()})
+    group, survivor = call.group, Member(wanted.name, int(wanted.id))
+    incarnation = await group.recover(survivor, wanted.last_term, wanted.last_index, call.principal.name, wanted.force)
+    try:  # the second entry of a recovery records whether it was forced
+        await group.until(lambda: group.applied_index >= wanted.last_index + 2, RECOVERY_SECONDS, "its first entries")
+    except TimeoutError as error:
+        raise OutcomeUnknown(f"the recovery has begun; {error}") from error
+    forced = group.state.archive.forced if group.state is not None else ""
+    return Response({"incarnation": incarnation.hex(), "forced": forced or None})
 
 
 def _names(names: NameOwnership) -> dict[str, Any]:

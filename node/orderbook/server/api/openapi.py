@@ -25,7 +25,7 @@ _MEANINGS = {
     401: "No valid token.",
     403: "The client's role is not sufficient.",
     408: "The body did not arrive in time. Not executed.",
-    409: "The change conflicts with the present membership or leadership. See `reason`.",
+    409: "Not executed: the group is demoted, or its membership, leadership or archive conflicts. See `code`.",
     413: "The body is larger than 1 MiB.",
     415: "The body is not declared as application/json.",
     421: "Only the leader can do this. `leader` is its name.",

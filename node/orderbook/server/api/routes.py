@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orderbook.protocol import fields, responses
+from orderbook.protocol import archive_responses, fields, responses
 from orderbook.server.api import accounts, admin, archive, group, market, orders
 from orderbook.server.api.calls import Route
 from orderbook.server.api.history import HISTORY_ROUTES
@@ -458,17 +458,54 @@ ROUTES: tuple[Route, ...] = (
         {200: responses.RecoveryResponse},
         role=Role.ADMIN,
         body=group.Recovery,
-        errors=(409,),
+        errors=(409, 504),
     ),
     Route(
         "POST",
         "/v1/group/promote",
         "Promote a standby: start a new incarnation from its state",
         archive.promote,
-        {200: responses.PromotionResponse},
+        {200: archive_responses.PromotionResponse},
         role=Role.ADMIN,
         body=archive.Promotion,
         body_optional=True,
+        errors=(409, 504),
+    ),
+    Route(
+        "POST",
+        "/v1/group/demotion",
+        "Freeze the group, archive it to its end, and return the token for a promotion",
+        archive.demote,
+        {200: archive_responses.Demotion},
+        role=Role.ADMIN,
+        errors=(409, 504),
+    ),
+    Route(
+        "DELETE",
+        "/v1/group/demotion",
+        "Let a demoted group execute commands again, unless its archive has a fence",
+        archive.undemote,
+        {200: archive_responses.ChangeResponse},
+        role=Role.ADMIN,
+        errors=(409, 504),
+    ),
+    Route(
+        "POST",
+        "/v1/group/archive/check",
+        "Read the newest chain of the archive, and begin a new one if it has a hole",
+        archive.check,
+        {200: archive_responses.ArchiveCheckResponse},
+        role=Role.ADMIN,
+        errors=(409, 504),
+    ),
+    Route(
+        "POST",
+        "/v1/group/archive/abandon",
+        "Give up the place of the archive without leaving a fence there",
+        archive.abandon,
+        {200: archive_responses.ChangeResponse},
+        role=Role.ADMIN,
+        body=archive.Abandonment,
         errors=(409, 504),
     ),
     Route(

@@ -1,4 +1,4 @@
-"""Metrics of the archive, and of a node that restores one or is a standby. They are absent on other nodes."""
+"""Metrics of takeovers, of the archive, and of a node that replays one. The last two are absent on other nodes."""
 
 from __future__ import annotations
 
@@ -12,6 +12,10 @@ from raftgroup.archive.source import ArchiveSource
 from raftgroup.archive.writer import Archiver
 from raftgroup.groups.member import GroupMember
 
+DEMOTED = Family.gauge("orderbook_demoted", "1 while the group is demoted and executes no commands.")
+FORCED = Family.gauge("orderbook_takeover_forced", "1 if the last recovery, restore or promotion was forced.")
+FENCED = Family.gauge("orderbook_archive_fenced", "1 if the group has found the fence of a successor.")
+HOLES = Family.counter("orderbook_archive_holes", "Lost or damaged objects that made the group begin a new chain.")
 INDEX = Family.gauge("orderbook_archive_index", "Index up to which the archive is complete, except for gaps.")
 LAG_ENTRIES = Family.gauge("orderbook_archive_lag_entries", "Entries up to the last change that are not archived.")
 LAG_SECONDS = Family.gauge("orderbook_archive_lag_seconds", "Age of the oldest change that is not archived.")
@@ -25,16 +29,23 @@ STANDBY = Family.gauge("orderbook_bootstrap_standby", "1 on a standby, 0 during 
 REPLAYED = Family.gauge("orderbook_bootstrap_index", "Last entry that a standby or a restore has applied.")
 BEHIND = Family.gauge("orderbook_bootstrap_lag_entries", "Archived entries that are not applied yet.")
 STALE = Family.gauge("orderbook_bootstrap_stale_seconds", "Time since this node last reached the end of the archive.")
+SKIPPED = Family.gauge("orderbook_bootstrap_skipped", "Parts of the archive that the replay has skipped, up to 16.")
 
 FAMILIES = (
+    DEMOTED, FORCED, FENCED, HOLES,
     INDEX, LAG_ENTRIES, LAG_SECONDS, INTERVAL, GAPS, KEEP_RATIO, OBJECTS, WRITTEN, FAILURES,
-    STANDBY, REPLAYED, BEHIND, STALE,
+    STANDBY, REPLAYED, BEHIND, STALE, SKIPPED,
 )  # fmt: skip
 
 
 def archive_metrics(group: GroupMember, archiver: Archiver | None, now: float) -> Iterator[Metric]:
     replica, source = group.replica, group.source
+    if replica is not None:
+        yield DEMOTED.of(replica.state.archive.demotion is not None)
+        yield FORCED.of(bool(replica.state.archive.forced))
     if archiver is not None and replica is not None:
+        yield FENCED.of(replica.state.archive.is_fenced)
+        yield HOLES.of(replica.state.archive.holes)
         position, lag = replica.state.archive.position, archiver.lag(replica)
         yield INDEX.of(position.index)
         yield LAG_ENTRIES.of(lag.entries)
@@ -50,3 +61,4 @@ def archive_metrics(group: GroupMember, archiver: Archiver | None, now: float) -
         yield REPLAYED.of(source.progress.index)
         yield BEHIND.of(max(0, source.archive_index - source.progress.index))
         yield STALE.of(now - source.caught_up_at)
+        yield SKIPPED.of(len(source.skipped))
