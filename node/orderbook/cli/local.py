@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import re
 import secrets
 import signal
 from collections.abc import Coroutine
@@ -15,10 +14,13 @@ import typer
 
 from orderbook.addons.population.traders import MAX_TRADERS, MIN_TRADERS
 from orderbook.book import FORM
+from orderbook.cli.archive.keys import KEY_SOURCES, ensure_signing_key
 from orderbook.cli.connection import EXIT_REJECTED, EXIT_USAGE
 from orderbook.cli.local_gateway import start_gateway
 from orderbook.cli.node import AccountsOption, AssetsOption, PairsOption
-from orderbook.cli.output import make_output_optional
+from orderbook.cli.output import make_output_optional, required
+from orderbook.cli.program import check_pattern
+from orderbook.cli.tables import printable
 from orderbook.client.async_client import AsyncClient
 from orderbook.installation import INTERPRETED
 from orderbook.protocol import patterns
@@ -28,7 +30,9 @@ from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import GroupError
 
 KEY_FILE = "group.key"
+ARCHIVE_KEY_FILE = "archive.pem"
 ONLINE_SECONDS = 60.0
+POLL_SECONDS = 0.2
 RESTART_SECONDS = 10.0  # time for the user to try the group without the node
 DEFAULT_PAIR = "ETH/USDC:tick=0.01:lot=0.001"
 
@@ -41,6 +45,16 @@ PopulationSize = Annotated[
 ]
 WithGateway = Annotated[
     bool, typer.Option("--gateway", help="Serve Binance's spot API, with accounts and a funded API key.")
+]
+ArchiveUrl = Annotated[
+    str | None, typer.Option(metavar="URL", help="Archive the log to s3://BUCKET/PATH or file:///PATH.")
+]
+StandbyUrl = Annotated[
+    str | None, typer.Option(metavar="URL", help="Follow the archive of another group until a promotion.")
+]
+RestoreUrl = Annotated[str | None, typer.Option(metavar="URL", help="Replace the group of this archive, and fence it.")]
+PublicKeys = Annotated[
+    list[str] | None, typer.Option(metavar="HEX", help="Key of the archive of --standby or --restore; repeatable.")
 ]
 GatewayPort = Annotated[int, typer.Option(help="Port of the gateway. 0 selects a free one.", min=0, max=65535)]
 
@@ -63,12 +77,10 @@ def local(
     ] = 8443,
     auth: Annotated[str | None, typer.Option(metavar="none", help="Required: every client is an admin.")] = None,
     tls: Annotated[bool, typer.Option("--tls", help="Use TLS with generated certificates.")] = False,
-    archive: Annotated[
-        str | None, typer.Option(metavar="URL", help="Archive the log to s3://BUCKET/PATH or file:///PATH.")
-    ] = None,
-    standby: Annotated[
-        str | None, typer.Option(metavar="URL", help="Follow the archive of another group until a promotion.")
-    ] = None,
+    archive: ArchiveUrl = None,
+    standby: StandbyUrl = None,
+    restore: RestoreUrl = None,
+    public_key: PublicKeys = None,
     no_history: Annotated[bool, typer.Option("--no-history", help="Don't keep trades and orders in SQLite.")] = False,
     population: PopulationSize = None,
     gateway: WithGateway = False,
@@ -99,26 +111,47 @@ def local(
     if population:
         services["population"] = ["population", "--traders", str(population), "--fund", "admin"]
     pairs = pair or ([DEFAULT_PAIR] if services or gateway else [])
-    environment = _archives(archive, standby) | _market(accounts or ("spot" if gateway else "none"), asset or [], pairs)
+    environment = _market(accounts or ("spot" if gateway else "none"), asset or [], pairs)
+    environment |= _bootstrap(archive, standby, restore, public_key or [])
     make_output_optional()  # a closed pipe must not stop the group
     if FORM == "interpreted":
         typer.echo(f"warning: {INTERPRETED}", err=True)
     if found:
         typer.echo(f"continuing the group in {directory}; to start a new one or change --accounts, use another --dir")
+    if archive is not None:
+        environment |= _archive(archive, directory)
     spot_port = gateway_port if gateway else None
     running = _run(directory, nodes, pairs, port, environment, services, spot_port, tls=tls, history=not no_history)
     raise typer.Exit(asyncio.run(running))
 
 
-def _archives(archive: str | None, standby: str | None) -> dict[str, str]:
-    """Return the nodes' variables for their own archive and the followed one. Raises typer.BadParameter."""
-    for url in (archive, standby):
-        if url is not None and not re.fullmatch(patterns.ARCHIVE, url):
-            raise typer.BadParameter(f"{patterns.MEANINGS[patterns.ARCHIVE]}, not {url!r}")
-    environment = {"ORDERBOOK_ARCHIVE__URL": archive} if archive else {}
-    if standby:
-        environment |= {"ORDERBOOK_BOOTSTRAP__MODE": "standby", "ORDERBOOK_BOOTSTRAP__URL": standby}
-    return environment
+def _bootstrap(archive: str | None, standby: str | None, restore: str | None, keys: list[str]) -> dict[str, str]:
+    """Return the nodes' variables for a start from another group's archive. Raises typer.BadParameter."""
+    for option, url in (("--archive", archive), ("--standby", standby), ("--restore", restore)):
+        check_pattern(option, patterns.ARCHIVE, url)
+    check_pattern("--public-key", patterns.PUBLIC_KEY, *keys)
+    if standby and restore:
+        raise typer.BadParameter("give either --standby or --restore")
+    mode, source = ("standby", standby) if standby else ("restore", restore)
+    if source is None:
+        if keys:
+            raise typer.BadParameter("--public-key requires --standby or --restore")
+        return {}
+    if archive is None or archive.rstrip("/") == source.rstrip("/"):
+        raise typer.BadParameter(f"--{mode} requires --archive with another, empty place for the new group's archive")
+    if not keys:
+        raise typer.BadParameter(f"--{mode} requires --public-key, which is {KEY_SOURCES}")
+    values = {"MODE": mode, "URL": source, "PUBLIC_KEYS": ",".join(keys)}
+    return {f"ORDERBOOK_BOOTSTRAP__{name}": value for name, value in values.items()}
+
+
+def _archive(url: str, directory: Path) -> dict[str, str]:
+    """Return the nodes' variables for their own archive, and print its public key. The key is created once."""
+    with required(str(directory)):
+        directory.mkdir(parents=True, exist_ok=True)
+    file = directory.absolute() / ARCHIVE_KEY_FILE
+    typer.echo(f"public key of the archive: {ensure_signing_key(file)}")
+    return {"ORDERBOOK_ARCHIVE__URL": url, "ORDERBOOK_ARCHIVE__SIGNING_KEY": str(file)}
 
 
 def _market(accounts: str, assets: list[str], pairs: list[str]) -> dict[str, str]:
@@ -154,6 +187,7 @@ async def _run(
         await group.start({"ORDERBOOK_KEY": _key(directory), "ORDERBOOK_LOG": log, **environment})
         _print_nodes(group)
         async with AsyncClient(group.addresses(), ca=group.ca, patience=ONLINE_SECONDS) as client:
+            await _await_replay(client)
             await _print_leader(group, client)
         _print_addresses(group)
         if gateway_port is not None:
@@ -212,6 +246,18 @@ async def _until_stopped(job: Coroutine[Any, Any, None], stop: asyncio.Event) ->
     else:
         running.cancel()
         await asyncio.wait([running])
+
+
+async def _await_replay(client: AsyncClient) -> None:
+    """Wait while the nodes replay an archive for their first state, and print each new problem."""
+    printed = None
+    while (status := await client.status(consistency="weak")).bootstrap is not None:
+        if (problem := status.bootstrap.problem) is not None and problem.reason != printed:
+            typer.echo(f"warning: {printable(problem.message)}", err=True)
+            printed = problem.reason
+        if status.phase == "standby" and status.bootstrap.mode == "standby":
+            return
+        await asyncio.sleep(POLL_SECONDS)
 
 
 async def _print_leader(group: LocalGroup, client: AsyncClient) -> None:

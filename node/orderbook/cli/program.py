@@ -174,6 +174,15 @@ def option_parser(parse: Callable[[Any], Any]) -> Callable[[Any], Any]:
     return parsed
 
 
+def check_pattern(option: str, pattern: str, *values: str | None) -> None:
+    """Raise typer.BadParameter if a value that is given doesn't match one of ``protocol.patterns``."""
+    from orderbook.protocol.patterns import MEANINGS  # most commands start faster without the book
+
+    for value in values:
+        if value is not None and not re.fullmatch(pattern, value):
+            raise typer.BadParameter(f"{option}: {MEANINGS[pattern]}, not {value!r}")
+
+
 def with_strict_values(command: Callable[..., Any]) -> Callable[..., Any]:
     """Make ``command`` parse its number and path parameters with ``orderbook.protocol.strict``, and return it."""
     signed = inspect.unwrap(command, stop=lambda one: hasattr(one, "__signature__"))  # as inspect.signature does

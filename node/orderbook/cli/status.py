@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from datetime import timedelta
 from typing import Annotated, Any
 
@@ -56,8 +56,9 @@ def status(
         typer.echo("warning: auth is none, so every client that reaches these nodes is an admin", err=True)
     split = _different_groups(found)
     conflicts = sorted({line for one in found for line in _name_conflicts(one)})
+    archives = sorted({printable(line) for one in found for line in _archive_problems(one)})
     checks = (takeover_problem, log_time_problem, full_book_problem, version_problem, engine_problem)
-    for problem in (*(check(found) for check in checks), split, *conflicts):
+    for problem in (*(check(found) for check in checks), split, *conflicts, *archives):
         if problem:
             typer.echo(f"warning: {problem}", err=True)
     broken = any(one.get("laws", {}).get("violations") for one in found)
@@ -87,6 +88,22 @@ def _name_conflicts(one: dict[str, Any]) -> list[str]:
         f"{_place(conflict['refused'])} is rejected; stop one of them"
         for conflict in one.get("name_conflicts", ())
     ]
+
+
+def _archive_problems(one: dict[str, Any]) -> Iterator[str]:
+    archive, bootstrap, origin = (one.get(field) or {} for field in ("archive", "bootstrap", "origin"))
+    if demotion := one.get("demotion"):
+        why = demotion["fence"] or f"promote a standby with --demotion {demotion['token']}, or use archive undemote"
+        yield f"the group is demoted and executes no commands: {why}"
+    if one.get("forced") and one["awaits_resume"]:
+        yield f"the last takeover was forced, so reconcile the money: {one['forced']}"
+    if origin.get("mode") == "inspect":
+        yield "this group is a copy for inspection, and pays nothing out"
+    for part in (archive, bootstrap):
+        if problem := part.get("problem"):
+            yield f"archive: {problem['message']}"
+    for skipped in bootstrap.get("skipped", ()):
+        yield f"archive: skipped: {skipped}"
 
 
 def _place(place: dict[str, str]) -> str:

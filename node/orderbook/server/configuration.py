@@ -261,9 +261,7 @@ class BootstrapSection(_Section):
     @model_validator(mode="after")
     def _complete(self) -> Self:
         if (self.mode == "empty") != (self.url is None):
-            raise ValueError(
-                "bootstrap.url and a bootstrap.mode other than 'empty' must be set together"
-            )
+            raise ValueError("bootstrap.url and a bootstrap.mode other than 'empty' must be set together")
         for name, modes in _MODES_OF_KEYS.items():
             if getattr(self, name) and self.mode not in modes:
                 raise ValueError(f"bootstrap.{name} requires bootstrap.mode = {' or '.join(map(repr, modes))}")

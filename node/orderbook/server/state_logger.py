@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from orderbook.book import Assets, OrderBook, Pairs
+from raftgroup.groups.archive_state import Demotion
 from raftgroup.groups.leadership import VersionRaise
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica import Phase
@@ -39,6 +40,9 @@ class MemberState(NamedTuple):
     lacks_accounts: bool = False  # although its configuration has them
     version: int = 0  # of the state machine
     version_raise: VersionRaise | None = None
+    demotion: Demotion | None = None
+    forced: str = ""  # what the last takeover could not do
+    unconfigured_archive: str = ""  # the place of the group's archive, if this member has no ``archive.url``
 
 
 class LogLine(NamedTuple):
@@ -74,6 +78,22 @@ def changes(before: MemberState, now: MemberState) -> Iterator[LogLine]:
     if now.lacks_accounts and not before.lacks_accounts:
         yield LogLine(logging.ERROR, "accounts = spot has no effect: this group was created without accounts", {})
     yield from _version(before, now)
+    yield from _archive(before, now)
+
+
+def _archive(before: MemberState, now: MemberState) -> Iterator[LogLine]:
+    if now.demotion != before.demotion:
+        if now.demotion is None:
+            yield LogLine(logging.INFO, "the group is no longer demoted", {})
+        elif now.demotion.fence:
+            yield LogLine(logging.ERROR, "demoted: the archive has a fence", {"detail": now.demotion.fence})
+        else:
+            yield LogLine(logging.WARNING, "demoted by an administrator", {"demotion": now.demotion.token})
+    if now.forced and now.forced != before.forced:
+        yield LogLine(logging.WARNING, "the last takeover was forced", {"detail": now.forced})
+    if now.unconfigured_archive and not before.unconfigured_archive:
+        message = "the group has an archive, but archive.url is not set; set it, or use orderbook archive abandon"
+        yield LogLine(logging.ERROR, message, {"url": now.unconfigured_archive})
 
 
 def _version(before: MemberState, now: MemberState) -> Iterator[LogLine]:
@@ -115,7 +135,7 @@ def member_state(group: GroupMember) -> MemberState:
     replica, disk = group.replica, group.disk
     if replica is None:
         return MemberState(waits_for=group.waits_for, disk=disk)
-    node = replica.node
+    node, archive = replica.node, replica.state.archive
     return MemberState(
         incarnation=group.identity.incarnation.hex(),
         id=replica.node.id,
@@ -130,6 +150,9 @@ def member_state(group: GroupMember) -> MemberState:
         lacks_accounts=_lacks_accounts(group.machine),
         version=replica.state.machine_version,
         version_raise=replica.leadership.version_raise(),
+        demotion=archive.demotion,
+        forced=archive.forced,
+        unconfigured_archive=archive.branch.url if archive.branch is not None and group.archiver is None else "",
     )
 
 

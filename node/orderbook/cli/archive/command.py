@@ -1,45 +1,43 @@
-"""``orderbook archive``: inspect, verify, restore and export an archive, and promote a standby."""
+"""``orderbook archive``: the commands that read an archive. ``control`` has those for a running group."""
 
 from __future__ import annotations
 
 import asyncio
 import json
-import re
 import sys
-from collections.abc import Awaitable, Callable
+import time
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import nullcontext
 from enum import StrEnum
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Annotated, Any, TypeVar
+from typing import Annotated, Any, NamedTuple, TypeVar
 
 import typer
 from msgspec.structs import asdict
 
-from orderbook.book import OrderBook, OrderCount
+from orderbook.book import Assets, OrderBook, OrderCount, Pairs
+from orderbook.cli.archive import control, records
 from orderbook.cli.archive import export as exporting
-from orderbook.cli.archive import records
-from orderbook.cli.connection import (
-    DEFAULT_NODES,
-    EXIT_REJECTED,
-    EXIT_UNAVAILABLE,
-    AsJson,
-    Nodes,
-    Patience,
-    run,
-    with_credentials,
-)
+from orderbook.cli.archive.keys import KEY_SOURCES, ensure_signing_key
+from orderbook.cli.connection import EXIT_REJECTED, EXIT_UNAVAILABLE, AsJson
 from orderbook.cli.output import check_files, make_output_optional, open_output, required
-from orderbook.cli.program import Subcommands
-from orderbook.cli.tables import PlainTable, print_json, printable, show, show_values
+from orderbook.cli.program import Subcommands, check_pattern
+from orderbook.cli.tables import PlainTable, printable, show, show_values
+from orderbook.cli.tokens import parse_duration
 from orderbook.protocol import patterns
-from raftgroup.archive import reader
-from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
+from raftgroup.archive.bucket import ArchiveError, Reason
 from raftgroup.archive.catalog import Catalog
-from raftgroup.archive.target import Target, parse_target, time_text
+from raftgroup.archive.fences import read_fence
+from raftgroup.archive.objects import Log, Snapshot
+from raftgroup.archive.reader import Archive, index_of
+from raftgroup.archive.replay import Replay
+from raftgroup.archive.replay import verify as verify_chain
+from raftgroup.archive.target import END, Target, parse_target, time_text
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.groups.archive_state import Origin
 from raftgroup.groups.source import prepare_directories
+from raftgroup.groups.state import ReplicatedState
 from raftgroup.runtime import Runtime
 from raftgroup.storage import Disk
 
@@ -57,8 +55,22 @@ Credentials = Annotated[
         help="Directory with a file for each variable, such as AWS_ACCESS_KEY_ID. Default: the environment.",
     ),
 ]
+PublicKeys = Annotated[
+    list[str] | None, typer.Option(metavar="HEX", help="Accept objects that are signed with this key; repeatable.")
+]
+Unverified = Annotated[bool, typer.Option("--unverified", help="Accept any signature, also on forged objects.")]
 Incarnation = Annotated[str, typer.Option(metavar="HEX", help="Read this incarnation instead of the newest one.")]
 Until = Annotated[str, typer.Option(metavar="INDEX|TIME", help="Last entry; by default the end of the archive.")]
+
+
+class _Location(NamedTuple):
+    """The arguments that select what a command reads."""
+
+    url: str
+    public_keys: list[str] | None
+    unverified: bool
+    credentials: Path | None
+    incarnation: str
 
 
 class Format(StrEnum):
@@ -66,66 +78,110 @@ class Format(StrEnum):
     PARQUET = "parquet"
 
 
-def list_(url: Url, credentials: Credentials = None, incarnation: Incarnation = "", as_json: AsJson = False) -> None:
-    """Show what can be restored, and the gaps.
+def keygen(file: Annotated[Path, typer.Argument(help="Private key; an existing one is kept.")]) -> None:
+    """Create a key that signs an archive, and print its public key.
 
-    Example: orderbook archive list s3://backups/exchange
+    Nodes get the file as archive.signing_key. Keep a copy of the public key outside of the group and of the bucket.
+
+    Example: orderbook archive keygen archive.pem
     """
-
-    async def job(_runtime: Runtime, bucket: Bucket, catalog: Catalog) -> Document:
-        return _contents(catalog) | {"branches": [asdict(branch) for branch in await reader.read_branches(bucket)]}
-
-    _print_contents(_read(url, credentials, incarnation, job, as_json), as_json)
+    typer.echo(ensure_signing_key(file))
 
 
-def verify(url: Url, credentials: Credentials = None, incarnation: Incarnation = "", as_json: AsJson = False) -> None:
-    """Replay the whole archive, and compare every state hash.
-
-    The exit code is also 1 if the archive has a gap.
-
-    Example: orderbook archive verify s3://backups/exchange
-    """
-
-    async def job(runtime: Runtime, bucket: Bucket, catalog: Catalog) -> Document:
-        catalog.require_chains()
-        for chain in catalog.chains:
-            state_hash = (await reader.verify(runtime, bucket, OrderBook(), chain)).state_hash
-        return _contents(catalog) | {"state_hash": f"{state_hash:016x}"}
-
-    contents = _read(url, credentials, incarnation, job, as_json)
-    make_output_optional()  # the exit code is the result
-    _print_contents(contents, as_json)
-    if not as_json:
-        typer.echo(f"all hashes are equal; the last one is {contents['state_hash']}")
-    raise typer.Exit(EXIT_REJECTED if contents["gaps"] else 0)
-
-
-def restore(
+def list_(
     url: Url,
-    until: Until = "",
-    directory: Annotated[
-        Path | None, typer.Option("--dir", metavar="DIR", help="Write the data of a new group to this new directory.")
-    ] = None,
-    nodes: Annotated[int, typer.Option(help="Number of nodes of the new group.", min=1, max=99)] = 3,
+    public_key: PublicKeys = None,
+    unverified: Unverified = False,
     credentials: Credentials = None,
     incarnation: Incarnation = "",
     as_json: AsJson = False,
 ) -> None:
-    """Restore the state at an index or a time, and prove it by its hash.
+    """Show what can be restored, the gaps, the branches and their fences.
 
-    Start the new group with orderbook local --dir DIR. Without --dir, nothing is written.
+    Example: orderbook archive list s3://backups/exchange --public-key $PUBLIC_KEY
+    """
+    location = _Location(url, public_key, unverified, credentials, incarnation)
+    _print_contents(_read(location, lambda _, archive, catalog: _contents(archive, catalog), as_json), as_json)
 
-    Example: orderbook archive restore s3://backups/exchange --until 2026-03-17T09:30:00Z --dir tuesday
+
+def verify(
+    url: Url,
+    public_key: PublicKeys = None,
+    unverified: Unverified = False,
+    min_index: Annotated[int, typer.Option(help="Fail if the archive ends before this index.", min=0)] = 0,
+    max_age: Annotated[
+        str | None, typer.Option(metavar="DURATION", help="Fail if its last entry is older than this, such as 10m.")
+    ] = None,
+    credentials: Credentials = None,
+    incarnation: Incarnation = "",
+    as_json: AsJson = False,
+) -> None:
+    """Replay the whole archive, and check every signature and state hash.
+
+    The exit code is also 1 if the archive has a gap, or a branch that is not signed with a given key. Only --min-index
+    and --max-age detect that the newest objects were deleted. An idle group writes no objects.
+
+    Example: orderbook archive verify s3://backups/exchange --public-key $PUBLIC_KEY --max-age 10m
+    """
+    try:
+        oldest_ms = 0 if max_age is None else (time.time() - parse_duration(max_age, "--max-age")) * 1000
+    except ValueError as error:
+        raise typer.BadParameter(str(error)) from error
+
+    async def job(runtime: Runtime, archive: Archive, catalog: Catalog) -> Document:
+        catalog.require_chains()
+        for chain in catalog.chains:
+            state_hash = (await verify_chain(runtime, archive, OrderBook(), chain)).state_hash
+        await _read_the_rest(archive, catalog)
+        failures = []
+        if catalog.end < min_index:
+            failures.append(f"the archive ends at index {catalog.end}, before --min-index {min_index}")
+        if (end_ms := catalog.logs[-1].time_ms) < oldest_ms:
+            failures.append(f"the archive ends at {time_text(end_ms)}, which is older than --max-age {max_age}")
+        return await _contents(archive, catalog) | {"state_hash": f"{state_hash:016x}", "failures": failures}
+
+    contents = _read(_Location(url, public_key, unverified, credentials, incarnation), job, as_json)
+    make_output_optional()  # the exit code is the result
+    _print_contents(contents, as_json)
+    if not as_json:
+        typer.echo(f"all hashes are equal; the last one is {contents['state_hash']}")
+        for failure in contents["failures"]:
+            typer.echo(f"Error: {failure}", err=True)
+    raise typer.Exit(EXIT_REJECTED if contents["gaps"] or contents["ignored"] or contents["failures"] else 0)
+
+
+def restore(
+    url: Url,
+    public_key: PublicKeys = None,
+    unverified: Unverified = False,
+    until: Until = "",
+    directory: Annotated[
+        Path | None, typer.Option("--dir", metavar="DIR", help="Write the data of a copy to this new directory.")
+    ] = None,
+    nodes: Annotated[int, typer.Option(help="Number of nodes of the copy.", min=1, max=99)] = 3,
+    credentials: Credentials = None,
+    incarnation: Incarnation = "",
+    as_json: AsJson = False,
+) -> None:
+    """Compute the state at an index or a time, and list the transfers that it lacks.
+
+    The archive is not changed. With --dir, orderbook local --dir DIR then runs a copy for inspection, which pays
+    nothing out. To replace the archived group, use orderbook local --restore, or bootstrap.mode = restore.
+
+    Example: orderbook archive restore s3://backups/exchange --public-key $PUBLIC_KEY --until 5012 --dir copy
     """
     target = _target("--until", until)
     if directory is not None and directory.exists() and (directory.is_file() or any(directory.iterdir())):
         raise typer.BadParameter(f"--dir: {directory} is not an empty directory; a restore creates a new group")
 
-    async def job(runtime: Runtime, bucket: Bucket, catalog: Catalog) -> Document:
-        replay = reader.Replay(runtime, bucket, OrderBook())
-        await replay.restore(catalog, target)
-        state = replay.state
-        origin = Origin(state.index, state.now_ms, state.state_hash, bytes.fromhex(catalog.incarnation))
+    async def job(runtime: Runtime, archive: Archive, catalog: Catalog) -> Document:
+        replay = Replay(runtime, archive, OrderBook())
+        state = await _replay_to(replay, catalog, target)
+        incarnation = bytes.fromhex(catalog.incarnation)
+        origin = Origin(state.index, state.now_ms, state.state_hash, incarnation, counters=state.machine.counters())
+        can_have_transfers = state.machine.query(Assets()) is not None or not state.machine.query(Pairs())
+        after = state.index if can_have_transfers else catalog.end
+        undone, unread = await exporting.transfers_after(runtime, archive, catalog, after)
         if directory is not None:
             members = {f"node-{number}": f"{directory}/node-{number}/member" for number in range(1, nodes + 1)}
             with required(str(directory)):
@@ -136,17 +192,21 @@ def restore(
             "time": time_text(origin.time_ms),
             "state_hash": f"{origin.state_hash:016x}",
             "resting_orders": state.machine.query(OrderCount()),
+            "skipped": [*_ignored(archive.ignored), *replay.skipped.values(), *unread],
+            "undone_transfers": undone,
         }
 
-    restored = _read(url, credentials, incarnation, job, as_json)
+    restored = _read(_Location(url, public_key, unverified, credentials, incarnation), job, as_json)
     if as_json:
         typer.echo(json.dumps(restored))
     else:
-        show_values(restored | {"index": str(restored["index"])})
+        _print_restored(restored)
 
 
 def export(
     url: Url,
+    public_key: PublicKeys = None,
+    unverified: Unverified = False,
     after: Annotated[str, typer.Option(metavar="INDEX|TIME", help="Start after this entry.")] = "",
     until: Until = "",
     audit: Annotated[bool, typer.Option("--audit", help="Export only the audit trail.")] = False,
@@ -159,7 +219,7 @@ def export(
 
     Discard the output unless the exit code is 0, because records are written before the next hash is compared.
 
-    Example: orderbook archive export s3://backups/exchange --format parquet --output events.parquet
+    Example: orderbook archive export s3://backups/exchange --public-key $PUBLIC_KEY --audit
     """
     start, end = _target("--after", after), _target("--until", until)
     if format is Format.PARQUET and (output is None or find_spec("pyarrow") is None):
@@ -167,50 +227,28 @@ def export(
     check_files({}, {"--output": output})
     writing = records.parquet if format is Format.PARQUET else records.json_lines
 
-    async def job(runtime: Runtime, bucket: Bucket, catalog: Catalog) -> None:
-        last = await reader.index_of(bucket, catalog, end)
-        before = await reader.index_of(bucket, catalog, start) if after else catalog.chains[0].first
+    async def job(runtime: Runtime, archive: Archive, catalog: Catalog) -> None:
+        for line in _ignored(archive.ignored):
+            typer.echo(f"warning: {line}", err=True)
+        last = await index_of(archive, catalog, end)
+        before = await index_of(archive, catalog, start) if after else catalog.chains[0].first
         with open_output(output) if output else nullcontext(sys.stdout.buffer) as file, writing(file) as write:
-            await exporting.export(runtime, bucket, catalog, range(before + 1, last + 1), write, audit)
+            await exporting.export(runtime, archive, catalog, range(before + 1, last + 1), write, audit)
 
-    _read(url, credentials, incarnation, job, as_json=False)
-
-
-def promote(
-    source_index: Annotated[
-        int | None, typer.Option(help="Last known index of the followed group, to count the lost entries.", min=1)
-    ] = None,
-    node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
-    as_json: AsJson = False,
-) -> None:
-    """Make a standby a group that accepts orders.
-
-    Stop the followed group first; a promotion doesn't. The command is safe to repeat.
-
-    Example: orderbook archive promote --node https://standby:8443
-    """
-    promoted = run(node, lambda client: client.promote(source_index), patience=patience, as_json=as_json)
-    if as_json:
-        print_json(promoted)
-        return
-    origin = promoted.origin
-    count = "their number is unknown" if origin.lost_entries is None else f"at least {origin.lost_entries}"
-    typer.echo(f"promoted: incarnation {promoted.incarnation} starts from the state hash {origin.state_hash}")
-    typer.echo(f"entries after index {origin.index} ({time_text(origin.time_ms)}) are lost; {count}")
+    _read(_Location(url, public_key, unverified, credentials, incarnation), job, as_json=False)
 
 
 archive = Subcommands(
-    """Inspect, verify, restore or export an archive, or promote a standby.
+    """Read or restore an archive, and move a group to a standby.
 
-    Only promote needs a running node.
+    list, verify, restore and export read the store directly. All commands after keygen need a running node.
 
     Exit codes: 0 done, 1 rejected (a gap, a damaged object, wrong credentials), 2 invalid arguments, 3 the store or the
-    standby is unavailable, 4 the outcome of a promotion is unknown.
+    group is unavailable, 4 outcome unknown.
 
-    Example: orderbook archive list file:///var/backups/exchange
+    Example: orderbook archive list file:///var/backups/exchange --public-key $PUBLIC_KEY
     """,
-    (list_, verify, restore, export, with_credentials(promote)),
+    (list_, verify, restore, export, keygen, *control.COMMANDS),
 )
 
 
@@ -221,38 +259,60 @@ def _target(option: str, text: str) -> Target:
         raise typer.BadParameter(f"{option}: {error}") from error
 
 
-def _read(
-    url: str,
-    credentials: Path | None,
-    incarnation: str,
-    job: Callable[[Runtime, Bucket, Catalog], Awaitable[T]],
-    as_json: bool,
-) -> T:
+def _read(location: _Location, job: Callable[[Runtime, Archive, Catalog], Awaitable[T]], as_json: bool) -> T:
     """Run ``job`` on an archive. If it fails, print the error and exit."""
     from raftgroup.archive.object_store import ObjectStoreBucket  # the help starts faster without it
 
-    if not re.fullmatch(patterns.ARCHIVE, url):
-        raise typer.BadParameter(f"URL: {patterns.MEANINGS[patterns.ARCHIVE]}")
+    check_pattern("URL", patterns.ARCHIVE, location.url)
+    check_pattern("--incarnation", patterns.INCARNATION, location.incarnation)
+    check_pattern("--public-key", patterns.PUBLIC_KEY, *location.public_keys or ())
+    if bool(location.public_keys) == location.unverified:
+        raise typer.BadParameter(f"give either --public-key, which is {KEY_SOURCES}, or --unverified")
 
     def failed(error: BaseException) -> None:
         raise error
 
     async def main() -> T:
-        bucket = ObjectStoreBucket(url, credentials)
-        return await job(AsyncioRuntime(failed), bucket, await reader.read_catalog(bucket, incarnation))
+        archive = Archive(ObjectStoreBucket(location.url, location.credentials), location.public_keys or None)
+        return await job(AsyncioRuntime(failed), archive, await archive.catalog(location.incarnation))
 
     try:
         return asyncio.run(main())
     except ArchiveError as error:
         make_output_optional()
+        message = f"{error}; the key is {KEY_SOURCES}" if error.reason is Reason.WRONG_KEY else str(error)
         if as_json:
-            typer.echo(json.dumps({"error": {"reason": error.reason, "message": str(error)}}))
+            typer.echo(json.dumps({"error": {"reason": error.reason, "message": message}}))
         else:
-            typer.echo(f"Error: {error.reason}: {printable(str(error))}", err=True)
+            typer.echo(f"Error: {error.reason}: {printable(message)}", err=True)
         raise typer.Exit(EXIT_UNAVAILABLE if error.reason is Reason.UNAVAILABLE else EXIT_REJECTED) from error
 
 
-def _contents(catalog: Catalog) -> Document:
+async def _read_the_rest(archive: Archive, catalog: Catalog) -> None:
+    """Check the signatures of the objects that no chain needs. Raises ArchiveError."""
+    used = {name for chain in catalog.chains for name in (*chain.snapshots, *chain.logs)}
+    for names, kind in ((catalog.snapshots, Snapshot), (catalog.logs, Log)):
+        for name in names:
+            if name not in used:
+                await archive.read(name, kind)
+
+
+async def _replay_to(replay: Replay, catalog: Catalog, target: Target) -> ReplicatedState:
+    """Return the state at a target. Raises ArchiveError, also if only the last objects can't be replayed."""
+    await (replay.advance(catalog) if target == END else replay.restore(catalog, target))
+    assert replay.proven is not None  # both raise otherwise
+    if target == END and (index := replay.proven.index) < catalog.end:
+        cause = "; ".join(replay.skipped.values()) or f"the entry {index + 1} is missing"
+        message = f"the archive ends at index {catalog.end}, but {cause}; --until {index} restores the state before"
+        raise ArchiveError(Reason.DAMAGED if replay.skipped else Reason.GAP, message)
+    return replay.proven
+
+
+def _ignored(incarnations: list[str]) -> Iterator[str]:
+    return (f"the branch {each} is ignored: it is not signed for this place with a given key" for each in incarnations)
+
+
+async def _contents(archive: Archive, catalog: Catalog) -> Document:
     chains = [
         {
             "first": max(chain.first, 1),
@@ -264,7 +324,12 @@ def _contents(catalog: Catalog) -> Document:
         }
         for chain in catalog.chains
     ]
-    return {"incarnation": catalog.incarnation, "chains": chains, "gaps": [asdict(gap) for gap in catalog.gaps]}
+    branches = []
+    for branch in await archive.branches():
+        fence = await read_fence(archive.bucket, branch.number)
+        branches.append(asdict(branch) | {"fence": fence and asdict(fence)})
+    found = {"incarnation": catalog.incarnation, "chains": chains, "gaps": [asdict(gap) for gap in catalog.gaps]}
+    return found | {"branches": branches, "ignored": archive.ignored}
 
 
 def _print_contents(contents: Document, as_json: bool) -> None:
@@ -278,6 +343,31 @@ def _print_contents(contents: Document, as_json: bool) -> None:
     show(table)
     for gap in contents["gaps"]:
         typer.echo(f"gap: the entries {gap['first']} to {gap['last']} can't be replayed")
-    for branch in contents.get("branches", ()):
-        if branch["incarnation"] != contents["incarnation"]:
-            typer.echo(f"other incarnation: {printable(branch['incarnation'])}")
+    for branch in contents["branches"]:
+        typer.echo(printable(_branch_text(branch)))
+    for line in _ignored(contents["ignored"]):
+        typer.echo(line)
+
+
+def _branch_text(branch: Document) -> str:
+    text, fence = f"branch {branch['number']}: {branch['incarnation']}", branch["fence"]
+    if branch["parent"]:
+        place = f" at {branch['parent_url']}" if branch["parent_url"] else ""
+        text += f", continues {branch['parent']}{place} after index {branch['shared']}"
+    if fence is not None:
+        text += f", fenced by {fence['successor']} at {fence['url']}" if fence["url"] else ", has an unreadable fence"
+    return text
+
+
+def _print_restored(restored: Document) -> None:
+    skipped, undone = restored.pop("skipped"), restored.pop("undone_transfers")
+    show_values(restored | {"index": str(restored["index"])})
+    for line in skipped:
+        typer.echo(f"skipped: {printable(line)}")
+    if undone:
+        typer.echo("a takeover from this state undoes these transfers, which must then be reconciled:")
+        columns = ("index", "time", "reference", "type", "status", "trader", "asset", "amount", "is_credit")
+        table = PlainTable(*columns)
+        for transfer in undone:
+            table.add_row(*(str(transfer[column]) for column in columns))
+        show(table)

@@ -10,10 +10,12 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from orderbook.book import EventKind, OrderBook, to_json
-from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
+from raftgroup.archive.bucket import ArchiveError, Reason
 from raftgroup.archive.catalog import Catalog, gap_error
+from raftgroup.archive.reader import Archive
 from raftgroup.archive.replay import Replay
 from raftgroup.archive.target import time_text
+from raftgroup.groups.archive_state import ArchiveState, Change, Left, decode_record
 from raftgroup.groups.state import Applied, ReplicatedState
 from raftgroup.packing import unpack
 from raftgroup.raft import Entry, EntryKind, decode_configuration
@@ -47,7 +49,7 @@ _AUDITED_IF_NEW = {
 
 
 async def export(
-    runtime: Runtime, bucket: Bucket, catalog: Catalog, indexes: range, write: Callable[[Record], None], audit: bool
+    runtime: Runtime, archive: Archive, catalog: Catalog, indexes: range, write: Callable[[Record], None], audit: bool
 ) -> None:
     """Call ``write`` with the records of the entries at ``indexes``. Raises ArchiveError, possibly after some calls."""
     for gap in catalog.gaps:
@@ -57,26 +59,51 @@ async def export(
     if not chain.first < indexes.start <= indexes.stop:
         message = f"the export can start at an index from {chain.first + 1} to {indexes.stop}, not {indexes.start}"
         raise ArchiveError(Reason.OUT_OF_RANGE, message)
-    replay = Replay(runtime, bucket, OrderBook())
+    replay = Replay(runtime, archive, OrderBook())
     await replay.load(chain.snapshot_for(indexes.start - 1))
     state = replay.state
     before = state.now_ms, state.elapsed_ms, state.recovery_number
+    archive_before = state.archive
 
     def observe(entry: Entry, applied: Applied | None, results: list[Result]) -> None:
-        nonlocal before
+        nonlocal before, archive_before
         if entry.index in indexes:
             front = {"index": entry.index, "time": time_text(state.now_ms) if state.now_ms else None}
             if audit:
-                for principal, event, detail in (*_incidents(entry, state, *before), *_changes(applied, results)):
+                changes = *_changes(applied, results, state), *_archive_changes(applied, archive_before, state.archive)
+                for principal, event, detail in (*_incidents(entry, state, *before), *changes):
                     write({**front, "principal": principal, "event": event, "detail": detail})
             for ordinal, event_of_book, sender in _events(applied, results):
                 if not audit or _is_audited(event_of_book, sender):
                     name = sender.principal if sender is not None else ""
                     write({**front, "ordinal": ordinal, "principal": name, **to_json(event_of_book)})
         before = state.now_ms, state.elapsed_ms, state.recovery_number
+        archive_before = state.archive
 
     replay.observer = observe
     await replay.follow(chain.logs_for(state.index, indexes.stop - 1))
+
+
+async def transfers_after(
+    runtime: Runtime, archive: Archive, catalog: Catalog, index: int
+) -> tuple[list[Record], list[str]]:
+    """Return the transfers after an index, and describe the entries that can't be searched. Raises ArchiveError."""
+    transfers: list[Record] = []
+    unread = [f"the entries {gap.first} to {gap.last} are missing" for gap in catalog.gaps if gap.last > index]
+
+    def keep(record: Record) -> None:
+        if record["event"] == "transferred":
+            transfers.append(record)
+
+    for chain in catalog.chains:
+        if indexes := range(max(index, chain.first) + 1, chain.last + 1):
+            try:
+                await export(runtime, archive, catalog, indexes, keep, audit=True)
+            except ArchiveError as error:
+                if error.reason not in (Reason.DAMAGED, Reason.UNKNOWN_VERSION):
+                    raise
+                unread.append(str(error))
+    return transfers, [f"the list of undone transfers is incomplete: {why}" for why in unread]
 
 
 def _events(applied: Applied | None, results: list[Result]) -> Iterator[tuple[int, RawEvent, Proposal | None]]:
@@ -103,7 +130,9 @@ def _is_audited(event: RawEvent, sender: Proposal | None) -> bool:
     return event[0] in _AUDITED
 
 
-def _changes(applied: Applied | None, results: list[Result]) -> Iterator[tuple[str, str, Record]]:
+def _changes(
+    applied: Applied | None, results: list[Result], state: ReplicatedState
+) -> Iterator[tuple[str, str, Record]]:
     """Yield principal, name and details of a request that changed the group."""
     if applied is None or results[0].outcome is not Outcome.OK:
         return
@@ -115,9 +144,27 @@ def _changes(applied: Applied | None, results: list[Result]) -> Iterator[tuple[s
     elif applied.type == EntryType.SET_LOG_TIME_BACK:
         yield principal, "log_time_set_back", {"by_ms": results[0].detail}
     elif applied.type == EntryType.RECOVERY:
-        yield principal, "recovered", {}
+        yield principal, "recovered", {"forced": state.archive.forced or None}
     elif applied.type == EntryType.TICK and principal:
         yield principal, "members_change_requested", {}
+
+
+def _archive_changes(
+    applied: Applied | None, before: ArchiveState, after: ArchiveState
+) -> Iterator[tuple[str, str, Record]]:
+    """Yield the same for demotions and for the place of the archive. Repeated requests change nothing."""
+    if applied is None or after is before:
+        return
+    principal, body = applied.proposals[0].principal, applied.proposals[0].requests[0].body
+    if after.demotion is not None and after.demotion != before.demotion:
+        yield principal, "demoted", {"token": after.demotion.token, "fence": after.demotion.fence or None}
+    elif applied.type == EntryType.UNDEMOTE and before.demotion != after.demotion:
+        yield principal, "undemoted", {}
+    elif applied.type == EntryType.ARCHIVE_CHANGED and before.branch != after.branch:
+        change: Change = decode_record(body, Change)
+        if isinstance(change, Left):
+            event = "archive_abandoned" if change.is_forced else "archive_moved"
+            yield principal, event, {"from": change.url, "to": after.branch and after.branch.url}
 
 
 def _incidents(
@@ -131,4 +178,5 @@ def _incidents(
         yield "", "interrupted", {"last_entry": time_text(now_ms)}
     if (origin := state.archive.origin) is not None and state.recovery_number and not recovery_number:
         detail = {"incarnation": origin.incarnation.hex(), "index": origin.index, "time": time_text(origin.time_ms)}
+        detail["forced"] = (origin.takeover and origin.takeover.forced) or None
         yield (origin.promotion.principal, "promoted", detail) if origin.promotion else ("", "restored", detail)

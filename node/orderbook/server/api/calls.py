@@ -259,7 +259,7 @@ class Route:
         if self.body is not None:
             statuses |= {408, 413, 415}
         if self.executes:
-            statuses |= {422, 504}
+            statuses |= {409, 422, 504}
         if self.missing:
             statuses.add(404)
         return tuple(sorted(statuses))
