@@ -10,41 +10,50 @@ from pathlib import Path
 
 import msgpack
 import pytest
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from typer.testing import CliRunner
 
-from orderbook.book import Halt, Order, OrderBook, PlaceOrder, Side
+from orderbook.book import Deposit, Halt, Order, OrderBook, PlaceOrder, Side
 from orderbook.cli import application
-from orderbook.server.configuration import ConfigurationError, load
-from raftgroup.archive.objects import Branch, Log, LogName, Snapshot, SnapshotName, branch_name, encode
+from orderbook.server.archiving import signing_key_of
+from orderbook.server.configuration import ArchiveSection, ConfigurationError, load
+from orderbook.server.credentials import CredentialError
+from raftgroup.archive.objects import Log, LogName, Snapshot, SnapshotName, branch_name, encode, public_key_of
 from raftgroup.archive.target import time_text
+from raftgroup.groups.archive_state import Branch, Claimed, Left, encode_record
 from raftgroup.groups.settings import encode_changes
 from raftgroup.groups.state import ReplicatedState
 from raftgroup.raft import Entry, EntryKind
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Proposal, Request
 from support.groups.log_writer import apply_entry, entry_of
+from support.process.archive_variables import PUBLIC_KEY, SIGNING_KEY
 
 INCARNATION = "a" * 32
 APP = application("archive")
+FORGER = Ed25519PrivateKey.generate()
+SOURCE = {"bootstrap.url": "s3://a", "bootstrap.unverified": True}
+OWN = {"archive.url": "s3://b", "archive.signing_key": "key"}
 
 
 class Archive:
     """Entry N has the log time N seconds. Objects end at 3, 6 and 9, and there is a snapshot at 7."""
 
-    def __init__(self, root: Path) -> None:
+    def __init__(self, root: Path, accounts: bool = False) -> None:
         self.root = root
-        self.state = ReplicatedState(OrderBook(["A/B"]))
+        self.state = ReplicatedState(OrderBook(["A/B"], accounts))
+        self.branch = Branch(INCARNATION, root.as_uri(), PUBLIC_KEY, 1)
         self.hashes: dict[int, str] = {}
         self.logs: list[Path] = []
         self._entries: list[Entry] = []
-        self._store(branch_name(1), Branch(INCARNATION))
-        self.append(by_admin(EntryType.PLAIN_COMMANDS, self.state.machine.initial_commands()[0], 1))
+        self.store(branch_name(INCARNATION), self.branch)
+        self.append(*(by_admin(EntryType.PLAIN_COMMANDS, each, 1) for each in self.state.machine.initial_commands()))
         for index in range(2, 10):
             self.append(order_of("alice", index), order_of("bob", 100 + index))
             if index % 3 == 0:
                 self.cut()
             if index == 7:
-                self.snapshot = self._store(str(SnapshotName(7, INCARNATION)), Snapshot(list(self.state.snapshot())))
+                self.snapshot = self.store(str(SnapshotName(7, INCARNATION)), Snapshot(list(self.state.snapshot())))
 
     def append(self, *proposals: Proposal, second: int = 0) -> None:
         index = self.state.index + 1
@@ -55,16 +64,18 @@ class Archive:
 
     def cut(self, state_hash: int = 0) -> None:
         name = LogName(self.state.index, self._entries[0].index, self.state.now_ms, INCARNATION)
-        self.logs.append(self._store(str(name), Log(tuple(self._entries), state_hash or self.state.state_hash)))
+        log = Log(tuple(self._entries), state_hash or self.state.state_hash, self.branch)
+        self.logs.append(self.store(name, log))
         self._entries = []
 
-    def _store(self, name, contents) -> Path:
+    def store(self, name, contents, key=SIGNING_KEY) -> Path:
+        name = str(name)
         (self.root / name).parent.mkdir(parents=True, exist_ok=True)
-        (self.root / name).write_bytes(encode(name, contents))
+        (self.root / name).write_bytes(encode(name, contents, key))
         return self.root / name
 
-    def run(self, command, *options):
-        words = ["archive", command, self.root.as_uri(), *map(str, options)]
+    def run(self, command, *options, keys=("--public-key", PUBLIC_KEY)):
+        words = ["archive", command, self.root.as_uri(), *keys, *map(str, options)]
         return CliRunner().invoke(APP, words, catch_exceptions=False)
 
     def restore(self, until=""):
@@ -128,7 +139,98 @@ def test_a_damaged_or_renamed_object_is_rejected(archive):
     data = archive.logs[1].read_bytes()
     for wrong in (b"", data[:-1], data[:50] + bytes([data[50] ^ 1]) + data[51:], archive.logs[0].read_bytes()):
         archive.logs[1].write_bytes(wrong)
-        assert [archive.restore(index) for index in (3, 4, 8)] == [3, "damaged", 8]
+        assert [archive.restore(index) for index in (3, 4, 8, "")] == [3, "damaged", 8, 9]
+        assert archive.run("verify").exit_code == 1
+
+
+def test_a_restore_says_what_it_has_skipped(archive):
+    archive.snapshot.write_bytes(b"")
+    assert archive.restore() == 9
+    assert f"skipped: the object {INCARNATION}/snapshots/{archive.snapshot.name}" in archive.run("restore").stdout
+
+
+def test_a_damaged_last_object_is_not_taken_for_the_end(archive):
+    archive.logs[-1].write_bytes(b"junk")
+    assert archive.run("verify").exit_code == 1
+    done = archive.run("restore")
+    assert done.exit_code == 1 and "--until 6" in done.output
+
+
+def test_verify_fails_if_the_only_snapshot_is_damaged(archive):
+    archive.logs[0].unlink()
+    assert archive.run("verify").exit_code == 0
+    archive.snapshot.write_bytes(b"junk")
+    assert archive.run("verify").exit_code == 1 and archive.restore() == "damaged"
+
+
+def test_verify_reads_an_object_that_no_chain_needs(archive):
+    (archive.root / str(LogName(5, 4, 5000, INCARNATION))).write_bytes(b"junk")
+    archive.logs[0].unlink()
+    archive.logs[1].unlink()
+    assert archive.restore() == 9 and archive.run("verify").exit_code == 1
+
+
+def test_verify_can_demand_an_index_and_an_age(archive):
+    demands = [("--min-index", 9), ("--min-index", 10), ("--max-age", "99999d"), ("--max-age", "1h"), ("--max-age", 1)]
+    assert [archive.run("verify", *demand).exit_code for demand in demands] == [0, 1, 0, 1, 2]
+
+
+def test_a_forged_branch_is_ignored_and_reported(archive):
+    forged = Branch("b" * 32, archive.root.as_uri(), PUBLIC_KEY, 2, INCARNATION, 6)
+    archive.store(branch_name(forged.incarnation), forged, FORGER)
+    archive.store(LogName(20, 7, 20_000, forged.incarnation), Log((), 1, forged), FORGER)
+    assert archive.restore() == 9
+    assert archive.run("verify").exit_code == 1
+    for command in ("list", "verify", "restore", "export"):
+        assert f"the branch {forged.incarnation} is ignored" in archive.run(command).output
+
+
+def test_the_record_of_a_branch_and_foreign_files_do_not_matter(archive):
+    (archive.root / branch_name(INCARNATION)).unlink()
+    (archive.root / INCARNATION / "log" / ".DS_Store").write_text("junk")
+    assert archive.restore() == 9 and archive.run("verify").exit_code == 0
+
+
+def test_list_shows_parents_and_fences(archive):
+    url = archive.root.as_uri()
+    archive.store(branch_name("b" * 32), Branch("b" * 32, url, PUBLIC_KEY, 2, INCARNATION, 9))
+    (archive.root / "fences").mkdir()
+    (archive.root / "fences/000001").write_text(json.dumps({"successor": "b" * 32, "url": url}))
+    assert archive.run("list").stdout.splitlines()[-2:] == [
+        f"branch 1: {INCARNATION}, fenced by {'b' * 32} at {url}",
+        f"branch 2: {'b' * 32}, continues {INCARNATION} after index 9",
+    ]
+
+
+@pytest.mark.parametrize("command", ["list", "verify", "restore", "export"])
+def test_reading_needs_the_public_key_or_an_explicit_option(archive, command):
+    assert archive.run(command, keys=["--unverified"]).exit_code == 0
+    for keys, code in (([], 2), (["--public-key", public_key_of(FORGER)], 1)):
+        done = archive.run(command, keys=keys)
+        assert done.exit_code == code and "archive.public_key in the status" in done.output
+    assert archive.run(command, keys=["--public-key", PUBLIC_KEY[1:]]).exit_code == 2
+
+
+def test_keygen_creates_a_key_once_and_a_node_can_read_it(tmp_path):
+    file = tmp_path / "archive.pem"
+    section = ArchiveSection(url="s3://a", signing_key=file)
+    with pytest.raises(CredentialError, match=r"archive\.signing_key = .*No such file"):
+        signing_key_of(section)
+    printed = {CliRunner().invoke(APP, ["archive", "keygen", str(file)]).stdout for _ in range(2)}
+    assert printed == {public_key_of(signing_key_of(section)) + "\n"} and file.stat().st_mode & 0o077 == 0
+
+
+def test_a_restore_to_an_earlier_moment_lists_the_transfers_that_it_undoes(tmp_path):
+    archive = Archive(tmp_path / "archive", accounts=True)
+    for reference in ("kept", "undone", "damaged"):
+        deposit = OrderBook().encode([Deposit(reference, 1, "alice", "A", 5)])
+        archive.append(by_admin(EntryType.PLAIN_COMMANDS, deposit, 1))
+        archive.cut()
+    archive.logs[-1].write_bytes(b"junk")
+    restored = json.loads(archive.run("restore", "--until", 10, "--json").stdout)
+    assert [transfer["reference"] for transfer in restored["undone_transfers"]] == ["undone"]
+    assert "undone transfers is incomplete" in restored["skipped"][0]
+    assert " undone " in archive.run("restore", "--until", 10).stdout.splitlines()[-1]
 
 
 def test_verify_reads_every_snapshot(archive):
@@ -168,7 +270,7 @@ def test_the_audit_trail_has_what_administrators_did(archive):
     archive.append(by_admin(EntryType.PLAIN_COMMANDS, OrderBook().encode([Halt(True)]), 1))
     archive.append(by_admin(EntryType.CONFIGURE, encode_changes({"max_keys": 5})))
     archive.append(by_admin(EntryType.CONFIGURE, b"malformed"))
-    archive.append(by_admin(EntryType.RECOVERY, msgpack.packb(5)), second=500)
+    archive.append(by_admin(EntryType.RECOVERY, msgpack.packb([5, "no fence"])), second=500)
     archive.cut()
     records = archive.export("--audit")
     assert [each["event"] for each in records] == [
@@ -177,8 +279,24 @@ def test_the_audit_trail_has_what_administrators_did(archive):
         "settings_changed",
         "interrupted",
         "recovered",
+        "taken_over",
     ]
+    assert records[-2]["detail"] == {"forced": "no fence"}
     assert [records[2][key] for key in ("time", "principal", "detail")] == [time_text(11_000), "root", {"max_keys": 5}]
+
+
+def test_the_audit_trail_has_demotions_and_changes_of_the_place(archive):
+    for fence in ("", "", "a fence"):
+        archive.append(by_admin(EntryType.DEMOTE, msgpack.packb(fence)))
+    archive.append(by_admin(EntryType.UNDEMOTE))
+    old, new = Branch(INCARNATION, "s3://a", ""), Branch(INCARNATION, "s3://b", "", parent_url="s3://a")
+    for change in (Claimed(old), Claimed(new), Left("s3://a"), Left("s3://a"), Left("s3://b", is_forced=True)):
+        archive.append(by_admin(EntryType.ARCHIVE_CHANGED, encode_record(change)))
+    archive.cut()
+    records = archive.export("--audit", "--after", 9)
+    events = ["demoted", "demoted", "undemoted", "archive_moved", "archive_abandoned"]
+    assert [(each["principal"], each["event"]) for each in records] == [("root", event) for event in events]
+    assert (records[1]["detail"]["fence"], records[3]["detail"]) == ("a fence", {"from": "s3://a", "to": "s3://b"})
 
 
 def test_the_audit_trail_names_the_author_of_a_membership_change(archive):
@@ -193,7 +311,7 @@ def test_the_audit_trail_names_the_author_of_a_membership_change(archive):
 def test_parquet_has_the_same_records(archive, tmp_path):
     """pyarrow runs in other processes, because its threads would stay in this one, which forks in later tests."""
     file = tmp_path / "events.parquet"
-    export = ["archive", "export", archive.root.as_uri(), "--format", "parquet", "--output", file]
+    export = ["archive", "export", archive.root.as_uri(), "--unverified", "--format", "parquet", "--output", file]
     subprocess.run([sys.executable, "-m", "orderbook", *export], check=True)
     program = "import json, sys, pyarrow.parquet as p; t = p.ParquetFile(sys.argv[1]).read(use_threads=False)\n"
     program += "print(json.dumps([t['time'].cast('int64').to_pylist(), t.drop(['time']).to_pylist()]))"
@@ -210,7 +328,17 @@ def test_parquet_has_the_same_records(archive, tmp_path):
         ({"bootstrap.mode": "restore"}, "must be set together"),
         ({"bootstrap.mode": "restore", "bootstrap.url": "s3://a", "bootstrap.until": "noon"}, "expected an index"),
         ({"bootstrap.mode": "standby", "bootstrap.url": "s3://a", "bootstrap.until": 5}, "bootstrap.until requires"),
-        ({"bootstrap.mode": "standby", "bootstrap.url": "s3://a", "archive.url": "s3://a/"}, "must differ"),
+        ({"bootstrap.mode": "standby", **SOURCE, **OWN, "archive.url": "s3://a/"}, "must differ"),
+        ({"archive.url": "s3://a"}, "requires archive.signing_key"),
+        ({"bootstrap.mode": "restore", **SOURCE}, "requires archive.url"),
+        ({"bootstrap.mode": "inspect", **SOURCE, **OWN}, "can't have an archive.url"),
+        ({"bootstrap.mode": "standby", **SOURCE, **OWN, "bootstrap.force": True}, "bootstrap.force requires"),
+        ({"bootstrap.mode": "inspect", "bootstrap.url": "s3://a"}, "either bootstrap.public_keys"),
+        (
+            {"bootstrap.mode": "inspect", **SOURCE, "bootstrap.public_keys": [PUBLIC_KEY]},
+            "either bootstrap.public_keys",
+        ),
+        ({"bootstrap.public_keys": ["abc"]}, "64 lower-case"),
     ],
 )
 def test_a_node_rejects_an_inconsistent_configuration(flags, message):

@@ -7,13 +7,9 @@ from pathlib import Path
 from orderbook.server.api.application import client_application
 from orderbook.server.api.history import HISTORY_ROUTES
 from orderbook.server.api.routes import ROUTES
-from raftgroup.archive.source import ArchiveSource
-from raftgroup.archive.writer import ArchiveOptions, Archiver
-from raftgroup.groups.administration import promote
-from raftgroup.groups.member import GroupMember
-from support.faults.bucket import FaultyBucket
-from support.groups.members import PAIR, SECONDS, Members
+from support.groups.members import PAIR, Members
 from support.server.http_client import CheckedClient
+from support.server.served_sites import running_sites
 from support.server.trio import Trio, identities
 from support.waiting import until
 
@@ -60,7 +56,7 @@ async def test_every_successful_response_of_every_route(trio: Trio, tmp_path: Pa
     assert alone["incarnation"] == recovered["incarnation"] != left["incarnation"]
     routes = [route for route in ROUTES if route not in HISTORY_ROUTES]  # quick/history checks those in this way
     good = {(route.method, route.path, status) for route in routes for status in route.responses}
-    seen = http.seen | leading.seen | await use_accounts(tmp_path) | await promote_a_standby_of(survivor, tmp_path)
+    seen = http.seen | leading.seen | await use_accounts(tmp_path) | await move_to_a_standby(tmp_path)
     assert good == {answer for answer in seen if answer[2] < 300}
 
 
@@ -98,21 +94,17 @@ async def use_accounts(root: Path) -> set[tuple[str, str, int]]:
     return http.seen
 
 
-async def promote_a_standby_of(group: GroupMember, root: Path) -> set[tuple[str, str, int]]:
-    bucket, members = FaultyBucket(), Members(root)
-    archiver = Archiver(group, bucket, ArchiveOptions())
-    await until(lambda: group.state.archive.position.index, "an archive")
-    archiver.close()
-    standby = await members.open("standby", 1, source=ArchiveSource(members.runtime, bucket, group.machine, None))
-    http = await CheckedClient.open(client_application(members.runtime, standby))
-    try:
-        await until(lambda: standby.standby_state, "the state of the standby")
+async def move_to_a_standby(root: Path) -> set[tuple[str, str, int]]:
+    async with running_sites(root) as sites:
+        old, standby = sites.first.http, await sites.start("standby", sites.first)
         for path in ("/v1/group", "/v1/configuration", f"/v1/book/{PAIR}", "/v1/fills", "/v1/pairs"):
-            await http.call("GET", path)
-        await promote(standby, "admin", timeout=SECONDS)  # the route would wait for less time
-        await http.call("POST", "/v1/group/promote")
-        await http.call("GET", "/v1/group")
-    finally:
-        await http.close()
-        await members.close()
-    return http.seen
+            await standby.http.call("GET", path)
+        await old.call("POST", "/v1/group/archive/check")
+        await old.call("DELETE", "/v1/group/demotion")
+        token = (await old.call("POST", "/v1/group/demotion")).document["token"]
+        await old.call("GET", "/v1/group")
+        await standby.http.call("POST", "/v1/group/promote", {"token": token})
+        await standby.http.call("GET", "/v1/group")
+        unconfigured = await sites.serve(sites.first.group, None)
+        await unconfigured.call("POST", "/v1/group/archive/abandon", {"url": "s3://first"})
+        return old.seen | standby.http.seen | unconfigured.seen

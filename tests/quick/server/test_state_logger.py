@@ -10,6 +10,7 @@ from unittest.mock import Mock
 import pytest
 
 from orderbook.server.state_logger import MemberState, StateLogger, changes, member_state
+from raftgroup.groups.archive_state import Demotion
 from raftgroup.groups.leadership import VersionRaise
 from support.groups.members import Members
 from support.server.trio import Trio
@@ -35,6 +36,10 @@ def logged(before: MemberState, **fields: Any) -> list[tuple[str, str]]:
         (MEMBER._replace(phase="restoring"), {"phase": "member"}, [("INFO", "snapshot restored")]),
         (MEMBER, {"leader": ""}, [("WARNING", "leader lost")]),
         (MEMBER, {"leader": "b"}, [("INFO", "leader changed")]),
+        (MEMBER, {"demotion": Demotion(5, 1)}, [("WARNING", "demoted by an administrator")]),
+        (MEMBER, {"demotion": Demotion(5, 1, "a fence")}, [("ERROR", "demoted: the archive has a fence")]),
+        (MEMBER._replace(demotion=Demotion(5, 1)), {"demotion": None}, [("INFO", "the group is no longer demoted")]),
+        (MEMBER, {"forced": "no fence"}, [("WARNING", "the last takeover was forced")]),
         (MEMBER, {"snapshot": 9}, [("INFO", "new snapshot")]),
         (MEMBER, {"configuration": 2, "voters": ("a",)}, [("INFO", "membership changed")]),
         (MEMBER, {"disk": "full"}, [("ERROR", "the disk is full")]),

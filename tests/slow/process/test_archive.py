@@ -20,11 +20,13 @@ from orderbook.server.local_group import LocalGroup
 from raftgroup.archive.bucket import ArchiveError, Reason
 from raftgroup.archive.catalog import Catalog
 from raftgroup.archive.object_store import ObjectStoreBucket
-from raftgroup.archive.reader import Replay, read_catalog, verify
+from raftgroup.archive.reader import Archive
+from raftgroup.archive.replay import Replay, verify
 from raftgroup.archive.target import Target
 from raftgroup.sessions.errors import OutcomeUnknown
 from support.client.json_api import ApiClient
 from support.process import object_stores as stores
+from support.process.archive_variables import PUBLIC_KEY, archiving_to, starting_from
 from support.process.object_stores import BUCKET, Proxy, proxy_to, rejects, s3_server, write_credentials
 from support.process.processes import (
     ENVIRONMENT,
@@ -36,6 +38,7 @@ from support.process.processes import (
     running_group,
     under_load,
 )
+from support.waiting import until
 
 RATE = 500
 FAST = {
@@ -46,6 +49,7 @@ FAST = {
     "ORDERBOOK_STORAGE__SEGMENT_BYTES": str(1 << 20),
 }
 NO_TAIL = {"ORDERBOOK_RAFT__TAIL_ENTRIES": "0"}  # members keep entries only for the archive
+UNTIL = "ORDERBOOK_BOOTSTRAP__UNTIL"
 ORDER = {"pair": "ETH/USDC", "side": "bid", "price": 100, "quantity": 5, "trader": "alice"}
 OUTAGES = {  # by the text that the node reports
     "error sending request": stores.is_away,
@@ -91,7 +95,7 @@ async def archived(api: ApiClient) -> Status:
 class Archiving(NamedTuple):
     running: Running
     proxy: Proxy
-    bucket: ObjectStoreBucket  # without the proxy
+    archive: Archive  # without the proxy
     root: Path
 
     async def reports(self, text: str) -> Status:
@@ -100,14 +104,14 @@ class Archiving(NamedTuple):
     async def check_restores(self) -> Catalog:
         """Verify the archive, and compare restores at random indexes with the hashes of the live group."""
         status = await archived(self.running.api)
-        catalog, runtime = await read_catalog(self.bucket), self.running.runtime
+        catalog, runtime = await self.archive.catalog(), self.running.runtime
         assert len(catalog.gaps) <= status["archive"]["gaps"]
         lines = [line.split() for line in (self.root / "hashes").read_text().split("\n")[:-1]]
         hashes = {int(index): int(state_hash, 16) for index, _, state_hash in lines}
         for chain in catalog.chains:
-            await verify(runtime, self.bucket, OrderBook(), chain)
+            await verify(runtime, self.archive, OrderBook(), chain)
             for index in random.choices([index for index in hashes if chain.first <= index <= chain.last], k=8):
-                replay = Replay(runtime, self.bucket, OrderBook())
+                replay = Replay(runtime, self.archive, OrderBook())
                 await replay.restore(catalog, Target(index))
                 assert (replay.state.index, replay.state.state_hash) == (index, hashes[index])
         return catalog
@@ -118,13 +122,14 @@ async def archiving(root: Path, server: str, size: int = 3, **more: str) -> Asyn
     url = f"s3://{BUCKET}/exchange"
     async with proxy_to(server) as proxy:
         environment = {
-            "ORDERBOOK_ARCHIVE__URL": url,
+            **archiving_to(url, root),
             "ORDERBOOK_ARCHIVE__CREDENTIALS": str(write_credentials(root / "credentials", proxy.address)),
             "ORDERBOOK_ARCHIVE__HASHES_FILE": str(root / "hashes"),
         }
         async with running_group(root / "group", size, environment=FAST | environment | more) as running:
             await archived(running.api)
-            yield Archiving(running, proxy, ObjectStoreBucket(url, write_credentials(root / "direct", server)), root)
+            bucket = ObjectStoreBucket(url, write_credentials(root / "direct", server))
+            yield Archiving(running, proxy, Archive(bucket, [PUBLIC_KEY]), root)
 
 
 @pytest.mark.parametrize("server", ["seaweedfs", "moto"], indirect=True)
@@ -235,18 +240,19 @@ async def test_an_outage_beyond_the_limit_leaves_a_recorded_gap(server: str, tmp
 
 async def test_an_idle_group_writes_to_a_changed_url(tmp_path: Path) -> None:
     old, new = (tmp_path / "old").as_uri(), (tmp_path / "new").as_uri()
-    async with running_group(tmp_path / "group", environment=FAST | {"ORDERBOOK_ARCHIVE__URL": old}) as running:
-        await archived(running.api)
+    async with running_group(tmp_path / "group", environment=FAST | archiving_to(old, tmp_path)) as running:
+        last = (await archived(running.api))["archive"]["index"]
         for node in running.group.nodes:
             await running.group.kill(node)
-            last = (await running.api.group(consistency="strong"))["index"]
-            await running.group.start(FAST | {"ORDERBOOK_ARCHIVE__URL": new})
+            await running.group.start(FAST | archiving_to(new, tmp_path))
             await running.settled()
-            await status_when(running.api, lambda status, last=last: status["archive"]["index"] > last)
-        bucket = ObjectStoreBucket(new)
-        replay = Replay(running.runtime, bucket, OrderBook())
-        await replay.restore(await read_catalog(bucket), Target())
-        assert replay.state.index > last
+        await status_when(running.api, lambda status: status["archive"]["url"] == new)
+        await until(lambda: list((tmp_path / "new").glob("*/log/*[0-9]")), "an object", seconds=SECONDS)
+        archive = Archive(ObjectStoreBucket(new), [PUBLIC_KEY])
+        replay = Replay(running.runtime, archive, OrderBook())
+        await replay.restore(await archive.catalog(), Target())
+        assert replay.state.index >= last
+    assert f" at {new}" in (await command("archive", "list", old, "--public-key", PUBLIC_KEY)).out
 
 
 async def probe(running: Running, path: str) -> str:
@@ -255,11 +261,11 @@ async def probe(running: Running, path: str) -> str:
 
 
 @asynccontextmanager
-async def starting_from(first: Running, root: Path, size: int, **variables: str) -> AsyncIterator[Running]:
+async def other_nodes(first: Running, root: Path, size: int, variables: dict[str, str]) -> AsyncIterator[Running]:
     """Run nodes that may never become a group."""
     group = LocalGroup(first.runtime, root, size)
     try:
-        await group.start(FAST | {f"ORDERBOOK_{name.upper()}": value for name, value in variables.items()})
+        await group.start(FAST | variables)
         yield first._replace(group=group, api=ApiClient(first.runtime, first.http, group.addresses(), patience=SECONDS))
     finally:
         await end_group(group)
@@ -271,10 +277,10 @@ async def order_ids(api: ApiClient) -> list[int]:
 
 async def test_a_standby_answers_reads_and_is_promoted(tmp_path: Path) -> None:
     url, own = (tmp_path / "archive").as_uri(), (tmp_path / "own").as_uri()
-    variables = {"bootstrap__mode": "standby", "bootstrap__url": url, "archive__url": own}
+    variables = starting_from(url, "standby") | archiving_to(own, tmp_path)
     async with (
-        running_group(tmp_path / "first", 1, ["ETH/USDC"], FAST | {"ORDERBOOK_ARCHIVE__URL": url}) as first,
-        starting_from(first, tmp_path / "standby", 3, **variables) as standby,
+        running_group(tmp_path / "first", 1, ["ETH/USDC"], FAST | archiving_to(url, tmp_path)) as first,
+        other_nodes(first, tmp_path / "standby", 3, variables) as standby,
     ):
         index = (await first.api.place({**ORDER, "id": 1}))["index"]
         address = standby.api.addresses[0]
@@ -299,32 +305,35 @@ async def test_a_standby_answers_reads_and_is_promoted(tmp_path: Path) -> None:
         await standby.api.place({**ORDER, "id": 3})
         assert await order_ids(standby.api) == [1, 2, 3]
         await archived(standby.api)
-    trail = json_lines((await command("archive", "export", own, "--audit")).out)
+    trail = json_lines((await command("archive", "export", own, "--public-key", PUBLIC_KEY, "--audit")).out)
     assert ("admin", "promoted") in [(record["principal"], record["event"]) for record in trail]
 
 
 async def test_a_new_group_is_restored_to_before_a_mistake(tmp_path: Path) -> None:
     url = (tmp_path / "archive").as_uri()
-    async with running_group(tmp_path / "first", 1, ["ETH/USDC"], FAST | {"ORDERBOOK_ARCHIVE__URL": url}) as first:
+    async with running_group(tmp_path / "first", 1, ["ETH/USDC"], FAST | archiving_to(url, tmp_path)) as first:
         await first.api.place({**ORDER, "id": 1})
         before = await first.api.group(consistency="strong")
         await first.api.halt(cancel=True)
         await archived(first.api)
-        variables = {"bootstrap__mode": "restore", "bootstrap__url": url}
-        async with starting_from(first, tmp_path / "new", 1, bootstrap__until="999999", **variables) as new:
+        source = starting_from(url, "restore") | archiving_to((tmp_path / "own").as_uri(), tmp_path)
+        async with other_nodes(first, tmp_path / "new", 1, source | {UNTIL: "999999"}) as new:
             await status_when(new.api, lambda status: "out_of_range" in str(status["bootstrap"]["problem"]))
             assert not json.loads(await probe(new, "/readyz"))["ok"]
-        async with starting_from(first, tmp_path / "new", 1, bootstrap__until=str(before["index"]), **variables) as new:
+        copy, options = tmp_path / "copy", ("--public-key", PUBLIC_KEY, "--until", before["index"])
+        done = await command("archive", "restore", url, *options, "--dir", copy, "--nodes", 1)
+        assert before["state_hash"] in done.out, done.err
+        async with other_nodes(first, copy, 1, archiving_to(url, tmp_path)) as new:
+            assert await order_ids(new.api) == [1]
+            status = await status_when(new.api, lambda status: "for inspection" in str(status["archive"]["problem"]))
+            assert (status["origin"]["mode"], status["safe_index"]) == ("inspect", 0)
+        assert (await first.api.group())["demotion"] is None
+        async with other_nodes(first, tmp_path / "new", 1, source | {UNTIL: str(before["index"])}) as new:
             assert await order_ids(new.api) == [1]
             status = await new.api.group()
             assert status["origin"]["state_hash"] == before["state_hash"]
             assert status["incarnation"] != status["origin"]["incarnation"] == before["incarnation"]
-        copy = tmp_path / "copy"
-        done = await command("archive", "restore", url, "--until", before["index"], "--dir", copy, "--nodes", 1)
-        assert before["state_hash"] in done.out, done.err
-        async with starting_from(first, copy, 1, archive__url=url) as new:
-            assert await order_ids(new.api) == [1]
-            await status_when(new.api, lambda status: "another group" in str(status["archive"]["problem"]))
+        await status_when(first.api, lambda status: status["demotion"])
 
 
 def test_a_node_imports_obstore_only_for_an_archive() -> None:

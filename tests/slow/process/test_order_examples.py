@@ -16,6 +16,7 @@ from support.cli.run import json_lines, run
 from support.client.json_api import ApiClient
 from support.client.programs import python
 from support.paths import ROOT
+from support.process.archive_variables import PUBLIC_KEY, archiving_to
 from support.process.processes import KEY, SECONDS, end_group, raise_it
 from support.process.processes import command as run_process
 
@@ -44,7 +45,7 @@ async def test_the_examples_and_their_audit_trail(tmp_path: Path, monkeypatch: p
     group = LocalGroup(runtime, tmp_path, 1, options.split())
     try:
         await group.start(
-            {"ORDERBOOK_KEY": KEY, "ORDERBOOK_ARCHIVE__URL": archive, "ORDERBOOK_ARCHIVE__INTERVAL": "0.2"}
+            {"ORDERBOOK_KEY": KEY, **archiving_to(archive, tmp_path), "ORDERBOOK_ARCHIVE__INTERVAL": "0.2"}
         )
         [address] = group.addresses()
         monkeypatch.setenv("ORDERBOOK_NODES", address)
@@ -75,10 +76,11 @@ async def until_archived(runtime: AsyncioRuntime, group: LocalGroup) -> None:
 
 
 def check_exports(archive: str) -> None:
-    assert run("archive", "export", archive, "--audit", "--output", "audit").exit_code == 0
+    export = ("archive", "export", archive, "--public-key", PUBLIC_KEY)
+    assert run(*export, "--audit", "--output", "audit").exit_code == 0
     audit = [record for record in json_lines(Path("audit")) if record.get("trader") == "bob"]
     expected = ["transferred", "timer_set", "timer_set", "suspended", "cancelled_all", "reinstated"]
     assert [(record["principal"], record["event"]) for record in audit] == [("admin", name) for name in expected]
-    assert run("archive", "export", archive, "--format", "parquet", "--output", "events").exit_code == 0
+    assert run(*export, "--format", "parquet", "--output", "events").exit_code == 0
     rows = pyarrow.parquet.read_table("events").to_pylist()
     assert [row["last_fee"] for row in rows if row["execution"] == "trade"][:2] == [3_000_000, 200_000]

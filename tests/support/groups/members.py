@@ -92,7 +92,7 @@ class Members:
         self.root = root
         self._pairs = pairs
         self._accounts = accounts
-        self._options = ReplicaOptions(
+        self.options = ReplicaOptions(
             tick=tick, announce_every=0.02, snapshot_entries=200, tail_entries=20, check_every=25
         )
 
@@ -109,7 +109,7 @@ class Members:
             machine=machine,
             group_id=identity,
             name=name,
-            options=self._options._replace(initial_size=size, incarnation=incarnation),
+            options=self.options._replace(initial_size=size, incarnation=incarnation),
             store_options=STORE,
             on_failure=self.failures.append,
             source=source,

@@ -33,7 +33,7 @@ class RealMembers(Members):
 
     def __init__(self, root: Path, options: ReplicaOptions = OPTIONS) -> None:
         super().__init__(root)
-        self._options = options
+        self.options = options
         self._peers: dict[str, Peers] = {}
 
     async def start(self, *names: str, size: int = 3, incarnation: bytes = b"") -> None:

@@ -12,7 +12,7 @@ from orderbook.book import OrderCount
 from orderbook.protocol import fields as f
 from orderbook.protocol import patterns
 from orderbook.protocol.fields import NoParameters, Reading
-from orderbook.server.api.calls import Call, Response, Route
+from orderbook.server.api.calls import INDEX_HEADER, Call, Response, Route
 from orderbook.server.api.errors import ApiError
 from raftgroup.archive import ownership
 from raftgroup.archive.bucket import ArchiveError, Reason
@@ -56,7 +56,7 @@ async def promote(call: Call[NoParameters, NoParameters, Promotion]) -> Response
 
 
 async def demote(call: Call[NoParameters, NoParameters, None]) -> Response:
-    return Response(_demotion(await _archiver(call).demote(call.principal.name)))
+    return _indexed(_demotion(await _archiver(call).demote(call.principal.name)))
 
 
 async def undemote(call: Call[NoParameters, NoParameters, None]) -> Response:
@@ -65,7 +65,7 @@ async def undemote(call: Call[NoParameters, NoParameters, None]) -> Response:
         await ownership.propose(replica, EntryType.UNDEMOTE, b"", call.principal.name)
     else:
         await _archiver(call).undemote(call.principal.name)
-    return Response({"index": replica.state.index})
+    return _indexed({"index": replica.state.index})
 
 
 async def check(call: Call[NoParameters, NoParameters, None]) -> Response:
@@ -81,7 +81,11 @@ async def abandon(call: Call[NoParameters, NoParameters, Abandonment]) -> Respon
     if archiver is not None and archiver.bucket.url == url:
         raise ApiError(409, "archive_refused", f"first remove or change archive.url = {url!r} on all members")
     await ownership.abandon(replica, url, call.principal.name)
-    return Response({"index": replica.state.index})
+    return _indexed({"index": replica.state.index})
+
+
+def _indexed(document: dict[str, Any]) -> Response:
+    return Response(document, headers={INDEX_HEADER: str(document["index"])})
 
 
 def _archiver(call: Call[Any, Any, Any]) -> Archiver:

@@ -33,6 +33,9 @@ _UNITS = {
     "leading": "0 or 1",
     "pending": "0 or 1",
     "standby": "0 or 1",
+    "demoted": "0 or 1",
+    "fenced": "0 or 1",
+    "forced": "0 or 1",
     "ratio": "0 to 1",
     "info": "1",
 }
