@@ -25,6 +25,7 @@ DECIMAL = r"^[0-9]+(\.[0-9]+)?$"
 MEMBER_ID = f"^({up_to((1 << 63) - 1)})$"
 AMOUNT = f"^(0|{up_to(MAX_AMOUNT)})$"
 CLIENT_ORDER_ID = r"^[A-Za-z0-9.:/_-]{1,36}$"
+REFERENCE = r"^[ -~]{1,128}$"
 CURSOR = r"^[1-9][0-9]{0,15},[1-9][0-9]{0,15}$"
 SEQUENCE = r"^[0-9]{1,18},[0-9]{1,18}$"
 NODE_NAME = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
@@ -33,6 +34,8 @@ HOST_NAME = r"^[A-Za-z0-9_]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9_])?$"
 ORIGIN = r"^https?://([a-z0-9.-]+|\[[0-9a-f:]+\])(:[0-9]{1,5})?$"
 COLLECTOR = r"^https?://[^\s/?#@]+(/[^\s?#]*)?$"
 ARCHIVE = r"^((s3|gs|az)://[^\s/?#@]+(/[^\s?#]*)?|file:///[^?#]+)$"
+PUBLIC_KEY = r"^[0-9a-f]{64}$"
+DEMOTION_TOKEN = r"^([1-9][0-9]{0,18}-[0-9a-f]{16})?$"
 
 LOOPBACK = ("127.0.0.1", "::1", "localhost")  # the names of this machine
 
@@ -44,6 +47,7 @@ MEANINGS = {
     MEMBER_ID: "expected a whole number from 1 to 2^63-1",
     AMOUNT: f"expected a whole number of the asset's smallest units, up to {MAX_AMOUNT}, as a string",
     CLIENT_ORDER_ID: "expected 1 to 36 characters from A-Z a-z 0-9 . : / _ -",
+    REFERENCE: "expected 1 to 128 ASCII characters from space to ~",
     CURSOR: "expected id,arrival",
     SEQUENCE: "expected a sequence, index,ordinal",
     NODE_NAME: "expected lower-case letters, digits, - and ., with a letter or digit at both ends",
@@ -51,6 +55,8 @@ MEANINGS = {
     ORIGIN: "expected http://host:port or https://host:port, in lower case and without a path",
     COLLECTOR: "expected the base URL of a collector, such as http://host:4318",
     INCARNATION: "expected 32 lower-case hexadecimal digits, or nothing",
+    PUBLIC_KEY: "expected a public key of 64 lower-case hexadecimal digits",
+    DEMOTION_TOKEN: "expected the token of a demotion, such as 5012-00c0ffee12345678",
 }
 
 

@@ -13,9 +13,12 @@ from pydantic import Field, create_model
 from orderbook import book
 from orderbook.book import (
     RejectReason,
+    TransferStatus,
+    TransferType,
 )
 from orderbook.book.raw_events import AMOUNT_FIELDS, LAYOUTS, Layout, enum_in
 from orderbook.protocol import fields as f
+from orderbook.protocol.archive_responses import Forced, GroupArchive, GroupBootstrap, GroupDemotion, GroupOrigin
 from raftgroup.storage import Health
 
 ERROR_CODES = (
@@ -23,7 +26,8 @@ ERROR_CODES = (
     "body_too_large", "unsupported_media_type", "unknown_pair", "unknown_order", "unknown_member", "rejected",
     "key_reused", "not_leader", "membership_rejected", "transfer_rejected", "not_transferred",
     "recovery_refused", "snapshot_failed", "unavailable", "outcome_unknown", "upgrade_required", "internal",
-    "too_many_requests", "not_standby", "no_accounts", "no_history",
+    "too_many_requests", "not_standby", "no_accounts", "no_history", "demoted", "promotion_refused", "fenced",
+    "no_archive", "archive_refused",
 )  # fmt: skip
 
 
@@ -44,6 +48,7 @@ class Error(f.Document):
     problems: tuple[Problem, ...] = ()
     index: f.Index = 0
     events: tuple[dict[str, Any], ...] = ()
+    incarnation: Annotated[str, Field(description="that rejected a transfer")] = ""
 
 
 class ErrorResponse(f.Document):
@@ -76,7 +81,8 @@ _DESCRIPTIONS = {
     "linked_order_id": "the other order, if one cancels the other",
     "bid_trader": _OWNER,
     "ask_trader": _OWNER,
-    "trade_id": "counts the fills of the pair",
+    "trade_id": "counts the fills of the pair, and skips ahead after a takeover",
+    "transfer_ms": "the `time_ms` that the caller gave the transfer",
 }
 
 
@@ -209,7 +215,7 @@ class FinishedOrdersResponse(f.Document):
 
 
 class Balance(f.Document):
-    """`held` is reserved for open orders."""
+    """`held` is reserved for open orders and withdrawals."""
 
     asset: f.Asset
     decimals: f.Decimals
@@ -223,30 +229,58 @@ class BalancesResponse(f.Document):
     index: f.Index
     trader: f.Name
     balances: list[Balance]
-    next_transfer: Annotated[int, Field(ge=1, description="the `number` for the next deposit or withdrawal")]
+
+
+Incarnation = Annotated[str, Field(description="that answered, in hexadecimal; if it changes, a wallet must reconcile")]
+
+
+class TransferExecuted(Executed):
+    """The events are `transferred`, or with status 200 one `transfer_repeated`."""
+
+    incarnation: Incarnation
+
+
+class Withdrawal(f.Document):
+    """An open request for a withdrawal."""
+
+    reference: f.Reference
+    trader: f.Name
+    asset: f.Asset
+    amount: f.Amount
+    time_ms: int
+    sequence: f.Sequence
+    payable: Annotated[bool, Field(description="the request survives every takeover, so a wallet may pay it out")]
+
+
+class WithdrawalsResponse(f.Document):
+    """The open requests, oldest first."""
+
+    index: f.Index
+    incarnation: Incarnation
+    withdrawals: list[Withdrawal]
+    more: Annotated[bool, Field(description="true if there are more; request them with `after` the last sequence")]
 
 
 class Transfer(f.Document):
-    """A deposit or withdrawal, and the balance after it."""
+    """`withdrawal` is the open request while the status is `held`."""
 
-    number: int
-    asset: f.Asset
-    amount: f.Amount
-    is_deposit: bool
-    free: f.Amount
-    held: f.Amount
+    reference: f.Reference
+    type: _names(TransferType)  # type: ignore[valid-type]
+    status: _names(TransferStatus)  # type: ignore[valid-type]
     time_ms: int
+    withdrawal: Withdrawal | None
 
 
-class TransfersResponse(f.Document):
-    """The last 1,000 transfers, oldest first."""
+class TransferResponse(f.Document):
+    """`transfer` is null if the reference is unknown or forgotten."""
 
     index: f.Index
-    transfers: list[Transfer]
+    incarnation: Incarnation
+    transfer: Transfer | None
 
 
 class Asset(f.Document):
-    """`supply` is deposits minus withdrawals."""
+    """`supply` is deposits minus settled withdrawals, and is below 2^62 units."""
 
     asset: f.Asset
     decimals: f.Decimals
@@ -261,7 +295,7 @@ class AssetsResponse(f.Document):
 
 
 class LawsResponse(f.Document):
-    """Without violations, the balances add up to the supply, none is negative, and holds match the open orders."""
+    """Without violations, the balances add up to the supply, none is negative, and holds match what is open."""
 
     index: f.Index
     violations: list[str]
@@ -337,6 +371,7 @@ class Limits(f.Document):
     rate_window_ms: f.Window
     max_stops: f.Limit
     finished_kept: int
+    reference_days: int
 
 
 class ConfigurationResponse(f.Document):
@@ -419,70 +454,6 @@ class LogTimeResponse(f.Document):
     first_expiry_ms: int | None
 
 
-class ArchiveProblem(f.Document):
-    """The last failure of this node with an archive."""
-
-    reason: Literal["unavailable", "denied", "foreign", "empty", "gap", "damaged", "unknown_version", "out_of_range"]
-    message: str
-
-
-class ArchiveGap(f.Document):
-    """Entries that the archive lacks, and the log time at which it continues."""
-
-    first: f.Index
-    last: f.Index
-    time_ms: int
-
-
-class GroupArchive(f.Document):
-    """The archive of this group. It is complete up to `index` and `time_ms`, except for its gaps."""
-
-    url: str
-    interval: float
-    index: f.Index
-    time_ms: int
-    snapshot_index: f.Index
-    lag_entries: int
-    lag_seconds: Annotated[float, Field(description="age of the oldest change that is not archived")]
-    writer: str | None
-    overflowed: Annotated[bool, Field(description="this member lacks entries that are not archived")]
-    gaps: int
-    last_gap: ArchiveGap | None
-    problem: ArchiveProblem | None
-
-
-class GroupBootstrap(f.Document):
-    """This node replays the archive of another group, which ends at `archive_index`. It has applied `index`."""
-
-    mode: Literal["restore", "standby"]
-    url: str
-    index: f.Index
-    time_ms: int
-    archive_index: f.Index
-    promoting: bool
-    problem: ArchiveProblem | None
-
-
-class GroupOrigin(f.Document):
-    """The state of another group from which this one started. It has none of that group's later entries."""
-
-    mode: Literal["restore", "standby"]
-    incarnation: str
-    index: f.Index
-    time_ms: int
-    state_hash: str
-    promoted_by: str | None
-    promoted_ms: int | None
-    lost_entries: Annotated[int | None, Field(description="a lower bound, or null if none is known")]
-
-
-class PromotionResponse(f.Document):
-    """The standby has become a group with this incarnation."""
-
-    incarnation: str
-    origin: GroupOrigin
-
-
 class VersionRaise(f.Document):
     """The leader will activate this version of the matching rules. Then older programs can't run the group."""
 
@@ -527,6 +498,9 @@ class GroupResponse(f.Document):
     version_supported: int
     version_raise: Annotated[VersionRaise | None, Field(description="null except on the leader")]
     accounts: f.AccountsName
+    awaits_resume: Annotated[
+        bool, Field(description="after a takeover: no orders and no payouts until /v1/takeover/resume")
+    ] = False
     engine: Annotated[Literal["compiled", "interpreted"], Field(description="form of this node's matching engine")]
     book_filled: Annotated[
         float, Field(description="used share of the memory for open orders; new orders are rejected from 1 on")
@@ -538,6 +512,9 @@ class GroupResponse(f.Document):
     archive: GroupArchive | None
     bootstrap: GroupBootstrap | None
     origin: GroupOrigin | None
+    demotion: GroupDemotion | None
+    forced: Forced
+    safe_index: Annotated[int, Field(ge=0, description="entries up to it survive every takeover that is not forced")]
 
 
 class MembershipResponse(f.Document):
@@ -556,6 +533,7 @@ class RecoveryResponse(f.Document):
     """This node continues as the only member, with a new incarnation."""
 
     incarnation: Annotated[str, Field(description="the new incarnation, in hexadecimal")]
+    forced: Forced
 
 
 class SnapshotResponse(f.Document):

@@ -17,7 +17,8 @@ from typing import Any
 
 from orderbook.client.backend import Document
 from orderbook.client.errors import ApiRejected, CommandRejected
-from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
+from raftgroup.sessions.errors import GroupError, OutcomeUnknown, RequestRejected, Unavailable
+from raftgroup.sessions.state import Outcome
 
 RETRY_MS = 1_000
 NO_HISTORY = "no_history"
@@ -81,6 +82,7 @@ _REJECTIONS = {
     "insufficient_funds": "Account has insufficient balance for requested action.",
     "would_cross": "Order would immediately match and take.",
     "would_trigger": "Order would trigger immediately.",
+    "awaits_resume": "Market is closed.",
     "halted": "Market is closed.",
     "pair_halted": "Market is closed.",
     "trader_suspended": "This action is disabled on this account.",
@@ -108,6 +110,8 @@ def translate(error: GroupError) -> SpotError:
         if error.reason == "over_budget":
             return SpotError(Code.TOO_MANY_REQUESTS, "the trader's budget is used up", 429, retry_ms=RETRY_MS)
         return unavailable(error.reason)
+    if isinstance(error, RequestRejected) and error.outcome is Outcome.DEMOTED:
+        return unavailable("demoted")
     if isinstance(error, CommandRejected):
         return _rejection(error.reason, f"rejected: {error}")
     if isinstance(error, ApiRejected) and error.status == 422:

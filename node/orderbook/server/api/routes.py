@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orderbook.protocol import fields, responses
+from orderbook.protocol import archive_responses, fields, responses
 from orderbook.server.api import accounts, admin, archive, group, market, orders
 from orderbook.server.api.calls import Route
 from orderbook.server.api.history import HISTORY_ROUTES
@@ -10,6 +10,7 @@ from raftgroup.roles import Role
 
 _NO_ORDER = "The order is neither open nor among the finished orders that are kept."
 _NO_ACCOUNTS = "The group has no accounts."
+_TRANSFER_EXECUTED = {200: responses.TransferExecuted, 201: responses.TransferExecuted}
 
 ROUTES: tuple[Route, ...] = (
     Route(
@@ -157,21 +158,11 @@ ROUTES: tuple[Route, ...] = (
         missing=_NO_ACCOUNTS,
     ),
     Route(
-        "GET",
-        "/v1/transfers",
-        "List the last deposits and withdrawals of a trader",
-        accounts.list_transfers,
-        {200: responses.TransfersResponse},
-        role=Role.WRITER,
-        query_model=fields.TraderReading,
-        missing=_NO_ACCOUNTS,
-    ),
-    Route(
         "POST",
         "/v1/deposits",
         "Add to the balance of a trader",
         accounts.deposit,
-        {200: responses.Executed, 201: responses.Executed},
+        _TRANSFER_EXECUTED,
         role=Role.ADMIN,
         body=accounts.NewTransfer,
         keyed=True,
@@ -180,13 +171,66 @@ ROUTES: tuple[Route, ...] = (
     Route(
         "POST",
         "/v1/withdrawals",
-        "Take from the free balance of a trader",
-        accounts.withdraw,
-        {200: responses.Executed, 201: responses.Executed},
+        "Request a withdrawal, which holds its amount",
+        accounts.request_withdrawal,
+        _TRANSFER_EXECUTED,
         role=Role.ADMIN,
         body=accounts.NewTransfer,
         keyed=True,
         executes=True,
+    ),
+    Route(
+        "GET",
+        "/v1/withdrawals",
+        "List the open requests for withdrawals",
+        accounts.list_withdrawals,
+        {200: responses.WithdrawalsResponse},
+        role=Role.WRITER,
+        query_model=accounts.WithdrawalsReading,
+        missing=_NO_ACCOUNTS,
+    ),
+    Route(
+        "POST",
+        "/v1/withdrawals/settle",
+        "Remove the amount that a request holds, because it is paid out",
+        accounts.settle_withdrawal,
+        _TRANSFER_EXECUTED,
+        role=Role.ADMIN,
+        body=accounts.Decision,
+        keyed=True,
+        executes=True,
+    ),
+    Route(
+        "POST",
+        "/v1/withdrawals/void",
+        "Free the amount that a request holds",
+        accounts.void_withdrawal,
+        _TRANSFER_EXECUTED,
+        role=Role.ADMIN,
+        body=accounts.Decision,
+        keyed=True,
+        executes=True,
+    ),
+    Route(
+        "POST",
+        "/v1/moves",
+        "Move amounts between accounts",
+        accounts.move,
+        _TRANSFER_EXECUTED,
+        role=Role.ADMIN,
+        body=accounts.NewMove,
+        keyed=True,
+        executes=True,
+    ),
+    Route(
+        "GET",
+        "/v1/transfer",
+        "Get a transfer by its reference, or wait until a withdrawal is payable",
+        accounts.get_transfer,
+        {200: responses.TransferResponse},
+        role=Role.ADMIN,
+        query_model=accounts.TransferReading,
+        missing=_NO_ACCOUNTS,
     ),
     Route(
         "GET",
@@ -318,6 +362,16 @@ ROUTES: tuple[Route, ...] = (
     ),
     Route(
         "POST",
+        "/v1/takeover/resume",
+        "Allow orders and payouts again after a recovery, a restore or a promotion; halts stay",
+        admin.resume_after_takeover,
+        {200: responses.Executed},
+        role=Role.ADMIN,
+        keyed=True,
+        executes=True,
+    ),
+    Route(
+        "POST",
         "/v1/suspend",
         "Suspend a trader: reject its new orders and amendments",
         admin.suspend,
@@ -404,17 +458,54 @@ ROUTES: tuple[Route, ...] = (
         {200: responses.RecoveryResponse},
         role=Role.ADMIN,
         body=group.Recovery,
-        errors=(409,),
+        errors=(409, 504),
     ),
     Route(
         "POST",
         "/v1/group/promote",
         "Promote a standby: start a new incarnation from its state",
         archive.promote,
-        {200: responses.PromotionResponse},
+        {200: archive_responses.PromotionResponse},
         role=Role.ADMIN,
         body=archive.Promotion,
         body_optional=True,
+        errors=(409, 504),
+    ),
+    Route(
+        "POST",
+        "/v1/group/demotion",
+        "Freeze the group, archive it to its end, and return the token for a promotion",
+        archive.demote,
+        {200: archive_responses.Demotion},
+        role=Role.ADMIN,
+        errors=(409, 504),
+    ),
+    Route(
+        "DELETE",
+        "/v1/group/demotion",
+        "Let a demoted group execute commands again, unless its archive has a fence",
+        archive.undemote,
+        {200: archive_responses.ChangeResponse},
+        role=Role.ADMIN,
+        errors=(409, 504),
+    ),
+    Route(
+        "POST",
+        "/v1/group/archive/check",
+        "Read the newest chain of the archive, and begin a new one if it has a hole",
+        archive.check,
+        {200: archive_responses.ArchiveCheckResponse},
+        role=Role.ADMIN,
+        errors=(409, 504),
+    ),
+    Route(
+        "POST",
+        "/v1/group/archive/abandon",
+        "Give up the place of the archive without leaving a fence there",
+        archive.abandon,
+        {200: archive_responses.ChangeResponse},
+        role=Role.ADMIN,
+        body=archive.Abandonment,
         errors=(409, 504),
     ),
     Route(
