@@ -93,7 +93,7 @@ class Ownership:
             raise ArchiveError(Reason.FOREIGN, message)
         new = Branch(await claim(bucket, _own(replica), await self._predecessors(replica)), bucket.url, self.public_key)
         if old is not None:
-            new = replace(new, parent_url=old.url, parent_key=old.public_key)
+            new = replace(new, parent_url=old.url, parent_key=old.public_key, has_moved=True)
         await change(replica, Claimed(new))
 
     async def _leave(self, replica: Replica, branch: Branch, following: Branch) -> None:

@@ -42,7 +42,7 @@ class Branch(Struct, frozen=True):
 
     The entries up to the index ``shared`` are those of the incarnation ``parent``. After a recovery, they are at the
     same place. After a restore, a promotion or a change of the place, they are at ``parent_url``, signed with
-    ``parent_key``.
+    ``parent_key``. Only after a change of the place (``has_moved``) does the log continue without an unused index.
     """
 
     incarnation: str
@@ -53,6 +53,7 @@ class Branch(Struct, frozen=True):
     shared: int = 0
     parent_url: str = ""
     parent_key: str = ""
+    has_moved: bool = False
 
 
 class Position(Struct, frozen=True, array_like=True):
