@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 import uvloop
 
 from orderbook import AsyncClient
+from orderbook.addons.history.archives import Archives
 from orderbook.addons.history.database import Database
 from orderbook.addons.history.follower import Follower
 from orderbook.addons.history.source import Source
@@ -46,7 +47,7 @@ async def trade(running: Running) -> int:
 
 
 async def catch_up(running: Running, name: str, last: int) -> str:
-    source = Source(running.runtime, AsyncClient(running.api.addresses, http=running.http), None)
+    source = Source(running.runtime, AsyncClient(running.api.addresses, http=running.http), Archives([]))
     with closing(Database(name)) as database:
         follower, began = Follower(running.runtime, source, database), time.monotonic()
         following = running.runtime.spawn(follower.run(), "follow")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+from functools import partial
 from pathlib import Path
 from typing import Annotated
 
@@ -22,19 +23,27 @@ DatabaseName = Annotated[
 KeyFile = Annotated[
     Path | None, typer.Option(envvar="ORDERBOOK_KEY_FILE", help="File with the group's key, instead of ORDERBOOK_KEY.")
 ]
-Archive = Annotated[
-    str | None, typer.Option(envvar="ORDERBOOK_ARCHIVE__URL", metavar="URL", help="Archive to catch up from.")
-]
 ArchiveCredentials = Annotated[
-    Path | None, typer.Option(envvar="ORDERBOOK_ARCHIVE__CREDENTIALS", metavar="DIR", help="As for a node.")
+    list[Path] | None,
+    typer.Option(
+        envvar="ORDERBOOK_ARCHIVE__CREDENTIALS",
+        metavar="DIR",
+        help="As for a node. Repeat it if the archives of earlier groups need others.",
+    ),
+]
+SkipArchive = Annotated[
+    list[str] | None,
+    typer.Option(
+        envvar="ORDERBOOK_SKIP_ARCHIVE", metavar="URL", help="Accept a gap instead of waiting for this archive."
+    ),
 ]
 
 
 def history(
     database: DatabaseName = "history.sqlite",
     key_file: KeyFile = None,
-    archive: Archive = None,
     archive_credentials: ArchiveCredentials = None,
+    skip_archive: SkipArchive = None,
     host: Annotated[str, typer.Option(help="Address to listen on; * for all.")] = "127.0.0.1",
     port: Annotated[int, typer.Option(help="Port for the queries of nodes.", min=0, max=65535)] = 7480,
     probe_port: Annotated[int, typer.Option(help="Port for probes and metrics.", min=0, max=65535)] = 9465,
@@ -45,24 +54,28 @@ def history(
     tls_ca: Annotated[Path | None, typer.Option(envvar="ORDERBOOK_TLS__CA", help="CA certificates of peers.")] = None,
     node: Nodes = DEFAULT_NODES,
 ) -> None:
-    """Write trades, orders and candles into a database.
+    """Write trades, orders, candles and transfers into a database.
 
-    It needs the group's key and the role admin. Nodes with its address in history.url serve /v1/history.
+    It needs the group's key and the role admin. Nodes with its address in history.url serve /v1/history. It reads
+    older entries from the archives that the group names.
 
     Exit codes: 0 stopped, 1 failed, 2 invalid arguments.
 
     Example: ORDERBOOK_KEY=secret-of-the-group orderbook history --database history.sqlite
     """
     # Importing SQLAlchemy would delay the help of all commands.
+    from orderbook.addons.history.archives import Archives
     from orderbook.addons.history.database import Database, DatabaseError
     from orderbook.addons.history.process import HistorySetup, run
 
     tls = CredentialFiles(tls_certificate, tls_key, tls_ca)
     if any(tls) and not (tls_certificate and tls_key and tls_ca):
         raise typer.BadParameter("--tls-certificate, --tls-key and --tls-ca must be set together")
-    nodes, key, bucket = parse_nodes(node), _group_key(key_file), _bucket(archive, archive_credentials)
+    nodes, key = parse_nodes(node), _group_key(key_file)
+    stores = [partial(_bucket, directory) for directory in archive_credentials or (None,)]
+    archives = Archives(stores, [_archive_url(url) for url in skip_archive or ()])
     try:
-        setup = HistorySetup(nodes, used_credentials(), Database(database), bucket, key, tls, host, port, probe_port)
+        setup = HistorySetup(nodes, used_credentials(), Database(database), archives, key, tls, host, port, probe_port)
         succeeded = uvloop.run(run(setup))
     except (CredentialError, DatabaseError) as error:
         raise typer.BadParameter(str(error)) from error
@@ -81,11 +94,13 @@ def _group_key(file: Path | None) -> str:
     return key
 
 
-def _bucket(url: str | None, credentials: Path | None) -> Bucket | None:
-    if url is None:
-        return None
+def _archive_url(url: str) -> str:
     if not re.fullmatch(patterns.ARCHIVE, url):
-        raise typer.BadParameter(f"--archive: {patterns.MEANINGS[patterns.ARCHIVE]}, not {url!r}")
+        raise typer.BadParameter(f"--skip-archive: {patterns.MEANINGS[patterns.ARCHIVE]}, not {url!r}")
+    return url.rstrip("/")
+
+
+def _bucket(credentials: Path | None, url: str) -> Bucket:
     from raftgroup.archive.object_store import ObjectStoreBucket
 
     return ObjectStoreBucket(url, credentials)

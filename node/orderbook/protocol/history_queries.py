@@ -70,7 +70,15 @@ class Orders(Struct, frozen=True, tag=True):
     finished: bool | None = None
 
 
-Query = Status | Fills | Aggregates | Candles | Statistics | Orders
+class Transfers(Struct, frozen=True, tag=True):
+    """Transfers have no ids, so the page must not have ``from_id``."""
+
+    page: Page
+    trader: str | None = None
+    reference: str | None = None
+
+
+Query = Status | Fills | Aggregates | Candles | Statistics | Orders | Transfers
 
 
 class Request(Struct, frozen=True):

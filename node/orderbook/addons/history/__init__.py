@@ -1,13 +1,14 @@
-"""The history of a group in a SQL database: trades, orders and candles. docs/history.md describes its use.
+"""The history of a group in a SQL database: trades, orders, candles and transfers. See docs/history.md.
 
     group, archive ──► source ──► writer ──► database ──► reader ──► node ──► client
 
 ============  ===================================================================================
-``records``   how events become trades, orders and candles; no I/O
+``records``   how events become trades, orders, candles and transfers; no I/O
 ``database``  the tables, and all that differs between SQLite and PostgreSQL
 ``writer``    the transactions that write each entry exactly once
 ``reader``    the answers to queries
-``source``    the events of whole entries, from the feed of an ``AsyncClient`` or from the archive
+``archives``  finds the objects for an index, also at the places of earlier groups
+``source``    the events of whole entries, from the feed of an ``AsyncClient`` or from the archives
 ``follower``  connects source and writer: retries, and new incarnations
 ``process``   runs these parts, and serves the queries of nodes, probes and metrics
 ============  ===================================================================================

@@ -13,7 +13,7 @@ import sqlalchemy as sql
 from sqlalchemy import Column, Connection, Dialect, Engine, Index, Table, exc
 from sqlalchemy.dialects import postgresql, sqlite
 
-from orderbook.addons.history.records import Order, Position, Trade
+from orderbook.addons.history.records import Order, Position, Trade, Transfer
 from orderbook.protocol.candles import Candle
 
 SCHEMA_VERSION = 1
@@ -55,8 +55,8 @@ class _Sum(sql.TypeDecorator[int]):
         return None if value is None else int(value)
 
 
-class _TraderName(sql.TypeDecorator[str]):
-    """Any text. PostgreSQL rejects the character NUL, so it is escaped as in a URL."""
+class _AnyText(sql.TypeDecorator[str]):
+    """Text from clients. PostgreSQL rejects the character NUL, so it is escaped as in a URL."""
 
     impl = sql.Text
     cache_ok = True
@@ -70,6 +70,7 @@ class _TraderName(sql.TypeDecorator[str]):
 
 TABLES = sql.MetaData()
 _TYPES: dict[type, Any] = {int: sql.BigInteger, str: sql.Text, bool: sql.Boolean, bytes: sql.LargeBinary}
+_FROM_CLIENTS = ("trader", "bid_trader", "ask_trader", "author", "reason")
 
 
 def _table(name: str, fields: dict[str, Any], key: int, sums: Sequence[str] = ()) -> Table:
@@ -77,7 +78,7 @@ def _table(name: str, fields: dict[str, Any], key: int, sums: Sequence[str] = ()
     columns: list[Column[Any]] = []
     for place, (field, hint) in enumerate(fields.items()):
         kind, *optional = get_args(hint) or (hint,)
-        stored = _Sum if field in sums else _TraderName if field.endswith("trader") else _TYPES[kind]
+        stored = _Sum if field in sums else _AnyText if field in _FROM_CLIENTS else _TYPES[kind]
         columns.append(Column(field, stored, primary_key=place < key, nullable=bool(optional), autoincrement=False))
     return Table(name, TABLES, *columns)
 
@@ -87,6 +88,8 @@ GAPS = _table("gaps", {"first": int, "last": int, "reason": str}, key=1)
 ENTRIES = _table("entries", {"log_index": int, "time_ms": int, "events": bytes}, key=1)
 TRADES = _table("trades", get_type_hints(Trade), key=2, sums=["aggregate_quantity"])
 LOST_TRADES = _table("lost_trades", {"incarnation": str, **get_type_hints(Trade)}, key=0, sums=["aggregate_quantity"])
+TRANSFERS = _table("transfers", get_type_hints(Transfer), key=2)
+LOST_TRANSFERS = _table("lost_transfers", {"incarnation": str, **get_type_hints(Transfer)}, key=0)
 ORDERS = _table("orders", get_type_hints(Order), key=2, sums=["value", "fee", "ticks"])
 CANDLES = _table(
     "candles",
@@ -104,6 +107,9 @@ for _rows, *_names in (
     (ORDERS, "trader"),
     (ORDERS, "trader", "id"),
     (ORDERS, "trader", "client_order_id"),
+    (TRANSFERS, "trader"),
+    (TRANSFERS, "reference"),
+    (TRANSFERS, "time_ms"),
 ):
     Index("_".join([_rows.name, "by", *_names]), *_rows.c[(*_names, "log_index", "ordinal")])
 Index("unfinished_orders", ORDERS.c.id, sqlite_where=~ORDERS.c.finished, postgresql_where=~ORDERS.c.finished)

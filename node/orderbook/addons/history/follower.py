@@ -4,11 +4,11 @@ A recovery or a restore gives the group a new incarnation, which may lack the en
 back to the last entry that both logs provably share. Each of these proves that all entries up to an index are shared:
 
 - the origin of a restored group,
-- the branches of the archive,
+- the branches of the archives, through any number of recoveries, restores and promotions,
 - a fill in the state of the group that is also in the history,
 - an entry of the new log with the same index, time and events as in the history.
 
-Without any proof, the database may belong to another group. If it has orders, it stays unchanged.
+Without any proof, the database may belong to another group. If it has orders or transfers, it stays unchanged.
 """
 
 from __future__ import annotations
@@ -26,7 +26,6 @@ from orderbook.client.errors import ApiRejected
 from orderbook.protocol.market_data import Reset, SubscriptionRejected
 from orderbook.protocol.responses import GroupResponse
 from raftgroup.archive.bucket import ArchiveError
-from raftgroup.archive.catalog import lineage
 from raftgroup.backoff import Backoff
 from raftgroup.runtime import Conditions, Runtime
 from raftgroup.sessions.errors import GroupError, Unavailable
@@ -118,10 +117,11 @@ class Follower:
         if origin is not None and origin.incarnation == old:
             return min(end, origin.index)
         fills = await self._source.client.query(Fills(None))
-        shared = await self._database.write(writer.last_shared_fill, fills)
-        if self._source.archive is not None:
-            shared = max(shared, lineage(await self._source.archive.branches(), new).get(old, 0))
-        async with aclosing(self._source.batches(new, min(shared, end))) as batches:
+        by_fill = await self._database.write(writer.last_shared_fill, fills)
+        shared = max(by_fill, await self._source.archives.shared_index(status, old))
+        if shared >= end:
+            return end
+        async with aclosing(self._source.batches(new, shared)) as batches:  # a survivor has more than the archive had
             async for batch in batches:
                 equal = await self._database.write(writer.count_shared_entries, batch.entries)
                 if equal:

@@ -19,6 +19,7 @@ from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, Metric, Pr
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 
 from orderbook.addons.history import reader
+from orderbook.addons.history.archives import Archives
 from orderbook.addons.history.database import Database, DatabaseError
 from orderbook.addons.history.follower import Follower
 from orderbook.addons.history.source import Source
@@ -27,7 +28,6 @@ from orderbook.client.credentials import ClientCredentials
 from orderbook.protocol import history_queries as queries
 from orderbook.server import logs
 from orderbook.server.credentials import CredentialFiles, CredentialWatcher, load
-from raftgroup.archive.bucket import Bucket
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.network.http_server import HttpServer, JsonResponse, mark_authenticated
 from raftgroup.runtime import Runtime
@@ -39,7 +39,7 @@ class HistorySetup(NamedTuple):
     nodes: list[str]
     credentials: ClientCredentials
     database: Database
-    archive: Bucket | None
+    archives: Archives
     group_key: str
     tls: CredentialFiles
     host: str
@@ -142,7 +142,7 @@ async def run(setup: HistorySetup) -> bool:
         stack.callback(certificates.close)
         certificates.start()
         client = await stack.enter_async_context(AsyncClient(setup.nodes, credentials=setup.credentials))
-        follower = Follower(runtime, Source(runtime, client, setup.archive), database)
+        follower = Follower(runtime, Source(runtime, client, setup.archives), database)
         logs.set_up("auto", "history", lambda: {"index": follower.position.log_index})
         nodes = HttpServer(runtime, query_application(follower, database, setup.group_key), certificates.peer_server)
         probes = HttpServer(runtime, probe_application(runtime, follower, database))

@@ -9,8 +9,8 @@ from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Select, Table, func, select, tuple_, union_all
 
-from orderbook.addons.history.database import CANDLES, ENTRIES, GAPS, ORDERS, POSITION, TRADES
-from orderbook.addons.history.records import Order, Position, Trade
+from orderbook.addons.history.database import CANDLES, ENTRIES, GAPS, ORDERS, POSITION, TRADES, TRANSFERS
+from orderbook.addons.history.records import Order, Position, Trade, Transfer
 from orderbook.protocol import history_queries as queries
 from orderbook.protocol.candles import END_OF_TIME, INTERVALS, SECOND, Candle, cover, series
 
@@ -55,6 +55,9 @@ def _answer(connection: Connection, query: queries.Query, now_ms: int) -> Docume
             wanted = _equal(ORDERS, query, "trader", "pair", "id", "client_order_id", "finished")
             rows, more = _page(connection, ORDERS, query.page, [wanted])
             return {"orders": [Order(*row).document() for row in rows], "more": more}
+        case queries.Transfers():
+            rows, more = _page(connection, TRANSFERS, query.page, [_equal(TRANSFERS, query, "trader", "reference")])
+            return {"transfers": [Transfer(*row).document() for row in rows], "more": more}
         case queries.Candles():
             return {"candles": _candles(connection, query, now_ms)}
         case queries.Statistics():

@@ -1,4 +1,4 @@
-"""How events become trades, orders and candles. No I/O. The fields of the records are the columns of their tables.
+"""How events become trades, orders, candles and transfers. No I/O. The fields of a record are the columns of its table.
 
 An order changes with its events until it has a ``report``. From then on only reports change it, because the other
 events lack its hidden quantity.
@@ -16,7 +16,7 @@ from msgspec.structs import asdict, replace
 
 from orderbook.book import constants as c
 from orderbook.book.enums import Execution, Side
-from orderbook.book.events import Accepted, Amended, Cancelled, Expired, Fill, Report
+from orderbook.book.events import Accepted, Amended, Cancelled, Expired, Fill, Report, Transferred
 from orderbook.book.raw_events import typed
 from orderbook.protocol.candles import NO_TRADES, SECOND, STORED, Candle
 from raftgroup.state_machine import RawEvent
@@ -157,6 +157,40 @@ class Order(Struct):
             "fee": str(self.fee),
             "funds": None if self.funds is None else str(self.funds),
         }
+
+
+class Transfer(NamedTuple):
+    """One step of a transfer for one trader: the fields of an event ``transferred``. Amounts are in units."""
+
+    log_index: int
+    ordinal: int
+    time_ms: int
+    trader: str
+    reference: str
+    type: str
+    status: str
+    asset: str
+    amount: int
+    is_credit: bool
+    free: int
+    held: int
+    transfer_ms: int
+    author: str
+    reason: str
+
+    def document(self) -> dict[str, Any]:
+        document = self._asdict()
+        sequence = [document.pop("log_index"), document.pop("ordinal")]
+        return document | {"sequence": sequence, **{name: str(document[name]) for name in ("amount", "free", "held")}}
+
+
+def transfers_of(entry: Entry) -> Iterator[Transfer]:
+    for ordinal, event in enumerate(entry.events):
+        if event[0] == c.TRANSFERRED:
+            step = typed(event, (entry.log_index, ordinal))
+            assert isinstance(step, Transferred)
+            fields = {name: getattr(step, name) for name in Transfer._fields[2:]}
+            yield Transfer(*step.sequence, **fields | {"type": step.type.value, "status": step.status.value})
 
 
 # --- trades and candles -----------------------------------------------------------------------------------------------

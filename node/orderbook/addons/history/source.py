@@ -1,27 +1,30 @@
-"""The events of a group as batches of whole entries: from a node's feed, or from the archive if no node has them.
+"""The events of a group as batches of whole entries: from a node's feed, or from the archives if no node has them.
 
-Entries are reported as missing only if they are gone for good. If the archive fails or is behind, that is an error, and
-the caller tries again.
+Entries are reported as missing only if they are gone for good, or if their archive is skipped. If an archive fails or
+is behind, that is an error, and the caller tries again.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator
+import logging
+from collections.abc import AsyncGenerator, Iterator
 from contextlib import aclosing, suppress
 from itertools import groupby
 
+from orderbook.addons.history.archives import NO_END, Archives, Stretch
 from orderbook.addons.history.records import Batch, Entry
 from orderbook.book import OrderBook
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.feed import Feed
+from orderbook.protocol.archive_responses import GroupArchive
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import Gap, LoggedEvent, ResumeToken
-from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
+from raftgroup.archive.bucket import ArchiveError, Reason
 from raftgroup.archive.catalog import Chain
-from raftgroup.archive.reader import Archive
+from raftgroup.archive.objects import Damaged, LogName
 from raftgroup.archive.replay import Replay
-from raftgroup.groups.state import Applied
+from raftgroup.groups.state import Applied, ReplicatedState
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.errors import GroupError
 
@@ -30,43 +33,51 @@ GATHER_SECONDS = 0.02  # between small batches, because a transaction costs as m
 POLL_SECONDS = 0.1  # entries without events advance a feed without waking its reader
 HEARTBEAT_SECONDS = 2.0  # between the empty batches of an idle group
 SILENCE_SECONDS = 30.0  # longer than a feed searches the nodes for old events
-NO_ARCHIVE = "no_archive"
-NOT_ARCHIVED = "not_archived"
+NO_ARCHIVE, NOT_ARCHIVED, DAMAGED, SKIPPED = "no_archive", "not_archived", "damaged", "skipped"
 
 Batches = AsyncGenerator[Batch, None]
 
+logger = logging.getLogger("orderbook.history")
+
 
 class Source:
-    """A group, as an admin sees it, and its archive if it has one."""
+    """A group, as an admin sees it, and its archives."""
 
-    def __init__(self, runtime: Runtime, client: AsyncClient, archive: Bucket | None) -> None:
+    def __init__(self, runtime: Runtime, client: AsyncClient, archives: Archives) -> None:
         self.client = client
-        self.archive = None if archive is None else Archive(archive, None)
+        self.archives = archives
         self._runtime = runtime
-        self._replay: Replay | None = None  # kept while the feed is out of reach, since a snapshot can be far back
+        self._state: ReplicatedState | None = None  # kept while the feed is out of reach; a snapshot can be far back
+        self._damaged: set[object] = set()
 
     async def batches(self, incarnation: str, after: int) -> Batches:
         """Yield consecutive batches of the entries after an index, without end.
 
         Raises Reset if a node has another incarnation, and SubscriptionRejected, GroupError and ArchiveError.
         """
-        self._replay = None
+        self._state, self._damaged = None, set()
         while True:
             dropped = after  # the last entry that no node has any more
             async with aclosing(self._from_feed(incarnation, after)) as batches:
                 async for batch in batches:
-                    if batch.missing and self.archive is not None:
+                    if batch.missing:
                         dropped = batch.last
                         break
-                    self._replay = None
+                    self._state = None
                     after = batch.last
                     yield batch
-            async with aclosing(self._from_archive(incarnation, after, dropped)) as batches:
-                async for batch in batches:
-                    after = batch.last
-                    yield batch
+            try:
+                async with aclosing(self._from_archives(incarnation, after, dropped)) as batches:
+                    async for batch in batches:
+                        after = batch.last
+                        yield batch
+            except Damaged as error:
+                logger.warning("skipped a part of the archive", extra={"fields": {"detail": str(error)}})
+                self._damaged.add(error.name)
+                self._state = None
 
     async def _from_feed(self, incarnation: str, after: int) -> Batches:
+        """Yield what the nodes have after an index. The last batch is the first one that they lack."""
         start = ResumeToken(bytes.fromhex(incarnation), (after + 1, 0))
         events: list[LoggedEvent] = []
         heartbeat_at = self._runtime.monotonic()
@@ -81,52 +92,89 @@ class Source:
                     heartbeat_at = self._runtime.monotonic() + HEARTBEAT_SECONDS
                 if gap is not None:
                     yield Batch(after + 1, gap.first_available[0] - 1, [], NO_ARCHIVE)
-                    after, events = gap.first_available[0] - 1, []
-                elif not feed.live and self._runtime.monotonic() > heartbeat_at + SILENCE_SECONDS:
+                    return
+                if not feed.live and self._runtime.monotonic() > heartbeat_at + SILENCE_SECONDS:
                     raise GroupError(f"no node has served the feed of events for {SILENCE_SECONDS:g} s")
                 if feed.buffered < BATCH_EVENTS:
                     await asyncio.sleep(GATHER_SECONDS)
 
-    async def _from_archive(self, incarnation: str, after: int, dropped: int) -> Batches:
-        """Yield what the archive has after an index. The nodes have dropped the entries through ``dropped``."""
-        assert self.archive is not None
-        status = (await self.client.status(consistency="strong")).archive
-        catalog = await self.archive.catalog(incarnation)
-        chain = next((chain for chain in catalog.chains if chain.last > after), None)
-        if chain is None:
-            if status is None or status.lag_entries or status.index > after:
-                message = f"the entries from {after + 1} to {dropped} are no longer on a node, and not yet archived"
-                raise ArchiveError(Reason.OUT_OF_RANGE, message)
-            yield Batch(after + 1, dropped, [])  # the archive ends with the last change
-        elif chain.first > after:
-            yield Batch(after + 1, min(chain.first, dropped), [], NOT_ARCHIVED)
-        else:
-            async with aclosing(self._from_chain(self.archive, chain, after)) as batches:
+    async def _from_archives(self, incarnation: str, after: int, dropped: int) -> Batches:
+        """Yield what the archives have after an index. The nodes have dropped the entries through ``dropped``."""
+        status = await self.client.status(consistency="strong")
+        if status.incarnation != incarnation:
+            raise GroupError(f"the incarnation of the group has changed to {status.incarnation}")
+        if status.archive is None or status.archive.url in self.archives.skipped:
+            yield Batch(after + 1, dropped, [], NO_ARCHIVE if status.archive is None else SKIPPED)
+            return
+        stretch = await self.archives.stretch_after(status, after, self._damaged)
+        chain = next((chain for chain in stretch.chains() if chain.last > after), None)
+        if after == stretch.end:
+            self._state = None
+            yield Batch(after + 1, after + 1, [])  # the first snapshot of a restored group has this index, and no entry
+        elif chain is not None:
+            async with aclosing(self._from_chain(stretch, chain, after, dropped)) as batches:
                 async for batch in batches:
                     yield batch
+        elif stretch.end != NO_END:
+            yield self._missing(stretch, after, stretch.end)
+        else:
+            _require_no_changes(status.archive, after, dropped)
+            yield Batch(after + 1, dropped, [])
 
-    async def _from_chain(self, archive: Archive, chain: Chain, after: int) -> Batches:
+    async def _from_chain(self, stretch: Stretch, chain: Chain, after: int, dropped: int) -> Batches:
         """Replay a chain to its end. The entries of an object are yielded after its hash has proven them."""
-        if self._replay is None or self._replay.state.index != after:
-            self._replay = Replay(self._runtime, archive, OrderBook())
-            await self._replay.load(chain.snapshot_for(after))
-        replay = self._replay
+        snapshot = chain.snapshot_for(max(after, chain.first))
+        home = stretch.homes.get(snapshot) or stretch.homes[chain.logs[0]]  # the empty state has no object
+        replay = Replay(self._runtime, home, OrderBook())
+        if self._state is not None and self._state.index == after >= chain.first:
+            replay.state = self._state
+        else:
+            await replay.load(snapshot)  # before a gap is reported, because a name can be forged
+        self._state = state = replay.state
+        if state.index > after:
+            yield self._missing(stretch, after, min(state.index, dropped))
+            return
         applied: list[Applied | None] = []
-        replay.observer = lambda _entry, each, _results: applied.append(each)
-        for name in chain.logs_for(replay.state.index, chain.last):
+        for name in chain.logs_for(state.index, chain.last):
+            if stretch.homes[name] is not home:
+                home = stretch.homes[name]
+                replay = Replay(self._runtime, home, OrderBook())
+                replay.state = state
+            replay.observer = lambda _entry, each, _results: applied.append(each)
             await replay.follow([name])
-            entries, size = [], 0
-            for each in applied:
-                if each is not None and each.log_index > after and each.events:
-                    entries.append(Entry(each.log_index, each.now_ms, list(each.events)))
-                    size += len(each.events)
-                    if size >= BATCH_EVENTS:
-                        yield Batch(after + 1, each.log_index, entries)
-                        after, entries, size = each.log_index, [], 0
+            if (last := min(name.last, stretch.end)) > after:
+                for batch in _batches(applied, after, last):
+                    yield batch
+                after = last
             applied.clear()
-            if name.last > after:
-                yield Batch(after + 1, name.last, entries)
-                after = name.last
+
+    def _missing(self, stretch: Stretch, after: int, last: int) -> Batch:
+        logs = (name for name in self._damaged if isinstance(name, LogName))
+        is_damaged = any(log.first <= after + 1 <= log.last for log in logs)
+        return Batch(after + 1, last, [], DAMAGED if is_damaged else SKIPPED if stretch.is_cut else NOT_ARCHIVED)
+
+
+def _require_no_changes(archive: GroupArchive, after: int, dropped: int) -> None:
+    """Raise ArchiveError unless the entries after an index have no events. An archive ends with the last change."""
+    entries = f"the entries from {after + 1} to {dropped} are no longer on a node"
+    if archive.index > after:
+        advice = "`orderbook archive check` begins a new chain"
+        raise ArchiveError(Reason.GAP, f"{entries}, and the archive has a hole without a later snapshot; {advice}")
+    if archive.lag_entries:
+        raise ArchiveError(Reason.OUT_OF_RANGE, f"{entries}, and not yet archived")
+
+
+def _batches(applied: list[Applied | None], after: int, last: int) -> Iterator[Batch]:
+    entries, size = [], 0
+    for each in applied:
+        if each is not None and after < each.log_index <= last and each.events:
+            entries.append(Entry(each.log_index, each.now_ms, list(each.events)))
+            size += len(each.events)
+            if size >= BATCH_EVENTS:
+                yield Batch(after + 1, each.log_index, entries)
+                after, entries, size = each.log_index, [], 0
+    if last > after:
+        yield Batch(after + 1, last, entries)
 
 
 async def _receive(feed: Feed[LoggedEvent], events: list[LoggedEvent]) -> Gap | None:

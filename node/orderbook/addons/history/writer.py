@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 
 import msgspec
 from msgspec.structs import astuple
-from sqlalchemy import Connection, func, literal, select
+from sqlalchemy import Connection, Table, func, literal, select
 
 from orderbook.addons.history import records
 from orderbook.addons.history.database import (
@@ -20,11 +20,13 @@ from orderbook.addons.history.database import (
     ENTRIES,
     GAPS,
     LOST_TRADES,
+    LOST_TRANSFERS,
     ORDERS,
     POSITION,
     SCHEMA_VERSION,
     TABLES,
     TRADES,
+    TRANSFERS,
     DatabaseError,
     store,
 )
@@ -61,6 +63,7 @@ def append(connection: Connection, incarnation: str, batch: Batch) -> Position:
     trades = [trade for entry in entries for trade in records.trades_of(entry)]
     store(connection, TRADES, trades)
     _add_to_candles(connection, trades)
+    store(connection, TRANSFERS, (transfer for entry in entries for transfer in records.transfers_of(entry)))
     orders = _open_orders(connection, records.earlier_order_ids(entries))
     store(connection, ORDERS, map(astuple, records.apply(orders, entries)), replace=True)
     return _move(connection, Position(incarnation, batch.last, position.gaps + bool(batch.missing)))
@@ -138,12 +141,13 @@ def rewind(connection: Connection, old: str, new: str, shared: int) -> Position:
         return position
     if position.incarnation != old or position.log_index < shared:
         raise _moved(position)
-    if not shared and connection.scalar(select(ORDERS.c.id).limit(1)) is not None:
+    if not shared and any(connection.execute(table.select().limit(1)).first() for table in (ORDERS, TRANSFERS)):
         raise DatabaseError(
             f"it has the history of incarnation {old}, and nothing shows that the group's incarnation {new} "
             "continues it; check the addresses of the nodes, or use an empty database"
         )
     _rewind_trades(connection, old, shared)
+    _move_aside(connection, TRANSFERS, LOST_TRANSFERS, old, shared)
     _rewind_orders(connection, shared)
     connection.execute(ENTRIES.delete().where(ENTRIES.c.log_index > shared))
     connection.execute(GAPS.delete().where(GAPS.c.first > shared))
@@ -152,14 +156,18 @@ def rewind(connection: Connection, old: str, new: str, shared: int) -> Position:
     return _move(connection, Position(new, shared, gaps))
 
 
+def _move_aside(connection: Connection, table: Table, aside: Table, incarnation: str, shared: int) -> None:
+    is_lost = table.c.log_index > shared
+    connection.execute(aside.insert().from_select(aside.c.keys(), select(literal(incarnation), table).where(is_lost)))
+    connection.execute(table.delete().where(is_lost))
+
+
 def _rewind_trades(connection: Connection, incarnation: str, shared: int) -> None:
     """Move the later trades aside, and compute the candles of their days again."""
     is_lost = TRADES.c.log_index > shared
-    lost = select(literal(incarnation), TRADES).where(is_lost)
-    connection.execute(LOST_TRADES.insert().from_select(LOST_TRADES.c.keys(), lost))
     first_times = select(TRADES.c.pair, func.min(TRADES.c.time_ms)).where(is_lost).group_by(TRADES.c.pair)
     days = {pair: time_ms - time_ms % DAY for pair, time_ms in connection.execute(first_times)}
-    connection.execute(TRADES.delete().where(is_lost))
+    _move_aside(connection, TRADES, LOST_TRADES, incarnation, shared)
     for pair, day_ms in days.items():
         connection.execute(CANDLES.delete().where(CANDLES.c.pair == pair, CANDLES.c.start_ms >= day_ms))
         kept = TRADES.select().where(TRADES.c.pair == pair, TRADES.c.time_ms >= day_ms).order_by(*TRADES.primary_key)

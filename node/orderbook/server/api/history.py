@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated, Any, Literal
 
+from msgspec.structs import replace
 from pydantic import BeforeValidator, Field
 
 from orderbook.book import OrderCount
@@ -33,14 +34,19 @@ class TimeRange(HistoryReading):
     limit: RowLimit = 500
 
 
-class Paging(TimeRange):
+class SequencePaging(TimeRange):
     since: f.QuerySequence | None = None
     before: Annotated[f.QuerySequence | None, Field(description="end before this sequence, index,ordinal")] = None
+
+    def page(self) -> queries.Page:
+        return queries.Page(self.limit, _sequence(self.since), _sequence(self.before), None, self.start_ms, self.end_ms)
+
+
+class Paging(SequencePaging):
     from_id: Annotated[f.QueryIndex | None, Field(description="return the first rows from this id on")] = None
 
     def page(self) -> queries.Page:
-        since, before = _sequence(self.since), _sequence(self.before)
-        return queries.Page(self.limit, since, before, self.from_id, self.start_ms, self.end_ms)
+        return replace(super().page(), from_id=self.from_id)
 
 
 class PastFillsReading(Paging):
@@ -73,6 +79,11 @@ class PastOrdersReading(Paging):
     id: f.PathId | None = None
     client_order_id: f.ClientOrderId | None = None
     finished: Flag | None = None
+
+
+class PastTransfersReading(SequencePaging):
+    trader: Annotated[f.QueryTrader | None, Field(description="for admins; by default they get all traders")] = None
+    reference: f.Reference | None = None
 
 
 async def get_history(call: Call[NoParameters, HistoryReading, None]) -> Response:
@@ -112,6 +123,12 @@ async def list_past_orders(call: Call[NoParameters, PastOrdersReading, None]) ->
     finished = None if query.finished is None else query.finished == "true"
     wanted = queries.Orders(query.page(), trader, query.pair, query.id, query.client_order_id, finished)
     return await _ask(call, wanted, query.pair)
+
+
+async def list_past_transfers(call: Call[NoParameters, PastTransfersReading, None]) -> Response:
+    query = call.query
+    trader = query.trader if call.principal.role is Role.ADMIN else call.trader(query.trader)
+    return await _ask(call, queries.Transfers(query.page(), trader, query.reference))
 
 
 async def _ask(call: Call[NoParameters, Any, None], query: queries.Query, pair: str | None = None) -> Response:
@@ -158,7 +175,7 @@ class FromHistory(f.Document):
 class MissingEntries(f.Document):
     first: f.Index
     last: f.Index
-    reason: Literal["no_archive", "not_archived"]
+    reason: Literal["no_archive", "not_archived", "damaged", "skipped"]
 
 
 class HistoryResponse(FromHistory):
@@ -258,6 +275,32 @@ class PastOrdersResponse(FromHistory):
     more: bool
 
 
+class PastTransfer(f.Document):
+    """A deposit, a step of a withdrawal, or one side of a movement. `free` and `held` are the balance after it."""
+
+    sequence: f.Sequence
+    time_ms: int
+    trader: str
+    reference: f.Reference
+    type: Literal["deposit", "withdrawal", "move"]
+    status: Literal["held", "settled", "voided"]
+    asset: str
+    amount: f.Amount
+    is_credit: Annotated[bool, Field(description="true for a deposit, and for the receiver of a movement")]
+    free: f.Amount
+    held: f.Amount
+    transfer_ms: Annotated[int, Field(description="the time of the payment, as its author gave it")]
+    author: str
+    reason: str
+
+
+class PastTransfersResponse(FromHistory):
+    """The transfers, oldest first."""
+
+    transfers: list[PastTransfer]
+    more: bool
+
+
 def _route(path: str, summary: str, handler: Any, query: Any, response: Any, role: Role = Role.OBSERVER) -> Route:
     missing = "The node has no history, or the pair is not defined."
     return Route(
@@ -275,5 +318,13 @@ HISTORY_ROUTES = (
     ),
     _route(
         "/orders", "List all orders of a trader", list_past_orders, PastOrdersReading, PastOrdersResponse, Role.WRITER
+    ),
+    _route(
+        "/transfers",
+        "List transfers",
+        list_past_transfers,
+        PastTransfersReading,
+        PastTransfersResponse,
+        Role.WRITER,
     ),
 )

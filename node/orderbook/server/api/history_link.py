@@ -47,6 +47,14 @@ class HistoryLink:
             raise _unavailable(body[:200].decode(errors="replace"))
         return msgspec.json.decode(body, type=dict[str, msgspec.Raw])
 
+    async def read_index(self, incarnation: bytes) -> int:
+        """Return the index through which the history has an incarnation; 0 if it has another one or doesn't answer."""
+        try:
+            answer = await self.ask(queries.Request(queries.Status(), incarnation.hex(), 0))
+        except ApiError:
+            return 0
+        return int(bytes(answer["index"]))
+
     async def close(self) -> None:
         await self._http.close()
 

@@ -1,0 +1,115 @@
+"""Finds the archived entries of a group, also those at the places of its predecessors.
+
+The status of the group names its present place and the public key of it. The oldest branch at a place names the place
+before it, and its key. So every object that is read is authenticated, starting from the group.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator, Callable, Collection, Sequence
+from contextlib import aclosing
+from typing import NamedTuple
+
+from orderbook.protocol.responses import GroupResponse
+from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
+from raftgroup.archive.catalog import Catalog, Chain, lineage
+from raftgroup.archive.objects import LogName, SnapshotName
+from raftgroup.archive.reader import Archive
+from raftgroup.groups.archive_state import Branch
+
+NO_END = 1 << 63
+
+
+class _Place(NamedTuple):
+    """``shares`` has the last index that each incarnation here contributes. ``root`` is their oldest branch."""
+
+    archive: Archive
+    incarnation: str
+    shares: dict[str, int]
+    root: Branch
+
+
+class Stretch(NamedTuple):
+    """The objects between two restores or promotions, each with the archive that has it.
+
+    The next restore started from the state at ``end``; an object can reach beyond it. ``is_cut`` is true if the
+    wanted entries need a place that is skipped.
+    """
+
+    homes: dict[object, Archive]
+    end: int = NO_END
+    is_cut: bool = False
+
+    def chains(self) -> list[Chain]:
+        snapshots = [name for name in self.homes if isinstance(name, SnapshotName) and name.index <= self.end]
+        logs = [name for name in self.homes if isinstance(name, LogName) and name.first <= self.end]
+        return Catalog("", snapshots, logs).chains
+
+
+class Archives:
+    """Reads archives, and never writes them. Its methods raise ArchiveError.
+
+    Each of ``stores`` opens a URL with one set of credentials; they are tried in order. The places ``skipped``, and
+    all before them, are not read.
+    """
+
+    def __init__(self, stores: Sequence[Callable[[str], Bucket]], skipped: Collection[str] = ()) -> None:
+        self.skipped = skipped
+        self._stores = stores
+
+    async def shared_index(self, status: GroupResponse, incarnation: str) -> int:
+        """Return an index up to which the group has the entries of an earlier incarnation, or 0 if none is known."""
+        limit = NO_END
+        async with aclosing(self._places(status)) as places:
+            async for _, _, shares, root in places:
+                shares = {root.parent: min(root.shared, shares[root.incarnation]), **shares}
+                if incarnation in shares:
+                    return min(limit, shares[incarnation])
+                limit = min(limit, shares[root.parent])
+        return 0
+
+    async def stretch_after(self, status: GroupResponse, index: int, damaged: Collection[object]) -> Stretch:
+        """Return the stretch for the entries after an index, without the ``damaged`` objects.
+
+        It opens an older place only if the newer ones have no state at or before this index.
+        """
+        stretch = Stretch({})
+        async with aclosing(self._places(status)) as places:
+            async for archive, incarnation, _, root in places:
+                catalog = await archive.catalog(incarnation)
+                names = (*catalog.snapshots, *catalog.logs)
+                stretch.homes.update({name: archive for name in names if name not in damaged})
+                if root.parent_url and not root.has_moved:
+                    if index > root.shared:
+                        break
+                    stretch = Stretch({}, root.shared)
+                if index == stretch.end or any(chain.first <= index for chain in stretch.chains()):
+                    break
+                if root.parent_url in self.skipped:
+                    return stretch._replace(is_cut=True)
+        return stretch
+
+    async def _places(self, status: GroupResponse) -> AsyncGenerator[_Place, None]:
+        """Yield the places of the group's history, newest first."""
+        if status.archive is None:
+            return
+        url, key, incarnation = status.archive.url, status.archive.public_key or "", status.incarnation
+        left_out = {"", *self.skipped}
+        while url not in left_out:
+            place = await self._open(url, key, incarnation)
+            yield place
+            left_out.add(url)  # a place can be used again after its objects were deleted
+            url, key, incarnation = place.root.parent_url, place.root.parent_key, place.root.parent
+
+    async def _open(self, url: str, key: str, incarnation: str) -> _Place:
+        problems = []
+        for store in self._stores:
+            archive = Archive(store(url), [key] if key else [])
+            try:
+                if shares := lineage(await archive.branches(), incarnation):
+                    return _Place(archive, incarnation, shares, archive.known[[*shares][-1]])
+                problems.append(f"it has no signed branch of the incarnation {incarnation}")
+            except ArchiveError as error:
+                problems.append(str(error))
+        advice = f"add its credentials with --archive-credentials, or accept a gap with --skip-archive {url}"
+        raise ArchiveError(Reason.UNAVAILABLE, f"can't read the archive {url} ({'; '.join(problems)}); {advice}")
