@@ -241,6 +241,9 @@ class _Engine:
         selected = slice(None) if limit is None else slice(-limit, None) if start_ms is None else slice(limit)
         if table == "candles":
             return self._history.candles(parameters["pair"], parameters["interval"], first_ms, last_ms, selected)
+        if table == "transfers":
+            transfers = self._history.transfers(parameters["trader"], parameters["reference"], first_ms, last_ms)
+            return [transfer.document() for transfer in transfers[selected]]
         trader = parameters["trader"] or OPEN_PRINCIPAL if "trader" in parameters else None
         wanted = parameters["pair"], trader, first_ms, last_ms
         if table == "fills":
@@ -278,6 +281,7 @@ class _History:
         self._trades: defaultdict[str, list[records.Trade]] = defaultdict(list)  # by pair
         self._by_id: dict[int, records.Order] = {}
         self._orders: dict[EventSequence, records.Order] = {}
+        self._transfers: list[records.Transfer] = []
 
     def follow(self, entries: list[_Entry]) -> None:
         for index, (time_ms, events) in enumerate(entries[self._index :], self._index + 1):
@@ -285,6 +289,7 @@ class _History:
             for trade in records.trades_of(entry):
                 self._trades[trade.pair].append(trade)
             self._orders |= {order.sequence: order for order in records.apply(self._by_id, [entry])}
+            self._transfers += records.transfers_of(entry)
         self._index = len(entries)
 
     def trades(self, pair: str, trader: str | None, first_ms: int, last_ms: int) -> list[records.Trade]:
@@ -297,6 +302,16 @@ class _History:
             order
             for order in self._orders.values()
             if pair in (None, order.pair) and order.trader == trader and first_ms <= order.time_ms <= last_ms
+        ]
+
+    def transfers(
+        self, trader: str | None, reference: str | None, first_ms: int, last_ms: int
+    ) -> list[records.Transfer]:
+        return [
+            each
+            for each in self._transfers
+            if trader in (None, each.trader) and reference in (None, each.reference)
+            if first_ms <= each.time_ms <= last_ms
         ]
 
     def candles(self, pair: str, name: str, first_ms: int, last_ms: int, selected: slice) -> list[Document]:

@@ -74,6 +74,7 @@ class Trading:
     live_book = _streaming(AsyncTrading.live_book)
     trades = _blocking(AsyncTrading.trades)
     past_orders = _blocking(AsyncTrading.past_orders)
+    past_transfers = _blocking(AsyncTrading.past_transfers)
     candles = _blocking(AsyncTrading.candles)
     balances = _blocking(AsyncTrading.balances)
     deposit = _blocking(AsyncTrading.deposit)

@@ -117,6 +117,11 @@ def trade_of(row: Document) -> Trade[int]:
     return msgspec.convert(row, Trade[int], strict=False)
 
 
+def transferred_of(row: Document) -> book.Transferred[int]:
+    """Read a transfer of the history."""
+    return msgspec.convert(row, book.Transferred[int], strict=False)
+
+
 def pairs_of(answer: Document) -> list[PairView]:
     return _views(PairView, answer["pairs"])
 

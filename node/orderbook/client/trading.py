@@ -40,12 +40,13 @@ from orderbook.book import (
     Suspend,
     TimeInForce,
     TopOfBook,
+    Transferred,
 )
 from orderbook.book.constants import DEFAULT_DECIMALS
 from orderbook.client.backend import Consistency, Document, Result, Start
 from orderbook.client.pairs import MILLIONTH, Amount, Pair, Step, decimal_of
 from orderbook.client.records import Balance, Book, Candle, Trade
-from orderbook.client.routes import order_of, trade_of
+from orderbook.client.routes import order_of, trade_of, transferred_of
 from orderbook.client.streams import AsyncStream, LiveBook
 from orderbook.client.transfers import AsyncTransfers
 from orderbook.protocol.candles import INTERVALS
@@ -384,7 +385,7 @@ class AsyncTrading(AsyncTransfers):
     ) -> list[Trade[Decimal]]:
         """Return the past trades in a pair, oldest first. ``own`` or ``trader`` selects those of one trader.
 
-        Both times are inclusive. ``limit`` selects the last rows, or with ``start_ms`` the first ones. Like the two
+        Both times are inclusive. ``limit`` selects the last rows, or with ``start_ms`` the first ones. Like the three
         methods below, it needs a history (docs/history.md), and otherwise raises ApiRejected with code "no_history".
         """
         of_trader = {"own": "true", "trader": trader or self._trader or None} if own or trader else {}
@@ -404,6 +405,23 @@ class AsyncTrading(AsyncTransfers):
         of_trader = {"trader": trader or self._trader or None}
         rows = await self._history("orders", await self._known(pair), start_ms, end_ms, limit, of_trader)
         return [await self._in_decimals(order_of(row)) for row in rows]
+
+    async def past_transfers(
+        self,
+        *,
+        trader: str = "",
+        reference: str | None = None,
+        start_ms: int | None = None,
+        end_ms: int | None = None,
+        limit: int | None = None,
+    ) -> list[Transferred[Decimal]]:
+        """Return each deposit, step of a withdrawal and side of a movement in a period of log time, oldest first.
+
+        An admin gets those of all traders if neither this call nor the client names one.
+        """
+        wanted = {"trader": trader or self._trader or None, "reference": reference}
+        rows = await self._history("transfers", None, start_ms, end_ms, limit, wanted)
+        return [await self._in_decimals(transferred_of(row)) for row in rows]
 
     async def candles(
         self,

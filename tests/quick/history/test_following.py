@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, closing
 from pathlib import Path
 from typing import Any
 
 import pytest
 from aiohttp.test_utils import TestServer
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from orderbook import AsyncClient
+from orderbook.addons.history.archives import Archives
 from orderbook.addons.history.database import LOST_TRADES, Database
 from orderbook.addons.history.follower import Follower
 from orderbook.addons.history.process import probe_application, query_application
@@ -21,9 +23,12 @@ from orderbook.server.api.application import client_application
 from orderbook.server.api.history import HISTORY_ROUTES
 from orderbook.server.api.history_link import HistoryLink
 from orderbook.server.feeds.publisher import FeedOptions, Feeds
-from raftgroup.archive.source import ArchiveSource
-from raftgroup.archive.target import Target
+from raftgroup.archive.objects import LogName, public_key_of
+from raftgroup.archive.reader import Archive
+from raftgroup.archive.source import ArchiveSource, Place, Start
+from raftgroup.archive.target import END, Target
 from raftgroup.archive.writer import ArchiveOptions, Archiver
+from raftgroup.groups import administration
 from raftgroup.groups.member import GroupMember
 from support.client.json_api import ApiClient, HistoryClient
 from support.faults.bucket import FaultyBucket
@@ -40,8 +45,10 @@ MINTER = Minter()
 class Venue(Members):
     """A group whose feeds keep ``retained`` entries. After ``serve``, one member has an API with tokens."""
 
-    def __init__(self, root: Path, stack: AsyncExitStack, retained: int = 10_000) -> None:
-        super().__init__(root)
+    def __init__(self, root: Path, stack: AsyncExitStack, retained: int = 10_000, accounts: bool = False) -> None:
+        super().__init__(root, accounts=accounts)
+        self.key = Ed25519PrivateKey.generate()
+        self.archiver: Archiver | None = None
         self.feeds: dict[str, Feeds] = {}
         self._feed_options = FeedOptions(retained, mark_every=0.02)
         self._options = self._options._replace(unarchived_entries=10_000, unarchived_bytes=1 << 20)
@@ -57,12 +64,33 @@ class Venue(Members):
     async def serve(self, name: str, bucket: FaultyBucket | None = None) -> None:
         group, link = self.groups[name], HistoryLink(f"http://127.0.0.1:{self._port}", KEY)
         self._stack.push_async_callback(link.close)
-        archiver = bucket and self._stack.enter_context(closing(Archiver(group, bucket, ArchiveOptions(0.05))))
+        self.link = link
+        if bucket is not None:
+            self.archiver = Archiver(group, bucket, self.key, ArchiveOptions(0.05))
+            self._stack.callback(lambda: self.archiver.close())  # noqa: PLW0108 - ``move`` replaces it
         parts = self.runtime, group, self.feeds[name], MINTER.access()
-        self.http = await CheckedClient.open(client_application(*parts, archiver=archiver, history=link))
+        self.http = await CheckedClient.open(client_application(*parts, archiver=self.archiver, history=link))
         self._stack.push_async_callback(self.http.close)
         self.api = ApiClient(self.runtime, *self._connection("admin"), patience=SECONDS, attempt_timeout=SECONDS)
         self.history = HistoryClient(self.api)
+
+    async def move(self, bucket: FaultyBucket) -> None:
+        """Continue the archive at another place, with another key."""
+        group, self.key = self.groups["a"], Ed25519PrivateKey.generate()
+        self.archiver.close()
+        self.archiver = Archiver(group, bucket, self.key, self.archiver.options)
+        await until(lambda: group.state.archive.position.url == bucket.url, "the new place")
+
+    async def restored(self, bucket: FaultyBucket, target: Target = END) -> Venue:
+        """Return a group that has taken over from the archive of this one, and writes to ``bucket``."""
+        new = Venue(self.root / "successor", self._stack, accounts=self._accounts)
+        archive = Archive(self.archiver.bucket, [public_key_of(self.key)])
+        start = Start(Place(bucket, public_key_of(new.key)), target)
+        source = ArchiveSource(new.runtime, archive, self.groups["a"].machine, start)
+        await (await new.open("a", 1, source=source)).when(SECONDS).online()
+        await new.serve("a", bucket)
+        await new.api.call("POST", "/v1/takeover/resume")
+        return new
 
     def _connection(self, role: str) -> tuple[Any, list[str], ClientCredentials]:
         client = self.http.client
@@ -70,11 +98,17 @@ class Venue(Members):
 
     @asynccontextmanager
     async def following(
-        self, database: Database, bucket: FaultyBucket | None = None, role: str = "admin", key: str = KEY
+        self,
+        database: Database,
+        *stores: FaultyBucket,
+        skipped: Sequence[str] = (),
+        role: str = "admin",
+        key: str = KEY,
     ) -> AsyncIterator[Follower]:
         http, nodes, credentials = self._connection(role)
         client = AsyncClient(nodes, credentials=credentials, http=http)
-        follower = Follower(self.runtime, Source(self.runtime, client, bucket), database)
+        archives = Archives([store.at for store in stores], skipped)
+        follower = Follower(self.runtime, Source(self.runtime, client, archives), database)
         async with TestServer(query_application(follower, database, key), port=self._port):
             task = self.runtime.spawn(follower.run(), "follow")
             try:
@@ -88,6 +122,19 @@ class Venue(Members):
         for price in prices:
             placed = await self.api.place(crossing(price))
         return placed["index"]
+
+    async def fund(self, reference: str) -> int:
+        """Deposit what alice and bob need to trade, and return the last index."""
+        for trader, asset in (("alice", "ETH"), ("bob", "USDC")):
+            payment = {"reference": f"{reference} {trader}", "time_ms": 1, "trader": trader, "asset": asset}
+            answer = await self.api.call("POST", "/v1/deposits", body={**payment, "amount": str(10**16)})
+        return answer["index"]
+
+    async def gaps(self) -> list[tuple[int, int, str]]:
+        return [tuple(gap.values()) for gap in (await self.history.status(consistency="strong"))["missing"]]
+
+    def forget_events(self) -> None:
+        self.feeds["a"].recent.restart(self.groups["a"].state.index + 1)
 
     async def prices(self) -> list[int]:
         return [fill["price"] for fill in (await self.history.fills(limit=1000, consistency="strong"))["fills"]]
@@ -115,8 +162,14 @@ async def stack(database: Database) -> AsyncIterator[AsyncExitStack]:
         yield opened
 
 
-async def alone(root: Path, stack: AsyncExitStack, retained: int = 10_000, bucket: FaultyBucket | None = None) -> Venue:
-    venue = Venue(root, stack, retained)
+async def alone(
+    root: Path,
+    stack: AsyncExitStack,
+    retained: int = 10_000,
+    bucket: FaultyBucket | None = None,
+    accounts: bool = False,
+) -> Venue:
+    venue = Venue(root, stack, retained, accounts)
     await venue.begin("a")
     await venue.serve("a", bucket)
     return venue
@@ -127,7 +180,8 @@ async def lost_prices(database: Database) -> list[int]:
 
 
 async def test_each_client_sees_only_its_own_data(tmp_path: Path, stack: AsyncExitStack, database: Database) -> None:
-    venue = await alone(tmp_path, stack)
+    venue = await alone(tmp_path, stack, accounts=True)
+    await venue.fund("first")
 
     async def get(role: str, name: str, path: str, expect: int = 200) -> Any:
         return (await venue.http.call("GET", f"/v1/history{path}", None, expect, headers=MINTER.header(role, name)))[1]
@@ -142,12 +196,18 @@ async def test_each_client_sees_only_its_own_data(tmp_path: Path, stack: AsyncEx
         ):
             [fill] = (await get(role, name, "/fills"))["fills"]
             assert [fill[field] for field in ("bid_trader", "bid_fee", "ask_trader", "ask_fee")] == visible
-        for rows, own in (("fills", "own=true"), ("orders", "finished=true")):
+        for rows, own in (("fills", "own=true"), ("orders", "finished=true"), ("transfers", "")):
             assert len((await get("trader", "bob", f"/{rows}?{own}"))[rows]) == 1
             assert len((await get("admin", "root", f"/{rows}?trader=bob"))[rows]) == 1
             assert (await get("trader", "carol", f"/{rows}?{own}"))[rows] == []
             await get("trader", "carol", f"/{rows}?trader=bob", 403)
             await get("observer", "bob", f"/{rows}?{own}", 403)
+        for role, query, traders in (
+            ("admin", "", ["alice", "bob"]),
+            ("admin", "reference=first+alice", ["alice"]),
+            ("trader", "reference=first+alice", []),
+        ):
+            assert [row["trader"] for row in (await get(role, "bob", f"/transfers?{query}"))["transfers"]] == traders
         assert (await get("trader", "carol", f"/orders?id={fill['bid_order_id']}"))["orders"] == []
         for rows, more in (("aggregates", ""), ("statistics", ""), ("candles", "&interval=1d")):
             assert (await get("observer", "dan", f"/{rows}?pair={PAIR}{more}"))[rows][0]["quantity"] == 1
@@ -253,32 +313,103 @@ async def test_the_archive_of_an_idle_group_suffices(tmp_path: Path, stack: Asyn
     bucket = FaultyBucket()
     venue = await alone(tmp_path, stack, bucket=bucket)
     await venue.archived(await venue.trade(1))
-    venue.feeds["a"].recent.restart(venue.groups["a"].state.index + 1)
+    venue.forget_events()
     async with venue.following(database, bucket):
         assert await venue.prices() == [1]
         assert (await venue.history.status())["gaps"] == 0
 
 
 async def test_a_restore_removes_the_later_trades(tmp_path: Path, stack: AsyncExitStack, database: Database) -> None:
-    bucket, new_bucket = FaultyBucket(), FaultyBucket()
-    venue = await alone(tmp_path / "old", stack, bucket=bucket)
+    """The history needs no archive for this."""
+    bucket = FaultyBucket()
+    venue = await alone(tmp_path, stack, bucket=bucket)
     async with venue.following(database):
         index = await venue.trade(1, 2)
         await venue.archived(await venue.trade(3))
         assert await venue.prices() == [1, 2, 3]
-    restored = Venue(tmp_path / "new", stack)
-    source = ArchiveSource(restored.runtime, bucket, venue.groups["a"].machine, Target(index))
-    await (await restored.open("a", 1, source=source)).when(SECONDS).online()
-    await restored.serve("a", new_bucket)
+    restored = await venue.restored(bucket.at("memory://second"), Target(index))
     await restored.trade(4)
     async with restored.following(database):
-        assert await restored.prices() == [1, 2, 4]
-        assert (await restored.history.status())["gaps"] == 0
+        assert (await restored.prices(), await restored.gaps()) == ([1, 2, 4], [])
+        after_the_skip = (await restored.history.fills(PAIR, from_id=3))["fills"]
+        assert [fill["trade_id"] for fill in after_the_skip] == [10**11 + 4]
     assert await lost_prices(database) == [3]
-    async with restored.following(stack.enter_context(closing(Database(str(tmp_path / "empty")))), new_bucket):
-        assert await restored.prices() == [4]
-        [gap] = (await restored.history.status())["missing"]
-        assert gap == {"first": 1, "last": index + 1, "reason": "not_archived"}
+
+
+async def test_it_follows_a_group_through_the_archives_of_its_predecessors(
+    tmp_path: Path, stack: AsyncExitStack, database: Database
+) -> None:
+    def empty(name: str) -> Database:
+        return stack.enter_context(closing(Database(str(tmp_path / f"{name}.sqlite"))))
+
+    store, other_store = FaultyBucket(), FaultyBucket(url="memory://elsewhere")
+    first = await alone(tmp_path, stack, bucket=store, accounts=True)
+    await first.fund("first")
+    await first.archived(await first.trade(1))
+    await first.trade(*range(2, 25))  # the log no longer begins with its first entry, so the new place needs a snapshot
+    await administration.snapshot(first.groups["a"])
+    await first.move(store.at("memory://moved"))
+    async with first.following(database):
+        index = await first.trade(25)
+        await first.fund("undone")
+        await first.archived(await first.trade(99))
+        assert (await first.prices())[-2:] == [25, 99]
+    second = await first.restored(store.at("memory://second"), Target(index))
+    await second.fund("second")
+    await second.archived(await second.trade(26))
+    third = await second.restored(other_store)
+    await third.archived(await third.trade(27))
+    third.forget_events()
+
+    rebuilt = empty("rebuilt")
+    async with third.following(rebuilt, other_store) as follower:
+        await until(lambda: "--skip-archive memory://second" in follower.problem, "the problem")
+    for each in (rebuilt, database):
+        async with third.following(each, other_store, store):
+            assert (await third.prices(), await third.gaps()) == ([*range(1, 28)], [])
+            transfers = (await third.api.call("GET", "/v1/history/transfers", query={"trader": "bob"}))["transfers"]
+            assert [transfer["reference"] for transfer in transfers] == ["first bob", "second bob"]
+    assert await lost_prices(database) == [99]
+    async with third.following(empty("partial"), other_store, store, skipped=["memory://moved"]):
+        assert (await third.prices(), await third.gaps()) == ([26, 27], [(1, index, "skipped")])
+
+
+@pytest.mark.parametrize("reason", ["damaged", "not_archived"])
+async def test_it_continues_after_a_hole(
+    tmp_path: Path, stack: AsyncExitStack, database: Database, reason: str
+) -> None:
+    bucket = FaultyBucket()
+    venue = await alone(tmp_path, stack, bucket=bucket)
+    await venue.archived(await venue.trade(1))
+    await venue.archived(index := await venue.trade(2))
+    hole = next(log for log in map(LogName.parse, bucket.objects) if log and log.first <= index <= log.last)
+    await venue.trade(*range(3, 25))
+    await administration.snapshot(venue.groups["a"])
+    await venue.archived(await venue.trade(25))
+    bucket.objects[str(LogName(1 << 40, 1, 0, hole.incarnation))] = b"forged, and it claims all entries"
+    bucket.objects[str(hole)] = b"damaged"
+    if reason == "not_archived":
+        del bucket.objects[str(hole)]
+    venue.forget_events()
+    async with venue.following(database, bucket) as follower:
+        await until(lambda: "orderbook archive check" in follower.problem, "the problem")
+        assert await venue.archiver.check()
+        await venue.trade(26)
+        prices, [(first, _, why)] = await venue.prices(), await venue.gaps()
+    assert (prices, first, why) == ([1, 25, 26], hole.first, reason)
+
+
+async def test_retention_learns_how_far_the_history_is(
+    tmp_path: Path, stack: AsyncExitStack, database: Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    venue = await alone(tmp_path, stack)
+    incarnation, index = venue.groups["a"].identity.incarnation, await venue.trade(1)
+    assert await venue.link.read_index(incarnation) == 0
+    async with venue.following(database):
+        await venue.history.status(min_index=index)
+        monkeypatch.setattr("orderbook.protocol.history_queries.WAIT_SECONDS", 0)
+        assert await venue.link.read_index(incarnation) >= index
+        assert await venue.link.read_index(bytes(16)) == 0
 
 
 @pytest.mark.parametrize("shared", [[1, 2], []], ids=["with a shared fill", "with a shared order only"])

@@ -180,6 +180,13 @@ class TradingContract:
             venue.deposit(alice, "0.5", quote, reference="without a time")
         assert venue.move([(bob, alice, 2, quote), (alice, bob, "2.25", quote)], reason="correction").type == "move"
         assert (venue.balances(trader=alice)[quote].free, venue.transfer("unknown")) == (Decimal("0.25"), None)
+        [deposit] = venue.past_transfers(reference=first.reference)
+        assert (deposit.trader, deposit.amount, deposit.transfer_ms) == (alice, Decimal("0.5"), payment["time_ms"])
+        moved = venue.past_transfers(trader=alice, limit=2)
+        assert [(each.is_credit, each.amount, each.reason) for each in moved] == [
+            (True, 2, "correction"),
+            (False, Decimal("2.25"), "correction"),
+        ]
 
     def test_a_withdrawal_is_held_until_it_is_decided(self, venue: Trading, market: Market) -> None:
         _, _, quote, _, bob = market

@@ -14,10 +14,19 @@ from sqlalchemy import Connection
 from orderbook.addons.history import reader, writer
 from orderbook.addons.history.database import POSITION, TABLES, Database, DatabaseError
 from orderbook.addons.history.records import Batch
-from orderbook.book import CancelOrder, Side
+from orderbook.book import (
+    CancelOrder,
+    Deposit,
+    Move,
+    Movement,
+    RequestWithdrawal,
+    SettleWithdrawal,
+    Side,
+    VoidWithdrawal,
+)
 from orderbook.protocol import history_queries as queries
 from orderbook.protocol.candles import DAY, INTERVALS
-from orderbook.protocol.history_queries import Aggregates, Candles, Fills, Orders, Page, Statistics
+from orderbook.protocol.history_queries import Aggregates, Candles, Fills, Orders, Page, Statistics, Transfers
 from support.history.logs import PAIRS, START_MS, Log, check_candles, figures, period_start, random_log
 
 PAIR = PAIRS[0]
@@ -151,6 +160,38 @@ async def test_aggregates_and_orders_are_found(database: Database) -> None:
         (Orders(Page(from_id=2), "alice"), [(2, 2), (3, 2)]),
     ):
         assert [(order["id"], order["filled"]) for order in (await ask(database, query))["orders"]] == expected
+
+
+async def test_each_step_of_a_transfer_is_stored_once_and_rewound(database: Database) -> None:
+    log, amount, reason = Log(accounts=True), (1 << 61) + 1, "a\0%00"
+    deposit = Deposit("in", 5, "dan", "A", amount, reason)
+    first = log.do(deposit, deposit).log_index
+    log.do(RequestWithdrawal("paid", 6, "dan", "A", 3), RequestWithdrawal("dropped", 7, "dan", "A", 4), deposit)
+    log.do(SettleWithdrawal("paid"), SettleWithdrawal("paid"), VoidWithdrawal("dropped"), VoidWithdrawal("paid"))
+    log.do(Move("fix", 8, [Movement("dan", "bob", "A", 1), Movement("bob", "carol", "Q", 2)], "wrong trade"))
+    await write(database, log.batch(1, first + 1), log.batch())
+
+    async def rows(query: Transfers, *fields: str) -> list[tuple[Any, ...]]:
+        return [tuple(row[field] for field in fields) for row in (await ask(database, query))["transfers"]]
+
+    stored = await rows(Transfers(Page(), reference="in"), "amount", "transfer_ms", "time_ms", "author", "reason")
+    assert stored == [(str(amount), 5, START_MS, log.context.principal, reason)]
+    assert await rows(Transfers(Page(since=(first, 0)), "dan"), "reference", "type", "status", "held") == [
+        ("paid", "withdrawal", "held", "3"),
+        ("dropped", "withdrawal", "held", "7"),
+        ("paid", "withdrawal", "settled", "4"),
+        ("dropped", "withdrawal", "voided", "0"),
+        ("fix", "move", "settled", "0"),
+    ]
+    movements = [("dan", False), ("bob", True), ("bob", False), ("carol", True)]
+    assert await rows(Transfers(Page(4)), "trader", "is_credit") == movements
+    assert await rows(Transfers(Page(1, start_ms=0), "bob", "fix"), "asset") == [("A",)]
+    with pytest.raises(DatabaseError, match="use an empty database"):
+        await database.write(writer.rewind, "one", "another group", 0)
+    await database.write(writer.rewind, "one", "two", first + 2)
+    rewound = await database.read(content)
+    assert [(row[4], row[10]) for row in sorted(rewound["lost_transfers"])] == movements
+    assert max(rewound["transfers"])[0] == first + 2
 
 
 async def test_extreme_numbers_and_names_stay_exact(database: Database) -> None:

@@ -150,7 +150,7 @@ class Source:
 
     def _missing(self, stretch: Stretch, after: int, last: int) -> Batch:
         logs = (name for name in self._damaged if isinstance(name, LogName))
-        is_damaged = any(log.first <= after + 1 <= log.last for log in logs)
+        is_damaged = any(log.first <= after + 1 <= log.last <= last for log in logs)
         return Batch(after + 1, last, [], DAMAGED if is_damaged else SKIPPED if stretch.is_cut else NOT_ARCHIVED)
 
 
