@@ -1,4 +1,4 @@
-"""The history of trades, orders and candles: its workload, its token, and the claim for SQLite."""
+"""The history of trades, orders, candles and transfers: its workload, its token, and the claim for SQLite."""
 
 from __future__ import annotations
 
@@ -32,9 +32,12 @@ def workload(group: OrderBookGroup, history: History) -> Workload:
         files = {"TLS__CERTIFICATE": names.PEER_CERTIFICATE, "TLS__KEY": names.PEER_KEY, "TLS__CA": names.TRUST}
         secrets["tls"] = secret_volume(names.credentials_secret(group.name), *files.values())
         variables |= {name: f"{SECRETS}/tls/{file}" for name, file in files.items()}
-    if (archive := group.spec.archive) is not None:
-        secrets["archive"] = {**secret_volume(archive.secret), "optional": True}
-        variables |= {"ARCHIVE__URL": archive.url, "ARCHIVE__CREDENTIALS": f"{SECRETS}/archive"}
+    places = {"archive": group.spec.archive, "bootstrap": group.spec.bootstrap and group.spec.bootstrap.source}
+    if stores := {name: {**secret_volume(place.secret), "optional": True} for name, place in places.items() if place}:
+        secrets |= stores
+        variables["ARCHIVE__CREDENTIALS"] = ":".join(f"{SECRETS}/{name}" for name in stores)
+    if history.skip_archives:
+        variables["SKIP_ARCHIVE"] = " ".join(history.skip_archives)
     database: dict[str, Any] = {"value": f"{DATA}/history.sqlite"}
     if history.database_secret is not None:
         database = {"valueFrom": {"secretKeyRef": {"name": history.database_secret, "key": names.DATABASE_URL}}}

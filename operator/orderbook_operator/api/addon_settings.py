@@ -6,6 +6,7 @@ from typing import Annotated
 
 from pydantic import Field
 
+from orderbook_operator.api.archive_settings import ArchiveUrl
 from orderbook_operator.api.model import Model, Rule
 from orderbook_operator.api.network_settings import NetworkPeer, Peers, Service
 from orderbook_operator.api.pod_settings import LabelSelector, ObjectName, Resources
@@ -51,7 +52,7 @@ class Gateway(Model):
 
 
 class History(Model):
-    """The database of past trades, orders and candles."""
+    """The database of past trades, orders, candles and transfers."""
 
     database_secret: ObjectName | None = None
     """Name of a Secret with a postgresql:// URL in the key uri. It must have the label orderbook.dev/mountable=true. By
@@ -62,6 +63,9 @@ class History(Model):
 
     replicas: Replicas = 1
     """Number of pods. More than one need PostgreSQL."""
+
+    skip_archives: Annotated[tuple[ArchiveUrl, ...], Field(max_length=16)] = ()
+    """URLs of archives that are gone for good. The history records a gap instead of waiting for them."""
 
     resources: Resources = Resources()
     """CPU and memory of each pod. To catch up from the archive, a pod needs as much memory as a node."""
