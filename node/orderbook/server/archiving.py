@@ -7,6 +7,7 @@ from pathlib import Path
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from orderbook.protocol.tokens import read_private_key
+from orderbook.server.api.history_link import HistoryLink
 from orderbook.server.configuration import ArchiveSection, NodeConfiguration
 from orderbook.server.credentials import CredentialError
 from raftgroup.archive.bucket import Bucket
@@ -45,14 +46,17 @@ def signing_key_of(archive: ArchiveSection) -> Ed25519PrivateKey | None:
         raise CredentialError(f"archive.signing_key = {str(archive.signing_key)!r}: {why}") from error
 
 
-def start_archiver(group: GroupMember, archive: ArchiveSection, key: Ed25519PrivateKey | None) -> Archiver | None:
+def start_archiver(
+    group: GroupMember, archive: ArchiveSection, key: Ed25519PrivateKey | None, history: HistoryLink | None
+) -> Archiver | None:
     if archive.url is None or key is None:
         return None
     if archive.hashes_file is not None:
         _record_hashes(group, archive.hashes_file)
     retention = Retention(archive.retention_days, archive.retention_snapshots)
     options = ArchiveOptions(archive.interval, snapshot_interval=archive.snapshot_interval, retention=retention)
-    return Archiver(group, _bucket(archive.url, archive.credentials), key, options)
+    read_index = None if history is None else lambda: history.read_index(group.identity.incarnation)
+    return Archiver(group, _bucket(archive.url, archive.credentials), key, options, read_index)
 
 
 def source_of(

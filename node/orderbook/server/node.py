@@ -143,7 +143,9 @@ class Node:
             lookup = ServiceLookup(configuration.discovery.service, configuration.peer_port)
             self._peers.discovery.watch_service(lookup, configuration.discovery.refresh)
         group = self._health.group = await self._open_group(on_failure)
-        self._health.archiver = start_archiver(group, configuration.archive, self._archive_key)
+        if configuration.history.url is not None:
+            self._history = HistoryLink(configuration.history.url, configuration.key, self._credentials.peer_client)
+        self._health.archiver = start_archiver(group, configuration.archive, self._archive_key, self._history)
         self._state_logger = StateLogger(self._runtime, group)
         clients = await self._serve_clients(group)
         write_endpoints(configuration.data, Endpoints(self._peers.address, clients, probes))
@@ -177,8 +179,6 @@ class Node:
         """Open the port for clients and return its URL."""
         configuration = self.configuration
         feeds = Feeds(self._runtime, group, _feed_options(configuration.streams))
-        if configuration.history.url is not None:
-            self._history = HistoryLink(configuration.history.url, configuration.key, self._credentials.peer_client)
         application = client_application(
             self._runtime,
             group,

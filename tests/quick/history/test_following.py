@@ -126,8 +126,8 @@ class Venue(Members):
     async def fund(self, reference: str) -> int:
         """Deposit what alice and bob need to trade, and return the last index."""
         for trader, asset in (("alice", "ETH"), ("bob", "USDC")):
-            payment = {"reference": f"{reference} {trader}", "time_ms": 1, "trader": trader, "asset": asset}
-            answer = await self.api.call("POST", "/v1/deposits", body={**payment, "amount": str(10**16)})
+            payment = {"reference": f"{reference} {trader}", "time_ms": self.runtime.wall_ms(), "amount": str(10**16)}
+            answer = await self.api.call("POST", "/v1/deposits", body={**payment, "trader": trader, "asset": asset})
         return answer["index"]
 
     async def gaps(self) -> list[tuple[int, int, str]]:

@@ -140,6 +140,17 @@ def test_the_gateway_mounts_no_key_of_the_members_or_the_history() -> None:
     }
 
 
+def test_the_history_can_read_the_archive_of_the_predecessor() -> None:
+    old, new = ({"url": f"s3://{name}/eth", "secret": name} for name in ("old", "new"))
+    restored = {"archive": new, "bootstrap": {"restore": old}, "history": {"skipArchives": ["s3://a/b", "s3://c/d"]}}
+    pod = addons.deployment(resources.group(merged(EXCHANGE, restored)), "history", "image")["spec"]["template"]["spec"]
+    variables = {one["name"]: one.get("value") for one in pod["containers"][0]["env"]}
+    secrets = {one["name"]: one["secret"]["secretName"] for one in pod["volumes"] if "secret" in one}
+    mounted = {one["mountPath"]: secrets.get(one["name"]) for one in pod["containers"][0]["volumeMounts"]}
+    assert [mounted[path] for path in variables["ORDERBOOK_ARCHIVE__CREDENTIALS"].split(":")] == ["new", "old"]
+    assert variables["ORDERBOOK_SKIP_ARCHIVE"] == "s3://a/b s3://c/d"
+
+
 def test_the_gateway_can_act_for_traders_but_not_as_an_administrator() -> None:
     observed = deployed(exchange())
     assert observed.credentials is not None and observed.addon_credentials is not None

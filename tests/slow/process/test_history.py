@@ -94,6 +94,9 @@ def check_tables(url: str, events: list[dict[str, Any]], fills: list[dict[str, A
     with psycopg.connect(url) as connection:
         trades = connection.execute("SELECT log_index, ordinal, price, quantity FROM trades ORDER BY id").fetchall()
         orders = connection.execute("SELECT id, filled, finished, complete FROM orders ORDER BY id").fetchall()
+        transfers = connection.execute("SELECT reference, amount FROM transfers ORDER BY log_index, ordinal").fetchall()
+    deposits = [(event["reference"], int(event["amount"])) for event in events if event["event"] == "transferred"]
+    assert transfers == deposits != []
     assert trades == [(fill["index"], fill["ordinal"], fill["price"], fill["quantity"]) for fill in fills]
     accepted = [event["order_id"] for event in events if event["event"] == "accepted"]
     assert orders == [(id, filled[id], True, True) for id in accepted]

@@ -164,18 +164,22 @@ async def test_aggregates_and_orders_are_found(database: Database) -> None:
 
 async def test_each_step_of_a_transfer_is_stored_once_and_rewound(database: Database) -> None:
     log, amount, reason = Log(accounts=True), (1 << 61) + 1, "a\0%00"
-    deposit = Deposit("in", 5, "dan", "A", amount, reason)
+    deposit = Deposit("in", START_MS - 5, "dan", "A", amount, reason)
     first = log.do(deposit, deposit).log_index
-    log.do(RequestWithdrawal("paid", 6, "dan", "A", 3), RequestWithdrawal("dropped", 7, "dan", "A", 4), deposit)
+    log.do(
+        RequestWithdrawal("paid", START_MS, "dan", "A", 3),
+        RequestWithdrawal("dropped", START_MS, "dan", "A", 4),
+        deposit,
+    )
     log.do(SettleWithdrawal("paid"), SettleWithdrawal("paid"), VoidWithdrawal("dropped"), VoidWithdrawal("paid"))
-    log.do(Move("fix", 8, [Movement("dan", "bob", "A", 1), Movement("bob", "carol", "Q", 2)], "wrong trade"))
+    log.do(Move("fix", START_MS, [Movement("dan", "bob", "A", 1), Movement("bob", "carol", "Q", 2)], "wrong trade"))
     await write(database, log.batch(1, first + 1), log.batch())
 
     async def rows(query: Transfers, *fields: str) -> list[tuple[Any, ...]]:
         return [tuple(row[field] for field in fields) for row in (await ask(database, query))["transfers"]]
 
     stored = await rows(Transfers(Page(), reference="in"), "amount", "transfer_ms", "time_ms", "author", "reason")
-    assert stored == [(str(amount), 5, START_MS, log.context.principal, reason)]
+    assert stored == [(str(amount), START_MS - 5, START_MS, log.context.principal, reason)]
     assert await rows(Transfers(Page(since=(first, 0)), "dan"), "reference", "type", "status", "held") == [
         ("paid", "withdrawal", "held", "3"),
         ("dropped", "withdrawal", "held", "7"),

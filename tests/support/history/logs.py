@@ -27,12 +27,7 @@ class Log:
             self.do(book.EnableAccounts())
         self.do(*(book.DefinePair(book.PairSpec(pair, **fees)) for pair in PAIRS))
         for asset in "ABQ" if accounts else "":
-            self.do(
-                *(
-                    book.Deposit(f"{asset} {trader}", self.context.now_ms + 1, trader, asset, 10**17)
-                    for trader in TRADERS
-                )
-            )
+            self.do(*(book.Deposit(f"{asset} {trader}", START_MS, trader, asset, 10**17) for trader in TRADERS))
 
     def do(self, *commands: Command) -> Entry:
         self.context.index += 1
