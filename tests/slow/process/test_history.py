@@ -19,6 +19,7 @@ from orderbook.server.local_group import LocalGroup
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.client.json_api import ApiClient, HistoryClient
 from support.history.logs import check_candles
+from support.process.archive_variables import PUBLIC_KEY, archiving_to
 from support.process.postgresql import PostgreSql, running_postgresql
 from support.process.processes import ENVIRONMENT, SECONDS, command, end_group, json_lines, raise_it, until
 
@@ -36,7 +37,7 @@ async def test_the_history_is_complete_and_has_no_duplicates(tmp_path: Path, rou
         url, archive, runtime = server.new_database(), (tmp_path / "archive").as_uri(), AsyncioRuntime(raise_it)
         group = LocalGroup(runtime, tmp_path, 1, OPTIONS, tls=True, history=True)
         stack.push_async_callback(end_group, group)
-        variables = {"ORDERBOOK_DATABASE": url, "ORDERBOOK_ARCHIVE__URL": archive, "ORDERBOOK_ARCHIVE__INTERVAL": "1"}
+        variables = {"ORDERBOOK_DATABASE": url, "ORDERBOOK_ARCHIVE__INTERVAL": "1", **archiving_to(archive, tmp_path)}
         await group.start({**ENVIRONMENT, **variables})
         http = await stack.enter_async_context(group.http_session())
         api = ApiClient(runtime, http, group.addresses(), patience=SECONDS)
@@ -55,7 +56,9 @@ async def test_the_history_is_complete_and_has_no_duplicates(tmp_path: Path, rou
         assert (await HistoryClient(api).status(min_index=last))["missing"] == []
         while (await api.group())["archive"]["index"] < last:  # noqa: ASYNC110
             await asyncio.sleep(0.1)
-        events = json_lines((await command("archive", "export", archive, "--until", last)).out)
+        events = json_lines(
+            (await command("archive", "export", archive, "--public-key", PUBLIC_KEY, "--until", last)).out
+        )
         fills = [event for event in events if event["event"] == "fill"]
         check_tables(url, events, fills)
         for interval in INTERVALS:
