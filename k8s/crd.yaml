@@ -545,6 +545,17 @@ spec:
                     default: 1
                     maximum: 64
                     minimum: 1
+                  skipArchives:
+                    description: URLs of archives that are gone for good. The history records a gap instead of waiting for
+                      them.
+                    type: array
+                    items:
+                      type: string
+                      maxLength: 512
+                      x-kubernetes-validations:
+                      - message: must be an s3://, gs:// or az:// URL without a final '/', such as s3://backups/eth
+                        rule: self.matches('^(s3|gs|az):/(/[A-Za-z0-9_][-A-Za-z0-9._=]*)+$')
+                    maxItems: 16
                   resources:
                     description: CPU and memory of each pod. To catch up from the archive, a pod needs as much memory as a
                       node.
