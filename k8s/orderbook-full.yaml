@@ -13,7 +13,7 @@ spec:
 
   accounts: spot                  # default none: no balances and no fees; immutable
   assets:                         # can be added but not changed; unlisted assets have 8 decimals
-  - {name: USDC, decimals: 6}
+  - {name: USDC, decimals: 6, smallSupply: false}   # 10 or more decimals need smallSupply: true
 
   pairs:                          # can be added but not removed; tickSize and lotSize are immutable
   - base: ETH
@@ -44,10 +44,18 @@ spec:
       days: 30
       snapshots: 3
 
+  demoted: false                  # default; true freezes the group for a planned move
+
   bootstrap:                      # default: start empty; only for a new group
     restore:                      # or standby; see orderbook-standby.yaml
       url: s3://backups/eth
       secret: object-store
+      publicKeys:                 # status.archivePublicKey of the archived group
+      - "3d4017c3e843895a92b70aa74d1b7ebc9c982ccf2ec4968cc0cd55f12af4660c"
+      unverified: false           # default; true in place of publicKeys, if these are lost
+      force: false                # default; true takes over without the fence or the end of the archive
+      supersede: false            # default; true also fences a group that has already taken over
+      inspect: false              # default; true makes a copy that fences nothing and has no archive
       until: "2026-03-17T09:30:00Z"                   # or an index in quotes; default: the end of the archive
       incarnation: 5f0c1d6e8a2b4c7d9e3f0a1b2c3d4e5f   # default: the newest
 

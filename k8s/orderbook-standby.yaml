@@ -10,8 +10,11 @@ spec:
     standby:
       url: s3://backups/eth
       secret: object-store
-      promote: false              # stop the other group, then set it to true; this cannot be undone
+      publicKeys:                 # replace it with status.archivePublicKey of the other group
+      - "3d4017c3e843895a92b70aa74d1b7ebc9c982ccf2ec4968cc0cd55f12af4660c"
+      promote: false              # true fences the other group and takes over
+      # token: 18250-2c4bc73a5f133677   # status.demotionToken of the other group, for a move without a loss
       # sourceIndex: 18250        # last index of the other group, if known; the promotion then counts lost entries
-  archive:                        # written from the promotion on
+  archive:                        # required; written from the promotion on
     url: s3://backups/eth-standby
     secret: object-store

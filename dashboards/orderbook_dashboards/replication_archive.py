@@ -1,4 +1,4 @@
-"""The row of the dashboard Replication about archives, restores and standbys."""
+"""The row of the dashboard Replication about archives, restores, standbys and takeovers."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from orderbook_dashboards.queries import BY_GROUP, BY_POD, Query, greatest, of_g
 
 
 def archive() -> list[dashboard.Panel]:
-    return [*_progress(), *_requests()]
+    return [*_progress(), *_requests(), *_takeovers()]
 
 
 def _at_leader(metric: str, legend: str = "") -> Query:
@@ -67,5 +67,30 @@ def _requests() -> list[dashboard.Panel]:
             "Denied: wrong credentials. Foreign: the archive of another group. Unavailable: the store or the network.",
             Query(objects, BY_POD + " written"),
             Query(failures, BY_POD + " {{reason}}"),
+        ),
+    ]
+
+
+def _takeovers() -> list[dashboard.Panel]:
+    holes = of_leader(rate(of_group("orderbook_archive_holes_total")))
+    return [
+        graph(
+            "Demotion and takeover",
+            "none",
+            "1 while the state holds. A demoted or fenced group rejects all commands. One that awaits its resume "
+            "rejects orders. After a forced takeover, payments must be reconciled by hand.",
+            _at_leader("orderbook_demoted", "demoted"),
+            _at_leader("orderbook_archive_fenced", "fenced"),
+            _at_leader("orderbook_awaits_resume", "awaits its resume"),
+            _at_leader("orderbook_takeover_forced", "forced"),
+            width=12,
+        ),
+        graph(
+            "Damage in archives",
+            "none",
+            "Holes that the group finds in its own archive, and parts that a standby or a restore has skipped.",
+            Query(greatest("namespace, group", holes), f"{BY_GROUP} holes/s"),
+            _by_pod("orderbook_bootstrap_skipped", "skipped"),
+            width=12,
         ),
     ]

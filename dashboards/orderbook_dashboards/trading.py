@@ -45,6 +45,7 @@ def trading() -> dashboard.Dashboard:
             Row("Latency", _latency()),
             Row("Order books", _books()),
             Row("Stops and finished orders", _stops()),
+            Row("Transfers", _transfers()),
             Row("Rejections and requests", [*_rejections(), *_requests()]),
         ],
     )
@@ -232,6 +233,33 @@ def _rejections() -> list[dashboard.Panel]:
             Query(f"{share('rejected')} / {share('accepted|rejected')}", _BY_PAIR),
             limits=above(0.05, 0.25),
             width=12,
+        ),
+    ]
+
+
+def _transfers() -> list[dashboard.Panel]:
+    def at_leader(metric: str) -> str:
+        return greatest("namespace, group", of_leader(of_group(metric)))
+
+    horizon = at_leader("orderbook_transfer_horizon_timestamp_seconds")
+    return [
+        graph(
+            "Open withdrawals",
+            "count:requests",
+            "Requests that the wallet has neither settled nor voided. They grow while the archive is behind.",
+            Query(at_leader("orderbook_open_withdrawals"), BY_GROUP),
+        ),
+        graph(
+            "Memory for references",
+            "percentunit",
+            "At 100 % the group forgets the references of transfers before the end of reference_days.",
+            Query(_part("orderbook_transfer_references", "orderbook_max_transfer_references", ""), BY_GROUP),
+        ),
+        graph(
+            "Age of the horizon",
+            "s",
+            "A transfer with an older payment is rejected as transfer_too_old. 0 until a reference is forgotten.",
+            Query(f"(time() - {horizon}) * sgn({horizon})", BY_GROUP),
         ),
     ]
 

@@ -1,9 +1,7 @@
-"""A group archives to a real S3 server and is lost. Its standby is promoted, and an earlier state is restored."""
+"""A group archives to a real S3 server, and moves to its standby under load. Then an earlier state is restored."""
 
 from __future__ import annotations
 
-import json
-import time
 from collections.abc import AsyncIterator
 from typing import Any, NamedTuple
 
@@ -11,28 +9,29 @@ import pytest
 import pytest_asyncio
 
 from support.cluster.api import eventually
-from support.cluster.archives import archive_of, newest_node, object_store
+from support.cluster.archives import archive_of, newest_node, object_store, source_of
 from support.cluster.events import until_event
 from support.cluster.figures import Figures
 from support.cluster.group_under_test import LONG, GroupUnderTest, condition, message, reason
 from support.cluster.operator_release import OperatorRelease
 from support.cluster.plugin_commands import answer, plugin, ready_status
-from support.cluster.soak import under_load
+from support.cluster.soak import Soak
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1200)]
 module_loop = {"scope": "module", "loop_scope": "session"}
 
-SOURCE = archive_of("archived")
 PAIR = "ETH/USDC"
 ORDER = ("place", "bid", PAIR, "1", "1", "--trader", "alice")
 
 
-class Lost(NamedTuple):
-    """What a node of the lost group reported under load, and its last index and book."""
+class Move(NamedTuple):
+    """``earlier`` is what a node of the old group reported under load. ``load`` is the summary of this load."""
 
+    old: GroupUnderTest
+    new: GroupUnderTest
+    source: dict[str, Any]
     earlier: dict[str, Any]
-    index: int
-    book: list[Any]
+    load: dict[str, Any]
 
 
 async def book(group: GroupUnderTest) -> list[Any]:
@@ -40,78 +39,91 @@ async def book(group: GroupUnderTest) -> list[Any]:
     return [found["bids"], found["asks"]]
 
 
-@pytest_asyncio.fixture(**module_loop)
-async def standby(operator: OperatorRelease, tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[GroupUnderTest]:
-    """Start the store, and yield a standby of an archive that does not exist yet."""
-    group = GroupUnderTest(operator, "spare")
-    async with object_store("moto", operator, tmp_path_factory.mktemp("s3")):
-        await group.create(bootstrap={"standby": SOURCE}, archive=archive_of(group.name))
-        yield group
-        await group.delete()
-
-
-@pytest_asyncio.fixture(**module_loop)
-async def lost(operator: OperatorRelease, standby: GroupUnderTest, figures: Figures) -> Lost:
-    """Archive under load, delete the pod that writes, and then delete the group with its volumes and keys."""
-    group = GroupUnderTest(operator, "archived")
-    await group.create(archive=SOURCE)
-    await group.ready(3)
-    await group.until("archives", lambda resource: condition(resource, "Archiving") == "True")
-    async with under_load(group, figures, "archiving") as soak:
+async def demote_under_load(group: GroupUnderTest, figures: Figures) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Delete the pod that writes, and then demote the group. Return ``earlier`` and ``load`` of ``Move``."""
+    soak = Soak(group)
+    try:
+        await soak.start()
         await group.delete_pod((await newest_node(group))["archive"]["writer"] or f"{group.name}-0")
         await soak.wait_for_progress()
         earlier = await newest_node(group)
-    last_index, _ = (await answer(group, *ORDER))["events"][0]["sequence"]
-
-    async def is_archived() -> bool:
-        shown = await plugin(group, "archive", "--json")
-        return shown.code == 0 and json.loads(shown.out)["archive"]["index"] >= last_index
-
-    await eventually(is_archived, "the last order is archived", LONG, 1.0)
-    assert condition(await group.get(), "ArchiveGap") == "False"
-    found = Lost(earlier, (await newest_node(group))["applied"], await book(group))
-    await group.delete()
-    await group.until_only(0, group.claims)
-    return found
+        with figures.timed("planned move: demoted and archived"):
+            await group.change(demoted=True)
+            await group.until("is demoted", lambda resource: condition(resource, "Demoted") == "True")
+        await soak.stop()
+        await soak.read_summary()
+    finally:
+        await soak.remove()
+    return earlier, soak.summary
 
 
-async def test_a_standby_answers_reads_and_accepts_orders_after_its_promotion(
-    standby: GroupUnderTest, lost: Lost, figures: Figures
-) -> None:
+@pytest_asyncio.fixture(**module_loop)
+async def move(
+    operator: OperatorRelease, tmp_path_factory: pytest.TempPathFactory, figures: Figures
+) -> AsyncIterator[Move]:
+    """Yield a demoted group and its standby, which was created before the archive had an object."""
+    old, new = GroupUnderTest(operator, "archived"), GroupUnderTest(operator, "spare")
+    async with object_store("moto", operator, tmp_path_factory.mktemp("s3")):
+        await old.create(archive=archive_of(old.name))
+        source = await source_of(old)
+        await new.create(bootstrap={"standby": source}, archive=archive_of(new.name))
+        await old.ready(3)
+        await old.until("archives", lambda resource: condition(resource, "Archiving") == "True")
+        yield Move(old, new, source, *await demote_under_load(old, figures))
+        await operator.remove_groups()
+
+
+async def test_a_planned_move_under_load_loses_nothing_and_fences_the_old_group(move: Move, figures: Figures) -> None:
+    old, new, load = move.old, move.new, move.load
+    assert (load["lost"], load["duplicated"]) == (0, 0) and load["acknowledged"] + load["failed"] == load["sent"]
+    assert all("demoted" in failure for failure in load["failures"]), load
+    demoted, last_book = await old.get(), await book(old)
+    assert condition(demoted, "ArchiveGap") == "False"
+    token = demoted["status"]["demotionToken"]
+
     async def has_the_book() -> bool:
-        return await book(standby) == lost.book
+        return await book(new) == last_book
 
-    await standby.until("follows the archive", lambda resource: resource["status"]["phase"] == "Standby")
+    await new.until("follows the archive", lambda resource: resource["status"]["phase"] == "Standby")
     await eventually(has_the_book, "the standby has the last book", LONG, 1.0)
-    shown = await ready_status(standby)
+    shown = await ready_status(new)
     assert [(one["role"], one["applied"] > 0) for one in shown["members"]] == [("standby", True)] * 3
-    pods, began = await standby.uids(), time.monotonic()
-    await standby.change(bootstrap={"standby": {"promote": True, "sourceIndex": lost.index + 100}})
-    resource = await standby.ready(3)
-    figures.note("standby: promoted and ready (s)", time.monotonic() - began)
-    origin = (await newest_node(standby))["origin"]
-    assert origin["lost_entries"] == lost.index + 100 - origin["index"]
-    assert origin["incarnation"] == lost.earlier["incarnation"] != resource["status"]["incarnation"]
-    assert await has_the_book() and await standby.uids() == pods
-    await answer(standby, *ORDER)
-    await standby.until("writes its own archive", lambda resource: condition(resource, "Archiving") == "True")
-    await until_event(standby, "Promoted", origin["state_hash"])
+    pods = await new.uids()
+    await new.change(bootstrap={"standby": {"promote": True, "token": "1-" + "0" * 16}})
+    refused = await new.until("is refused", lambda resource: reason(resource, "Promoted") == "PromotionRefused")
+    assert token in message(refused, "Promoted")
+    with figures.timed("planned move: promoted and ready"):
+        await new.change(bootstrap={"standby": {"token": token}})
+        resource = await new.ready(3)
+    origin = (await newest_node(new))["origin"]
+    assert (origin["is_planned"], origin["lost_entries"]) == (True, 0)
+    assert origin["incarnation"] == move.earlier["incarnation"] != resource["status"]["incarnation"]
+    assert await has_the_book() and await new.uids() == pods
+    await answer(new, *ORDER)
+    await new.until("writes its own archive", lambda resource: condition(resource, "Archiving") == "True")
+    await until_event(new, "Promoted", origin["state_hash"])
+    await old.change(demoted=False)  # even if the group has not found the fence yet, it must not continue
+    fenced = await old.until("is fenced", lambda resource: reason(resource, "Degraded") == "Fenced")
+    assert archive_of(new.name)["url"] in message(fenced, "Demoted")
+    assert (await plugin(old, *ORDER)).code != 0 and await book(old) == last_book
+    assert (await plugin(old, "archive")).code == 1
 
 
 async def test_a_refused_restore_is_corrected_and_has_the_hash_of_the_lost_group(
-    operator: OperatorRelease, lost: Lost, figures: Figures
+    operator: OperatorRelease, move: Move, figures: Figures
 ) -> None:
-    group, index = GroupUnderTest(operator, "rewound"), lost.earlier["applied"]
-    await group.create(bootstrap={"restore": {**SOURCE, "until": str(lost.index + 1_000_000)}})
-    try:
-        refused = await group.until("is refused", lambda resource: reason(resource, "Degraded") == "RestoreRefused")
-        assert "(out_of_range)" in message(refused, "Degraded")
-        began = time.monotonic()
+    group, index = GroupUnderTest(operator, "rewound"), move.earlier["applied"]
+    keys = [*move.source["publicKeys"], *(await source_of(move.new))["publicKeys"]]
+    await operator.remove_groups()
+    restore = {**move.source, "publicKeys": keys, "supersede": True, "until": str(index + 1_000_000)}
+    await group.create(bootstrap={"restore": restore}, archive=archive_of(group.name))
+    refused = await group.until("is refused", lambda resource: reason(resource, "Degraded") == "RestoreRefused")
+    assert "(out_of_range)" in message(refused, "Degraded")
+    with figures.timed("restore: corrected and ready"):
         await group.change(bootstrap={"restore": {"until": str(index)}})
-        restored = message(await group.ready(3), "Restored")
-        figures.note("restore: corrected and ready (s)", time.monotonic() - began)
-        assert f"index {index} " in restored and restored.endswith(f"state hash {lost.earlier['state_hash']}")
-        await answer(group, *ORDER)
-        await until_event(group, "Restored", restored)
-    finally:
-        await group.delete()
+        resource = await group.ready(3)
+    restored = message(resource, "Restored")
+    assert f"index {index} " in restored and restored.endswith(f"state hash {move.earlier['state_hash']}")
+    assert reason(resource, "LossyTakeover") == "EntriesUndone"
+    await answer(group, *ORDER)
+    await until_event(group, "Restored", restored)

@@ -7,11 +7,12 @@ import time
 from collections.abc import AsyncIterator
 from datetime import datetime
 from pathlib import Path
+from typing import Any
 
 import pytest
 import pytest_asyncio
 
-from support.cluster.archives import Store, archive_of, newest_node, object_store, until_archived
+from support.cluster.archives import Store, archive_of, newest_node, object_store, source_of, until_archived
 from support.cluster.cluster_nodes import kill_processes
 from support.cluster.figures import Figures
 from support.cluster.group_under_test import GroupUnderTest, condition, message, reason
@@ -43,9 +44,9 @@ async def behind(group: GroupUnderTest, why: str) -> None:
     )
 
 
-async def archived_commands(store: Store, group: GroupUnderTest, after: int) -> int:
+async def archived_commands(store: Store, source: dict[str, Any], after: int) -> int:
     """Count the commands of the load in the archive. Each is accepted, is rejected, or cancels an order."""
-    events = await store.read("export", group, f"--after={after}")
+    events = await store.read("export", source, f"--after={after}")
     return sum(one["event"] in ("accepted", "rejected") or one.get("reason") == "requested" for one in events)
 
 
@@ -77,10 +78,11 @@ async def test_the_archive_is_complete_after_wrong_credentials_an_outage_and_a_k
         await kill_processes(operator.api, privileged, operator.image, writer)
         await group.restarted(writer.metadata.name, writer.status.container_statuses[0].restart_count)
     await until_archived(group)
-    (verified,) = await store.read("verify", group, "--json")
+    source = await source_of(group)
+    (verified,) = await store.read("verify", source, "--json")
     assert verified["gaps"] == [] and condition(await group.get(), "ArchiveGap") == "False"
     acknowledged = outage.summary["acknowledged"] + crash.summary["acknowledged"]
-    assert await archived_commands(store, group, start) == acknowledged
+    assert await archived_commands(store, source, start) == acknowledged
 
 
 async def cut_off(store: Store, group: GroupUnderTest, seconds: float) -> tuple[int, float]:
@@ -89,6 +91,7 @@ async def cut_off(store: Store, group: GroupUnderTest, seconds: float) -> tuple[
     Return the acknowledged commands and the seconds that the archive lacks.
     """
     store.proxy.fault = works
+    source = await source_of(group)
     start, soak = await until_archived(group), Soak(group)
     try:
         await soak.start()
@@ -98,9 +101,9 @@ async def cut_off(store: Store, group: GroupUnderTest, seconds: float) -> tuple[
         await soak.read_summary()
     finally:
         await soak.remove()
-    (listed,) = await store.read("list", group, "--json")
+    (listed,) = await store.read("list", source, "--json")
     end = datetime.fromisoformat(listed["chains"][-1]["until"]).timestamp()
-    return soak.summary["acknowledged"] - await archived_commands(store, group, start), round(lost_at - end, 1)
+    return soak.summary["acknowledged"] - await archived_commands(store, source, start), round(lost_at - end, 1)
 
 
 async def test_after_a_total_loss_under_load_a_restore_and_a_standby_start_from_the_end_of_the_archive(
@@ -111,16 +114,19 @@ async def test_after_a_total_loss_under_load_a_restore_and_a_standby_start_from_
     await group.ready(3)
     losses = [await cut_off(store, group, seconds) for seconds in LOSS_AFTER_SECONDS]
     figures.note("total loss: acknowledged but not archived (commands, s)", losses)
+    source = await source_of(group)
     await group.delete()
     await group.until_only(0, group.pods)
     store.proxy.fault = works
-    (verified,) = await store.read("verify", group, "--json")
-    figures.note("total loss: archived commands", await archived_commands(store, group, verified["chains"][0]["first"]))
+    (verified,) = await store.read("verify", source, "--json")
+    figures.note(
+        "total loss: archived commands", await archived_commands(store, source, verified["chains"][0]["first"])
+    )
     with figures.timed("total loss: restored and ready"):
-        await restored.create(bootstrap={"restore": archive_of(group.name)})
+        await restored.create(bootstrap={"restore": {**source, "inspect": True}})
         assert verified["state_hash"] in message(await restored.ready(3), "Restored")
     await restored.delete()
-    await standby.create(bootstrap={"standby": archive_of(group.name)})
+    await standby.create(bootstrap={"standby": source}, archive=archive_of(standby.name))
     await standby.until("follows the archive", lambda resource: resource["status"]["phase"] == "Standby")
     with figures.timed("total loss: promoted and ready"):
         await standby.change(bootstrap={"standby": {"promote": True}})

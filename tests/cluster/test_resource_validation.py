@@ -136,8 +136,25 @@ async def test_a_sample_is_read_back_as_it_was_written(groups: Groups, sample: s
     assert read.status == Status()
 
 
+SOURCE = {"url": "s3://backups/eth", "secret": "object-store", "unverified": True}
+
+
+async def test_a_promotion_can_be_withdrawn_only_while_all_nodes_refuse_it(groups: Groups) -> None:
+    async def withdraw(reason: str) -> None:
+        found = {"type": "Promoted", "status": "False", "reason": reason, "lastTransitionTime": "2026-01-01T00:00:00Z"}
+        await groups.set_status("eth", {"conditions": [found]})
+        await groups.change("eth", {"bootstrap": {"standby": {"promote": False}}})
+
+    own = {"url": "s3://backups/new", "secret": "object-store"}
+    await groups.create("eth", {"archive": own, "bootstrap": {"standby": {**SOURCE, "promote": True}}})
+    with pytest.raises(ApiException) as refused:
+        await withdraw("PromotionIncomplete")
+    assert "a promotion cannot be undone" in error_message(refused.value)
+    await withdraw("PromotionRefused")
+
+
 async def test_the_archive_of_a_complete_restore_can_only_be_removed(groups: Groups) -> None:
-    await groups.create("eth", {"bootstrap": {"restore": {"url": "s3://backups/eth", "secret": "object-store"}}})
+    await groups.create("eth", {"bootstrap": {"restore": {**SOURCE, "inspect": True}}})
     await groups.change("eth", {"bootstrap": {"restore": {"until": "7"}}})
     await groups.set_status("eth", {"incarnation": "ab" * 16})
     await groups.scale("eth", 5)

@@ -362,6 +362,8 @@ spec:
                     == oldSelf.storageClass)
               archive:
                 description: Continuous backup of the log and of snapshots to object storage. A change starts a rolling update.
+                  Another url moves the archive, and must be empty. After a removal, nothing is payable until the archive
+                  is abandoned.
                 type: object
                 properties:
                   url:
@@ -424,6 +426,11 @@ spec:
                 required:
                 - url
                 - secret
+              demoted:
+                description: Whether to freeze the group for a planned move. It then rejects all commands, and status.demotionToken
+                  has the token for the standby. Setting it back lets the group continue, unless a successor has fenced it.
+                type: boolean
+                default: false
               bootstrap:
                 description: Archive from which a new group starts; by default it starts empty. It can be removed once the
                   group has started.
@@ -449,6 +456,32 @@ spec:
                         x-kubernetes-validations:
                         - message: 'must be an object name: at most 253 lower-case letters, digits, ''-'' and ''.'''
                           rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                      publicKeys:
+                        description: The status.archivePublicKey of the other group, and those of its successors to supersede.
+                        type: array
+                        items:
+                          type: string
+                          maxLength: 64
+                          x-kubernetes-validations:
+                          - message: 'must be a public key as in status.archivePublicKey: 64 hexadecimal digits'
+                            rule: self.matches('^[0-9a-f]{64}$')
+                        maxItems: 16
+                        x-kubernetes-list-type: atomic
+                      unverified:
+                        description: Whether to read without publicKeys, if these are lost. Any writer of the bucket can then
+                          have forged balances.
+                        type: boolean
+                        default: false
+                      force:
+                        description: Whether to take over even if the other group cannot be fenced, or its archive cannot
+                          be read to the end. Money can then be paid twice.
+                        type: boolean
+                        default: false
+                      supersede:
+                        description: Whether to fence a group that has already taken over from this archive, and to continue
+                          from its archive.
+                        type: boolean
+                        default: false
                       until:
                         description: 'Last entry to restore: its index, or a time such as 2026-03-17T09:30:00Z. By default
                           the end of the archive.'
@@ -465,9 +498,21 @@ spec:
                         x-kubernetes-validations:
                         - message: 'must be an incarnation: 32 hexadecimal digits'
                           rule: self.matches('^[0-9a-f]{32}$')
+                      inspect:
+                        description: Whether to create a copy for inspection. It leaves the archived group running, and never
+                          pays anything out.
+                        type: boolean
+                        default: false
                     required:
                     - url
                     - secret
+                    x-kubernetes-validations:
+                    - fieldPath: .publicKeys
+                      message: 'set either publicKeys, to status.archivePublicKey of the archived group, or unverified: true'
+                      rule: self.unverified != (has(self.publicKeys) && size(self.publicKeys) > 0)
+                    - fieldPath: .inspect
+                      message: force and supersede are for a takeover; a copy for inspection fences nothing
+                      rule: '!self.inspect || !(self.force || self.supersede)'
                   standby:
                     description: Follow the archive of another group and answer reads, but accept no orders until the promotion.
                     type: object
@@ -488,11 +533,45 @@ spec:
                         x-kubernetes-validations:
                         - message: 'must be an object name: at most 253 lower-case letters, digits, ''-'' and ''.'''
                           rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
-                      promote:
-                        description: Whether to stop following and to accept orders. Stop the other group first. It cannot
-                          be undone.
+                      publicKeys:
+                        description: The status.archivePublicKey of the other group, and those of its successors to supersede.
+                        type: array
+                        items:
+                          type: string
+                          maxLength: 64
+                          x-kubernetes-validations:
+                          - message: 'must be a public key as in status.archivePublicKey: 64 hexadecimal digits'
+                            rule: self.matches('^[0-9a-f]{64}$')
+                        maxItems: 16
+                        x-kubernetes-list-type: atomic
+                      unverified:
+                        description: Whether to read without publicKeys, if these are lost. Any writer of the bucket can then
+                          have forged balances.
                         type: boolean
                         default: false
+                      force:
+                        description: Whether to take over even if the other group cannot be fenced, or its archive cannot
+                          be read to the end. Money can then be paid twice.
+                        type: boolean
+                        default: false
+                      supersede:
+                        description: Whether to fence a group that has already taken over from this archive, and to continue
+                          from its archive.
+                        type: boolean
+                        default: false
+                      promote:
+                        description: Whether to fence the other group and to take over. It can be withdrawn only while it
+                          is refused.
+                        type: boolean
+                        default: false
+                      token:
+                        description: The status.demotionToken of the other group. The promotion is then refused unless it
+                          loses nothing.
+                        type: string
+                        maxLength: 36
+                        x-kubernetes-validations:
+                        - message: 'must be a token as in status.demotionToken: <index>-<hash>'
+                          rule: self.matches('^[1-9][0-9]{0,18}-[0-9a-f]{16}$')
                       sourceIndex:
                         description: Last index of the other group, if it is known. The promotion then reports the number
                           of lost entries.
@@ -504,10 +583,9 @@ spec:
                     - url
                     - secret
                     x-kubernetes-validations:
-                    - fieldPath: .promote
-                      message: a promotion cannot be undone; create another standby instead
-                      reason: FieldValueForbidden
-                      rule: self.promote || !oldSelf.promote
+                    - fieldPath: .publicKeys
+                      message: 'set either publicKeys, to status.archivePublicKey of the archived group, or unverified: true'
+                      rule: self.unverified != (has(self.publicKeys) && size(self.publicKeys) > 0)
                 x-kubernetes-validations:
                 - message: bootstrap must have either restore or standby
                   rule: has(self.restore) != has(self.standby)
@@ -2858,6 +2936,13 @@ spec:
               message: archive.url must differ from the URL in bootstrap, because each group writes its own archive
               rule: '!has(self.archive) || !has(self.bootstrap) || ((!has(self.bootstrap.restore) || self.bootstrap.restore.url
                 != self.archive.url) && (!has(self.bootstrap.standby) || self.bootstrap.standby.url != self.archive.url))'
+            - fieldPath: .archive
+              message: a restore or a standby needs an archive of its own, which its fence names; with restore.inspect, it
+                must have none
+              rule: '!has(self.bootstrap) || (has(self.bootstrap.restore) && self.bootstrap.restore.inspect) != has(self.archive)'
+            - fieldPath: .demoted
+              message: demoted requires an archive, from which a standby takes over; to stop trading, halt the pairs
+              rule: '!self.demoted || has(self.archive)'
             - fieldPath: .networkPolicy.egressTo
               message: networkPolicy.egressTo must include the object store of the archive
               rule: '!(has(self.archive) || has(self.bootstrap)) || !self.networkPolicy.enabled || !has(self.networkPolicy.egressTo)
@@ -2934,6 +3019,8 @@ spec:
                 - Restoring
                 - Standby
                 - Ready
+                - AwaitsResume
+                - Demoted
                 - Updating
                 - Degraded
                 - Unavailable
@@ -2942,7 +3029,7 @@ spec:
               conditions:
                 description: The conditions Ready, Quorate, Progressing, Degraded and Paused. With spec.archive also Archiving
                   and ArchiveGap, with spec.bootstrap Restored or Promoted, and with add-ons GatewayReady and HistoryReady.
-                  VersionRaisePending appears when a node supports newer matching rules.
+                  Demoted, AwaitsResume, LossyTakeover and VersionRaisePending appear when they first apply.
                 type: array
                 items:
                   description: A condition of the group, in the usual form of Kubernetes.
@@ -2961,6 +3048,9 @@ spec:
                       - ArchiveGap
                       - Restored
                       - Promoted
+                      - Demoted
+                      - AwaitsResume
+                      - LossyTakeover
                       - GatewayReady
                       - HistoryReady
                       - VersionRaisePending
@@ -3086,6 +3176,15 @@ spec:
                 type: string
                 maxLength: 32
                 pattern: ^[0-9a-f]{32}$
+              archivePublicKey:
+                description: 'Public key that verifies the archive. Keep it outside of the cluster: a restore and a standby
+                  need it.'
+                type: string
+                maxLength: 64
+              demotionToken:
+                description: Token of the demotion that spec.demoted has asked for. Give it to the standby as bootstrap.standby.token.
+                type: string
+                maxLength: 64
               failedTemplate:
                 description: Hash of a pod template that was rolled back. It is not applied again until the spec changes.
                 type: string
@@ -3104,4 +3203,11 @@ spec:
             || !has(oldSelf.spec.bootstrap) || self.spec.bootstrap == oldSelf.spec.bootstrap'
           message: the restore is complete; to restore another state, create another group
           fieldPath: .spec.bootstrap
+          reason: FieldValueForbidden
+        - rule: '!has(self.spec.bootstrap) || !has(self.spec.bootstrap.standby) || self.spec.bootstrap.standby.promote ||
+            !has(oldSelf.spec.bootstrap) || !has(oldSelf.spec.bootstrap.standby) || !oldSelf.spec.bootstrap.standby.promote
+            || (has(oldSelf.status) && has(oldSelf.status.conditions) && oldSelf.status.conditions.exists(c, c.type == ''Promoted''
+            && c.reason == ''PromotionRefused''))'
+          message: a promotion cannot be undone unless the condition Promoted has the reason PromotionRefused
+          fieldPath: .spec.bootstrap.standby.promote
           reason: FieldValueForbidden

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, ClassVar
 
 from pydantic import Field
 
-from orderbook_operator.api.model import Model, Rule
+from orderbook_operator.api.model import ATOMIC_LIST, Model, Rule
 from orderbook_operator.api.pod_settings import ObjectName
 from orderbook_operator.api.scalars import Duration, DurationBetween, TextLike
 
@@ -29,6 +29,12 @@ IndexOrTime = Annotated[
     ),
 ]
 Incarnation = Annotated[str, TextLike("^[0-9a-f]{32}$", 32, "must be an incarnation: 32 hexadecimal digits")]
+PublicKey = Annotated[
+    str, TextLike("^[0-9a-f]{64}$", 64, "must be a public key as in status.archivePublicKey: 64 hexadecimal digits")
+]
+DemotionToken = Annotated[
+    str, TextLike("^[1-9][0-9]{0,18}-[0-9a-f]{16}$", 36, "must be a token as in status.demotionToken: <index>-<hash>")
+]
 
 
 class ArchiveLocation(Model):
@@ -65,8 +71,34 @@ class Archive(ArchiveLocation):
     """How much is kept. An object is deleted when neither limit needs it. By default everything is kept."""
 
 
-class Restore(ArchiveLocation):
-    """The state with which a restored group starts."""
+class Source(ArchiveLocation):
+    """The archive of another group, and how to take over from this group."""
+
+    public_keys: Annotated[tuple[PublicKey, ...], Field(max_length=16, json_schema_extra=ATOMIC_LIST)] = ()
+    """The status.archivePublicKey of the other group, and those of its successors to supersede."""
+
+    unverified: bool = False
+    """Whether to read without publicKeys, if these are lost. Any writer of the bucket can then have forged balances."""
+
+    force: bool = False
+    """Whether to take over even if the other group cannot be fenced, or its archive cannot be read to the end. Money
+    can then be paid twice."""
+
+    supersede: bool = False
+    """Whether to fence a group that has already taken over from this archive, and to continue from its archive."""
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        Rule(
+            "self.unverified != (has(self.publicKeys) && size(self.publicKeys) > 0)",
+            "set either publicKeys, to status.archivePublicKey of the archived group, or unverified: true",
+            lambda source: source.unverified != bool(source.public_keys),
+            ".publicKeys",
+        ),
+    )
+
+
+class Restore(Source):
+    """The state with which a restored group starts. It fences the archived group, unless inspect is set."""
 
     until: IndexOrTime | None = None
     """Last entry to restore: its index, or a time such as 2026-03-17T09:30:00Z. By default the end of the archive."""
@@ -74,23 +106,31 @@ class Restore(ArchiveLocation):
     incarnation: Incarnation | None = None
     """History to restore if the archived group was recovered from a lost majority. By default the newest one."""
 
+    inspect: bool = False
+    """Whether to create a copy for inspection. It leaves the archived group running, and never pays anything out."""
 
-class Standby(ArchiveLocation):
+    rules = (
+        *Source.rules,
+        Rule(
+            "!self.inspect || !(self.force || self.supersede)",
+            "force and supersede are for a takeover; a copy for inspection fences nothing",
+            lambda restore: not restore.inspect or not (restore.force or restore.supersede),
+            ".inspect",
+        ),
+    )
+
+
+class Standby(Source):
     """The archive that a standby follows."""
 
     promote: bool = False
-    """Whether to stop following and to accept orders. Stop the other group first. It cannot be undone."""
+    """Whether to fence the other group and to take over. It can be withdrawn only while it is refused."""
+
+    token: DemotionToken | None = None
+    """The status.demotionToken of the other group. The promotion is then refused unless it loses nothing."""
 
     source_index: Annotated[int, Field(ge=1, le=2**53 - 1)] | None = None
     """Last index of the other group, if it is known. The promotion then reports the number of lost entries."""
-
-    rules = (
-        Rule(
-            "self.promote || !oldSelf.promote",
-            "a promotion cannot be undone; create another standby instead",
-            path=".promote",
-        ),
-    )
 
 
 class Bootstrap(Model):
@@ -116,10 +156,11 @@ class Bootstrap(Model):
 
     @property
     def mode(self) -> str:
-        return "restore" if self.restore is not None else "standby"
+        """The node's ``bootstrap.mode``."""
+        return "standby" if self.restore is None else "inspect" if self.restore.inspect else "restore"
 
     @property
-    def source(self) -> ArchiveLocation:
+    def source(self) -> Source:
         source = self.restore or self.standby
         assert source is not None
         return source

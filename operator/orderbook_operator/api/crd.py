@@ -48,6 +48,14 @@ _BOOTSTRAP = (
         "the restore is complete; to restore another state, create another group",
         path=".spec.bootstrap",
     ),
+    Rule(
+        "!has(self.spec.bootstrap) || !has(self.spec.bootstrap.standby) || self.spec.bootstrap.standby.promote"
+        " || !has(oldSelf.spec.bootstrap) || !has(oldSelf.spec.bootstrap.standby)"
+        " || !oldSelf.spec.bootstrap.standby.promote || (has(oldSelf.status) && has(oldSelf.status.conditions)"
+        " && oldSelf.status.conditions.exists(c, c.type == 'Promoted' && c.reason == 'PromotionRefused'))",
+        "a promotion cannot be undone unless the condition Promoted has the reason PromotionRefused",
+        path=".spec.bootstrap.standby.promote",
+    ),
 )
 
 

@@ -16,7 +16,7 @@ FIELD_MANAGER = "orderbook-operator"
 FINALIZER = f"{API_GROUP}/teardown"
 
 # Annotations with which an administrator allows what the operator never does on its own.
-RECOVER = f"{API_GROUP}/recover"  # <name>/<id>@<incarnation>: recover a lost majority from this survivor
+RECOVER = f"{API_GROUP}/recover"  # <name>/<id>@<incarnation>[,force]: recover a lost majority from this survivor
 REPLACE_MEMBER = f"{API_GROUP}/replace-member"  # <name>/<id>: delete the claim of this member, and replace it
 # Each new value starts a rolling update, as for a Deployment.
 RESTARTED = "kubectl.kubernetes.io/restartedAt"
@@ -65,6 +65,7 @@ CERTIFICATE_VOLUME = "client-certificate"  # the user's certificate for clients
 IDENTITY_KEY = "key"
 IDENTITY_INITIAL_SIZE = "initial-size"
 IDENTITY_INCARNATION = "incarnation"
+IDENTITY_ARCHIVE_KEY = "archive.key"
 
 # Keys of the credentials Secret, which nodes read as files.
 PEER_CERTIFICATE = "tls.crt"
@@ -161,7 +162,7 @@ def service_monitor(group: str) -> str:
 
 
 def identity_secret(group: str) -> str:
-    """Return the name of the Secret with the group's key, initial size and incarnation.
+    """Return the name of the Secret with the group's key, initial size, incarnation, and the key of its archive.
 
     It has no owner, since a restored Secret would be deleted because of the old uid. It exists as long as a claim does.
     """

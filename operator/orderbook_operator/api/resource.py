@@ -20,12 +20,13 @@ NAME_PATTERN = "^[a-z]([-a-z0-9]*[a-z0-9])?$"  # also the rule for names of Serv
 
 ConditionType = Literal[
     "Ready", "Quorate", "Progressing", "Degraded", "Paused", "Archiving", "ArchiveGap", "Restored", "Promoted",
-    "GatewayReady", "HistoryReady", "VersionRaisePending",
+    "Demoted", "AwaitsResume", "LossyTakeover", "GatewayReady", "HistoryReady", "VersionRaisePending",
 ]  # fmt: skip
 ConditionStatus = Literal["True", "False", "Unknown"]
 Phase = Literal[
-    "Bootstrapping", "Restoring", "Standby", "Ready", "Updating", "Degraded", "Unavailable", "Paused", "Deleting"
-]
+    "Bootstrapping", "Restoring", "Standby", "Ready", "AwaitsResume", "Demoted", "Updating", "Degraded", "Unavailable",
+    "Paused", "Deleting",
+]  # fmt: skip
 Role = Literal["leader", "voter", "learner", "outgoing"]
 Lag = Literal["none", "catching_up", "stuck"]
 
@@ -94,7 +95,7 @@ class Status(Model):
     conditions: Annotated[tuple[Condition, ...], Field(max_length=16), ListMap("type")] = ()
     """The conditions Ready, Quorate, Progressing, Degraded and Paused. With spec.archive also Archiving and
     ArchiveGap, with spec.bootstrap Restored or Promoted, and with add-ons GatewayReady and HistoryReady.
-    VersionRaisePending appears when a node supports newer matching rules."""
+    Demoted, AwaitsResume, LossyTakeover and VersionRaisePending appear when they first apply."""
 
     leader: Annotated[str, Field(max_length=63)] | None = None
     """Name of the leader. Absent if there is none."""
@@ -122,6 +123,12 @@ class Status(Model):
 
     incarnation: Annotated[str, Field(max_length=32, pattern="^[0-9a-f]{32}$")] | None = None
     """Identity of the group's history. The recovery of a lost majority starts a new incarnation."""
+
+    archive_public_key: Annotated[str, Field(max_length=64)] | None = None
+    """Public key that verifies the archive. Keep it outside of the cluster: a restore and a standby need it."""
+
+    demotion_token: Annotated[str, Field(max_length=64)] | None = None
+    """Token of the demotion that spec.demoted has asked for. Give it to the standby as bootstrap.standby.token."""
 
     failed_template: Annotated[str, Field(max_length=128)] | None = None
     """Hash of a pod template that was rolled back. It is not applied again until the spec changes."""

@@ -211,6 +211,10 @@ def _has_own_archive(spec: Spec) -> bool:
     return spec.archive is None or spec.bootstrap is None or spec.archive.url != spec.bootstrap.source.url
 
 
+def _has_archive_for_mode(spec: Spec) -> bool:
+    return spec.bootstrap is None or (spec.bootstrap.mode == "inspect") == (spec.archive is None)
+
+
 def _may_reach_store(spec: Spec) -> bool:
     return not spec.archives or not spec.network_policy.enabled or spec.network_policy.egress_to != ()
 
@@ -256,7 +260,12 @@ class Spec(Model):
     """Volumes of the members."""
 
     archive: Archive | None = None
-    """Continuous backup of the log and of snapshots to object storage. A change starts a rolling update."""
+    """Continuous backup of the log and of snapshots to object storage. A change starts a rolling update. Another url
+    moves the archive, and must be empty. After a removal, nothing is payable until the archive is abandoned."""
+
+    demoted: bool = False
+    """Whether to freeze the group for a planned move. It then rejects all commands, and status.demotionToken has the
+    token for the standby. Setting it back lets the group continue, unless a successor has fenced it."""
 
     bootstrap: Bootstrap | None = None
     """Archive from which a new group starts; by default it starts empty. It can be removed once the group has
@@ -339,6 +348,20 @@ class Spec(Model):
             "archive.url must differ from the URL in bootstrap, because each group writes its own archive",
             _has_own_archive,
             ".archive.url",
+        ),
+        Rule(
+            "!has(self.bootstrap)"
+            " || (has(self.bootstrap.restore) && self.bootstrap.restore.inspect) != has(self.archive)",
+            "a restore or a standby needs an archive of its own, which its fence names; with restore.inspect, it must"
+            " have none",
+            _has_archive_for_mode,
+            ".archive",
+        ),
+        Rule(
+            "!self.demoted || has(self.archive)",
+            "demoted requires an archive, from which a standby takes over; to stop trading, halt the pairs",
+            lambda spec: not spec.demoted or spec.archive is not None,
+            ".demoted",
         ),
         Rule(
             "!(has(self.archive) || has(self.bootstrap)) || !self.networkPolicy.enabled"

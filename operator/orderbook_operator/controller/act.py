@@ -48,12 +48,15 @@ from orderbook_operator.policy.actions import (
     RecordMembers,
     Recover,
     ReplaceSecret,
+    SetDemoted,
     SetFinalizer,
     TransferLeadership,
 )
 from raftgroup.sessions.errors import GroupError, Unavailable
 
 RECLAIM_ATTEMPTS = 3
+
+_ForLeader = ChangeMembers | TransferLeadership | DefineAsset | DefinePair | ChangePair | SetDemoted
 
 
 class Outcome(Enum):
@@ -100,8 +103,7 @@ class Actor:
                 raise
             return Result(Outcome.FAILED, error.message)
         except ApiRejected as error:
-            is_final = error.status not in (401, 404, 409, 421)
-            return Result(Outcome.REFUSED if is_final else Outcome.STALE, str(error))
+            return Result(_outcome_of_rejection(error), str(error))
         except NoTargetNode as error:
             return Result(Outcome.STALE, str(error))
         except GroupError as error:
@@ -118,13 +120,13 @@ class Actor:
             return await self._apply(action, snapshot)
         elif isinstance(action, CreateSecret | ReplaceSecret):
             await self._write_secret(action, snapshot)
-        elif isinstance(action, ChangeMembers | TransferLeadership | DefineAsset | DefinePair | ChangePair):
+        elif isinstance(action, _ForLeader):
             await self._ask_leader(action, snapshot)
         elif isinstance(action, Recover):
             access, pod, address = _node(snapshot, action.survivor.name)
-            await self._nodes.recover(access, pod, address, action.survivor, action.last_term, action.last_index)
+            await self._nodes.recover(access, pod, address, action)
         elif isinstance(action, Promote):
-            await self._nodes.promote(*_node(snapshot, action.pod), action.source_index)
+            await self._nodes.promote(*_node(snapshot, action.pod), action)
         else:
             await self._change_part(action, snapshot.observed.resource.namespace)
         return None
@@ -226,9 +228,7 @@ class Actor:
 
     # --- the nodes ----------------------------------------------------------------------------------------------------
 
-    async def _ask_leader(
-        self, action: ChangeMembers | TransferLeadership | DefineAsset | DefinePair | ChangePair, snapshot: Snapshot
-    ) -> None:
+    async def _ask_leader(self, action: _ForLeader, snapshot: Snapshot) -> None:
         group = snapshot.observed.group
         if group is None:
             raise NoTargetNode("the group has no known leader")
@@ -240,6 +240,8 @@ class Actor:
             await self._nodes.transfer(access, pod, address, action.to)
         elif isinstance(action, DefineAsset):
             await self._nodes.define_asset(access, pod, address, action.name, action.decimals)
+        elif isinstance(action, SetDemoted):
+            await self._nodes.set_demoted(access, pod, address, action.demoted)
         elif isinstance(action, DefinePair):
             await self._nodes.define_pair(access, pod, address, action.pair)
         else:
@@ -255,6 +257,13 @@ def _node(snapshot: Snapshot, pod: str) -> tuple[NodeAccess, str, str]:
     if snapshot.access is None or address is None:
         raise NoTargetNode(f"{pod} has no known address")
     return snapshot.access, pod, address
+
+
+def _outcome_of_rejection(error: ApiRejected) -> Outcome:
+    if error.code in ("promotion_refused", "archive_refused", "fenced", "demoted"):  # repeated until the cause ends
+        return Outcome.BLOCKED
+    is_final = error.code == "recovery_refused" or error.status not in (401, 404, 409, 421)
+    return Outcome.REFUSED if is_final else Outcome.STALE
 
 
 def _outcome_of(error: GroupError) -> Outcome:

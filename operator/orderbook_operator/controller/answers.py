@@ -14,6 +14,7 @@ from orderbook.protocol import archive_responses, responses
 from orderbook_operator.policy.observation import (
     LIMITS,
     ArchiveProblem,
+    Demotion,
     LoadedCredentials,
     Member,
     NameConflict,
@@ -35,7 +36,7 @@ class _Problem(archive_responses.ArchiveProblem):
     reason: str  # type: ignore[assignment]  # wider than in the base class
 
     def observed(self) -> ArchiveProblem:
-        return ArchiveProblem(self.reason, self.message[:PROBLEM_CHARACTERS])
+        return ArchiveProblem(self.reason, _cut(self.message))
 
 
 class _Archive(archive_responses.GroupArchive):
@@ -51,6 +52,9 @@ class _Archive(archive_responses.GroupArchive):
             gaps=self.gaps,
             last_gap=(self.last_gap.first, self.last_gap.last) if self.last_gap else None,
             problem=self.problem.observed() if self.problem else None,
+            public_key=(self.public_key or "")[:64],
+            moving_to=_cut(self.moving_to),
+            last_hole=_cut(self.last_hole),
         )
 
 
@@ -58,13 +62,24 @@ class _Bootstrap(archive_responses.GroupBootstrap):
     problem: _Problem | None
 
     def observed(self) -> Replay:
-        return Replay(self.url, self.problem.observed() if self.problem else None)
+        problem = self.problem.observed() if self.problem else None
+        return Replay(self.url, problem, self.promoting, _cut(self.refusal), tuple(map(_cut, self.skipped)))
 
 
 class _Origin(archive_responses.GroupOrigin):
     def observed(self) -> Origin:
-        time_ms = min(max(self.time_ms, 0), LAST_TIME_MS)
-        return Origin(self.mode, self.incarnation, self.index, time_ms, self.state_hash, self.lost_entries)
+        return Origin(
+            mode=self.mode,
+            incarnation=self.incarnation,
+            index=self.index,
+            time_ms=min(max(self.time_ms, 0), LAST_TIME_MS),
+            state_hash=self.state_hash,
+            lost_entries=self.lost_entries,
+            url=_cut(self.url),
+            end_index=self.end_index or 0,
+            skipped=tuple(map(_cut, self.skipped)),
+            is_planned=self.is_planned,
+        )
 
 
 class _Status(responses.GroupResponse):
@@ -112,6 +127,7 @@ def parse_group(document: Mapping[str, Any]) -> ObservedGroup:
     # A node that was just added is listed as unassigned until it receives the first entries.
     known = {member.member for member in members}
     unassigned = (Member(node.name, int(node.id)) for node in status.unassigned_nodes)
+    demotion = status.demotion
     return ObservedGroup(
         leader=Member(status.name, int(status.id)),
         term=status.term,
@@ -125,6 +141,9 @@ def parse_group(document: Mapping[str, Any]) -> ObservedGroup:
         version=status.version,
         archive=status.archive.observed() if status.archive else None,
         origin=status.origin.observed() if status.origin else None,
+        demotion=Demotion(demotion.token[:64], demotion.is_archived, _cut(demotion.fence)) if demotion else None,
+        awaits_resume=status.awaits_resume,
+        forced=_cut(status.forced),
     )
 
 
@@ -144,6 +163,10 @@ def parse_origin(document: Mapping[str, Any]) -> Origin:
 
 def parse_replay(document: Mapping[str, Any]) -> Replay:
     return _Bootstrap.model_validate(document, extra="ignore").observed()
+
+
+def _cut(text: str | None) -> str:
+    return (text or "")[:PROBLEM_CHARACTERS]
 
 
 def _conflict(conflict: responses.NameConflict) -> NameConflict:

@@ -50,6 +50,8 @@ def event_of_action(action: a.Action) -> EventMessage:
             return _normal("PairDefined", f"{pair.base}/{pair.quote}: tick {pair.tick}, lot {pair.lot}")
         case a.ChangePair(pair):
             return _normal("PairChanged", f"changed the limits or fees of {pair.base}/{pair.quote}")
+        case a.SetDemoted(demoted):
+            return _normal("Demoting", "froze the group") if demoted else _normal("Continuing", "ended the demotion")
         case _:
             return _disruptive(action)
 
@@ -70,7 +72,7 @@ def _disruptive(action: a.Action) -> EventMessage:
             message = f"recovered the group from {survivor}; incarnation {incarnation} has ended"
             return EventMessage("Warning", "Recovered", message)
         case a.Promote():
-            return _normal("Promoting", "the standby stopped following the archive and starts a new incarnation")
+            return _normal("Promoting", "the standby takes over from the other group and starts a new incarnation")
     raise AssertionError(f"no Event for {action!r}")
 
 

@@ -26,7 +26,7 @@ from orderbook_operator.policy.actions import Action
 
 BUCKETS = (0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0)
 PHASES = (*get_args(Phase), "Unknown")
-ACCEPTABLE_PHASES = ("Ready", "Standby", "Paused", "Deleting")  # not counted as not ready
+ACCEPTABLE_PHASES = ("Ready", "Standby", "AwaitsResume", "Demoted", "Paused", "Deleting")  # not counted as not ready
 
 
 class ReconcileResult(Enum):

@@ -14,7 +14,7 @@ import asyncio
 import ssl
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager, contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import asdict, dataclass, field, replace
 from functools import lru_cache
 from hashlib import sha256
 from typing import Any
@@ -29,6 +29,7 @@ from orderbook_operator.api import names
 from orderbook_operator.api.resource import OrderBookGroup
 from orderbook_operator.controller.answers import parse_group, parse_market, parse_node
 from orderbook_operator.policy import credentials
+from orderbook_operator.policy.actions import Promote, Recover
 from orderbook_operator.policy.observation import (
     LIMITS,
     Member,
@@ -218,14 +219,16 @@ class NodeClients:
         path = f"/v1/pairs/{quote(pair.base, safe='')}/{quote(pair.quote, safe='')}"
         await self._change(access, pod, address, "PATCH", path, limits, self._key())
 
-    async def recover(
-        self, access: NodeAccess, pod: str, address: str, survivor: Member, last_term: int, last_index: int
-    ) -> None:
-        body = _identity(survivor) | {"last_term": last_term, "last_index": last_index}
-        await self._change(access, pod, address, "POST", "/v1/recovery", body)
+    async def recover(self, access: NodeAccess, pod: str, address: str, recovery: Recover) -> None:
+        body = {"last_term": recovery.last_term, "last_index": recovery.last_index, "force": recovery.force}
+        await self._change(access, pod, address, "POST", "/v1/recovery", _identity(recovery.survivor) | body)
 
-    async def promote(self, access: NodeAccess, pod: str, address: str, source_index: int | None) -> None:
-        await self._change(access, pod, address, "POST", "/v1/group/promote", {"source_index": source_index})
+    async def promote(self, access: NodeAccess, pod: str, address: str, promotion: Promote) -> None:
+        body = {name: value for name, value in asdict(promotion).items() if value and name != "pod"}
+        await self._change(access, pod, address, "POST", "/v1/group/promote", body)
+
+    async def set_demoted(self, access: NodeAccess, pod: str, address: str, demoted: bool) -> None:
+        await self._change(access, pod, address, "POST" if demoted else "DELETE", "/v1/group/demotion", None)
 
     # --- connections --------------------------------------------------------------------------------------------------
 
@@ -234,7 +237,14 @@ class NodeClients:
             return await client.request("GET", path, {"consistency": consistency}, node=access.url(address))
 
     async def _change(
-        self, access: NodeAccess, pod: str, address: str, method: str, path: str, body: Json, key: str | None = None
+        self,
+        access: NodeAccess,
+        pod: str,
+        address: str,
+        method: str,
+        path: str,
+        body: Json | None,
+        key: str | None = None,
     ) -> None:
         async with self._client(access, pod, address, CHANGE_SECONDS) as client:
             await client.request(method, path, body=body, key=key, node=access.url(address))

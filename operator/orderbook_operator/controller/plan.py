@@ -42,6 +42,10 @@ The steps, in order of precedence:
     rolling update      replace outdated pods
     shrink              remove members
     retired claims      delete them with ``retention: Delete``
+
+    Without a disruptive action:
+
+    demotion            begin or end it. This needs the object store, so a failure must not block an update
 """
 
 from __future__ import annotations
@@ -55,6 +59,7 @@ from orderbook_operator.policy import (
     bootstrap,
     claims,
     credentials,
+    demotion,
     identity,
     membership,
     objects,
@@ -68,7 +73,7 @@ from orderbook_operator.policy import (
     teardown,
     template,
 )
-from orderbook_operator.policy.actions import SetFinalizer
+from orderbook_operator.policy.actions import DISRUPTIVE, SetFinalizer
 from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
 from orderbook_operator.policy.observation import Observation
 
@@ -101,7 +106,8 @@ def plan(observed: Observation, random_bytes: Callable[[int], bytes]) -> Plan:
         return result
     if identity.is_confirmed(observed):
         result += pairs.plan(observed) + restore.record(observed)
-    return result + addons.plan(observed) + _pods_and_members(observed)
+    result += addons.plan(observed) + _pods_and_members(observed)
+    return result if any(isinstance(one, DISRUPTIVE) for one in result.actions) else result + demotion.plan(observed)
 
 
 def plan_objects(observed: Observation) -> Plan:

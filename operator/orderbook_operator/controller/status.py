@@ -8,8 +8,9 @@ Degraded       something needs attention; the message explains what is wrong and
 Paused         ``spec.paused`` is set: the operator does not change pods, members and pairs
 =============  =======================================================================================================
 
-A standby is Ready if all its nodes follow the archive, and it is not Quorate. ``archive_status`` and
-``addons.status`` have more conditions. VersionRaisePending exists from the first update to newer matching rules on.
+A standby is Ready if all its nodes follow the archive, and it is not Quorate. ``archive_status``,
+``takeover_status`` and ``addons.status`` have more conditions. VersionRaisePending exists from the first update to
+newer matching rules on.
 
 The status contains no values that change all the time, such as log indexes. Without a leader, members, pairs and
 version keep their last known values.
@@ -32,9 +33,9 @@ from orderbook_operator.api.resource import (
     Role,
     Status,
 )
-from orderbook_operator.controller import archive_status, problems
+from orderbook_operator.controller import archive_status, problems, takeover_status
 from orderbook_operator.controller.event_messages import EventMessage, event_of_action
-from orderbook_operator.policy import bootstrap
+from orderbook_operator.policy import bootstrap, demotion
 from orderbook_operator.policy.actions import ApplyObject
 from orderbook_operator.policy.decision import Plan, Reason, Wait
 from orderbook_operator.policy.observation import Observation, ObservedGroup, ObservedMember
@@ -59,13 +60,29 @@ PROBLEM_REASONS = (
     Reason.REPLACEMENT_REFUSED,
     Reason.RECOVERY_REFUSED,
     Reason.RESTORE_REFUSED,
+    Reason.PROMOTION_REFUSED,
+    Reason.PROMOTION_INCOMPLETE,
     Reason.ARCHIVE_UNREADABLE,
     Reason.NO_LEADER,
     Reason.QUORUM_AT_RISK,
     Reason.ACTION_REFUSED,
 )
-_WARNINGS = (("Degraded", "True"), ("Quorate", "False"), ("ArchiveGap", "True"), ("VersionRaisePending", "True"))
-_WARNING_REASONS = (Reason.ARCHIVE_BEHIND.value, Reason.BOOTSTRAP_IGNORED.value, Reason.ADDON_DOWN.value)
+_WARN_IF_TRUE = ("Degraded", "ArchiveGap", "VersionRaisePending", "AwaitsResume", "LossyTakeover")
+_WARNINGS = (("Quorate", "False"), *((type, "True") for type in _WARN_IF_TRUE))
+_WARNING_REASONS = tuple(
+    reason.value
+    for reason in (
+        Reason.ARCHIVE_BEHIND,
+        Reason.ARCHIVE_MISCONFIGURED,
+        Reason.HOLE_FOUND,
+        Reason.OBJECTS_SKIPPED,
+        Reason.PROMOTION_REFUSED,
+        Reason.PROMOTION_INCOMPLETE,
+        Reason.FENCED,
+        Reason.BOOTSTRAP_IGNORED,
+        Reason.ADDON_DOWN,
+    )
+)
 MAX_MESSAGES = 8  # in the message of a condition
 
 _condition = Condition.undated
@@ -99,6 +116,8 @@ def report(observed: Observation, plan: Plan) -> Report:
         pairs=len(group.pairs) if group is not None else before.pairs,
         version=group.version if group is not None else before.version,
         incarnation=(observed.identity.incarnation or None) if observed.identity is not None else None,
+        archive_public_key=archive_status.public_key(observed),
+        demotion_token=demotion.token(observed),
         failed_template=_failed_template(observed, plan) or None,
     )
     changed = (_event(now, before.condition(now.type)) for now in conditions)
@@ -118,6 +137,7 @@ def _conditions(observed: Observation, plan: Plan) -> tuple[Condition, ...]:
         _degraded(observed, with_addons),
         _paused(observed),
         *archive_status.conditions(observed),
+        *takeover_status.conditions(observed),
         *addon_status.conditions(observed),
         *_version_raise(observed),
     )
@@ -178,6 +198,7 @@ def _progressing(observed: Observation, plan: Plan) -> Condition:
 
 def _degraded(observed: Observation, plan: Plan) -> Condition:
     found = [
+        *takeover_status.problems(observed),
         *problems.of_nodes(observed),
         *(wait for wait in plan.waits if wait.reason in PROBLEM_REASONS),
         *problems.of_objects(observed),
@@ -231,7 +252,8 @@ def _dated(observed: Observation, before: Status, found: Condition) -> Condition
 
 
 def _event(now: Condition, before: Condition | None) -> EventMessage | None:
-    if before is not None and (before.status, before.reason) == (now.status, now.reason):
+    is_new_damage = now.type == "ArchiveGap" and before is not None and before.message != now.message
+    if before is not None and (before.status, before.reason) == (now.status, now.reason) and not is_new_damage:
         return None
     if now.type == "Quorate" and before is not None and {before.reason, now.reason} == {"Bootstrapping", "Standby"}:
         return None
@@ -258,7 +280,9 @@ def _phase(observed: Observation, conditions: tuple[Condition, ...]) -> Phase:
         return "Bootstrapping" if _is_bootstrapping(observed) else "Unavailable"
     if "Degraded" in holds:
         return "Degraded"
-    return "Updating" if "Progressing" in holds or "Ready" not in holds else "Ready"
+    if "Progressing" in holds or "Ready" not in holds:
+        return "Updating"
+    return "Demoted" if "Demoted" in holds else "AwaitsResume" if "AwaitsResume" in holds else "Ready"
 
 
 def _ready(observed: Observation) -> int:

@@ -13,6 +13,7 @@ from hashlib import sha256
 from typing import Any
 
 from orderbook_operator.api import names
+from orderbook_operator.api.objects import Manifest
 from orderbook_operator.api.resource import OrderBookGroup
 from orderbook_operator.api.scalars import Duration
 from orderbook_operator.manifests.metadata import document
@@ -33,7 +34,11 @@ POD_FIELDS = (
     "image", "image_pull_policy", "image_pull_secrets", "raft", "streams", "auth", "tls", "resources", "scheduling",
     "pod", "archive", "bootstrap", "accounts",
 )  # fmt: skip
-_PROMOTION = {"bootstrap": {"standby": {"promote", "source_index"}}}  # does not affect it
+_PROMOTION = {"bootstrap": {"standby": {"promote", "source_index", "token", "force", "supersede"}}}  # not in it
+# The variables that decide which state a standby has, and which archive its fence names.
+_TAKEOVER = tuple(
+    f"ORDERBOOK_{key}" for key in ("BOOTSTRAP__URL", "BOOTSTRAP__PUBLIC_KEYS", "BOOTSTRAP__UNVERIFIED", "ARCHIVE__URL")
+)
 
 _TICK = Duration("50ms")
 
@@ -55,6 +60,16 @@ def requested_hash(group: OrderBookGroup) -> str:
     operator."""
     asked = group.spec.model_dump(mode="json", include=set(POD_FIELDS), exclude=_PROMOTION, exclude_defaults=True)
     return _hash({**asked, **_restart(group), **({"history": True} if group.spec.history else {})})
+
+
+def takes_over_as_specified(group: OrderBookGroup, template: Manifest) -> bool:
+    """Return whether a pod with this template has the archives and the public keys that the spec names."""
+    used = [one for container in template["spec"]["containers"] for one in container.get("env", ())]
+    return _takeover_variables(used) == _takeover_variables(_environment(group))
+
+
+def _takeover_variables(variables: list[dict[str, Any]]) -> dict[str, Any]:
+    return {one["name"]: one.get("value") for one in variables if one["name"] in _TAKEOVER}
 
 
 def _hash(template: dict[str, Any]) -> str:
@@ -256,6 +271,7 @@ def _archive(group: OrderBookGroup) -> dict[str, str]:
     return {
         "ARCHIVE__URL": archive.url,
         "ARCHIVE__CREDENTIALS": f"{STORES}/archive",
+        "ARCHIVE__SIGNING_KEY": f"{IDENTITY}/{names.IDENTITY_ARCHIVE_KEY}",
         "ARCHIVE__INTERVAL": f"{archive.interval.seconds:g}",
         "ARCHIVE__SNAPSHOT_INTERVAL": f"{archive.snapshot_interval.seconds:g}",
         "ARCHIVE__RETENTION_DAYS": str(archive.retention.days),
@@ -268,10 +284,18 @@ def _bootstrap(group: OrderBookGroup) -> dict[str, str]:
     bootstrap = group.spec.bootstrap
     if bootstrap is None:
         return {}
-    restore = bootstrap.restore
-    target = {"UNTIL": restore.until, "INCARNATION": restore.incarnation} if restore is not None else {}
-    values = {"MODE": bootstrap.mode, "URL": bootstrap.source.url, "CREDENTIALS": f"{STORES}/bootstrap", **target}
-    return {f"BOOTSTRAP__{key}": value for key, value in values.items() if value is not None}
+    source = bootstrap.source
+    values: dict[str, str | bool | None] = {
+        "MODE": bootstrap.mode,
+        "URL": source.url,
+        "CREDENTIALS": f"{STORES}/bootstrap",
+        "PUBLIC_KEYS": ",".join(source.public_keys),
+        "UNVERIFIED": source.unverified,
+    }
+    if (restore := bootstrap.restore) is not None:
+        values |= {"UNTIL": restore.until, "INCARNATION": restore.incarnation}
+        values |= {"FORCE": restore.force, "SUPERSEDE": restore.supersede}
+    return {f"BOOTSTRAP__{key}": "true" if value is True else value for key, value in values.items() if value}
 
 
 def _history(group: OrderBookGroup) -> dict[str, str]:

@@ -10,7 +10,14 @@ import typer
 from orderbook.cli.output import make_output_optional
 from orderbook.cli.tables import printable
 from orderbook_operator.controller.answers import parse_archive, parse_origin, parse_replay
-from orderbook_operator.controller.archive_status import describe_gaps, describe_origin, log_time, why_behind
+from orderbook_operator.controller.archive_status import (
+    describe_gaps,
+    describe_hole,
+    describe_origin,
+    describe_skipped,
+    log_time,
+    why_behind,
+)
 from orderbook_operator.controller.nodes import Json
 from orderbook_operator.plugin.kubernetes import CommandError, reports_errors
 from orderbook_operator.plugin.options import (
@@ -40,8 +47,8 @@ def archive(
 ) -> None:
     """Show how far a group is archived, or the progress of a restore or a standby.
 
-    Exit codes: 0 no problem, 1 the archive is behind, cannot be read or is not reported by any node, 2 invalid
-    arguments, 3 the API server does not answer.
+    Exit codes: 0 no problem, 1 the archive is behind, fenced, cannot be read or is not reported by any node, 2
+    invalid arguments, 3 the API server does not answer.
 
     Example: kubectl orderbook archive eth -n trading
     """
@@ -61,30 +68,49 @@ def archive_document(documents: Mapping[str, Json]) -> Json:
     """Return the output for --json, from the answers of the nodes. Without a leader, the most advanced node is used."""
     newest = leader_of(documents) or max(documents.values(), key=lambda one: one["applied"] or 0, default={})
     replays = {pod: one["bootstrap"] for pod, one in sorted(documents.items()) if one.get("bootstrap")}
-    return {"archive": newest.get("archive"), "origin": newest.get("origin"), "bootstrap": replays}
+    return {**{part: newest.get(part) for part in ("archive", "demotion", "origin", "forced")}, "bootstrap": replays}
 
 
 def has_problem(document: Json) -> bool:
     is_behind = document["archive"] is not None and bool(why_behind(parse_archive(document["archive"])))
-    return is_behind or any(replay["problem"] for replay in document["bootstrap"].values())
+    is_fenced = document["demotion"] is not None and bool(document["demotion"]["fence"])
+    return (
+        is_behind
+        or is_fenced
+        or any(replay["problem"] or replay["refusal"] for replay in document["bootstrap"].values())
+    )
 
 
 def lines(document: Json) -> Iterator[str]:
     if (written := document["archive"]) is not None:
         parsed = parse_archive(written)
         yield f"archive   {parsed.url}, written by {written['writer'] or 'no member'} every {parsed.interval:g} s"
+        if parsed.moving_to:
+            yield f"moving    to {parsed.moving_to}"
+        yield f"key       {parsed.public_key or 'none yet'}"
         yield f"archived  {_position(written)}"
         yield f"behind    {written['lag_entries']} entries, {parsed.lag_seconds:.1f} s"
         yield f"gaps      {describe_gaps(parsed) or 'none'}"
+        if hole := describe_hole(parsed):
+            yield f"hole      {hole}"
         if problem := why_behind(parsed) or parsed.problem:
             yield f"problem   {problem}"
+    if (demotion := document["demotion"]) is not None:
+        yield f"fenced    {demotion['fence']}" if demotion["fence"] else f"demoted   with the token {demotion['token']}"
+    if document["forced"]:
+        yield f"forced    {document['forced']}"
     if document["origin"] is not None:
         yield f"origin    {describe_origin(parse_origin(document['origin']))}"
     for pod, replay in document["bootstrap"].items():
         end = f"the archive ends at {replay['archive_index']}"
         yield f"{pod}  {replay['mode']} of {replay['url']}: {_position(replay)}; {end}"
-        if failure := parse_replay(replay).problem:
-            yield f"{pod}  problem {failure}"
+        state = parse_replay(replay)
+        if state.skipped:
+            yield f"{pod}  {describe_skipped(state.skipped)}"
+        if state.refusal:
+            yield f"{pod}  refused the last promotion: {state.refusal}"
+        if state.problem:
+            yield f"{pod}  problem {state.problem}"
 
 
 def _position(part: Json) -> str:

@@ -158,14 +158,25 @@ class Recover:
     incarnation: str
     last_term: int
     last_index: int
+    force: bool = False
 
 
 @dataclass(frozen=True)
 class Promote:
-    """Ask a node of a standby to start the group. ``source_index`` is the last index of the other group, if known."""
+    """Ask a node of a standby to take over. The other fields are those of ``archive_settings.Standby``."""
 
     pod: str
     source_index: int | None
+    token: str | None = None
+    force: bool = False
+    supersede: bool = False
+
+
+@dataclass(frozen=True)
+class SetDemoted:
+    """Freeze the group, or let it continue. The group rejects the latter while its archive has a fence."""
+
+    demoted: bool
 
 
 Action = (
@@ -187,6 +198,7 @@ Action = (
     | ChangePair
     | Recover
     | Promote
+    | SetDemoted
 )
 
 # No later action depends on these. If one is rejected, for example because a port is in use, the plan continues.

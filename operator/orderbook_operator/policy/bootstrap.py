@@ -5,7 +5,11 @@ protect, and the number of pods is the initial size. Afterwards it is a group li
 
 An outdated pod that is not ready is replaced at once, so that a corrected spec takes effect. The ready pods of a
 standby answer reads and are replaced one at a time. A requested promotion goes first: a new pod must read the archive
-again, which may have been lost together with the other group.
+again, which may have been lost together with the other group. Only pods with other archives or public keys than the
+spec are replaced before it.
+
+Each node fences and reads by itself, and passes a successful promotion on to the others. A refused one is repeated with
+the present spec, on a node that has refused it.
 """
 
 from __future__ import annotations
@@ -14,10 +18,11 @@ from collections.abc import Iterable
 
 from orderbook_operator.api import names
 from orderbook_operator.api.archive_settings import Standby
+from orderbook_operator.manifests.pod_template import takes_over_as_specified
 from orderbook_operator.policy import rolling_update
 from orderbook_operator.policy.actions import DeletePod, EvictPod, Promote
-from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
-from orderbook_operator.policy.observation import Observation, ObservedPod
+from orderbook_operator.policy.decision import NOTHING, Plan, Reason, Wait, do, wait
+from orderbook_operator.policy.observation import Observation, ObservedPod, Replay
 
 _STORE_FAILURES = ("unavailable", "denied")  # all other problems concern the content of the archive
 
@@ -48,6 +53,22 @@ def missing(observed: Observation) -> list[str]:
     assert observed.identity is not None
     needed = (names.pod(observed.name, ordinal) for ordinal in range(observed.identity.initial_size))
     return [name for name in needed if name not in following(observed)]
+
+
+def replays(observed: Observation) -> dict[str, Replay]:
+    return {name: node.replay for name, node in sorted(observed.nodes.items()) if node.replay is not None}
+
+
+def refusal(observed: Observation) -> Wait | None:
+    """Return why nodes have refused the promotion that the spec asks for."""
+    settings, found = standby(observed), replays(observed)
+    refused = [f"{name} refused the promotion: {one.refusal}" for name, one in found.items() if one.refusal]
+    if settings is None or not settings.promote or not refused:
+        return None
+    if begun := [name for name, one in found.items() if one.promoting]:
+        advice = f"{', '.join(begun)} has begun to take over, so correct the cause or set standby.force"
+        return Wait(Reason.PROMOTION_INCOMPLETE, f"{refused[0]}; {advice}")
+    return Wait(Reason.PROMOTION_REFUSED, f"{refused[0]}; correct bootstrap.standby, or set promote to false")
 
 
 def plan(observed: Observation) -> Plan:
@@ -81,10 +102,11 @@ def replace_pod(observed: Observation, old: Iterable[ObservedPod]) -> Plan:
 
 def _awaits_promotion(observed: Observation, pod: str) -> bool:
     """Return whether a promotion is requested, and this node has the state of the archive that the spec names."""
-    settings, node = standby(observed), observed.nodes.get(pod)
-    if settings is None or node is None or node.replay is None:
+    settings, node, found = standby(observed), observed.nodes.get(pod), observed.pod(pod)
+    if settings is None or not settings.promote or node is None or node.phase != "standby" or found is None:
         return False
-    return settings.promote and node.phase == "standby" and node.replay.url == settings.url
+    templates = (one.template for one in observed.revisions if one.name == found.revision)
+    return any(takes_over_as_specified(observed.resource, template) for template in templates)
 
 
 def _progress(observed: Observation) -> Plan:
@@ -97,18 +119,22 @@ def _progress(observed: Observation) -> Plan:
         return wait(Reason.MEMBERS_CATCH_UP, f"waiting until {absent} follows the archive")
     pods = following(observed)
     if all(_awaits_promotion(observed, pod) for pod in pods):
-        return do(Promote(pods[0], settings.source_index))
+        refused = [name for name, one in replays(observed).items() if one.refusal]
+        target = (refused or pods)[0]
+        return do(Promote(target, settings.source_index, settings.token, settings.force, settings.supersede))
     return NOTHING
 
 
 def _problems(observed: Observation) -> Plan:
     """Report why nodes cannot continue to replay. They retry by themselves."""
+    if (refused := refusal(observed)) is not None:
+        return Plan(waits=(refused,))
     result = NOTHING
-    for _, node in sorted(observed.nodes.items()):
-        if node.replay is None or (problem := node.replay.problem) is None:
+    for replay in replays(observed).values():
+        if (problem := replay.problem) is None:
             continue
         if problem.reason in _STORE_FAILURES:
             result += wait(Reason.ARCHIVE_UNREADABLE, f"cannot read the archive {problem}")
         else:
-            result += wait(Reason.RESTORE_REFUSED, f"cannot restore from {node.replay.url} {problem}")
+            result += wait(Reason.RESTORE_REFUSED, f"cannot restore from {replay.url} {problem}")
     return result

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping
 from datetime import datetime
 from typing import Any
 
+from orderbook.protocol.tokens import read_private_key
 from orderbook_operator.api import names
 from orderbook_operator.api.objects import Manifest
 from orderbook_operator.api.resource import OrderBookGroup
@@ -212,14 +213,17 @@ def parse_identity(secret: Manifest, *, whole: bool = True) -> Identity:
         key = base64.b64decode(data[names.IDENTITY_KEY], validate=True)
         size = int(base64.b64decode(data[names.IDENTITY_INITIAL_SIZE]))
         incarnation = base64.b64decode(data.get(names.IDENTITY_INCARNATION, "")).decode("ascii").strip()
+        archive_key = base64.b64decode(data[names.IDENTITY_ARCHIVE_KEY])
+        read_private_key(archive_key.decode())
     except KeyError as error:
         raise InvalidObject(f"{secret_name} has no key {error}; restore it from a backup") from error
     except ValueError:  # the message of the error would contain the secret
         fields = f"{names.IDENTITY_KEY}, {names.IDENTITY_INITIAL_SIZE} (a number), {names.IDENTITY_INCARNATION}"
+        fields += f", {names.IDENTITY_ARCHIVE_KEY} (an Ed25519 key in PEM)"
         raise InvalidObject(f"{secret_name} is invalid; it must contain {fields}") from None
     if not key or size < 1:
         raise InvalidObject(f"{secret_name} contains an empty group key, or an initial size below 1")
-    return Identity(metadata["uid"], metadata["resourceVersion"], key, size, incarnation)
+    return Identity(metadata["uid"], metadata["resourceVersion"], key, size, incarnation, archive_key)
 
 
 def selected_node(claim: Manifest) -> str:

@@ -164,6 +164,9 @@ class ObservedArchive:
     lag_seconds     age of the oldest change that is not archived
     overflowed      the leader has dropped entries that are not archived
     last_gap        first and last missing index of the newest gap
+    public_key      verifies the objects at ``url``; "" until the group has claimed this place
+    moving_to       a new place that the group has claimed, until it has left the present one
+    last_hole       the last damage that the group has found in its newest chain
     """
 
     url: str
@@ -174,11 +177,25 @@ class ObservedArchive:
     gaps: int = 0
     last_gap: tuple[int, int] | None = None
     problem: ArchiveProblem | None = None
+    public_key: str = ""
+    moving_to: str = ""
+    last_hole: str = ""
+
+
+class Demotion(NamedTuple):
+    """The group executes no commands. ``fence`` describes the fence of a successor, if the group has found one."""
+
+    token: str
+    is_archived: bool = True
+    fence: str = ""
 
 
 @dataclass(frozen=True)
 class Origin:
-    """The state of another group from which this one started. ``mode`` is restore or standby."""
+    """The state of another group from which this one started. ``mode`` is restore, inspect or standby.
+
+    ``end_index`` is the end of the archive at ``url``, or 0 for a copy. ``is_planned`` means a promotion with a token.
+    """
 
     mode: str
     incarnation: str
@@ -186,13 +203,20 @@ class Origin:
     time_ms: int
     state_hash: str
     lost_entries: int | None = None
+    url: str = ""
+    end_index: int = 0
+    skipped: tuple[str, ...] = ()
+    is_planned: bool = False
 
 
 class Replay(NamedTuple):
-    """The archive that a node restores or follows."""
+    """The archive that a node restores or follows. ``refusal`` is why its last promotion has failed."""
 
     url: str
     problem: ArchiveProblem | None = None
+    promoting: bool = False
+    refusal: str = ""
+    skipped: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -213,6 +237,9 @@ class ObservedGroup:
     archive: ObservedArchive | None = None
     origin: Origin | None = None
     decimals: Mapping[str, int] | None = None  # by asset; None without accounts
+    demotion: Demotion | None = None
+    awaits_resume: bool = False
+    forced: str = ""  # what the last takeover could not do
 
     @property
     def voters(self) -> tuple[ObservedMember, ...]:
@@ -288,6 +315,7 @@ class Identity:
     key: bytes = field(repr=False)
     initial_size: int
     incarnation: str = ""
+    archive_key: bytes = field(default=b"", repr=False)  # PEM
 
 
 @dataclass(frozen=True)

@@ -17,6 +17,13 @@ from orderbook_operator.policy.observation import Observation, PairDefinition
 
 
 def plan(observed: Observation) -> Plan:
+    result = _changes(observed)
+    if result.actions and observed.group is not None and observed.group.demotion is not None:
+        return Plan(waits=result.waits) + wait(Reason.DEMOTED, "assets and pairs cannot change in a demoted group")
+    return result
+
+
+def _changes(observed: Observation) -> Plan:
     group, spec = observed.group, observed.resource.spec
     if group is None:
         return NOTHING

@@ -2,7 +2,7 @@
 
 The consent is the annotation ``orderbook.dev/recover: <name>/<id>@<incarnation>``. It names the surviving member and
 the incarnation that ends. It applies only while the identity Secret contains this incarnation, so it cannot take effect
-twice.
+twice. With ``,force`` at its end, the survivor continues even if it cannot fence its archive, or lacks entries of it.
 
 The danger is a majority that is still running but not reachable from here: after the recovery, two groups would accept
 orders. Deleting the other pods does not prevent this, because the StatefulSet creates them again. Therefore each step
@@ -38,7 +38,7 @@ from orderbook_operator.policy.decision import NOTHING, Plan, Reason, do, wait
 from orderbook_operator.policy.observation import Member, Observation, ObservedNode
 from orderbook_operator.policy.quorum import quorum
 
-_FORMAT = re.compile(r"(?P<name>[^/@\s]+)/(?P<id>[1-9][0-9]{0,18})@(?P<incarnation>[0-9a-f]{32})")
+_FORMAT = re.compile(r"(?P<name>[^/@\s]+)/(?P<id>[1-9][0-9]{0,18})@(?P<incarnation>[0-9a-f]{32})(?P<force>,force)?")
 
 
 class RecoveryConsent(NamedTuple):
@@ -47,6 +47,7 @@ class RecoveryConsent(NamedTuple):
     survivor: Member
     incarnation: str
     ordinal: int
+    force: bool = False
 
     def __str__(self) -> str:
         return f"{self.survivor}@{self.incarnation}"
@@ -163,7 +164,7 @@ def _when_stopped(observed: Observation, given: RecoveryConsent) -> Plan:
         return wait(Reason.RECOVERING, f"waiting for an answer from {survivor.name}")
     if node.member != survivor:
         return wait(Reason.RECOVERY_REFUSED, f"{names.RECOVER}: {survivor.name} is now {node.member}, not {survivor}")
-    return do(Recover(survivor, given.incarnation, node.last_term, node.last_index))
+    return do(Recover(survivor, given.incarnation, node.last_term, node.last_index, given.force))
 
 
 def _parse(observed: Observation, text: str) -> RecoveryConsent | None:
@@ -174,7 +175,7 @@ def _parse(observed: Observation, text: str) -> RecoveryConsent | None:
     ordinal = names.ordinal(found["name"], observed.name)
     if ordinal is None or found["name"] != names.pod(observed.name, ordinal):
         return None
-    return RecoveryConsent(Member(found["name"], int(found["id"])), found["incarnation"], ordinal)
+    return RecoveryConsent(Member(found["name"], int(found["id"])), found["incarnation"], ordinal, bool(found["force"]))
 
 
 def _stored_consent(observed: Observation) -> str:
@@ -228,5 +229,5 @@ def _invalid_annotation(observed: Observation) -> Plan:
     if text is None or observed.group is not None or observed.identity is None:
         return NOTHING
     current = observed.identity.incarnation or "unknown"
-    expected = f"{names.RECOVER} must be <name>/<id>@<incarnation> of a member, with the incarnation {current}"
+    expected = f"{names.RECOVER} must be <name>/<id>@<incarnation>[,force] of a member, with the incarnation {current}"
     return wait(Reason.RECOVERY_REFUSED, f"{expected}, not {text!r}")

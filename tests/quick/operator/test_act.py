@@ -315,7 +315,8 @@ CHANGE = a.ChangeMembers((MEMBER,), (Member("eth-1", 8),), 12, "eth-1 is added")
         (a.TransferLeadership("eth-1", "why"), ("transfer", ("eth-0", "10.0.0.7", "eth-1"))),
         (a.DefinePair(PAIR), ("define_pair", ("eth-0", "10.0.0.7", PAIR))),
         (a.ChangePair(PAIR), ("change_pair", ("eth-0", "10.0.0.7", PAIR))),
-        (a.Recover(MEMBER, "ab", 3, 99), ("recover", ("eth-0", "10.0.0.7", MEMBER, 3, 99))),
+        (a.Recover(MEMBER, "ab", 3, 99), ("recover", ("eth-0", "10.0.0.7", a.Recover(MEMBER, "ab", 3, 99)))),
+        (a.SetDemoted(True), ("set_demoted", ("eth-0", "10.0.0.7", True))),
     ],
 )
 async def test_requests_go_to_the_leader_or_the_survivor(
@@ -329,6 +330,8 @@ async def test_requests_go_to_the_leader_or_the_survivor(
     ("answer", "outcome"),
     [
         (ApiRejected(409, {"message": "the configuration is another one"}), Outcome.STALE),
+        (ApiRejected(409, {"message": "restore instead", "code": "recovery_refused"}), Outcome.REFUSED),
+        (ApiRejected(409, {"message": "another token", "code": "promotion_refused"}), Outcome.BLOCKED),
         (ApiRejected(404, {"message": "not found"}), Outcome.STALE),
         (ApiRejected(401, {"message": "the token has expired"}), Outcome.STALE),
         (ApiRejected(422, {"message": "an even number of voters"}), Outcome.REFUSED),

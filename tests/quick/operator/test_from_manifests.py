@@ -26,6 +26,7 @@ from orderbook_operator.policy.from_manifests import (
     volumes_on_lost_nodes,
 )
 from orderbook_operator.policy.observation import Identity
+from support.operator.resources import ARCHIVE_KEY
 
 KEY = b"c0ffee"
 RUNNING = {"state": {"running": {"startedAt": "2026-01-01T00:00:00Z"}}}
@@ -215,13 +216,14 @@ def test_the_owner_of_an_object_is_its_controller() -> None:
 
 def identity(**data: bytes) -> dict[str, Any]:
     encoded = {key.replace("_", "-"): base64.b64encode(value).decode() for key, value in data.items()}
+    encoded["archive.key"] = encoded.pop("archive-key", base64.b64encode(ARCHIVE_KEY).decode())
     metadata = {"name": "eth-identity", "namespace": "trading", "uid": "u", "resourceVersion": "3"}
     return {"metadata": metadata, "data": encoded}
 
 
 def test_the_identity_is_parsed() -> None:
     seen = parse_identity(identity(key=b"secret", initial_size=b"3", incarnation=b"00ff\n"))
-    assert seen == Identity("u", "3", b"secret", 3, "00ff")
+    assert seen == Identity("u", "3", b"secret", 3, "00ff", ARCHIVE_KEY)
     assert parse_identity(identity(key=b"secret", initial_size=b"3")).incarnation == ""
 
 
@@ -246,6 +248,7 @@ def test_errors_and_representations_contain_no_secrets() -> None:
             {"key": b"secret", "initial_size": b"three"},
             "is invalid; it must contain key, initial-size",
         ),
+        ({"key": b"secret", "initial_size": b"3", "archive_key": b"x"}, "archive.key .an Ed25519 key"),
         ({"key": b"", "initial_size": b"3"}, "an empty group key"),
         ({"key": b"secret", "initial_size": b"0"}, "an initial size below 1"),
         ({"key": b"secret", "initial_size": b"3", "incarnation": b"\xff"}, "is invalid"),

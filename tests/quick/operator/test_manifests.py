@@ -16,7 +16,8 @@ from orderbook_operator import manifests
 from orderbook_operator.api import names
 from orderbook_operator.api.resource import OrderBookGroup, ResourceError
 from orderbook_operator.manifests.pod_template import CREDENTIALS, DATA, IDENTITY, OWN_CERTIFICATE
-from support.operator.resources import NAMESPACE, UID, group
+from support.operator.resources import ARCHIVE_KEY, NAMESPACE, UID, group
+from support.simulation_operator.archive_scenarios import OWN, SOURCE
 
 IMAGE = "example.com/orderbook:1"
 
@@ -218,6 +219,10 @@ SPECS: dict[str, dict[str, Any]] = {
     "fast": {"raft": {"heartbeat": "10ms", "electionTimeout": "100ms", "snapshotEvery": 10}},
     "slow": {"raft": {"heartbeat": "10s", "electionTimeout": "1m"}},
     "streams": {"streams": {"retention": {"entries": 1000, "memory": "16Mi"}}},
+    "standby": {"archive": OWN, "bootstrap": {"standby": {**SOURCE, "promote": True, "force": True}}},
+    "restore": {"archive": OWN, "bootstrap": {"restore": {**SOURCE, "force": True, "supersede": True}}},
+    "two keys": {"archive": OWN, "bootstrap": {"restore": {**SOURCE, "publicKeys": ["ab" * 32, "12" * 32]}}},
+    "copy": {"bootstrap": {"restore": {**OWN, "unverified": True, "inspect": True, "until": "7"}}},
 }
 
 
@@ -226,6 +231,7 @@ def test_the_environment_is_a_valid_configuration_of_a_node(spec: dict[str, Any]
     values = environment(spec)
     for name in (names.IDENTITY_KEY, names.IDENTITY_INITIAL_SIZE, names.IDENTITY_INCARNATION):
         (tmp_path / name).write_text({names.IDENTITY_KEY: "k" * 32, names.IDENTITY_INITIAL_SIZE: "3"}.get(name, ""))
+    (tmp_path / names.IDENTITY_ARCHIVE_KEY).write_bytes(ARCHIVE_KEY)
     there = {name: value.replace(IDENTITY, str(tmp_path)) for name, value in values.items()}
     configuration = load(None, there)
     wanted = group(spec).spec

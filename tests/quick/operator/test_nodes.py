@@ -22,6 +22,7 @@ from orderbook_operator.controller.nodes import (
     UnexpectedAnswer,
     open_node_clients,
 )
+from orderbook_operator.policy.actions import Promote, Recover
 from orderbook_operator.policy.observation import LoadedCredentials, Member, ObservedSecret, PairDefinition
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
@@ -155,11 +156,12 @@ async def test_an_answer_of_the_leader_in_an_unknown_format_is_an_error(
 async def test_a_newer_node_may_report_more_fields_phases_and_reasons(nodes: NodeClients, leader: NodeServer) -> None:
     problem = {"reason": "throttled", "message": "slow down", "retry_ms": 5}
     replay = {"mode": "standby", "url": "s3://old", "index": 0, "time_ms": 0, "archive_index": 0, "promoting": False}
+    replay |= {"skipped": [], "refusal": None}
     newer = {"phase": "draining", "disk": "worn", "bootstrap": {**replay, "problem": problem}, "uptime": 7}
     leader.documents["/v1/group"] |= newer
     leader.documents["/v1/pairs"] = node_servers.market(node_servers.pair(auction=True))
     seen = (await nodes.observe(PLAIN, {"eth-0": leader.address}))[0]["eth-0"]
-    assert (seen.phase, seen.disk, seen.replay) == ("draining", "worn", ("s3://old", ("throttled", "slow down")))
+    assert (seen.phase, seen.disk, seen.replay[:2]) == ("draining", "worn", ("s3://old", ("throttled", "slow down")))
     assert len((await nodes.ask_leader(PLAIN, "eth-0", leader.address)).pairs) == 1
 
 
@@ -203,7 +205,8 @@ async def test_changes_are_sent_in_the_format_of_the_api(nodes: NodeClients, lea
     await nodes.transfer(PLAIN, "eth-0", at, "eth-1")
     await nodes.define_pair(PLAIN, "eth-0", at, pair)
     await nodes.change_pair(PLAIN, "eth-0", at, pair)
-    await nodes.recover(PLAIN, "eth-0", at, Member("eth-0", 7), 3, 40)
+    await nodes.recover(PLAIN, "eth-0", at, Recover(Member("eth-0", 7), "ab", 3, 40, force=True))
+    await nodes.promote(PLAIN, "eth-0", at, Promote("eth-0", None, "7-00ff", supersede=True))
     asked = [(method, path, body) for method, path, _, body in leader.requests]
     assert asked == [
         (
@@ -222,7 +225,8 @@ async def test_changes_are_sent_in_the_format_of_the_api(nodes: NodeClients, lea
             {"pair": "ETH/USDC", "tick": "0.01", "lot": "0.001", "max_quantity": 5, "fills_kept": 10},
         ),
         ("PATCH", "/v1/pairs/ETH/USDC", {"max_quantity": 5}),
-        ("POST", "/v1/recovery", {"name": "eth-0", "id": "7", "last_term": 3, "last_index": 40}),
+        ("POST", "/v1/recovery", {"name": "eth-0", "id": "7", "last_term": 3, "last_index": 40, "force": True}),
+        ("POST", "/v1/group/promote", {"token": "7-00ff", "supersede": True}),
     ]
 
 

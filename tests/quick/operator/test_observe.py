@@ -69,6 +69,7 @@ class World:
 
     def put_secrets(self) -> None:
         identity = {"key": b"secret", "initial-size": b"3", "incarnation": INCARNATION.encode()}
+        identity["archive.key"] = resources.ARCHIVE_KEY
         self.put_secret("eth-identity", identity, owned=False)
         self.put_secret("eth-authority", self.authority.data)
         self.put_secret("eth-credentials", self.trusted.data)
@@ -273,7 +274,7 @@ async def test_the_certificates_of_the_user_are_those_that_pods_mount(world: Wor
 async def test_the_secrets_of_archives_must_be_labelled(world: World, observer: Observer) -> None:
     world.put_secret("writer", {}, labels={names.MOUNTABLE: "true"})
     world.put_secret("reader", {}, labels={})
-    source = {"restore": {"url": "s3://old", "secret": "reader"}}
+    source = {"restore": {"url": "s3://old", "secret": "reader", "unverified": True}}
     snapshot = await observer.observe(raw_group(archive={"url": "s3://new", "secret": "writer"}, bootstrap=source))
     assert snapshot.observed.mountable_secrets == {"writer"}
 

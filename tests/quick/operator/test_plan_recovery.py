@@ -138,6 +138,8 @@ def test_the_survivor_is_recovered_with_the_end_of_its_log():
     disk = world.disk(world.pods["eth-2"])
     assert disk is not None
     assert planned(observe(world)).actions == (Recover(survivor, incarnation, *disk.end),)
+    world.annotations = {**world.annotations, names.RECOVER: f"{survivor}@{incarnation},force"}
+    assert planned(observe(world)).actions == (Recover(survivor, incarnation, *disk.end, force=True),)
 
 
 def test_a_recovery_can_be_cancelled_before_the_new_incarnation():

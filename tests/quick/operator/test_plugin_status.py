@@ -112,7 +112,8 @@ def test_ages_have_the_format_of_kubectl(seconds: int, output: str) -> None:
 
 
 def test_a_standby_shows_its_archive_and_how_far_each_node_has_followed_it() -> None:
-    standby = group({"bootstrap": {"standby": {"url": "s3://backups/eth", "secret": "store"}}})
+    source = {"url": "s3://backups/eth", "secret": "store", "unverified": True}
+    standby = group({"bootstrap": {"standby": source}, "archive": {"url": "s3://backups/new", "secret": "store"}})
     replay = {"index": 40, "archive_index": 47, "time_ms": 1500, "problem": None}
     documents = {
         "eth-0": node("eth-0", "1", "", bootstrap=replay),

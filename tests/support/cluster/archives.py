@@ -35,9 +35,9 @@ class Store:
         variables = {"AWS_ENDPOINT_URL": self.proxy.address, "AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": key}
         await self.operator.apply_secret(SECRET_NAME, variables)
 
-    async def read(self, command: str, group: GroupUnderTest, *options: str) -> list[dict[str, Any]]:
-        """Run ``orderbook archive COMMAND`` for the archive of a group, and return its lines of JSON."""
-        where = (archive_of(group.name)["url"], f"--credentials={self.credentials}")
+    async def read(self, command: str, source: dict[str, Any], *options: str) -> list[dict[str, Any]]:
+        """Run ``orderbook archive COMMAND`` for the result of ``source_of``, and return its lines of JSON."""
+        where = (source["url"], f"--credentials={self.credentials}", f"--public-key={source['publicKeys'][0]}")
         printed = await run(sys.executable, "-m", "orderbook", "archive", command, *where, *options)
         return [json.loads(line) for line in printed.splitlines()]
 
@@ -55,6 +55,12 @@ async def object_store(kind: str, operator: OperatorRelease, directory: Path) ->
 
 def archive_of(group: str) -> dict[str, str]:
     return {"url": f"s3://{BUCKET}/{group}", "secret": SECRET_NAME}
+
+
+async def source_of(group: GroupUnderTest) -> dict[str, Any]:
+    """Return the archive of a group with its public key, as a restore or a standby names it."""
+    found = await group.until("shows its public key", lambda resource: "archivePublicKey" in resource["status"])
+    return {**archive_of(group.name), "publicKeys": [found["status"]["archivePublicKey"]]}
 
 
 async def newest_node(group: GroupUnderTest) -> dict[str, Any]:

@@ -392,6 +392,10 @@ def _archive(lag: int = 0, kept: float = 0.0) -> dict[str, str]:
     }
 
 
+def _gauges(**values: int) -> dict[str, str]:
+    return {f"orderbook_{metric}{{{POD}}}": f"{value}x20" for metric, value in values.items()}
+
+
 def _replay(standby: int, stale: int = 0) -> dict[str, str]:
     return {
         f'up{{job="orderbook", {POD}}}': "1x10",
@@ -401,7 +405,10 @@ def _replay(standby: int, stale: int = 0) -> dict[str, str]:
 
 
 _BEHIND, _GAP, _STANDBY = "OrderBookArchiveBehind", "OrderBookArchiveGap", "OrderBookStandbyBehind"
+_HOLE, _SKIPPED = "OrderBookArchiveHole", "OrderBookArchiveSkipped"
 _GAPS = f"orderbook_archive_gaps{{{POD}}}"
+_HOLES = f"orderbook_archive_holes_total{{{POD}}}"
+_SKIPS = f"orderbook_bootstrap_skipped{{{POD}}}"
 
 ARCHIVES = (
     Case("OrderBookNoQuorum", "it is a standby", _replay(1), "5m"),
@@ -416,12 +423,41 @@ ARCHIVES = (
     Case(_BEHIND, "by 41 s", _archive(41), "5m", (_group(_BEHIND),)),
     Case(_BEHIND, "by 40 s and half of the space", _archive(40, 0.5), "5m"),
     Case(_BEHIND, "by more than half of the space", _archive(kept=0.51), "5m", (_group(_BEHIND, "critical"),)),
+    Case(_BEHIND, "it is fenced", _archive(900, 0.9) | _gauges(archive_fenced=1), "5m"),
+    Case(_HOLE, "the first one", {_HOLES: "0 0 1x70"}, "5m", (_group(_HOLE),)),
+    Case(_HOLE, "over an hour ago", {_HOLES: "0 0 1x70"}, "65m"),
+    Case(_HOLE, "a member restarts", {_HOLES: "1 0 1x9", _HOLES.replace("eth-0", "eth-1"): "1x11"}, "5m"),
+    Case(_SKIPPED, "from its start", {_SKIPS: "1x70"}, "5m", (_group(_SKIPPED),)),
+    Case(_SKIPPED, "over an hour ago", {_SKIPS: "1x70"}, "65m"),
     Case(_GAP, "a second one", {_GAPS: "1 1 2x70"}, "5m", (_group(_GAP),)),
     Case(_GAP, "over an hour ago", {_GAPS: "1 1 2x70"}, "65m"),
     Case(_GAP, "retention removed one", {_GAPS: "2 2 1x10"}, "5m"),
     Case(_STANDBY, "by 61 s", _replay(1, 61), "6m", (_pod(_STANDBY),)),
     Case(_STANDBY, "by 60 s", _replay(1, 60), "6m"),
     Case(_STANDBY, "it is a long restore", _replay(0, 900), "6m"),
+)
+
+
+def _references(age_days: int, count: int) -> dict[str, str]:
+    horizon = {f"orderbook_transfer_horizon_timestamp_seconds{{{POD}}}": f"{-age_days * DAY}x20"}
+    return horizon | _gauges(transfer_references=count, max_transfer_references=100)
+
+
+_RESUME, _FENCED, _DEMOTED = "OrderBookAwaitsResume", "OrderBookFenced", "OrderBookDemoted"
+_HORIZON = "OrderBookTransferHorizonClose"
+
+MONEY = (
+    Case(_RESUME, "after a takeover", _gauges(awaits_resume=1, raft_voters=3), "2m", (_group(_RESUME, "critical"),)),
+    Case(_RESUME, "it is resumed", _gauges(awaits_resume=0, raft_voters=3), "2m"),
+    Case(_RESUME, "it is the standby of such a group", _gauges(awaits_resume=1), "2m"),
+    Case(_FENCED, "by a successor", _gauges(demoted=1, archive_fenced=1), "1m", (_group(_FENCED, "critical"),)),
+    Case(_FENCED, "it is only demoted", _gauges(demoted=1, archive_fenced=0), "1m"),
+    Case(_DEMOTED, "for 6 minutes", _gauges(demoted=1, archive_fenced=0), "6m", (_group(_DEMOTED, "critical"),)),
+    Case(_DEMOTED, "for 4 minutes", _gauges(demoted=1, archive_fenced=0), "4m"),
+    Case(_DEMOTED, "it is fenced", _gauges(demoted=1, archive_fenced=1), "6m"),
+    Case(_HORIZON, "six days with a full share", _references(6, 100), "16m", (_group(_HORIZON),)),
+    Case(_HORIZON, "seven days with a full share", _references(7, 100), "16m"),
+    Case(_HORIZON, "a short retention is configured", _references(2, 90), "16m"),
 )
 
 
@@ -442,4 +478,4 @@ HISTORIES = (
     Case(_HISTORY_GAP, "an old one after a restart", {_HISTORY_GAPS: "1 _x90 0 1x10"}, "95m"),
 )
 
-CASES = (*REPLICATION, *DISK, *ARCHIVES, *HISTORIES, *CLIENTS, *SERVICE_LEVELS, *OPERATORS)
+CASES = (*REPLICATION, *DISK, *ARCHIVES, *MONEY, *HISTORIES, *CLIENTS, *SERVICE_LEVELS, *OPERATORS)

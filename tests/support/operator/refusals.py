@@ -310,23 +310,35 @@ def _archives() -> Iterator[Refusal]:
         yield Refusal(
             f"an archive at {url}", {"archive": {**store, "url": url}}, "must be an s3://, gs:// or az:// URL"
         )
-    for field, value, says in (
-        ("until", "2026-03-17T09:30:00", "must be a log index or a time with its zone"),
-        ("incarnation", "ab", "must be an incarnation"),
+    source, own = {**store, "publicKeys": ["ab" * 32]}, {**store, "url": "s3://backups/new"}
+    for name, mode, fields, says in (
+        ("a time without a zone", "restore", {"until": "2026-03-17T09:30:00"}, "must be a log index or a time with"),
+        ("a short incarnation", "restore", {"incarnation": "ab"}, "must be an incarnation"),
+        ("a short key", "restore", {"publicKeys": ["ab"]}, "must be a public key"),
+        ("no key", "standby", {"publicKeys": []}, "set either publicKeys"),
+        ("a key that is not used", "restore", {"unverified": True}, "set either publicKeys"),
+        ("a token without a hash", "standby", {"token": "18250"}, "must be a token"),
+        ("an archive for the copy", "restore", {"inspect": True}, "with restore.inspect, it must have none"),
     ):
-        yield Refusal(f"an archive restored with {value}", {"bootstrap": {"restore": {**store, field: value}}}, says)
-    for modes in ({}, {"restore": store, "standby": store}):
-        yield Refusal(f"{len(modes)} archives to start from", {"bootstrap": modes}, "either restore or standby")
+        yield Refusal(f"a {mode} with {name}", {"archive": own, "bootstrap": {mode: source | fields}}, says)
+    forced_copy = {"bootstrap": {"restore": {**source, "inspect": True, "force": True}}}
+    yield Refusal("a forced copy", forced_copy, "a copy for inspection fences nothing")
+    for modes in ({}, {"restore": source, "standby": source}):
+        both = {"archive": own, "bootstrap": modes}
+        yield Refusal(f"{len(modes)} archives to start from", both, "either restore or standby")
     for mode in ("restore", "standby"):
-        both = {"archive": store, "bootstrap": {mode: store}}
+        both = {"archive": store, "bootstrap": {mode: source}}
         yield Refusal(f"a {mode} that writes the archive it reads", both, "archive.url must differ")
+        yield Refusal(f"a {mode} without an archive", {"bootstrap": {mode: source}}, "needs an archive of its own")
     closed = {"archive": store, "networkPolicy": {"egressTo": []}}
     yield Refusal("an archive without egress", closed, "egressTo must include the object store")
-    yield Refusal("an archive restored in place", {"bootstrap": {"restore": store}}, "bootstrap cannot be added", True)
-    standby = merged(LEGAL, {"bootstrap": {"standby": {**store, "promote": True}}})
+    yield Refusal("a demotion without an archive", {"demoted": True}, "demoted requires an archive")
+    in_place = {"archive": own, "bootstrap": {"restore": source}}
+    yield Refusal("an archive restored in place", in_place, "bootstrap cannot be added", True)
+    standby = merged(LEGAL, {"archive": own, "bootstrap": {"standby": {**source, "promote": True}}})
     for name, change, says in (
         ("followed again", {"standby": {"promote": None}}, "a promotion cannot be undone"),
-        ("restored by a standby", {"standby": None, "restore": store}, "restore and standby cannot be exchanged"),
+        ("restored by a standby", {"standby": None, "restore": source}, "restore and standby cannot be exchanged"),
         ("taken from a standby", None, "the group would start empty"),
     ):
         yield Refusal(f"an archive {name}", {"bootstrap": change}, says, True, standby)

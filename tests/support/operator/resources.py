@@ -6,10 +6,14 @@ import random
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
+from orderbook.protocol.tokens import private_pem
 from orderbook_operator.api.resource import OrderBookGroup
 
 UID = "5a5b5c5d-0000-4000-8000-000000000000"
 NAMESPACE = "trading"
+ARCHIVE_KEY = private_pem(Ed25519PrivateKey.from_private_bytes(bytes(32))).encode()
 
 
 def group(

@@ -1,21 +1,23 @@
-"""Scenarios of groups that start from an archive."""
+"""Scenarios of groups that start from an archive, or hand over to a successor."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from typing import Any
 
+from support.simulation_operator.observe import resource
 from support.simulation_operator.operator_model import Operator
 from support.simulation_operator.scenarios import BAD, SECOND, new_world, serves
 from support.simulation_operator.world import ARCHIVE_SECRET, World
 
-SOURCE = {"url": "s3://backups/old", "secret": ARCHIVE_SECRET}
+OWN = {"url": "s3://backups/eth", "secret": ARCHIVE_SECRET}
+SOURCE = {**OWN, "url": "s3://backups/old", "publicKeys": ["ab" * 32]}
 OTHER = "s3://backups/other"
 
 
 def starting_world(mode: str, replicas: int = 3, ticks: int = 2, **source: Any) -> World:
     """Return a world with a new group, and an archive that takes ``ticks`` to replay."""
-    world = new_world(replicas, bootstrap={mode: {**SOURCE, **source}})
+    world = new_world(replicas, archive=OWN, bootstrap={mode: {**SOURCE, **source}})
     world.archives[SOURCE["url"]] = ticks
     return world
 
@@ -66,6 +68,9 @@ def promote_without_store(operator: Operator) -> None:
     operator.world.archives.clear()
     request_promotion(operator.world)
     operator.world.change_spec(image=SECOND, replicas=3)
+    operator.run(3)
+    assert not operator.world.groups
+    request_promotion(operator.world, force=True)
     operator.settle(serves)
 
 
@@ -77,6 +82,36 @@ def promote_other_source(operator: Operator) -> None:
     assert {pod.source for pod in operator.world.pods.values()} == {OTHER} == {operator.world.origin}
 
 
+def force_one_node(operator: Operator) -> None:
+    """Promote while one node can't reach the store. The others have succeeded, and pass nothing on any more."""
+    operator.world.cut_off.add("eth-2")
+    request_promotion(operator.world)
+    operator.run(3)
+    assert resource(operator.world).status.condition("Promoted").reason == "PromotionIncomplete"
+    request_promotion(operator.world, force=True)
+    operator.settle(serves)
+
+
+def archiving_world() -> World:
+    world = new_world(3, archive=OWN)
+    Operator(world).settle(serves)
+    return world
+
+
+def abandoned_move(operator: Operator) -> None:
+    """Demote, update the pods and add a pair meanwhile, and continue."""
+    world = operator.world
+    world.change_spec(demoted=True)
+    operator.settle()
+    assert world.status["phase"] == "Demoted" and world.status["demotionToken"] == world.demotion.token
+    world.change_spec(image=SECOND, pairs=[*world.spec["pairs"], {**world.spec["pairs"][0], "base": "BTC"}])
+    operator.run(30)
+    assert {pod.image for pod in world.pods.values()} == {SECOND} and len(world.pairs) == 1
+    world.change_spec(demoted=False)
+    operator.settle()
+    assert (world.demotion, world.status["demotionToken"], len(world.pairs)) == (None, None, 2)
+
+
 ARCHIVE_SCENARIOS: dict[str, tuple[Callable[[], World], Callable[[Operator], None]]] = {
     "long restore": (lambda: starting_world("restore", ticks=22), long_restore),
     "corrected restore": (lambda: starting_world("restore", url=OTHER), corrected_restore),
@@ -85,4 +120,6 @@ ARCHIVE_SCENARIOS: dict[str, tuple[Callable[[], World], Callable[[Operator], Non
     "promotion without the store": (standby_world, promote_without_store),
     "promotion of a single standby": (lambda: standby_world(1), promote_without_store),
     "promotion of another source": (standby_world, promote_other_source),
+    "promotion that one node refuses": (standby_world, force_one_node),
+    "abandoned move": (archiving_world, abandoned_move),
 }

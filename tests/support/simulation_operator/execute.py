@@ -9,6 +9,7 @@ from orderbook_operator.api import names
 from orderbook_operator.api.objects import ObjectKey
 from orderbook_operator.policy import actions as a
 from orderbook_operator.policy.from_manifests import is_owned
+from orderbook_operator.policy.observation import Demotion
 from raftgroup.groups.identity import recovered_incarnation
 from raftgroup.raft import Member as RaftMember
 from support.simulation_operator.raft_model import Disk, Refused, SimulatedGroup
@@ -37,11 +38,16 @@ def execute(world: World, action: a.Action) -> None:
         case a.DeleteObject(key, uid):
             _delete(world, key, uid)
         case a.DefinePair(pair):
-            _group_with_leader(world)
+            _require_commands(world)
             world.pairs.setdefault((pair.base, pair.quote), pair)
         case a.ChangePair(pair):
-            _group_with_leader(world)
+            _require_commands(world)
             world.pairs[pair.base, pair.quote] = pair
+        case a.SetDemoted(demoted):
+            _group_with_leader(world)
+            if not demoted and world.demotion is not None and world.demotion.fence:
+                raise Refused("the archive has a fence")
+            world.demotion = (world.demotion or Demotion(f"{world.number()}-00ff")) if demoted else None
         case a.LabelClaim(claim, uid, retired):
             labelled = _claim(world, claim, uid)
             labelled.retired, labelled.version = retired, world.number()
@@ -74,11 +80,28 @@ def _disrupt(world: World, action: a.Action) -> None:
         case a.Recover(survivor, incarnation, last_term, last_index):
             _recover(world, survivor, incarnation, (last_term, last_index))
         case a.Promote():
-            if not all(world.is_standby(pod) for pod in world.pods.values()):
-                raise Refused("a promotion needs all nodes")
-            world.promoted = True
+            _promote(world, action)
         case _:
             raise AssertionError(f"unknown action {action!r}")
+
+
+def _promote(world: World, action: a.Promote) -> None:
+    """Promote one node. When it succeeds, it passes the promotion on to the others, once."""
+    if not all(world.is_standby(pod) for pod in world.pods.values()):
+        raise Refused("a promotion needs all nodes")
+    target = world.pods[action.pod]
+    if target.promoted:
+        return
+    world.promote(target, action.force)
+    if target.refusal:
+        raise Refused(target.refusal)
+    for pod in world.pods.values():
+        world.promote(pod, action.force)
+
+
+def _require_commands(world: World) -> None:
+    _group_with_leader(world)
+    assert world.demotion is None, "a demoted group got a command"
 
 
 def _group_with_leader(world: World) -> SimulatedGroup:

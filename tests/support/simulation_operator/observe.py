@@ -122,7 +122,8 @@ def _identity(world: World) -> Identity | None:
     if secret is None:
         return None
     key, size = secret.data[names.IDENTITY_KEY], int(secret.data[names.IDENTITY_INITIAL_SIZE])
-    return Identity(secret.uid, secret.version, key, size, secret.data[names.IDENTITY_INCARNATION].decode())
+    incarnation = secret.data[names.IDENTITY_INCARNATION].decode()
+    return Identity(secret.uid, secret.version, key, size, incarnation, secret.data[names.IDENTITY_ARCHIVE_KEY])
 
 
 def _secret(world: World, name: str) -> ObservedSecret | None:
@@ -144,7 +145,8 @@ def _nodes(world: World) -> dict[str, ObservedNode]:
             member.name, member, phase, disk.incarnation, last_term=term, last_index=index, credentials=loaded
         )
         if world.is_replaying(pod := world.pods[member.name]):
-            replay = Replay(pod.source, None if pod.source in world.archives else ArchiveProblem("empty", "no objects"))
+            problem = None if pod.source in world.archives else ArchiveProblem("empty", "no objects")
+            replay = Replay(pod.source, problem, pod.promoted, pod.refusal)
             found[pod.name] = replace(
                 found[pod.name], phase="standby" if world.is_standby(pod) else phase, replay=replay
             )
@@ -176,5 +178,6 @@ def _group(world: World, group: SimulatedGroup) -> ObservedGroup:
         unassigned_nodes=tuple(world.unassigned_nodes()),
         transferee=group.transferee.name if group.transferee is not None else "",
         pairs=tuple(world.pairs.values()),
-        origin=Origin("standby" if world.promoted else "restore", "ab", 70, 0, "00ff") if world.origin else None,
+        origin=Origin(world.pods[group.leader.name].mode, "ab", 70, 0, "00ff") if world.origin else None,
+        demotion=world.demotion,
     )

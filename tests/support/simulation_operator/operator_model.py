@@ -151,6 +151,7 @@ def comparable_state(world: World) -> dict[str, Any]:
         "pods": {name: (pod.template, pod.running, pod.terminating) for name, pod in sorted(world.pods.items())},
         "claims": {ordinal: (claim.requested, bool(claim.retired)) for ordinal, claim in sorted(world.claims.items())},
         "pairs": sorted(world.pairs),
+        "demoted": world.demotion is not None,
         "finalizers": world.finalizers,
         "phase": world.status.get("phase"),
         "failed": world.status.get("failedTemplate"),

@@ -21,7 +21,7 @@ from typing import Any
 
 from orderbook_operator.api import names
 from orderbook_operator.api.objects import ObjectKey
-from orderbook_operator.policy.observation import Member
+from orderbook_operator.policy.observation import Demotion, Member
 from support.simulation_operator.raft_model import Disk, Refused, SimulatedGroup
 
 NAME, NAMESPACE = "eth", "trading"
@@ -52,6 +52,8 @@ class Pod:
     source: str = ""
     replayed: int = 0
     has_replayed: bool = False
+    promoted: bool = False  # the node has fenced the archive and read it to its end
+    refusal: str = ""
 
 
 @dataclass
@@ -103,7 +105,8 @@ class World:
     crashing_images: set[str] = field(default_factory=set)  # they become ready, and crash soon after
     machines: dict[str, str] = field(default_factory=lambda: {f"worker-{i}": "up" for i in range(3)})
     archives: dict[str, int] = field(default_factory=dict)  # ticks that a replay takes, by URL
-    promoted: bool = False
+    cut_off: set[str] = field(default_factory=set)  # pods that can't reach the store
+    demotion: Demotion | None = None
     origin: str = ""  # the URL from which the group started
     pinned: bool = False
     mirror: str = ""  # a webhook adds this prefix to the images of a StatefulSet
@@ -194,6 +197,11 @@ class World:
 
     def is_standby(self, pod: Pod) -> bool:
         return pod.mode == "standby" and pod.has_replayed and self.is_replaying(pod)
+
+    def promote(self, pod: Pod, force: bool) -> None:
+        """Let one node take over, or set its refusal."""
+        pod.promoted |= force or (pod.source in self.archives and pod.name not in self.cut_off)
+        pod.refusal = "" if pod.promoted else "can't write the fence"
 
     def is_ready(self, pod: Pod) -> bool:
         if self.is_standby(pod):
@@ -306,7 +314,7 @@ class World:
         if identity is None or any(disk.incarnation for disk in processes.values()):
             return
         pods = [self.pods[member.name] for member in processes]
-        if any(pod.mode and not (pod.has_replayed and (pod.mode == "restore" or self.promoted)) for pod in pods):
+        if any(pod.mode and not (pod.has_replayed and (pod.mode == "restore" or pod.promoted)) for pod in pods):
             return
         size = int(identity.data[names.IDENTITY_INITIAL_SIZE])
         if len(processes) == size and not any(self.pods[member.name].configured_incarnation for member in processes):

@@ -181,11 +181,12 @@ groups:
       runbook_url: docs/runbooks.md#orderbookhistorygap
 - name: orderbook-archive
   rules:
-  # A member without a leader sees neither new entries nor the progress of the archive.
+  # A member without a leader sees neither new entries nor the progress of the archive. A fence ends the archive.
   - alert: OrderBookArchiveBehind
     expr: |
       min by (namespace, group) (orderbook_archive_lag_seconds and orderbook_raft_has_leader == 1)
       > 2 * max by (namespace, group) (orderbook_archive_interval_seconds) + 30
+      unless on (namespace, group) orderbook_archive_fenced == 1
     for: 2m
     labels: {severity: warning}
     annotations:
@@ -193,7 +194,9 @@ groups:
       description: The orders of the last {{ $value | humanizeDuration }} exist only on the volumes of the group.
       runbook_url: docs/runbooks.md#orderbookarchivebehind
   - alert: OrderBookArchiveBehind
-    expr: min by (namespace, group) (orderbook_archive_keep_ratio and orderbook_raft_has_leader == 1) > 0.5
+    expr: |
+      min by (namespace, group) (orderbook_archive_keep_ratio and orderbook_raft_has_leader == 1) > 0.5
+      unless on (namespace, group) orderbook_archive_fenced == 1
     for: 1m
     labels: {severity: critical}
     annotations:
@@ -209,6 +212,26 @@ groups:
       summary: The archive of {{ $labels.namespace }}/{{ $labels.group }} has a new gap.
       description: Some entries were dropped before they were archived. States before and after them can be restored.
       runbook_url: docs/runbooks.md#orderbookarchivegap
+  # The counter is replicated, and a member that restarts counts up to it again. So increase() would be wrong.
+  - alert: OrderBookArchiveHole
+    expr: |
+      max by (namespace, group) (orderbook_archive_holes_total)
+      > min_over_time((max by (namespace, group) (orderbook_archive_holes_total))[1h:5s])
+    labels: {severity: warning}
+    annotations:
+      summary: Objects in the archive of {{ $labels.namespace }}/{{ $labels.group }} are missing or damaged.
+      description: The group begins a new chain, so that its newest state can be restored again. Earlier states may be lost.
+      runbook_url: docs/runbooks.md#orderbookarchivehole
+  - alert: OrderBookArchiveSkipped
+    expr: |
+      max by (namespace, group) (orderbook_bootstrap_skipped) > 0
+      unless max by (namespace, group) (orderbook_bootstrap_skipped)
+      <= max by (namespace, group) (max_over_time(orderbook_bootstrap_skipped[1d] offset 1h))
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.namespace }}/{{ $labels.group }} skipped a part of the archive that it reads."
+      description: The standby or restore passed damaged or missing objects, or a branch that is not signed.
+      runbook_url: docs/runbooks.md#orderbookarchiveskipped
   - alert: OrderBookStandbyBehind
     expr: max by (namespace, group, pod) (orderbook_bootstrap_stale_seconds and orderbook_bootstrap_standby == 1) > 60
     for: 5m
@@ -217,6 +240,44 @@ groups:
       summary: The standby {{ $labels.pod }} of {{ $labels.namespace }}/{{ $labels.group }} does not keep up with the archive.
       description: It last had all archived entries {{ $value | humanizeDuration }} ago. Its reads are outdated.
       runbook_url: docs/runbooks.md#orderbookstandbybehind
+
+- name: orderbook-money
+  rules:
+  # Only members have orderbook_raft_voters. A standby has the state of another group.
+  - alert: OrderBookAwaitsResume
+    expr: max by (namespace, group) (orderbook_awaits_resume and orderbook_raft_voters) == 1
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.namespace }}/{{ $labels.group }} awaits its resume after a takeover."
+      description: It accepts no orders and pays nothing out until the transfers are reconciled and an administrator resumes it.
+      runbook_url: docs/runbooks.md#orderbookawaitsresume
+  - alert: OrderBookFenced
+    expr: max by (namespace, group) (orderbook_archive_fenced) == 1
+    labels: {severity: critical}
+    annotations:
+      summary: A successor has fenced {{ $labels.namespace }}/{{ $labels.group }}.
+      description: The group rejects all commands. Its clients and its wallet must use the successor.
+      runbook_url: docs/runbooks.md#orderbookfenced
+  - alert: OrderBookDemoted
+    expr: max by (namespace, group) (orderbook_demoted) == 1 unless on (namespace, group) orderbook_archive_fenced == 1
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.namespace }}/{{ $labels.group }} is demoted, but no standby has taken over."
+      description: The group has rejected all commands for 5 minutes.
+      runbook_url: docs/runbooks.md#orderbookdemoted
+  # While the share of references has room, the horizon is where the setting reference_days puts it.
+  - alert: OrderBookTransferHorizonClose
+    expr: |
+      time() - max by (namespace, group) (orderbook_transfer_horizon_timestamp_seconds) < 7 * 86400
+      and max by (namespace, group) (orderbook_transfer_references / orderbook_max_transfer_references) > 0.9
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.namespace }}/{{ $labels.group }} remembers transfers for less than a week."
+      description: A transfer whose payment is older than {{ $value | humanizeDuration }} is rejected as transfer_too_old.
+      runbook_url: docs/runbooks.md#orderbooktransferhorizonclose
 
 - name: orderbook-clients
   rules:
