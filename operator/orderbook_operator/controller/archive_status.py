@@ -44,7 +44,7 @@ def problems(observed: Observation) -> list[Wait]:
     if any(pod.name == group.leader.name for pod in rolling_update.outdated(observed)):
         archive = replace(archive, problem=None)  # it concerns the previous spec
     if archive.problem is not None and wanted is None:
-        command = plugin_command(observed, "admin abandon", archive.url)
+        command = plugin_command(observed, "admin abandon-archive", archive.url)
         message = f"nothing is archived or payable: set spec.archive again, or give up the archive with {command}"
         return [Wait(Reason.ARCHIVE_MISCONFIGURED, message)]
     if archive.problem is not None and (_moves_to(observed, archive) or archive.problem.reason == "wrong_key"):

@@ -49,7 +49,7 @@ _COMMANDS = {
     "pairs": ("market", "admin", "eth --define SOL/USDC --tick 0.01 --lot 0.1"),
     "watch": ("watch.command", "observer", "eth ETH/USDC --depth 8"),
 }
-# name -> the arguments of its example. The operator itself changes the members and recovers a group.
+# name -> the arguments of its example. The operator itself changes members, recovers, demotes and promotes.
 _ADMIN = {
     "halt": "eth ETH/USDC --cancel",
     "resume": "eth ETH/USDC",
@@ -59,6 +59,12 @@ _ADMIN = {
     "transfer-leadership": "eth eth-2",
     "snapshot": "eth --all",
     "set-log-time-back": "eth",
+}
+# name below admin -> (its name below ``orderbook archive``, the arguments of its example)
+_OF_ARCHIVE = {
+    "undemote": ("undemote", "eth"),
+    "check-archive": ("check", "eth"),
+    "abandon-archive": ("abandon", "eth s3://backups/eth"),
 }
 
 
@@ -90,8 +96,11 @@ def for_group(command: Callable[..., Any], role: str, example: str) -> Callable[
 def load(name: str) -> Callable[..., None] | Subcommands:
     """Return the command with this name."""
     if name == "admin":
-        help = "Halt trading, set limits, or change the leader.\n\nExample: kubectl orderbook admin halt eth ETH/USDC"
+        help = "Halt trading, and manage limits, leader and archive.\n\nExample: kubectl orderbook admin halt eth --all"
         commands = [for_group(_function("admin", one), "admin", f"admin {one} {rest}") for one, rest in _ADMIN.items()]
+        for one, (original, rest) in _OF_ARCHIVE.items():
+            commands.append(for_group(_function("archive.control", original), "admin", f"admin {one} {rest}"))
+            commands[-1].__name__ = one.replace("-", "_")
         return Subcommands(help, commands, has_default=False)
     module, role, rest = _COMMANDS[name]
     return for_group(_function(module, name), role, f"{name} {rest}")

@@ -224,7 +224,7 @@ def test_a_move_of_the_archive_degrades_the_group_only_if_it_fails():
 
 def test_a_removed_archive_is_reported_until_it_is_abandoned():
     observed = changed(archiving(problem=DENIED), spec(archive=None))
-    assert f"kubectl orderbook admin abandon eth {OWN['url']} -n" in events(observed)["Degraded"][1]
+    assert f"kubectl orderbook admin abandon-archive eth {OWN['url']} -n" in events(observed)["Degraded"][1]
     assert "Archiving" not in conditions(changed(observed, reported, group(archive=None)))
 
 

@@ -28,6 +28,9 @@ ADMIN = (
     "transfer-leadership",
     "snapshot",
     "set-log-time-back",
+    "undemote",
+    "check-archive",
+    "abandon-archive",
 )
 LEAVES = [*(name for name in COMMANDS if name != "admin"), *(f"admin {name}" for name in ADMIN)]
 
