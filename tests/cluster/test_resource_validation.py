@@ -165,7 +165,7 @@ async def test_the_archive_of_a_complete_restore_can_only_be_removed(groups: Gro
 
 
 async def test_the_rules_for_the_most_assets_and_pairs_stay_within_the_cost_limit(groups: Groups) -> None:
-    assets = [{"name": f"ASSET{number}", "decimals": 6} for number in range(MAX_ASSETS)]
+    assets = [{"name": f"ASSET{number}", "decimals": 6, "smallSupply": False} for number in range(MAX_ASSETS)]
     pairs = [{**ETH, "base": f"ASSET{number}", "quote": "USDC"} for number in range(MAX_PAIRS)]
     await groups.create("eth", {"accounts": "spot", "assets": assets, "pairs": pairs})
     assert (await groups.change("eth", {"replicas": 5}))["spec"]["assets"] == assets
