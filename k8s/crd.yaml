@@ -634,6 +634,7 @@ spec:
                       - message: must be an s3://, gs:// or az:// URL without a final '/', such as s3://backups/eth
                         rule: self.matches('^(s3|gs|az):/(/[A-Za-z0-9_][-A-Za-z0-9._=]*)+$')
                     maxItems: 16
+                    x-kubernetes-list-type: atomic
                   resources:
                     description: CPU and memory of each pod. To catch up from the archive, a pod needs as much memory as a
                       node.

@@ -7,7 +7,7 @@ from typing import Annotated
 from pydantic import Field
 
 from orderbook_operator.api.archive_settings import ArchiveUrl
-from orderbook_operator.api.model import Model, Rule
+from orderbook_operator.api.model import ATOMIC_LIST, Model, Rule
 from orderbook_operator.api.network_settings import NetworkPeer, Peers, Service
 from orderbook_operator.api.pod_settings import LabelSelector, ObjectName, Resources
 from orderbook_operator.api.scalars import Quantity, QuantityFrom, quantities
@@ -64,7 +64,7 @@ class History(Model):
     replicas: Replicas = 1
     """Number of pods. More than one need PostgreSQL."""
 
-    skip_archives: Annotated[tuple[ArchiveUrl, ...], Field(max_length=16)] = ()
+    skip_archives: Annotated[tuple[ArchiveUrl, ...], Field(max_length=16, json_schema_extra=ATOMIC_LIST)] = ()
     """URLs of archives that are gone for good. The history records a gap instead of waiting for them."""
 
     resources: Resources = Resources()
