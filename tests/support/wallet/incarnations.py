@@ -1,0 +1,86 @@
+"""Incarnations of a group as books in this process, and a client that a test moves between them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from types import SimpleNamespace
+from typing import Any
+
+from orderbook import ApiRejected
+from orderbook.book import Command, CommandResult, FindTransfer, Limits, Withdrawals
+from orderbook.client.backend import Document
+from orderbook.client.trading import AsyncTrading
+from orderbook.exchange import START_MS, _Engine
+from orderbook.protocol.payable import transfer_document, withdrawal_document
+
+
+class Incarnation(_Engine):
+    """It archives only when a test says so, or when a caller waits for a request."""
+
+    def __init__(self, name: str) -> None:
+        super().__init__(START_MS)
+        self.name = name
+        self.archived = self.fork()
+        self.is_fenced = False
+        self.is_demoted = False
+
+    @property
+    def safe_index(self) -> int:
+        return 0 if self.is_demoted else len(self.archived.entries)
+
+    def archive(self) -> None:
+        if not self.is_fenced:
+            self.archived = self.fork()
+
+    def successor(self, state: _Engine | None = None) -> Incarnation:
+        """Fence this incarnation, and take over from its archive, or from an earlier ``fork``."""
+        self.is_fenced = True
+        start, new = (state or self.archived).fork(), Incarnation(self.name + "+")
+        new.machine, new.entries, new.now_ms = start.machine, start.entries, self.now_ms
+        new.machine.taken_over(new._context(), (), 1)
+        new.archive()
+        return new
+
+    async def submit(self, commands: Sequence[Command], key: str | None) -> list[CommandResult[int]]:
+        if self.is_demoted:
+            raise ApiRejected(409, {"code": "demoted"})
+        return [replace(result, incarnation=self.name) for result in await super().submit(commands, key)]
+
+    async def withdrawals(self, trader: str) -> Document:
+        rows = [withdrawal_document(each, self.safe_index) for each in self.machine.query(Withdrawals(trader))]
+        return {"incarnation": self.name, "withdrawals": rows}
+
+    async def transfer(self, reference: str, wait: float) -> Document:
+        if wait:
+            self.archive()
+        found = transfer_document(self.machine.query(FindTransfer(reference)), self.safe_index)
+        if found and found["withdrawal"] and not found["withdrawal"]["payable"]:
+            await self.sleep(wait)
+        return {"incarnation": self.name, "transfer": found}
+
+
+class MovableClient(AsyncTrading):
+    """Sends its calls to ``group``. Each first calls ``before_call``, which may replace the group."""
+
+    def __init__(self, group: Incarnation) -> None:
+        self.group = group
+        self.before_call: Callable[[], None] = lambda: None
+        super().__init__(_Forward(self), "")
+
+    async def status(self, consistency: str) -> SimpleNamespace:
+        self.before_call()
+        group = self.group
+        indexes = {"applied": len(group.entries), "safe_index": group.safe_index}
+        awaits_resume = group.machine.query(Limits()).awaits_resume
+        return SimpleNamespace(incarnation=group.name, awaits_resume=awaits_resume, **indexes)
+
+
+class _Forward:
+    def __init__(self, client: MovableClient) -> None:
+        self._client = client
+
+    def __getattr__(self, name: str) -> Any:
+        if name in ("submit", "withdrawals", "transfer"):
+            self._client.before_call()
+        return getattr(self._client.group, name)
