@@ -81,7 +81,7 @@ class Wallet:
             raise ValueError(f"{reference}: {CONFLICT}")
 
     def dismiss(self, reference: str) -> None:
-        """Never send a rejected record again, because a person takes care of it."""
+        """Never send a rejected record again, because an administrator resolves it."""
         query = "UPDATE journal SET is_dismissed = 1 WHERE reference = ? AND problem NOT NULL"
         if not self._sql(query, [reference]).rowcount:
             raise ValueError(f"the journal has no rejected transfer with the reference {reference}")
@@ -238,7 +238,7 @@ async def run(wallet: Wallet, nodes: list[str]) -> None:
 
 def show(report: Report) -> None:
     for reference, problem in report.problems.items():
-        logger.error("%s needs a person: %s", reference, problem)
+        logger.error("%s needs an administrator: %s", reference, problem)
     if not report.problems:
         advice = "; an administrator can resume it" if report.awaits_resume else ""
         logger.info("incarnation %s is reconciled%s", report.incarnation, advice)

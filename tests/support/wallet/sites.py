@@ -7,12 +7,11 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 
-from support.process.archive_variables import archiving_to, starting_from
-
 from orderbook import AsyncClient
 from orderbook.server import local_tls
 from orderbook.server.local_group import LocalGroup, last_lines
 from raftgroup.asyncio_runtime import AsyncioRuntime
+from support.process.archive_variables import archiving_to, starting_from
 from support.process.processes import ENVIRONMENT, SECONDS, end_group, free_ports, raise_it
 from support.server.tokens import AUDIENCE, Minter
 
