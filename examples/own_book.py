@@ -1,4 +1,4 @@
-"""The program of tutorial.py with a small order book of its own."""
+"""The program of tutorial.py with its own small order book."""
 
 import asyncio
 from contextlib import AsyncExitStack

@@ -5,7 +5,7 @@
                  matcher-1, matcher-2 (replicas)
 
 Streams only carry the messages. An order takes effect when the matcher executes it in the group.
-own_book.py is the same program with a state machine of its own.
+own_book.py is the same program with its own state machine.
 """
 
 import asyncio
