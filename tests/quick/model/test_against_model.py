@@ -1,4 +1,4 @@
-"""The engine follows docs/orders.md: it has the same events and answers as a model that was written from it."""
+"""The engine has the same events and answers as a model that was written from docs/orders.md and docs/money.md."""
 
 import re
 from collections import Counter
@@ -11,10 +11,11 @@ from orderbook.book import DefinePair, Order, OrderType, PairSpec, PlaceOrder, S
 from support.book.comparison import Comparison
 from support.book.laws import EVENT_NAMES
 from support.book.model.state import MAX_INTEGER
-from support.book.streams import MAGNITUDES, run_streams
+from support.book.streams import HARD_STATES, MAGNITUDES, run_streams
 from support.paths import ROOT
 
 PAIR = "ETH/USDC"
+NOW = 1_000_000
 NEED_LARGE_BOOKS = {"rejected level_full", "rejected too_many_pairs", "rejected too_many_assets"}  # see the tests below
 
 
@@ -24,6 +25,7 @@ def test_random_streams_have_the_same_results_and_reach_every_event_and_reason()
     assert EVENT_NAMES - set(seen) == NEED_LARGE_BOOKS
     assert seen["fill"] > 5_000
     assert seen["report triggered"] > 500
+    assert [name for name in HARD_STATES if seen[name] < 10] == []
 
 
 def test_the_model_imports_nothing_of_the_engine() -> None:
@@ -71,7 +73,42 @@ def test_the_number_of_trailing_stops_is_bounded() -> None:
     assert seen["accepted"] == 500
 
 
-def test_only_the_last_thousand_transfers_can_be_repeated() -> None:
-    deposits = [book.Deposit("bob", "ETH", 5, number) for number in range(1, 1003)]
-    seen = run_batches([book.EnableAccounts(), book.DefineAsset("ETH")], deposits, deposits)
-    assert seen["rejected invalid_transfer_number"] == 2
+def test_the_open_requests_of_a_trader_are_bounded() -> None:
+    requests = [book.RequestWithdrawal(f"out {number}", NOW, "bob", "ETH", 1) for number in range(102)]
+    seen = run_batches(
+        [book.EnableAccounts(), book.DefineAsset("ETH"), book.Deposit("in", NOW, "bob", "ETH", 500)],
+        requests,
+        [book.VoidWithdrawal("out 7"), *requests],
+    )
+    assert (seen["rejected too_many_withdrawals"], seen["transfer_repeated"]) == (3, 100)
+
+
+def test_a_full_share_keeps_references_until_log_time_has_passed_them() -> None:
+    comparison = Comparison()
+    comparison.batch([book.EnableAccounts(), book.DefineAsset("ETH")])
+    comparison.context.machine_bytes = 3 * 128
+    for comparison.context.now_ms in (NOW - 1, NOW, NOW + 1):
+        comparison.batch([book.Deposit(f"in {number}", NOW, "bob", "ETH", 1) for number in (1, 2, 3, 4, 5, 1, 2, 3, 4)])
+        comparison.restore()
+    seen = comparison.seen
+    assert (seen["transferred"], seen["rejected references_full"], seen["rejected transfer_too_old"]) == (4, 6, 2)
+
+
+def test_a_fill_empties_an_account_if_the_fee_takes_all() -> None:
+    seen = run_batches(
+        [book.EnableAccounts(), DefinePair(PairSpec(PAIR, "1", "1", maker_fee=10**6, taker_fee=10**6))],
+        [book.Deposit("a", NOW, "alice", "ETH", 2 * 10**8), book.Deposit("b", NOW, "bob", "USDC", 2 * 10**8)],
+        [PlaceOrder(Order(None, PAIR, Side.ASK, 1, 2, "alice"))],
+        *[[PlaceOrder(Order(None, PAIR, Side.BID, 1, 1, "bob"))]] * 2,
+    )
+    assert seen["fill"] == 2
+
+
+def test_a_pair_that_is_defined_after_a_takeover_skips_its_lost_trade_ids() -> None:
+    comparison = Comparison()
+    comparison.save()
+    for predecessors in (1, 2, 3):
+        comparison.batch([DefinePair(PairSpec(PAIR)), *(PlaceOrder(Order(None, PAIR, side, 1, 1)) for side in Side)])
+        comparison.go_back()
+        comparison.take_over((), predecessors)
+    assert comparison.seen["fill"] == 3

@@ -34,10 +34,14 @@ def events_with_unusual_names() -> Iterator[Sequence[RawEvent]]:
 
 
 def test_packed_events_are_filtered_like_tuples() -> None:
-    random, stream = Random(1), Stream(0, accounts=True)
+    random, stream, wallet = Random(1), Stream(0, accounts=True), Stream(0, accounts=True, wallet=True)
     stream.run(400)
+    wallet.run(50)
+    results = stream.comparison.results + wallet.comparison.results
     kinds = set()
-    for events in (*events_with_unusual_names(), *(events for events, _ in stream.comparison.results)):
+    for events in (*events_with_unusual_names(), *(events for events, _ in results)):
+        if not isinstance(events, PackedEvents):  # the book returns tuples if the texts are long
+            continue
         kinds |= {event[0] for event in events}
         start = random.choice([0, random.randint(0, len(events))])
         for reader in READERS:

@@ -28,6 +28,12 @@ BEYOND_SMALL_WORLDS = {  # these need huge books or unusual values; the streams 
     RejectReason.TOO_FEW_DECIMALS,
     RejectReason.INVALID_AMOUNT,
     RejectReason.SUPPLY_ABOVE_LIMIT,
+    RejectReason.SMALL_SUPPLY_UNCONFIRMED,
+    RejectReason.INVALID_REFERENCE,
+    RejectReason.INVALID_TIME,
+    RejectReason.INVALID_REASON,
+    RejectReason.TOO_MANY_WITHDRAWALS,
+    RejectReason.REFERENCES_FULL,
 }
 RARE_REJECTIONS = {  # to save time, these commands are more frequent until their rejections were seen
     Trading._malformed: [f"invalid_{name}" for name in ("side", "pair", "trader", "expiry", "self_trade")],
@@ -79,4 +85,5 @@ def _places() -> set[str]:
 
 
 def _events() -> set[str]:
-    return EVENT_NAMES - {f"rejected {reason.name.lower()}" for reason in BEYOND_SMALL_WORLDS}
+    after_takeovers = {"taken_over", "rejected awaits_resume"}  # these need other shapes
+    return EVENT_NAMES - after_takeovers - {f"rejected {reason.name.lower()}" for reason in BEYOND_SMALL_WORLDS}

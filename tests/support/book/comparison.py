@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import pickle
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import asdict, fields, is_dataclass
+from dataclasses import fields
 from enum import Enum
 from itertools import groupby, zip_longest
 from math import isclose
@@ -18,11 +19,14 @@ from support.book.laws import Audit, name_of
 from support.book.market import Context, restored
 from support.book.market_data import MarketData
 from support.book.model.machine import Model
-from support.book.model.state import MAX_AMOUNT, Order
+from support.book.model.state import ASSIGNED_IDS, MAX_AMOUNT, Order, Transfer
 
 
 class Comparison:
-    """A second engine, which ``restore`` replaces through a snapshot, must have the same events and hashes."""
+    """A second engine, which ``restore`` replaces through a snapshot, must have the same events and hashes.
+
+    No id may be assigned twice, even if ``go_back`` has undone its first use.
+    """
 
     def __init__(self, matches: int = 8192, cancels: int = 4096) -> None:
         self._bounds = (matches, cancels)
@@ -33,6 +37,7 @@ class Comparison:
         self.seen: Counter[str] = Counter()
         self.results: list[tuple[Sequence[RawEvent], int]] = []  # the packed events and the state hash after each call
         self._audit, self._market_data = Audit(), MarketData()
+        self._assigned: set[tuple[str, int]] = set()  # the pair of a trade or "" for an order, and the id
 
     def _bounded(self, engine: OrderBook) -> OrderBook:
         engine._book.matches_limit, engine._book.pending.limit = self._bounds
@@ -41,6 +46,20 @@ class Comparison:
     def restore(self) -> None:
         self._copy = self._bounded(restored(self._copy))
         check_structure(self._copy)
+
+    def save(self) -> None:
+        self._saved = restored(self.engine), pickle.dumps((self.model, self._audit, self._market_data))
+
+    def go_back(self) -> None:
+        """Lose all entries since ``save``. A takeover must follow."""
+        engine, others = self._saved
+        self.engine, self._copy = self._bounded(restored(engine)), self._bounded(restored(engine))
+        self.model, self._audit, self._market_data = pickle.loads(others)
+
+    def take_over(self, counters: tuple[int, ...], predecessors: int) -> None:
+        self.context.index += 1
+        expected = self.model.taken_over(self.context, counters, predecessors)
+        self._compare(lambda engine: engine.taken_over(self.context, counters, predecessors), expected)
 
     def batch(self, commands: Sequence[Command], *, joined: bool = False) -> None:
         """Apply a batch. If it is ``joined``, it shares the entry of the previous one."""
@@ -73,15 +92,26 @@ class Comparison:
         _same("deadline", engine.next_deadline(), self.model.next_deadline())
         _same("timeout", engine.next_timeout(), min(state.timers.values(), default=None))
         _same("size", engine.statistics().size, state.size())
+        _same("counters", engine.counters(), self.model.counters())
+        self._check_ids(events)
         self._audit.check(engine, events)
         self._market_data.follow(events)
         self.seen.update(map(name_of, events))
+
+    def _check_ids(self, events: list[RawEvent]) -> None:
+        event: Any
+        for event in (typed(raw, (0, 0)) for raw in events if raw[0] in (EventKind.FILL, EventKind.ACCEPTED)):
+            if event.kind == EventKind.FILL or event.order_id in ASSIGNED_IDS:
+                id = (event.pair, event.trade_id) if event.kind == EventKind.FILL else ("", event.order_id)
+                assert id not in self._assigned, f"an id is assigned twice: {event}"
+                self._assigned.add(id)
 
     def compare_queries(self, traders: Iterable[str] = (), ids: Sequence[int | str] = ()) -> None:
         """Compare the pairs, the given traders and all that have state, and their orders with these ids."""
         for engine in (self.engine, self._copy):
             check_structure(engine)
             self._compare_pairs(engine)
+            self._compare_references(engine)
             for trader in sorted(self.model.state.traders().union(traders)):
                 self._compare_orders(engine, trader, ids)
                 self._compare_account(engine, trader)
@@ -118,16 +148,40 @@ class Comparison:
         state = self.model.state
         limits = {name: state.limit_of(trader, name) for name in state.limits[""]}
         flags = {"halted": state.halted, "suspended": trader in state.suspended, "has_timer": trader in state.timers}
-        expected = limits | flags | {"finished_kept": state.finished_kept}
+        expected = (
+            limits
+            | flags
+            | {name: getattr(state, name) for name in ("finished_kept", "reference_days", "awaits_resume")}
+        )
         _same("limits", engine.query(book.Limits(trader))._asdict(), expected)
         balances = [
             (asset, decimals, state.free(trader, asset), state.held(trader, asset))
             for asset, decimals in sorted(state.decimals.items())
             if state.owned[trader, asset]
         ]
-        account = (trader, balances, len(state.transfers[trader]) + 1)
+        account = (trader, balances)
         _same("account", engine.query(book.Balances(trader)), account if state.has_accounts else None)
-        _same("transfers", engine.query(book.Transfers(trader)), state.transfers[trader][-1000:])
+        requests = [self._withdrawal(each) for each in state.requests if each.legs[0].trader == trader]
+        _same(f"withdrawals of {trader}", engine.query(book.Withdrawals(trader)), requests)
+
+    def _compare_references(self, engine: OrderBook) -> None:
+        state = self.model.state
+        view = engine.query(book.References())
+        limit = state.room // 128 if view.limit or engine is self.engine else 0  # a snapshot does not have it
+        _same("references", view, (len(state.references), limit, state.horizon, len(state.requests)))
+        requests = list(map(self._withdrawal, state.requests))
+        _same("withdrawals", engine.query(book.Withdrawals()), requests)
+        for place, sequence in enumerate(state.requests.values(), 1):
+            _same("page", engine.query(book.Withdrawals(limit=2, after=sequence)), requests[place : place + 2])
+        for reference, known in state.references.items():
+            request = self._withdrawal(known) if known in state.requests else None
+            expected = [reference, known.type, known.status, known.time_ms, request]
+            _same("transfer", list(map(_word, engine.query(book.FindTransfer(reference)))), expected)
+        _same("unknown transfer", engine.query(book.FindTransfer("never used")), None)
+
+    def _withdrawal(self, request: Transfer) -> tuple[Any, ...]:
+        state, (trader, asset, amount, _) = self.model.state, request.legs[0]
+        return request.reference, trader, asset, amount, request.time_ms, state.requests[request], state.awaits_resume
 
 
 def _compare_order(found: Any, order: Order) -> None:
@@ -142,29 +196,37 @@ def _compare_order(found: Any, order: Order) -> None:
         "trigger_price": order.trigger_price or None,
         "linked_order_id": order.linked and order.linked.id,
     }
-    for name, value in asdict(found).items():
+    for name, value in _fields(found).items():
         if name == "average_price":
             average = order.value / order.pair.quote_units / order.filled if order.fills else 0
             assert isclose(value or 0, average) or order.value >= MAX_AMOUNT, f"{found} has the average {average}"
         elif name != "arrival" or not order.is_finished:
-            word = value.name.lower() if isinstance(value, Enum) else value
-            assert word == expected[name], f"{name} should be {expected[name]} in {found}"
+            assert _word(value) == expected[name], f"{name} should be {expected[name]} in {found}"
 
 
 def _same(what: str, found: Any, expected: Any) -> None:
     assert found == expected, f"{what}:\nfound:    {found}\nexpected: {expected}"
 
 
+def _word(value: Any) -> Any:
+    return value.name.lower() if isinstance(value, Enum) else value
+
+
 def _plain(value: Any) -> Any:
-    if isinstance(value, Enum):
-        return value.name.lower()
-    if value is None or isinstance(value, int | str) or not is_dataclass(value):
-        return value
-    return {field.name: _plain(getattr(value, field.name)) for field in fields(value)}
+    if value is None or isinstance(value, int | str | Enum):
+        return _word(value)
+    if isinstance(value, tuple):
+        return list(map(_plain, value))
+    return {name: _plain(each) for name, each in _fields(value).items()}
+
+
+def _fields(value: Any) -> dict[str, Any]:
+    """Like ``dataclasses.asdict``, but without its slow copies."""
+    return {field.name: getattr(value, field.name) for field in fields(value)}
 
 
 def _in_words(event: RawEvent) -> list[Any]:
-    document = asdict(typed(event, (0, 0)))
+    document = _fields(typed(event, (0, 0)))
     values = [value or 0 if name == "price" else value for name, value in document.items() if name not in _NOT_MODELLED]
     kind = EventKind(event[0]).name.lower()
     return [kind, event[1], *values]

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
+from itertools import groupby
+from operator import itemgetter
 from typing import Any
 
 from orderbook.book import (
@@ -19,6 +21,8 @@ from orderbook.book import (
     Pairs,
     RejectReason,
     Side,
+    TransferStatus,
+    TransferType,
     typed,
 )
 from raftgroup.state_machine import RawEvent
@@ -46,15 +50,18 @@ EVENT_NAMES = {kind.name.lower() for kind in EventKind if kind not in _DETAILS} 
 class Audit:
     """Follows all events of a book, and checks these laws:
 
-    - Each pair counts its trades from 1, and each account its transfers, without gaps or repeats.
+    - Each pair counts its trades from 1. Only a takeover leaves a gap, and it skips past the trades of all pairs.
+    - No payment is executed twice, and each request for a withdrawal is decided at most once, with its own amount.
     - A balance is the sum of its transfers, fills and fees. No part of it is negative.
-    - For each asset, all balances together equal deposits minus withdrawals.
-    - What is held equals what open orders need.
+    - For each asset, all balances together equal deposits minus settled withdrawals.
+    - What is held equals what open orders need, plus the open requests.
     """
 
     def __init__(self) -> None:
         self._trades: Counter[str] = Counter()
-        self._transfers: Counter[str] = Counter()
+        self._trade_floor = 0
+        self._payments: set[tuple[str, int]] = set()  # reference and time
+        self._requests: dict[str, tuple[str, str, int]] = {}  # trader, asset and amount, by reference
         self._supply: Counter[str] = Counter()
         self._owned: Counter[tuple[str, str]] = Counter()
 
@@ -62,24 +69,45 @@ class Audit:
         """Check the book after these events."""
         pairs, assets = {pair.pair: pair for pair in machine.query(Pairs())}, machine.query(Assets())
         event: Any
-        for event in (typed(raw, (0, 0)) for raw in events):
-            if event.kind == EventKind.FILL:
-                self._trades[event.pair] += 1
-                assert event.trade_id == self._trades[event.pair], f"wrong trade id: {event}"
-            if assets is not None:
-                self._book(event, pairs)
+        for _, of_command in groupby(events, itemgetter(0, 1)):
+            for place, event in enumerate(typed(raw, (0, 0)) for raw in of_command):
+                self._check_trade_id(event)
+                if event.kind == EventKind.TRANSFERRED:
+                    self._transfer(event, is_first=place == 0)
+                elif assets is not None:
+                    self._trade(event, pairs)
         if assets is not None:
             assert Counter({asset.asset: asset.supply for asset in assets}) == self._supply
             self._check_balances(machine, pairs)
 
-    def _book(self, event: Any, pairs: dict[str, Any]) -> None:
-        if event.kind == EventKind.TRANSFERRED and event.is_new:
-            self._transfers[event.trader] += 1
-            assert event.number == self._transfers[event.trader], f"wrong transfer number: {event}"
-            amount = event.amount if event.is_deposit else -event.amount
-            self._supply[event.asset] += amount
-            self._owned[event.trader, event.asset] += amount
-        elif event.kind == EventKind.FILL:
+    def _check_trade_id(self, event: Any) -> None:
+        if event.kind == EventKind.FILL:
+            self._trades[event.pair] = max(self._trades[event.pair], self._trade_floor) + 1
+            assert event.trade_id == self._trades[event.pair], f"wrong trade id: {event}"
+        elif event.kind == EventKind.TAKEN_OVER:
+            assert event.next_trade_id > max([self._trade_floor, *self._trades.values()]), f"ids go back: {event}"
+            self._trade_floor = event.next_trade_id - 1
+
+    def _transfer(self, event: Any, is_first: bool) -> None:
+        """``is_first`` is false for the further events of a move."""
+        payment, content = (event.reference, event.transfer_ms), (event.trader, event.asset, event.amount)
+        if event.type == TransferType.WITHDRAWAL and event.status != TransferStatus.HELD:
+            assert self._requests.pop(event.reference, None) == content, f"no such request is open: {event}"
+        elif is_first:
+            assert payment not in self._payments and event.reference not in self._requests, f"executed twice: {event}"
+            self._payments.add(payment)
+        if event.status == TransferStatus.HELD:
+            self._requests[event.reference] = content
+        elif event.status == TransferStatus.SETTLED:
+            change = event.amount if event.is_credit else -event.amount
+            self._owned[event.trader, event.asset] += change
+            if event.type != TransferType.MOVE:
+                self._supply[event.asset] += change
+        assert event.free + event.held == self._owned[event.trader, event.asset], f"wrong balance: {event}"
+        assert min(event.free, event.held) >= 0, f"negative balance: {event}"
+
+    def _trade(self, event: Any, pairs: dict[str, Any]) -> None:
+        if event.kind == EventKind.FILL:
             pair, (base, quote) = pairs[event.pair], event.pair.split("/")
             self._move(event.ask_trader, event.bid_trader, base, event.quantity * pair.base_units)
             self._move(event.bid_trader, event.ask_trader, quote, event.quantity * event.price * pair.quote_units)
@@ -91,7 +119,6 @@ class Audit:
         self._owned[receiver, asset] += units
 
     def _check_balances(self, machine: OrderBook, pairs: dict[str, Any]) -> None:
-        """Compare each balance with its events. Moves add up to 0, so this also checks the sum of an asset."""
         owned: Counter[tuple[str, str]] = Counter()
         for trader in sorted({trader for trader, _ in self._owned}):
             held: Counter[str] = Counter()
@@ -99,8 +126,14 @@ class Audit:
                 assert min(balance.free, balance.held) >= 0, f"{trader} has {balance}"
                 owned[trader, balance.asset], held[balance.asset] = balance.free + balance.held, balance.held
             needed, is_exact = _needed(machine.query(Orders(trader)), pairs)
+            for owner, asset, amount in self._requests.values():
+                needed[asset] += amount * (owner == trader)
             assert held == needed if is_exact else held > needed, f"{trader} holds {held}, and needs {needed}"
         assert owned == self._owned, "the balances differ from the sum of their events"
+        for asset, supply in self._supply.items():
+            assert supply == sum(units for (_, each), units in owned.items() if each == asset), (
+                f"{asset} is not conserved"
+            )
 
 
 def _needed(orders: list[Any], pairs: dict[str, Any]) -> tuple[Counter[str], bool]:

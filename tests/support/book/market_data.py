@@ -13,7 +13,7 @@ OF_THE_VENUE = {
     EventKind[name]
     for name in (
         "PAIR_DEFINED", "PAIR_CHANGED", "HALTED", "RESUMED", "KILLED", "CONFIGURED", "ACCOUNTS_ENABLED",
-        "ASSET_DEFINED",
+        "ASSET_DEFINED", "TAKEN_OVER", "TAKEOVER_RESUMED",
     )
 }  # fmt: skip
 PUBLIC_REASONS = {CancelReason[name] for name in ("REQUESTED", "SELF_TRADE", "SESSION_CLOSED", "TRADING_HALTED")}

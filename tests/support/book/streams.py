@@ -6,6 +6,7 @@ The generator reads the model's state, so that commands name open orders, and am
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Callable
 from dataclasses import dataclass, fields, replace
 from random import Random
 from typing import Any
@@ -22,7 +23,8 @@ from orderbook.book import (
     TimeInForce,
 )
 from support.book.comparison import Comparison
-from support.book.model.state import ASSIGNED_IDS, FEES, MAX_AMOUNT, MAX_INTEGER
+from support.book.model.state import ASSIGNED_IDS, DAY_MS, FEES, MAX_AMOUNT, MAX_INTEGER, State
+from support.book.transfers import GUESTS, Transfers
 
 TRADERS = ("alice", "bob", "carol", "dave")
 PAIRS = ("ETH/USDC", "BTC/ETH")  # one asset is both a base and a quote
@@ -55,18 +57,32 @@ class UncheckedOrder(Order):
 
 
 class Stream:
-    def __init__(self, seed: int, *, accounts: bool = False) -> None:
-        random = self._random = Random(f"{seed} {accounts}")
+    """With ``wallet``, most commands are transfers, few references fit, and days pass."""
+
+    def __init__(self, seed: int, *, accounts: bool = False, wallet: bool = False) -> None:
+        random = self._random = Random(f"{seed} {accounts} {wallet}")
         self.comparison = Comparison(random.choice((1, 2, 3, 8, 8192, 8192)), random.choice((1, 3, 4096)))
-        self._context, self._state = self.comparison.context, self.comparison.model.state
-        self._accounts = accounts
+        self._context = self.comparison.context
+        self._context.now_ms = 100 * DAY_MS
+        self._accounts, self._wallet = accounts, wallet
+        self._transfers = Transfers(random, self.comparison, TRADERS, ASSETS)
+        self._skips = 0  # of ids, since the saved state
         self._centre, self._most = MAGNITUDES[seed % len(MAGNITUDES)]
         self._chances = {feature: random.choice((0.03, 0.2, 0.45)) for feature in FEATURES}
         self._weights = {kind: weight * random.choice((0.2, 1, 2)) for kind, weight in KINDS.items()}
         self._weights[Stream._place] = KINDS[Stream._place]
         self._rooms = random.choice(((2**40,), (2**40,), (2**40, 150_000, 60_000, 30_000, 15_000, 9_000)))
         self._busiest = random.choice(((), (), ("bob",) * 12))  # one trader can then reach its share of the book
+        if wallet:
+            self._weights[Stream._transfer] = 300
+            self._weights[Stream._configure_stops_and_history] = 8
+            self._rooms = ((2**40, 20_000), (2**40, 2_000), (30_000, 9_000, 100), (400,))[seed % 4]
         self._open_the_venue()
+        self.comparison.save()
+
+    @property
+    def _state(self) -> State:
+        return self.comparison.model.state
 
     def _open_the_venue(self) -> None:
         decimals = self._pick(0, 1, 3) if self._centre * self._most < 2**50 else 0
@@ -76,26 +92,32 @@ class Stream:
         self.comparison.batch([book.DefinePair(PairSpec(pair, tick, "1", self._pick(0, 5))) for pair in PAIRS])
         if self._accounts:
             amount = min(self._centre * self._most * 10**decimals * self._pick(3, 30), MAX_AMOUNT // len(TRADERS))
-            for number, asset in enumerate(ASSETS, 1):
-                self.comparison.batch([book.Deposit(trader, asset, amount, number) for trader in TRADERS])
+            for asset in ASSETS:
+                now = self._context.now_ms
+                self.comparison.batch([book.Deposit(f"{each} {asset}", now, each, asset, amount) for each in TRADERS])
             self.comparison.batch([self._change_fees(), self._change_fees()])
 
     def run(self, entries: int) -> None:
         for number in range(1, entries + 1):
             self._entry()
+            self.comparison.seen.update(name for name, holds in HARD_STATES.items() if holds(self._state))
             if self._chance(0.05) or number == entries // 3:
                 self.comparison.restore()
             if self._chance(0.02) or number == entries:
-                self.comparison.compare_queries(TRADERS, [self._any_id(), self._client_id(), self._client_id()])
+                self.comparison.compare_queries(
+                    (*TRADERS, *GUESTS), [self._any_id(), self._client_id(), self._client_id()]
+                )
 
     def _entry(self) -> None:
         context = self._context
-        context.now_ms += self._pick(0, 1, 10)
+        context.now_ms += DAY_MS if self._wallet and self._chance(0.03) else self._pick(0, 1, 10)
         context.elapsed_ms += self._pick(60_000, 119_990) if self._chance(0.02) else self._pick(0, 10)
         context.session = self._pick(0, 0, 1 + context.index // 40, 2 + context.index // 40)
-        if self._chance(0.05):
+        if self._chance(0.15 if self._wallet else 0.05):
             context.machine_bytes = self._pick(*self._rooms)
-        if self._chance(0.5 if self.comparison.model.next_deadline() == self._state.now else 0.03):
+        if self._chance(0.03 if self._wallet or self._state.busy else 0.003):
+            self._take_over()
+        elif self._chance(0.5 if self.comparison.model.next_deadline() == self._state.now else 0.03):
             self.comparison.tick()
         elif context.session and self._chance(0.02):
             self.comparison.close_session()
@@ -104,6 +126,19 @@ class Stream:
                 context.role = self._random.choices(list(Role), (1, 10, 89))[0]
                 context.principal = "root" if context.role is Role.ADMIN else self._pick(*TRADERS)
                 self.comparison.batch([self.command() for _ in range(self._pick(1, 2, 4, 8))], joined=batch > 0)
+
+    def _take_over(self) -> None:
+        """Half of the takeovers lose entries. The counters of the lost state are known only to some of these."""
+        comparison, predecessors = self.comparison, self._pick(1, 1, 3)
+        counters = self._pick((), comparison.engine.counters())
+        if loses := self._chance(0.5):
+            comparison.go_back()
+            predecessors = predecessors if counters else self._skips + 1
+        saves = not loses and self._chance(0.7)
+        if saves:
+            comparison.save()
+        self._skips = predecessors + self._skips * (not saves)
+        comparison.take_over(counters, predecessors)
 
     def command(self) -> Command:
         if self._chance(0.15) and (restrictions := self._restrictions()):
@@ -119,13 +154,13 @@ class Stream:
         state = self._state
         commands: list[Command] = [book.Reinstate(trader) for trader in sorted(state.suspended)]
         commands += [book.ResumePair(pair.name) for pair in state.pairs.values() if pair.halted]
-        return [*commands, book.Resume()] if state.halted else commands
+        return commands + [book.Resume()] * state.halted + [book.ResumeAfterTakeover()] * state.awaits_resume
 
     def _disturbed(self, command: Any) -> Any:
         """Give one field an unusual value of its type."""
         if hasattr(command, "order") and (isinstance(command, book.PlaceOrder) or self._chance(0.5)):
             return replace(command, order=self._disturbed(command.order))
-        names = [field.name for field in fields(command) if field.name not in ("order", "spec")]
+        names = [field.name for field in fields(command) if field.name not in ("order", "spec", "movements")]
         if not names:
             return command
         name = self._pick(*names)
@@ -250,6 +285,9 @@ class Stream:
     def _halt(self) -> Command:
         return self._pick(book.HaltPair(self._pair(), self._chance(0.4)), book.Halt(self._chance(0.2)))
 
+    def _resume(self) -> Command:
+        return self._pick(book.Resume(), book.ResumeAfterTakeover())
+
     def _suspend(self) -> Command:
         return book.Suspend(self._pick(*TRADERS), self._chance(0.5))
 
@@ -272,7 +310,8 @@ class Stream:
 
     def _configure_stops_and_history(self) -> Command:
         stops = book.Configure(trader=self._pick("", "bob"), max_stops=self._pick(0, 0, 2))
-        return self._pick(stops, book.Configure(finished_kept=self._pick(1, 3, 20)))
+        days = book.Configure(reference_days=self._pick(1, 1, 2, 3_650, 3_651))
+        return self._pick(stops, days, book.Configure(finished_kept=self._pick(1, 3, 20)))
 
     def _define_pair(self) -> Command:
         name = self._pick(*PAIRS, "SOL/USDC", "SOL/DOT", "DOT/ADA", "SOL/SOL", "SOL")
@@ -280,19 +319,11 @@ class Stream:
         return self._pick(*[book.DefinePair(PairSpec(name, tick, lot))] * 4, UnknownCommand())
 
     def _define_asset(self) -> Command:
-        asset = book.DefineAsset(self._pick("SOL", "DOT", "ETH"), self._pick(0, 8, 18, 19))
+        asset = book.DefineAsset(self._pick("SOL", "DOT", "ETH"), self._pick(0, 9, 10, 18, 19), self._chance(0.3))
         return self._pick(asset, asset, book.EnableAccounts())
 
     def _transfer(self) -> Command:
-        state, trader, asset = self._state, self._pick(*TRADERS, FEES), self._pick(*ASSETS * 5, "SOL")
-        done = state.transfers[trader]
-        if done and self._chance(0.2):
-            number, asset, amount, *_ = self._pick(*done)
-            return self._pick(book.Deposit, book.Withdraw)(trader, asset, amount, number)
-        kind = self._pick(book.Deposit, book.Deposit, book.Withdraw)
-        most = MAX_AMOUNT - state.supply(asset) if kind is book.Deposit else max(0, state.free(trader, asset))
-        amount = self._pick(most, most + 1) if self._chance(0.2) else min(most, state.supply(asset)) // 4
-        return kind(trader, asset, amount, len(done) + self._pick(*[1] * 8, 0, 2))
+        return self._transfers.command()
 
 
 KINDS = {
@@ -301,6 +332,7 @@ KINDS = {
     Stream._amend: 10,
     Stream._cancel_all: 1,
     Stream._halt: 0.4,
+    Stream._resume: 0.4,
     Stream._change_band: 1,
     Stream._configure: 1,
     Stream._define_pair: 0.7,
@@ -314,7 +346,14 @@ KINDS = {
     Stream._transfer: 3,
 }
 
-VENUES = ({"accounts": False}, {"accounts": True})
+HARD_STATES: dict[str, Callable[[State], object]] = {  # counted after each entry, beside the events
+    "request behind the horizon": lambda state: any(each.time_ms <= state.horizon for each in state.requests),
+    "reference at the horizon": lambda state: any(each.time_ms == state.horizon for each in state.references.values()),
+    "share exceeded": lambda state: len(state.references) > state.room // 128,
+    "busy pair after a takeover": lambda state: state.awaits_resume and any(map(state.is_busy, state.busy)),
+    "triggered stop after a takeover": lambda state: state.awaits_resume and state.triggered,
+}
+VENUES = ({"accounts": False}, {"accounts": True}, {"accounts": True, "wallet": True})
 
 
 def run_streams(seeds: range, entries: int) -> Counter[str]:
@@ -322,12 +361,11 @@ def run_streams(seeds: range, entries: int) -> Counter[str]:
     for seed in seeds:
         for venue in VENUES:
             stream = Stream(seed, **venue)
+            length = entries // 4 if "wallet" in venue else entries
             try:
-                stream.run(entries)
+                stream.run(length)
             except Exception as error:
-                error.add_note(
-                    f"at index {stream.comparison.context.index} of Stream({seed}, **{venue}).run({entries})"
-                )
+                error.add_note(f"at index {stream.comparison.context.index} of Stream({seed}, **{venue}).run({length})")
                 raise
             seen += stream.comparison.seen
     return seen

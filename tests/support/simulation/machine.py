@@ -92,6 +92,14 @@ class RecordingMachine(ByteStateMachine):
         events: list[RawEvent] = self.inner.session_closed(context, cancel)
         return events
 
+    def counters(self) -> tuple[int, ...]:
+        counters: tuple[int, ...] = self.inner.counters()
+        return counters
+
+    def taken_over(self, context: ApplyContext, counters: Sequence[int], predecessors: int) -> list[RawEvent]:
+        events: list[RawEvent] = self.inner.taken_over(context, counters, predecessors)
+        return events
+
     def query(self, query: Any) -> Any:
         if not isinstance(query, Observe):
             raise ValueError(f"unknown query {query!r}")

@@ -12,6 +12,7 @@ from random import Random
 from typing import Any, NamedTuple
 
 from orderbook.book import (
+    FEE_ACCOUNT,
     AmendOrder,
     CancelAll,
     CancelAllAfter,
@@ -25,6 +26,8 @@ from orderbook.book import (
     EnableAccounts,
     Halt,
     HaltPair,
+    Move,
+    Movement,
     Order,
     OrderBook,
     OrderType,
@@ -32,13 +35,16 @@ from orderbook.book import (
     PlaceOco,
     PlaceOrder,
     Reinstate,
+    RequestWithdrawal,
     Resume,
+    ResumeAfterTakeover,
     ResumePair,
     SelfTrade,
+    SettleWithdrawal,
     Side,
     Suspend,
     TimeInForce,
-    Withdraw,
+    VoidWithdrawal,
 )
 from raftgroup.roles import Role
 from support.simulation.runtime import EPOCH_MS
@@ -51,6 +57,8 @@ PRICES = (95, 106)
 ASSETS = {"ETH": 1, "BTC": 1, "USDC": 1}  # with their decimals
 FUNDS = {"ETH": 3_000, "BTC": 1_000, "USDC": 400_000}  # of each trader at the start
 OWNERS = (*TRADERS, *(f"t{number}" for number in range(1, 7)))  # includes the clients that are traders
+PAYMENTS = 12  # references that all clients share
+LONG_AGO_MS = EPOCH_MS - 40 * 86_400_000  # beyond the retention of references
 ORDER_FIELDS = 20  # in its positional form
 TERMS = ("trailing_ticks", "trailing_bps", "take_profit", "trigger_price", "funds", "worst_price", "display")
 STEP = 2  # orders that a mass cancel examines, or a taker matches, in one entry
@@ -111,7 +119,9 @@ class Trading:
 
     def _first_deposits(self) -> list[Command]:
         """Every administrator sends the same deposits, and only the first of them may have an effect."""
-        return [Deposit(owner, *funds, number) for owner in OWNERS for number, funds in enumerate(FUNDS.items(), 1)]
+        return [
+            Deposit(f"{owner} {asset}", EPOCH_MS, owner, asset, FUNDS[asset]) for owner in OWNERS for asset in FUNDS
+        ]
 
     def _id(self, number: int) -> int:
         return self._client * 1_000_000 + number * 10
@@ -216,10 +226,18 @@ class Trading:
         return self._random.choice((EnableAccounts(), DefineAsset("ETH", 1), DefineAsset("SOL", 0)))
 
     def _transfer(self, earlier: int) -> Command:
-        """The number is a guess, so the transfer may be new, a repeat, or rejected."""
+        """The number of a payment gives all of its content but the amount. So it is new, a repeat or a conflict."""
         random = self._random
-        kind, number = random.choice((Deposit, Withdraw)), len(FUNDS) + random.choice((1, 1, 2, 2, 3, 4))
-        return kind(random.choice(TRADERS), random.choice(list(FUNDS)), 900, number)
+        number, amount = random.randrange(PAYMENTS), random.choice((900, 900, 900, 5_000))
+        identity = f"pay {number}", EPOCH_MS if number % 5 else LONG_AGO_MS
+        trader, asset = TRADERS[number % len(TRADERS)], list(FUNDS)[number // 4]
+        if number % 4 == 3:
+            movements = Movement(trader, OWNERS[-1], asset, 900), Movement(OWNERS[-1], FEE_ACCOUNT, asset, amount)
+            return Move(*identity, movements, "correction")
+        return (RequestWithdrawal if number % 4 else Deposit)(*identity, trader, asset, amount)
+
+    def _decide(self, earlier: int) -> Command:
+        return self._random.choice((SettleWithdrawal, VoidWithdrawal))(f"pay {self._random.randrange(PAYMENTS)}")
 
     def _cancel(self, earlier: int) -> Command:
         return CancelOrder(self._reference(earlier), self._random.choice((None, 1, 30)))
@@ -266,6 +284,9 @@ class Trading:
     def _resume(self, earlier: int) -> Command:
         return Resume()
 
+    def _resume_after_a_takeover(self, earlier: int) -> Command:
+        return ResumeAfterTakeover()
+
     def _malformed(self, earlier: int) -> Command:
         """Return an order with one corrupted field, or a row that isn't a command."""
         random = self._random
@@ -303,7 +324,12 @@ KINDS: dict[Make, float] = {
     Trading._change_controls: 0.4,
     Trading._define_an_asset: 0.3,
 }
-ACCOUNT_KINDS: dict[Make, float] = {Trading._transfer: 2.0, Trading._change_fees: 2.0}
+ACCOUNT_KINDS: dict[Make, float] = {
+    Trading._transfer: 4.0,
+    Trading._decide: 3.0,
+    Trading._change_fees: 2.0,
+    Trading._resume_after_a_takeover: 1.5,
+}
 PLAIN_KINDS: dict[Make, float] = {
     Trading._place_again: 0.5,
     Trading._cancel: 3.0,

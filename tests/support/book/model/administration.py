@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 from fractions import Fraction
-from functools import partial
 from operator import attrgetter
 from typing import Any
 
@@ -90,18 +89,28 @@ def resume(state: State) -> None:
     state.emit("resumed", "")
 
 
-def configure(state: State, trader: str, finished_kept: int | None, **limits: int | None) -> None:
+def resume_after_takeover(state: State) -> None:
+    state.emit("takeover_resumed", state.awaits_resume)
+    state.awaits_resume = False
+
+
+def configure(
+    state: State, trader: str, finished_kept: int | None, reference_days: int | None, **limits: int | None
+) -> None:
     require(len(trader) <= 256, "invalid_trader")
     require(all(within(limit, 0, 10**9) for limit in limits.values()), "invalid_limit")
     require(within(limits["rate_window_ms"], 1, DAY_MS), "invalid_limit")
     require(finished_kept is None or (not trader and 1 <= finished_kept <= 10_000), "invalid_limit")
+    require(reference_days is None or (not trader and 1 <= reference_days <= 3_650), "invalid_limit")
+    state.reference_days = reference_days or state.reference_days
     state.finished_kept = finished_kept or state.finished_kept
     state.limits.setdefault(trader, {}).update(_given(limits))
     if trader and not _given(limits):
         del state.limits[trader]
-    values = [*(state.limits.get(trader, {}).get(name, -1) for name in limits), -1 if trader else state.finished_kept]
-    if limits["max_stops"] is None and finished_kept is None:
-        values[-2:] = (-1, -1)
+    values = [state.limits.get(trader, {}).get(name, -1) for name in limits]
+    values += (-1, -1) if trader else (state.finished_kept, state.reference_days)
+    if limits["max_stops"] is finished_kept is reference_days is None:
+        values[-3:] = (-1, -1, -1)
     state.emit("configured", trader, *values)
 
 
@@ -125,33 +134,14 @@ def enable_accounts(state: State) -> None:
     state.has_accounts = True
 
 
-def define_asset(state: State, asset: str, decimals: int) -> None:
+def define_asset(state: State, asset: str, decimals: int, small_supply: bool) -> None:
     require(state.has_accounts, "no_accounts")
     require(ASSET.fullmatch(asset) and 0 <= decimals <= 18, "invalid_asset")
     require(state.decimals.get(asset, decimals) == decimals, "asset_exists")
     require(asset in state.decimals or len(state.decimals) < 2048, "too_many_assets")
+    require(asset in state.decimals or decimals < 10 or small_supply, "small_supply_unconfirmed")
     state.emit("asset_defined", asset, decimals, asset not in state.decimals)
     state.decimals[asset] = decimals
-
-
-def transfer(state: State, trader: str, asset: str, amount: int, number: int, is_deposit: bool) -> None:
-    require(1 <= len(trader) <= 256, "invalid_trader")
-    require(state.has_accounts, "no_accounts")
-    require(asset in state.decimals, "unknown_asset")
-    require(1 <= amount <= MAX_AMOUNT, "invalid_amount")
-    done, content = state.transfers[trader], (number, asset, amount, is_deposit)
-    require(max(0, len(done) - 1000) < number <= len(done) + 1, "invalid_transfer_number")
-    is_new = number > len(done)
-    if is_new:
-        if is_deposit:
-            require(state.supply(asset) + amount <= MAX_AMOUNT, "supply_above_limit")
-            require(state.size() < state.room, "book_full")
-        else:
-            require(amount <= state.free(trader, asset), "insufficient_funds")
-        state.owned[trader, asset] += amount if is_deposit else -amount
-        done.append((*content, state.free(trader, asset), state.held(trader, asset), state.now))
-    require(done[number - 1][:4] == content, "transfer_number_used")
-    state.emit("transferred", trader, *done[number - 1], is_new)
 
 
 COMMANDS = {
@@ -161,11 +151,10 @@ COMMANDS = {
     "ResumePair": resume_pair,
     "Halt": halt,
     "Resume": resume,
+    "ResumeAfterTakeover": resume_after_takeover,
     "Configure": configure,
     "Suspend": suspend,
     "Reinstate": reinstate,
     "EnableAccounts": enable_accounts,
     "DefineAsset": define_asset,
-    "Deposit": partial(transfer, is_deposit=True),
-    "Withdraw": partial(transfer, is_deposit=False),
 }

@@ -1,7 +1,7 @@
-"""A naive model of the whole order book, written from docs/orders.md. It imports nothing of the engine.
+"""A naive model of the whole order book, written from docs/orders.md and docs/money.md.
 
-It keeps all orders in one list, and computes with integers and fractions of any size. A command is the name of its
-class and its fields. An event is a list of its fields, with words instead of codes.
+It imports nothing of the engine. It keeps all orders in one list, and computes with integers and fractions of any size.
+A command is the name of its class and its fields. An event is a list of its fields, with words instead of codes.
 
 The model omits values of a wrong type (see tests/slow/fuzz), the messages of rejections, and the bounds on expiries,
 timers, search steps and the stops of a pair (see tests/quick/book).
@@ -11,11 +11,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from support.book.model import administration, matching, trading
+from support.book.model import administration, matching, trading, transfers
 from support.book.model.state import Rejected, State, require, within
 
 ROLES = {1: "observer", 2: "trader", 3: "admin"}
-COMMANDS: dict[str, Any] = trading.COMMANDS | administration.COMMANDS
+COMMANDS: dict[str, Any] = trading.COMMANDS | administration.COMMANDS | transfers.COMMANDS
 
 
 class Model:
@@ -54,15 +54,28 @@ class Model:
         matching.cancel_session(self._begin(context), context.session)
         return self.state.events
 
+    def counters(self) -> tuple[int, int]:
+        state = self.state
+        return state.next_id - 1, max([state.trade_floor, *(pair.last_trade_id for pair in state.pairs.values())])
+
+    def taken_over(self, context: Any, counters: tuple[int, ...], predecessors: int) -> list[list[Any]]:
+        state = self._begin(context)
+        last_id, floor = (max(each) for each in zip(self.counters(), counters or (0, 0), strict=True))
+        state.next_id, state.trade_floor = last_id + 10**11 * predecessors + 1, floor + 10**11 * predecessors
+        state.awaits_resume = state.has_accounts
+        state.emit("taken_over", predecessors, state.next_id, state.trade_floor + 1, state.awaits_resume)
+        return state.events
+
     def next_deadline(self) -> int | None:
         state = self.state
-        can_continue = not state.halted and any(state.is_busy(pair) and not pair.halted for pair in state.busy)
+        can_continue = any(state.is_busy(pair) and state.can_match(pair) for pair in state.busy)
         if can_continue or state.closing_pairs or state.closing_sessions or state.scans:
             return state.now
         return min((order.expires for order in state.orders if order.expires), default=None)
 
     def _begin(self, context: Any) -> State:
         state = self.state
+        state.earlier_events = state.earlier_events + len(state.events) if context.index == state.index else 0
         state.index, state.now, state.elapsed = context.index, context.now_ms, context.elapsed_ms
         state.principal, state.role, state.session = context.principal, ROLES[context.role], context.session
         state.room, state.matches, state.cancels = context.machine_bytes, min(self._matches, 2048), self._cancels

@@ -162,22 +162,23 @@ def _meet(state: State, taker: Order, maker: Order) -> None:
 
 def _fill(state: State, taker: Order, maker: Order) -> None:
     pair, price, quantity = maker.pair, maker.price, min(maker.part, taker.wanted_at(maker.price))
-    pair.trades += 1
+    pair.last_trade_id = max(pair.last_trade_id, state.trade_floor) + 1
     pair.last_price = price
     maker.part -= quantity
     fees = {
         order: _receive(state, order, other, Fill(price, quantity, order is maker))
         for order, other in ((maker, taker), (taker, maker))
     }
+    state.drop_empty_accounts()
     bid, ask = (taker, maker) if taker.is_bid else (maker, taker)
     state.emit(
         "fill", bid.id, ask.id, pair.name, price, quantity, taker.side, bid.shown, ask.shown, state.now,
-        bid.trader, ask.trader, pair.trades,
+        bid.trader, ask.trader, pair.last_trade_id,
     )  # fmt: skip
     for order, fee in fees.items():
         if not order.wanted_at(price):
             _finish(state, order, "filled")
-        report(state, order, "trade", (pair.trades, price, quantity, fee, order is maker))
+        report(state, order, "trade", (pair.last_trade_id, price, quantity, fee, order is maker))
     if maker.open and not maker.part:
         take_out(state, maker)
         arrive(state, maker, "resting")
@@ -223,7 +224,7 @@ def start_stops(state: State, pair: Pair) -> None:
 
 
 def continue_busy_pairs(state: State) -> None:
-    for pair in [each for each in state.busy if not state.halted and not each.halted]:
+    for pair in [each for each in state.busy if state.can_match(each)]:
         if not state.matches:
             return
         state.busy = [each for each in state.busy if each is not pair]

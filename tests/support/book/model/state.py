@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import Counter
 from dataclasses import dataclass, field
 from fractions import Fraction
 from math import ceil, floor
@@ -12,6 +12,7 @@ MAX_INTEGER = 2**53 - 1
 MAX_AMOUNT = 2**62 - 1
 ASSIGNED_IDS = range(900_000_000_000_000, 10**15)
 DAY_MS = 86_400_000
+END_OF_9999 = 253_402_300_799_999
 FEES = "@fees"
 
 
@@ -47,7 +48,7 @@ class Pair:
     quote_units: int = 1
     halted: bool = False
     last_price: int = 0
-    trades: int = 0
+    last_trade_id: int = 0
 
     @property
     def assets(self) -> list[str]:
@@ -220,13 +221,36 @@ class Scan:
         return "requested" if order.arrival <= self.through.get(order.pair.name, 0) else None
 
 
+class Leg(NamedTuple):
+    """The part of a transfer that concerns one account."""
+
+    trader: str
+    asset: str
+    amount: int
+    is_credit: bool
+
+    @property
+    def change(self) -> int:
+        return self.amount if self.is_credit else -self.amount
+
+
+@dataclass(eq=False)
+class Transfer:
+    reference: str
+    type: str
+    time_ms: int
+    legs: list[Leg]
+    status: str = "settled"
+
+
 class State:
     def __init__(self) -> None:
         self.pairs: dict[str, Pair] = {}
-        self.halted = False
+        self.halted = self.awaits_resume = False
         self.orders: list[Order] = []  # by arrival
         self.arrivals = 0
         self.next_id = ASSIGNED_IDS[0]
+        self.trade_floor = 0
         self.triggered: list[Order] = []
         self.busy: list[Pair] = []  # in the order of their turns
         self.closing_pairs: list[Pair] = []  # these three are the pending mass cancels
@@ -242,11 +266,15 @@ class State:
         self.has_accounts = False
         self.decimals: dict[str, int] = {}
         self.owned: Counter[tuple[str, str]] = Counter()  # free and held units, by trader and asset
-        self.transfers: defaultdict[str, list[tuple[Any, ...]]] = defaultdict(list)
+        self.references: dict[str, Transfer] = {}
+        self.requests: dict[Transfer, tuple[int, int]] = {}  # the open ones, with their sequence
+        self.reference_days = 35
+        self.horizon = 0
         # The batch that is running
         self.index = self.now = self.elapsed = self.room = self.session = self.matches = self.cancels = 0
         self.principal = self.role = ""
         self.offset = -1
+        self.earlier_events = 0  # of the same entry
         self.events: list[list[Any]] = []
 
     def emit(self, kind: str, *fields: Any) -> list[Any]:
@@ -276,6 +304,9 @@ class State:
     def is_busy(self, pair: Pair) -> bool:
         return bool(self.orders_in(pair, "unfinished")) or any(stop.pair is pair for stop in self.triggered)
 
+    def can_match(self, pair: Pair) -> bool:
+        return not (self.awaits_resume or self.halted or pair.halted)
+
     def pending_cancel(self, order: Order) -> str | None:
         """Return the reason for which an open order can no longer trade."""
         if order.pair in self.closing_pairs:
@@ -295,15 +326,32 @@ class State:
     def limit_of(self, trader: str, name: str) -> int:
         return self.limits.get(trader, {}).get(name, self.limits[""][name])
 
+    def requests_of(self, trader: str) -> list[Leg]:
+        return [leg for request in self.requests for leg in request.legs if leg.trader == trader]
+
+    def is_share_full(self) -> bool:
+        return len(self.references) >= self.room // 128
+
     def held(self, trader: str, asset: str) -> int:
         linked = {frozenset((each, each.partner or each)) for each in self.orders_of(trader) if each.gives == asset}
-        return sum(max(order.need for order in orders) for orders in linked)
+        requested = sum(leg.amount for leg in self.requests_of(trader) if leg.asset == asset)
+        return requested + sum(max(order.need for order in orders) for orders in linked)
 
     def free(self, trader: str, asset: str) -> int:
         return self.owned[trader, asset] - self.held(trader, asset)
 
     def supply(self, asset: str) -> int:
         return sum(units for (_, each), units in self.owned.items() if each == asset)
+
+    def drop_empty_accounts(self) -> None:
+        owners = {trader for (trader, _), units in self.owned.items() if units}
+        for account in [each for each in self.owned if each[0] not in owners]:
+            del self.owned[account]
+
+    def slots(self) -> set[tuple[str, int]]:
+        """Return the assets that the accounts count, each as its trader and its place among the definitions."""
+        assets = list(self.decimals)
+        return {(trader, place) for trader, asset in self.owned for place in range(assets.index(asset) + 1)}
 
     def traders(self) -> set[str]:
         """Return the traders of which the book has any state."""
@@ -312,13 +360,10 @@ class State:
 
     def size(self) -> int:
         levels = {(each.pair, each.side, each.price) for each in self.orders if each.phase == "resting"}
-        assets = list(self.decimals)
-        slots = {(trader, place) for trader, asset in self.owned for place in range(assets.index(asset) + 1)}
         return (
             sum(order.size for order in (*self.orders, *self.reserved))
             + 140 * sum(order.expires is not None for order in self.orders)
             + 180 * (len(levels) + sum(order.phase == "unfinished" for order in self.orders))
             + 230 * len(self.traders())
-            + 16 * len(slots)
-            + 250 * sum(min(len(transfers), 1000) for transfers in self.transfers.values())
+            + 16 * len(self.slots())
         )

@@ -8,11 +8,20 @@ from itertools import groupby
 from typing import Any
 
 from support.book.model import matching
-from support.book.model.state import ASSIGNED_IDS, DAY_MS, MAX_AMOUNT, Order, Rejected, State, require, within
+from support.book.model.state import (
+    ASSIGNED_IDS,
+    DAY_MS,
+    END_OF_9999,
+    MAX_AMOUNT,
+    Order,
+    Rejected,
+    State,
+    require,
+    within,
+)
 
 CLIENT_ORDER_ID = re.compile(r"[A-Za-z0-9.:/_-]{1,36}")
 SELF_TRADE_MODES = ("allow", "cancel_newest", "cancel_oldest", "cancel_both", "decrement")
-END_OF_9999 = 253_402_300_799_999
 
 
 class Duplicate(Rejected):
@@ -143,6 +152,7 @@ def _check_client_order_id(state: State, order: Order) -> None:
 
 
 def _check_halts(state: State, order: Order) -> None:
+    require(not state.awaits_resume, "awaits_resume")
     require(not state.halted, "halted")
     require(not order.pair.halted, "pair_halted")
     require(order.trader not in state.suspended, "trader_suspended")
