@@ -9,12 +9,14 @@ from itertools import count
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
-from raftgroup.archive import reader, writer
+from raftgroup.archive import reader, replay, writer
 from raftgroup.archive.bucket import ArchiveError
 from raftgroup.archive.catalog import Catalog
-from raftgroup.archive.objects import Branch, Log
+from raftgroup.archive.objects import Log
 from raftgroup.groups import bootstrap
+from raftgroup.groups.archive_state import Origin
 from raftgroup.groups.membership import Membership
 from raftgroup.groups.snapshots import Snapshots
 from raftgroup.groups.state import ReplicatedState
@@ -82,9 +84,9 @@ def test_a_seed_repeats_its_run() -> None:
 def report_an_object_whose_write_failed(patch: Patch) -> None:
     create = writer.Archiver._create
 
-    async def careless(self, name, contents):
+    async def careless(self, branch, name, contents):
         with suppress(ArchiveError if isinstance(contents, Log) else ()):
-            return await create(self, name, contents)
+            return await create(self, branch, name, contents)
 
     patch.setattr(writer.Archiver, "_create", careless)
 
@@ -98,8 +100,8 @@ def leave_a_gap_unrecorded(patch: Patch) -> None:
 
 
 def restore_to_the_end_of_the_object(patch: Patch) -> None:
-    apply = reader.Replay._apply
-    patch.setattr(reader.Replay, "_apply", lambda self, name, log, until: apply(self, name, log, name.last))
+    apply = replay.Replay._apply
+    patch.setattr(replay.Replay, "_apply", lambda self, name, log, until: apply(self, name, log, name.last))
 
 
 def ignore_the_branch_of_a_recovery(patch: Patch) -> None:
@@ -111,8 +113,12 @@ def expire_the_snapshot_that_the_log_needs(patch: Patch) -> None:
     patch.setattr(Catalog, "expired", lambda self, *arguments: (self.snapshots, expired(self, *arguments)[1]))
 
 
-def take_over_the_archive_of_another_group(patch: Patch) -> None:
-    patch.setattr(writer, "new_branch", lambda branches, own, archived, ancestors: Branch(own))
+def let_a_copy_keep_the_archive(patch: Patch) -> None:
+    def start_from(self: ReplicatedState, origin: Origin) -> None:
+        self.index, self.archive = self.index + 1, replace(self.archive, origin=origin)
+        self.marks, self.recovery_number = {}, 0
+
+    patch.setattr(ReplicatedState, "start_from", start_from)
 
 
 def start_a_group_from_each_restored_state(patch: Patch) -> None:
@@ -134,8 +140,8 @@ BUGS = {  # to save time: the seed at which the search starts, and the worlds in
     leave_a_gap_unrecorded: (6, lambda world: world.options.unarchived_entries + world.options.snapshot_entries < 99),
     restore_to_the_end_of_the_object: (1, lambda world: True),
     ignore_the_branch_of_a_recovery: (105, lambda world: world.seed % 4 == 1 and world.shape.initial_size > 1),
-    expire_the_snapshot_that_the_log_needs: (16, lambda world: any(world.archive_options.retention)),
-    take_over_the_archive_of_another_group: (1, lambda world: True),
+    expire_the_snapshot_that_the_log_needs: (36, lambda world: any(world.archive_options.retention)),
+    let_a_copy_keep_the_archive: (1, lambda world: True),
     start_a_group_from_each_restored_state: (10, lambda world: len(world.successor.nodes) > 1),
     keep_the_sessions_of_the_first_group: (1, lambda world: True),
 }

@@ -1,4 +1,4 @@
-"""Worlds in which the group writes an archive to a faulty store, and a ``successor`` starts from it.
+"""Worlds in which the group writes an archive to a faulty store, and a copy for inspection starts from it.
 
 Their seeds are ``ARCHIVE_SEEDS``. They have the faults and laws of all worlds, and these laws:
 
@@ -14,10 +14,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from random import Random
 
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
 from raftgroup.archive.bucket import ArchiveError, Reason
 from raftgroup.archive.catalog import Catalog, Retention
-from raftgroup.archive.objects import LogName
-from raftgroup.archive.reader import Replay, index_of, read_catalog, verify
+from raftgroup.archive.objects import LogName, public_key_of
+from raftgroup.archive.reader import Archive, index_of
+from raftgroup.archive.replay import Replay, verify
 from raftgroup.archive.target import Target
 from raftgroup.archive.writer import ArchiveOptions, Archiver
 from raftgroup.groups.archive_state import Position
@@ -62,6 +65,7 @@ class ArchiveWorld(World):
             self.schedule.append(Fault(random.uniform(3, shape.seconds), "lose_a_majority", f"{seed} majority"))
         self.bucket = FaultyBucket(random)
         self.bucket.on_create = self._on_create
+        self.key = Ed25519PrivateKey.from_private_bytes(random.randbytes(32))
         retention = random.choice((Retention(), Retention(), Retention(snapshots=1), Retention(3 / 86_400, 2)))
         self.archive_options = ArchiveOptions(random.choice((0.2, 1.0)), 4096, 1.0, retention=retention)
         self._created: dict[str, bytes] = {}
@@ -75,16 +79,18 @@ class ArchiveWorld(World):
         self.scheduler.after_event = lambda host: self.successor.after_event(host.name)
         self.successor = Successor(self, self._network("successors", lambda first, second: True), size, crash_in)
         try:
-            self._heal_the_successor()
+            self._await_the_successor()
         finally:
             for process in self._processes:
                 process.end()
         return self.successor
 
-    def _heal_the_successor(self) -> None:
-        self.successor.heal()
+    def _await_the_successor(self) -> None:
         if not self._advance(self.successor.is_healthy, self._deadline()):
             raise NotHealed(f"the successor is not healthy: {self.successor.describe()}")
+
+    def archive_in(self, bucket: FaultyBucket) -> Archive:
+        return Archive(bucket, [public_key_of(self.key)])
 
     def check_state(self, who: str, incarnation: bytes, index: int, state_hash: int) -> None:
         """Check that the group had this hash at this index."""
@@ -122,7 +128,7 @@ class ArchiveWorld(World):
             return
         if self._archiving.get(node.name) is not node.group:
             self._archiving[node.name] = node.group
-            Archiver(node.group, self.bucket, self.archive_options)
+            Archiver(node.group, self.bucket, self.key, self.archive_options)
         if node.replica and (name := node.replica.state.archive.position.name) and name not in self._created:
             raise LawBroken(f"the position of {node.name} is {name}, which was never created")
 
@@ -133,10 +139,11 @@ class ArchiveWorld(World):
             raise NotHealed(f"the archive did not reach {changed}: {self._state().archive}")
         frozen = FaultyBucket()
         frozen.objects = dict(self.bucket.objects)
-        checking = self._runtime.spawn(self._check_archive(frozen, self._state().archive.position), "check the archive")
+        check = self._check_archive(self.archive_in(frozen), self._state().archive.position)
+        checking = self._runtime.spawn(check, "check the archive")
         self._advance(checking.done, self._deadline())
         checking.result()
-        self._heal_the_successor()
+        self._await_the_successor()
         self._healthy, self._index_to_reach = False, 0
         self._advance(self._is_healthy, self._deadline())  # the remaining checks need a leader
 
@@ -146,23 +153,23 @@ class ArchiveWorld(World):
     def _state(self) -> ReplicatedState:
         return max((node.replica.state for node in self.nodes.values() if node.replica), key=lambda state: state.index)
 
-    async def _check_archive(self, bucket: FaultyBucket, position: Position) -> None:
-        catalog = await read_catalog(bucket)
+    async def _check_archive(self, archive: Archive, position: Position) -> None:
+        catalog = await archive.catalog()
         if catalog.incarnation != self.laws.incarnation.hex():
             raise LawBroken(f"incarnation {catalog.incarnation} owns the archive, but isn't that of the group")
         catalog.chain_of(position.index)
         self._check_gaps(catalog, position)
         machine = self.shape.workload.machine(2)
         for chain in catalog.chains:
-            await verify(self._runtime, bucket, machine, chain)
+            await verify(self._runtime, archive, machine, chain)
             for index in self._archive_random.choices(range(max(chain.first, 1), chain.last + 1), k=RESTORES):
-                replay = Replay(self._runtime, bucket, machine)
+                replay = Replay(self._runtime, archive, machine)
                 await replay.restore(catalog, Target(index))
                 state = replay.state
                 self.check_state("a restore", self.laws.incarnation, index, state.state_hash)
                 if state.index != index or self.laws.observed(index) not in (None, state.machine.query(Observe())):
                     raise LawBroken(f"a restore at {index} differs from what readers saw there")
-                await self._check_time(bucket, catalog, state.now_ms)
+                await self._check_time(archive, catalog, state.now_ms)
                 self.checked["restores"] += 1
 
     def _check_gaps(self, catalog: Catalog, position: Position) -> None:
@@ -180,12 +187,12 @@ class ArchiveWorld(World):
     def _was_created(self, index: int) -> bool:
         return any(log.first <= index <= log.last for log in filter(None, map(LogName.parse, self._created)))
 
-    async def _check_time(self, bucket: FaultyBucket, catalog: Catalog, time_ms: int) -> None:
+    async def _check_time(self, archive: Archive, catalog: Catalog, time_ms: int) -> None:
         times = {index: each.now_ms for index, each in sorted(self.laws.answers.items()) if index <= catalog.end}
         if not time_ms or list(times.values()) != sorted(times.values()):
             return  # unit tests cover a log time that was set back
         try:
-            found = await index_of(bucket, catalog, Target(time_ms=time_ms))
+            found = await index_of(archive, catalog, Target(time_ms=time_ms))
         except ArchiveError as error:
             if error.reason in (Reason.GAP, Reason.OUT_OF_RANGE) and (catalog.gaps or catalog.chains[0].first):
                 return

@@ -1,7 +1,8 @@
 """The loss of a majority, and the administrator's recovery from one survivor.
 
 All other machines get empty disks. The recovery is requested until the survivor has a new incarnation. Then the other
-nodes start with this incarnation, and ``membership`` adds them.
+nodes start with this incarnation, and ``membership`` adds them. The recovery is forced, so an archive may have entries
+that the survivor lacks.
 """
 
 from __future__ import annotations
@@ -64,7 +65,7 @@ class Recovery:
             return
         raft = replica.node
         try:
-            await group.recover(Member(identity.name, identity.member_id), raft.last_term, raft.last_index)
+            await group.recover(Member(identity.name, identity.member_id), raft.last_term, raft.last_index, force=True)
         except GroupError as refusal:  # the survivor may not have noticed the loss of the leader yet
             self._world.scheduler.note(node.name, f"is not recovered: {refusal}")
 

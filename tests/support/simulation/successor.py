@@ -1,11 +1,13 @@
-"""A second group that starts from the archive while the first one still writes it: as a restore or as a standby.
+"""A second group that starts from the archive while the first one still writes it, as a copy for inspection.
 
 Its nodes lose power at random times and within their disk operations, above all while they start the group. Laws:
 
-- A standby has only states that the first group had. So does the origin.
+- The origin is a state that the first group had.
 - The nodes start one incarnation, and have the same state at each index of it.
 - No request is executed before the sessions of the first group have ended.
-- The successor can't write to the archive of the first group. Its nodes are configured to try.
+- The copy has no safe entries, and can't write to the archive of the first group. Its nodes are configured to try.
+
+The ``money`` worlds have standbys and takeovers.
 """
 
 from __future__ import annotations
@@ -14,10 +16,8 @@ from random import Random
 from typing import TYPE_CHECKING
 
 from raftgroup.archive.bucket import Reason
-from raftgroup.archive.source import ArchiveSource
-from raftgroup.archive.target import END
+from raftgroup.archive.source import ArchiveSource, Start
 from raftgroup.archive.writer import Archiver
-from raftgroup.groups.archive_state import Promotion
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.membership import GroupSetup
 from raftgroup.groups.state import Applied
@@ -41,18 +41,14 @@ class Successor:
         self.world = world
         self.network = network
         random = self.random = Random(f"{world.seed} successor")
-        self.is_standby = random.random() < 0.6
         self.nodes = {
             f"s{number}": SuccessorNode(f"s{number}", self) for number in range(size or random.choice((1, 3, 3)))
         }
         self._incarnations: set[bytes] = set()
         self._hashes: dict[int, int] = {}
-        self._promote_at = random.uniform(0.5, 1.2) * world.shape.seconds
+        start = random.uniform(0.5, 1.2) * world.shape.seconds
         for node in self.nodes.values():
-            world.later(random.random() * 2 if self.is_standby else self._promote_at - random.random() * 2, node.boot)
-
-    def heal(self) -> None:
-        self._promote_at = 0.0
+            world.later(start - random.random() * 2, node.boot)
 
     def is_healthy(self) -> bool:
         nodes = self.nodes.values()
@@ -68,10 +64,6 @@ class Successor:
         node = self.nodes.get(name)
         if node is None or (group := node.group) is None:
             return
-        if (state := group.standby_state) is not None:
-            self.world.check_state(name, bytes.fromhex(node.source._followed), state.index, state.state_hash)
-            if self.world.scheduler.now >= self._promote_at and name == "s0":
-                node.source.promote(Promotion("admin", node.runtime.wall_ms(), 0))
         if (
             node.source.origin is not None
             and not node.is_doomed
@@ -88,7 +80,7 @@ class Successor:
         if state is None or (origin := state.archive.origin) is None:
             raise LawBroken(f"{name} applies {applied.log_index} without the restored state")
         self.world.check_state(f"the origin of {name}", origin.incarnation, origin.index, origin.state_hash)
-        if state.sessions.by_id or state.archive.position.index:
+        if state.sessions.by_id or state.archive.position.index or group.safe_index:
             raise LawBroken(f"{name} has sessions or the archive of the first group at {state.index}")
         if self._hashes.setdefault(state.index, state.state_hash) != state.state_hash:
             raise LawBroken(f"the members of the successor differ at {state.index}")
@@ -113,17 +105,17 @@ class SuccessorNode:
         world._processes.append(runtime)
         self._disk.before = runtime.before_operation
         machine = world.shape.workload.machine(2)
-        self.source = ArchiveSource(runtime, world.bucket, machine, None if successor.is_standby else END)
+        self.source = ArchiveSource(runtime, world.archive_in(world.bucket), machine, Start(place=None))
         channel = successor.network.attach(self.name, runtime)
         options = world.options._replace(initial_size=len(successor.nodes))
         parts = (runtime, self._disk, DIRECTORY, channel, machine, GROUP, self.name, options, world.shape.store_options)
         runtime.spawn(self._open(GroupSetup(*parts, world._world_failed, source=self.source)), "open")
 
     async def _open(self, setup: GroupSetup) -> None:
-        successor = self._successor
+        successor, world = self._successor, self._successor.world
         group = self.group = await GroupMember.open(setup)
         group.on_applied.append(lambda applied: successor.applied(group, applied))
-        self.archiver = Archiver(group, successor.world.bucket, successor.world.archive_options)
+        self.archiver = Archiver(group, world.bucket, world.key, world.archive_options)
 
     async def stop(self) -> None:
         """Stop gracefully, and start again later. A closed group must not use its directory."""
