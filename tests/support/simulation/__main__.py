@@ -6,7 +6,8 @@
 --coverage      with --seeds: report the line and branch coverage of the product
 --seeds A-B     run many seeds on all cores, minimise the first failures, and print a summary
 
-From the seed 1000000000 on, groups write an archive (``archive_world``).
+From the seed 1000000000 on, groups write an archive (``archive_world``). From 2000000000 on, they take over
+from each other while a wallet pays out (``money``).
 """
 
 from __future__ import annotations

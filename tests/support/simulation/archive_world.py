@@ -29,6 +29,7 @@ from raftgroup.groups.state import ReplicatedState
 from support.faults.bucket import FaultyBucket
 from support.simulation.laws import LawBroken
 from support.simulation.machine import Observe
+from support.simulation.money.world import MONEY_SEEDS, MoneyWorld
 from support.simulation.schedule import Fault, draw_schedule
 from support.simulation.scheduler import Host
 from support.simulation.successor import Successor
@@ -40,7 +41,9 @@ MAX_SECONDS = 10.0  # with faults
 USUAL_DELAY = 0.03
 
 
-def world_of(seed: int, faults: Sequence[Fault] | None = None) -> World:
+def world_of(seed: int, faults: Sequence[Fault] | None = None) -> World | MoneyWorld:
+    if seed in MONEY_SEEDS:
+        return MoneyWorld(seed, faults)
     return ArchiveWorld(seed, faults) if seed in ARCHIVE_SEEDS and not draw_shape(seed).copies else World(seed, faults)
 
 
