@@ -34,10 +34,12 @@ T = TypeVar("T")
 class Archive:
     """The objects of a bucket that one of ``keys`` has signed.
 
-    ``ignored`` are the incarnations whose folders had no such branch when they were last listed.
+    ``ignored`` are the incarnations whose folders had no such branch when they were last listed. Without
+    ``accepts_copy``, these include the branches that were written at another place.
     """
 
-    def __init__(self, bucket: Bucket, keys: PublicKeys) -> None:
+    def __init__(self, bucket: Bucket, keys: PublicKeys, accepts_copy: bool = True) -> None:
+        self._accepts_copy = accepts_copy
         self.bucket = bucket
         self.keys = keys
         self.ignored: list[str] = []
@@ -54,7 +56,8 @@ class Archive:
                 self.known[folder] = branch
         signed = [self.known[folder] for folder in folders if folder in self.known]
         # Signed objects of another place can be copied here. They count only if the whole archive is a copy.
-        branches = [branch for branch in signed if branch.url == self.bucket.url] or signed
+        branches = [branch for branch in signed if branch.url == self.bucket.url]
+        branches = branches or (signed if self._accepts_copy else [])
         self.ignored = sorted({*folders} - {branch.incarnation for branch in branches})
         return sorted(branches, key=lambda branch: branch.number)
 

@@ -21,7 +21,7 @@ from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
 from raftgroup.archive.fences import Fence, claim
 from raftgroup.archive.reader import Archive
 from raftgroup.archive.replay import Replay
-from raftgroup.archive.takeover import pass_fences, refuse_if_fenced
+from raftgroup.archive.takeover import fences_after, pass_fences, refuse_if_fenced, refuse_if_unreadable
 from raftgroup.archive.target import END, Target
 from raftgroup.backoff import Backoff
 from raftgroup.groups.archive_state import Branch, Origin, Promotion, Takeover
@@ -219,22 +219,25 @@ class ArchiveSource:
                 await refuse_if_fenced(self.archive, successor)
         with _unless_forced(forced):
             await claim(place.bucket, successor)
-        passed: list[Archive] = []
+        passed: dict[Archive, int] = {}
         with _unless_forced(forced):
-            async for archive in pass_fences(self.archive, Fence(successor, place.bucket.url), start.supersede):
-                passed.append(archive)
-        newest = await self._read_newest(passed, forced)
+            async for archive, number in pass_fences(self.archive, Fence(successor, place.bucket.url), start.supersede):
+                passed[archive] = number
+        newest = await self._read_newest(list(passed), forced)
+        fences = fences_after(passed, newest.archive, newest.replay.incarnation or self.incarnation)
+        with _unless_forced(forced):
+            await refuse_if_unreadable(fences)
         reader = newest if self._wants_newest else self._reader
         state = _required_state(reader, promotion)
         self._reader, archive = reader, reader.archive
         parent = (self.incarnation, state.index, archive.bucket.url, archive.known[self.incarnation].public_key)
         branch = Branch(successor, place.bucket.url, place.public_key, 0, *parent)
-        takeover = Takeover(branch, len(passed) or 1, newest.end, "; ".join(forced or ()), self.skipped)
+        takeover = Takeover(branch, len(fences) or 1, newest.end, "; ".join(forced or ()), self.skipped)
         return replace(self._origin(newest), promotion=promotion, takeover=takeover)
 
     async def _read_newest(self, passed: list[Archive], forced: list[str] | None) -> _Reader:
         """Read the last of the fenced archives that has entries, to its end."""
-        for archive in reversed([each for each in dict.fromkeys(passed) if each is not self.archive]):
+        for archive in reversed([each for each in passed if each is not self.archive]):
             reader = _Reader(self._runtime, archive, self._machine)
             with _unless_forced(forced):
                 try:

@@ -107,7 +107,7 @@ class Takeover(Struct, frozen=True, array_like=True):
     """How a restored or promoted group has replaced the earlier ones."""
 
     branch: Branch  # the claimed place of its own archive
-    predecessors: int  # fences that it has passed or written
+    predecessors: int  # fences after the newest archived entry, including its own
     end_index: int  # of the newest archive; above the index of the origin if entries were undone or unreadable
     forced: str = ""  # what it could not do
     skipped: tuple[str, ...] = ()  # damaged objects and missing entries

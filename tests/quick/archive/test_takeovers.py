@@ -15,6 +15,17 @@ from support.groups.sites import OTHER_KEY, eventually, on_sites
 FENCE = "fences/000001"
 
 
+async def recover_and_stop(sites):
+    """Return the second incarnation at the place "a". Each of the two has archived a command."""
+    site = await sites.begin(size=3)
+    await site.add_safely(1)
+    await site.lose_majority()
+    await site.recover()
+    await site.add_safely(2)
+    await site.stop()
+    return site.group.identity.incarnation.hex()
+
+
 async def refusal_of(site):
     """Return the problem of nodes that don't start their group."""
     await asyncio.sleep(4)
@@ -75,7 +86,7 @@ async def test_of_two_standbys_only_one_is_promoted_and_the_other_can_supersede_
         await second.promote(force=True)
     assert not sites.place("c").objects
     await second.promote(supersede=True)
-    assert (await second.total(), second.takeovers[-1]) == (3, [3, 2])
+    assert (await second.total(), second.takeovers[-1]) == (3, [3, 1])
     assert second.archive.branch.parent_url == "memory://b"
     await assert_fenced(first)
 
@@ -91,6 +102,38 @@ async def test_a_superseded_successor_without_objects_never_has_a_safe_entry(sit
     first.archivers.clear()
     first.configure("b")
     await assert_fenced(first)
+
+
+@on_sites
+async def test_a_recovery_that_has_archived_nothing_counts_as_a_predecessor(sites):
+    incarnation = await recover_and_stop(sites)
+    for name in sites.objects("a", "log"):
+        if name.startswith(incarnation):
+            del sites.place("a").objects[name]
+    assert (await (await sites.restore("a", "b")).online()).takeovers == [[1, 2]]
+
+
+@on_sites
+async def test_a_takeover_does_not_pass_a_branch_that_it_cannot_read(sites):
+    incarnation = await recover_and_stop(sites)
+    objects = sites.place("a").objects
+    objects |= {name: b"damaged" for name in objects if name.startswith(incarnation)}
+    assert "whose branch is damaged" in str(await refusal_of(await sites.restore("a", "b", supersede=True)))
+
+
+@on_sites
+async def test_a_forged_successor_cannot_offer_an_outdated_copy(sites):
+    old = await sites.begin()
+    await old.add_safely(1)
+    site = await (await sites.restore("a", "b")).online()
+    await site.add_safely(2)
+    copy = {name: data for name, data in sites.place("b").objects.items() if name.count("/") > 1}
+    await site.add_safely(4)
+    to_copy, further = (b'{"successor": "%s", "url": "memory://%s"}' % (b"0" * 32, name) for name in (b"x", b"y"))
+    sites.place("b").objects["fences/000002"] = to_copy
+    sites.place("x").objects |= {**copy, "claim": to_copy, FENCE: further, "fences/000002": further}
+    sites.place("y").objects["claim"] = further
+    assert (await refusal_of(await sites.restore("a", "c", supersede=True))).reason is Reason.WRONG_KEY
 
 
 @on_sites
