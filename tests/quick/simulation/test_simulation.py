@@ -9,12 +9,18 @@ import pytest
 from raftgroup.raft.leader import Leader
 from support.simulation import __main__ as runner
 from support.simulation.minimise import fewest
+from support.simulation.money.world import MONEY_SEEDS
 from support.simulation.small_worlds import run
 
 
 @pytest.mark.parametrize("seed", range(20))  # slow/simulation/test_seeds.py continues
 def test_every_law_holds_and_every_answer_is_correct(seed):
     run(seed)
+
+
+@pytest.mark.parametrize("seed", MONEY_SEEDS[:2])
+def test_no_money_is_lost_or_paid_twice(seed):
+    assert run(seed).counts["owners"] > 1
 
 
 @pytest.mark.parametrize("seed", [3, 11, 28])

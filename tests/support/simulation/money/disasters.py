@@ -15,7 +15,7 @@ import msgspec
 
 from raftgroup.archive.bucket import ArchiveError
 from raftgroup.archive.fences import CLAIM, Fence, fence_name
-from raftgroup.archive.objects import LogName, branch_name, encode
+from raftgroup.archive.objects import INCARNATION, LogName, branch_name, encode
 from raftgroup.archive.source import Start
 from raftgroup.archive.target import END
 from raftgroup.groups import administration
@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from support.simulation.money.world import MoneyWorld
 
 ATTEMPTS = 12  # of a request
+DAMAGE = b"damage"
 
 
 async def restore(world: MoneyWorld, random: Random, site: Site) -> None:
@@ -147,13 +148,18 @@ async def damage_objects(world: MoneyWorld, random: Random, site: Site) -> None:
     objects = world.store.at(world.archives()[-1]).objects
     logs = sorted(filter(None, map(LogName.parse, objects)))
     names = [str(logs[-1]), branch_name(logs[-1].incarnation), *random.choices(sorted(objects), k=2)]
-    saved = {name: objects[name] for name in random.sample(names, random.randint(1, 4)) if name in objects}
-    objects.update({name: data[: len(data) // 2] for name, data in saved.items()})
-    world.later(random.uniform(1, 6), objects.update, saved)
+    for name in random.sample(names, random.randint(1, 4)):
+        objects[name] += DAMAGE
+        world.later(random.uniform(2, 6), _repair, objects, name)
     if random.random() < 0.5:
         await _request(random, site, lambda node: node.archiver.check())
     else:
         _start_restore(world, random, supersede=True)
+
+
+def _repair(objects: dict[str, bytes], name: str) -> None:
+    if name in objects:
+        objects[name] = objects[name].removesuffix(DAMAGE)
 
 
 async def forge_objects(world: MoneyWorld, random: Random, site: Site) -> None:
@@ -172,7 +178,7 @@ async def forge_objects(world: MoneyWorld, random: Random, site: Site) -> None:
         further = world.new_storage(is_trusted=False).url
         fences = [msgspec.json.encode(Fence(forger, each)) for each in (storage.url, further)]
         late = set(map(str, logs[len(logs) // 2 + 1 :]))
-        copy = {name: data for name, data in objects.items() if name not in late and name[0] != "f" and "/" in name}
+        copy = {name: data for name, data in objects.items() if name not in late and INCARNATION.match(name)}
         objects.setdefault(fence_name(number), fences[0])
         elsewhere.update({fence_name(CLAIM): fences[0], fence_name(1): fences[1]})
         world.store.at(further).objects[fence_name(CLAIM)] = fences[1]

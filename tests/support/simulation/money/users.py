@@ -206,9 +206,8 @@ class Users:
             age_ms = random.choice((0, DAY_MS - 1_000))
             self._bank.receive(now_ms - age_ms, random.choice(TRADERS), str(random.randrange(50, 500)), asset)
             if random.random() < 0.2:
-                self._wallet.move(
-                    f"move {next(self._numbers)}", now_ms, [(*random.sample(TRADERS, 2), "3", asset)], "?"
-                )
+                movement = (*random.sample(TRADERS, 2), "3", asset)
+                self._wallet.move(f"move {next(self._numbers)}", now_ms, [movement], "a correction")
             await asyncio.sleep(random.random() * 1.5)
 
     async def trade_at(self, incarnation: str) -> None:
@@ -233,12 +232,17 @@ class Users:
             identity = (f"request {next(self._numbers)}", self._world.runtime.wall_ms())
             await connection.execute(book.RequestWithdrawal(*identity, trader, asset, free - free // 3))
 
-    def resolve_problems(self, owner: HistoryBook) -> None:
-        """Act as the person who looks up rejected transfers in the history, and pays in a missing deposit again."""
+    def resolve_problems(self, owner: HistoryBook) -> bool:
+        """Act as the person who looks up a deposit that is too old in the history, and repeats it if it is missing.
+
+        Return whether the wallet had no problems, except for moves without funds.
+        """
         known = {posting.reference for posting in owner.history}
-        for reference, problem in self.report.problems.items():
-            if problem.startswith("transfer too old") or reference.startswith("move"):
+        problems = {reference: text for reference, text in self.report.problems.items() if "move" not in reference}
+        for reference, problem in problems.items():
+            if problem.startswith("transfer too old"):
                 self._wallet.dismiss(reference)
-                if reference.startswith("bank:") and reference not in known:
+                if reference not in known:
                     _, _, *content = self._bank.paid_in.pop(reference.removeprefix("bank:"))
                     self._bank.receive(self._world.runtime.wall_ms(), *content)
+        return not problems

@@ -1,7 +1,7 @@
 """Worlds in which money enters and leaves a venue, while one group after another takes over. See ``laws``.
 
-Their seeds are ``MONEY_SEEDS``. ``disasters`` follow each other, beside the usual faults of machines and networks. At the
-end all faults stop. Then exactly one group must be active, if necessary after one more restore, and it must pay out.
+Their seeds are ``MONEY_SEEDS``. ``disasters`` follow each other, beside the usual faults of machines and networks. At
+the end all faults stop. Then exactly one group must be active and pay out, if necessary after one more restore.
 """
 
 from __future__ import annotations
@@ -138,9 +138,7 @@ class MoneyWorld:
 
     def disturb_the_store(self, nodes: list[Machine], failures: float, delay: float, seconds: float) -> None:
         for node in nodes if not self._is_healed else ():
-            self.scheduler.note(
-                node.name, f"has {failures:.0%} failures and {delay} s to the store for {seconds:.1f} s"
-            )
+            self.scheduler.note(node.name, f"has {failures:.0%} failures and {delay} s to the store, {seconds:.1f} s")
             node.store_failures, node.store_delay = failures, delay
             self.later(seconds, _repair_the_store, node)
 
@@ -256,7 +254,8 @@ class MoneyWorld:
                 raise NotHealed(f"no group pays out: {self._describe()}")
             if not is_restored and not await self.until(self._active, 4):
                 self.count("a last restore")
-                is_restored = self.add_site(Source(self.archives()[0], Start(None, supersede=True))) is not None
+                self.add_site(Source(self.archives()[0], Start(None, supersede=True)))
+                is_restored = True
         (owner,) = self._active()
         self.laws.check_reconciled(owner.name, owner.replica.state.machine)
 
@@ -279,8 +278,7 @@ class MoneyWorld:
         if self._active() != [owner] or {self.users.report.incarnation, self.laws.owners[-1]} != {owner.incarnation}:
             return False
         book = owner.replica.state.machine
-        self.users.resolve_problems(book)
-        return not (self.users.report.problems or book.query(Withdrawals()))
+        return self.users.resolve_problems(book) and not book.query(Withdrawals())
 
     async def _require(self, condition: Callable[[], object], what: str) -> None:
         if not await self.until(condition, HEALED_WITHIN):
@@ -288,9 +286,7 @@ class MoneyWorld:
 
     def _describe(self) -> str:
         running = [node for node in self._machines.values() if node.group is not None]
-        problems = [
-            (node, node.archiver.problem or (node.group.source and node.group.source.problem)) for node in running
-        ]
+        problems = [(node, (node.group.source or node.archiver).problem) for node in running]
         words = [f"{node.name} {node.group.waits_for or node.incarnation}: {problem}" for node, problem in problems]
         return "; ".join([*words, f"the wallet has {self.users.report}"])
 

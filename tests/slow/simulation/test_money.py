@@ -1,0 +1,92 @@
+"""The simulator finds the bugs that are planted in the way of money. ``quick/simulation`` runs the first seeds."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Any
+
+import pytest
+
+from orderbook.book import OrderBook
+from raftgroup.archive import source, takeover
+from raftgroup.archive.ownership import Ownership
+from raftgroup.archive.reader import Archive
+from raftgroup.groups.member import GroupMember
+from support.simulation.laws import LawBroken
+from support.simulation.money.world import MONEY_SEEDS, MoneyWorld
+from support.simulation.small_worlds import run
+
+Patch = pytest.MonkeyPatch
+HUNTED_SEEDS = 200
+
+
+@pytest.mark.long
+@pytest.mark.timeout(3600)
+def test_many_worlds_have_planned_moves_and_refused_recoveries() -> None:
+    reports = [run(seed) for seed in MONEY_SEEDS[:200]]
+    counts = sum((report.counts + report.faults for report in reports), Counter())
+    assert counts["planned"] and counts["refused recoveries"]
+
+
+def pay_before_the_archive_has_it(patch: Patch) -> None:
+    safe_index = GroupMember.safe_index.fget
+    patch.setattr(GroupMember, "safe_index", property(lambda self: safe_index(self) and self.applied_index))
+
+
+def never_look_at_the_fence(patch: Patch) -> None:
+    async def ignore(*arguments: Any) -> None:
+        pass
+
+    patch.setattr(Ownership, "obey_fence", ignore)
+
+
+def write_the_fence_after_the_last_read(patch: Patch) -> None:
+    read_newest = source.ArchiveSource._read_newest
+
+    async def keep_what_was_read(self: source.ArchiveSource, passed: list[Archive], forced: Any) -> Any:
+        return self._reader if passed == [self.archive] else await read_newest(self, passed, forced)
+
+    patch.setattr(source.ArchiveSource, "_read_newest", keep_what_was_read)
+
+
+def credit_a_forgotten_reference_again(patch: Patch) -> None:
+    apply = OrderBook.apply
+
+    def apply_without_a_horizon(self: OrderBook, *batch: Any) -> Any:
+        self._book.ledger.references.horizon = 0
+        return apply(self, *batch)
+
+    patch.setattr(OrderBook, "apply", apply_without_a_horizon)
+
+
+def skip_ids_for_one_predecessor_only(patch: Patch) -> None:
+    patch.setattr(source, "fences_after", lambda *arguments: takeover.fences_after(*arguments)[:1])
+
+
+def follow_a_fence_to_an_outdated_copy(patch: Patch) -> None:
+    patch.setattr(takeover, "Archive", lambda bucket, keys, accepts_copy: Archive(bucket, keys))
+
+
+BUGS = {  # to save time: the seed at which the search starts
+    pay_before_the_archive_has_it: 0,
+    never_look_at_the_fence: 0,
+    write_the_fence_after_the_last_read: 0,
+    credit_a_forgotten_reference_again: 0,
+    skip_ids_for_one_predecessor_only: 0,
+    follow_a_fence_to_an_outdated_copy: 0,
+}
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.__name__)
+def test_the_simulator_finds(bug, monkeypatch: Patch) -> None:
+    bug(monkeypatch)
+    for seed in MONEY_SEEDS[BUGS[bug] :][:HUNTED_SEEDS]:
+        try:
+            MoneyWorld(seed).run()
+        except LawBroken as error:
+            print(f"found with seed {seed}: {error!r:.200}")
+            monkeypatch.undo()
+            run(seed)  # the failure must be caused by the bug
+            return
+    pytest.fail(f"not found within {HUNTED_SEEDS} seeds")
