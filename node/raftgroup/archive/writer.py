@@ -378,7 +378,8 @@ class Archiver:
             end = catalog.end
         if 0 < end < start:
             # The store accepts writes. If another member still has the entries, it can now avoid the gap.
-            await asyncio.sleep(self.options.patience * len(replica.node.members))
+            if not _ends_after_gap(position):  # otherwise each wait could cause the next gap
+                await asyncio.sleep(self.options.patience * len(replica.node.members))
             position = _with_gap(position, Gap(end + 1, start, cuts[0].time_ms)) if is_stored else position
         position = replace(position, snapshot_index=base, snapshot_ms=cuts[-1].time_ms, log_bytes=0)
         await self._write_logs(replica, branch, position, entries, [cut for cut in cuts if cut.index >= base])
@@ -484,6 +485,12 @@ class Archiver:
 def _continues(position: Position, branch: Branch) -> bool:
     """Return whether the object at the position belongs to the branch."""
     return position.url == branch.url and position.name.startswith(branch.incarnation)
+
+
+def _ends_after_gap(position: Position) -> bool:
+    """Return whether nothing was archived since a gap has made a writer start a chain."""
+    gap = position.last_gap
+    return gap is not None and (gap.last, position.time_ms) == (position.snapshot_index, position.snapshot_ms)
 
 
 def has_log_after(replica: Replica, index: int) -> bool:
