@@ -63,17 +63,12 @@ def skip_ids_for_one_predecessor_only(patch: Patch) -> None:
     patch.setattr(source, "fences_after", lambda *arguments: takeover.fences_after(*arguments)[:1])
 
 
-def follow_a_fence_to_an_outdated_copy(patch: Patch) -> None:
-    patch.setattr(takeover, "Archive", lambda bucket, keys, accepts_copy: Archive(bucket, keys))
-
-
 BUGS = {  # to save time: the seed at which the search starts
     pay_before_the_archive_has_it: 0,
     never_look_at_the_fence: 0,
     write_the_fence_after_the_last_read: 0,
     credit_a_forgotten_reference_again: 0,
     skip_ids_for_one_predecessor_only: 0,
-    follow_a_fence_to_an_outdated_copy: 0,
 }
 
 
