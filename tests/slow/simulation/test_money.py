@@ -65,8 +65,8 @@ def skip_ids_for_one_predecessor_only(patch: Patch) -> None:
 
 BUGS = {  # to save time: the seed at which the search starts
     pay_before_the_archive_has_it: 0,
-    never_look_at_the_fence: 0,
-    write_the_fence_after_the_last_read: 0,
+    never_look_at_the_fence: 2,
+    write_the_fence_after_the_last_read: 1132,
     credit_a_forgotten_reference_again: 0,
     skip_ids_for_one_predecessor_only: 0,
 }

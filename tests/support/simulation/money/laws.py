@@ -4,7 +4,8 @@
 - After reconciling, each balance is what was paid in, minus what was paid out, plus the surviving trades and moves.
 - Only one incarnation is the owner at a time: the batches that any member ever called safe form one sequence. The
   owner is the incarnation that has last added to it.
-- No order id and no trade id has two meanings.
+- No order id and no trade id has two meanings. Exempt are the entries that the survivor of a recovery applies before
+  its takeover: if it was a deposed leader, the other members may have given the same ids to other orders.
 - A promotion with a token has every batch that its predecessor has acknowledged.
 - Members and standbys have the same state at the same index of an incarnation.
 """
@@ -110,10 +111,14 @@ class MoneyLaws:
         self._paid_in = paid_in
         self._paid_out = paid_out
         self._meanings: dict[str, tuple[Any, ...]] = {}
+        self._incarnations: dict[int, bytes] = {}  # by recovery number
         self._hashes: dict[tuple[str, int], int] = {}
         self._safe_indexes: dict[str, int] = defaultdict(int)
 
-    def applied(self, applied: Applied) -> None:
+    def applied(self, group: GroupMember, applied: Applied) -> None:
+        incarnation = group.identity.incarnation
+        if self._incarnations.setdefault(group.state.recovery_number, incarnation) != incarnation:
+            return  # the entry is older than the takeover
         for event in (typed(raw, (0, 0)) for raw in applied.events):
             if isinstance(event, Accepted):
                 self._means(f"order {event.order_id}", applied, event.trader, event.side, event.price, event.quantity)

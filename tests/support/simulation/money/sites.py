@@ -57,6 +57,11 @@ class StoreAccess(FaultyBucket):
     def at(self, url: str) -> StoreAccess:
         return StoreAccess(self._machine, url)
 
+    async def create(self, name: str, data: bytes) -> bool:
+        if name.startswith("fences/"):  # so that the old group can archive more in the middle of a takeover
+            await asyncio.sleep(self._machine.site.fence_delay)
+        return await super().create(name, data)
+
     async def _travel(self) -> None:
         await asyncio.sleep(self._machine.store_delay * self._random.random() ** 3)
         if self._random.random() < self._machine.store_failures:
@@ -87,7 +92,7 @@ class Machine(Node):
             archive = Archive(bucket.at(source.url), world.public_keys)
             setup = setup._replace(source=ArchiveSource(setup.runtime, archive, setup.machine, start))
         group = self.group = await GroupMember.open(setup)
-        group.on_applied.append(world.laws.applied)
+        group.on_applied.append(lambda applied: world.laws.applied(group, applied))
         self.archiver = Archiver(group, bucket, self.storage.key, world.archive_options)
 
     async def call(self, job: Callable[[GroupMember], Awaitable[T]], timeout: float = 3.0) -> T:
@@ -129,6 +134,7 @@ class Site:
         self.storage = world.new_storage()
         self.has_started = False
         self.random = Random(f"{world.seed} site {name}")
+        self.fence_delay = self.random.choice((0.0, 1.0))  # seconds
         self.scheduler, self.later = world.scheduler, world.later
         self.peers = FaultyNetwork(world.runtime, self.random)
         self.client_network = FaultyNetwork(world.runtime, self.random)  # stays idle; see ``Machine.call``

@@ -125,8 +125,6 @@ class MoneyWorld:
         self.scheduler.note(site.name, f"is at {site.storage.url}, and starts from {source}")
         self.sites.append(site)
         self._machines |= site.nodes
-        if source is not None and site.random.random() < 0.4:  # the old group can then work between its requests
-            self.disturb_the_store(list(site.nodes.values()), 0.0, 0.6, 6.0)
         return site
 
     def members(self, incarnation: str = "") -> list[Machine]:
