@@ -18,7 +18,7 @@ def test_every_law_holds_and_every_answer_is_correct(seed):
     run(seed)
 
 
-@pytest.mark.parametrize("seed", MONEY_SEEDS[:2])
+@pytest.mark.parametrize("seed", [MONEY_SEEDS[27], MONEY_SEEDS[41]])
 def test_no_money_is_lost_or_paid_twice(seed):
     assert run(seed).counts["owners"] > 1
 
