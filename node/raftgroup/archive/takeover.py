@@ -64,14 +64,14 @@ def fences_after(passed: Mapping[Archive, int], archive: Archive, incarnation: s
 
 
 async def refuse_if_unreadable(fences: Iterable[tuple[Archive, int]]) -> None:
-    """Raise ArchiveError if a fence names an incarnation whose objects were ignored. It may have paid out."""
+    """Raise ArchiveError if a fence names an ignored incarnation. It may have safe entries."""
     for archive, number in fences:
         if (
             archive.ignored
             and (found := await read_fence(archive.bucket, number))
             and found.successor in archive.ignored
         ):
-            message = f"{Fenced(archive.bucket, number, found)}, whose branch is damaged or has another key"
+            message = f"{Fenced(archive.bucket, number, found)}; its branch is damaged or has another key"
             raise ArchiveError(Reason.DAMAGED, message)
 
 

@@ -118,7 +118,7 @@ async def test_a_takeover_does_not_pass_a_branch_that_it_cannot_read(sites):
     incarnation = await recover_and_stop(sites)
     objects = sites.place("a").objects
     objects |= {name: b"damaged" for name in objects if name.startswith(incarnation)}
-    assert "whose branch is damaged" in str(await refusal_of(await sites.restore("a", "b", supersede=True)))
+    assert "its branch is damaged" in str(await refusal_of(await sites.restore("a", "b", supersede=True)))
 
 
 @on_sites
