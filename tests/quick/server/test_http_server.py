@@ -72,7 +72,8 @@ async def test_incomplete_headers_and_idle_connections_are_closed(server: HttpSe
     writer.close()
 
 
-async def test_an_incomplete_body_gets_408(server: HttpServer) -> None:
+async def test_an_incomplete_body_gets_408(server: HttpServer, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(web.RequestHandler.__init__.__kwdefaults__, "lingering_time", 0.2)  # aiohttp's is 10 s
     reader, writer = await connect(server)
     writer.write(
         b"POST /v1/orders HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 50\r\n\r\n{"

@@ -7,7 +7,7 @@ registers with leases. The plain workloads don't depend on log time, so their an
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import astuple
+from dataclasses import fields
 from functools import partial
 from random import Random
 from typing import Any, NamedTuple
@@ -229,7 +229,12 @@ def _observe_book(machine: OrderBook) -> Any:
     seen += [machine.query(TopOfBook(pair, SEEN_LEVELS)) for pair in PAIRS]
     seen += [machine.query(Orders(TRADERS[0], limit=5)), machine.query(Fills(PAIR))[-SEEN_FILLS:]]
     seen += [machine.query(FinishedOrders(TRADERS[0], limit=2)), machine.query(Balances(TRADERS[0]))]
-    return msgpack.unpackb(msgpack.packb(seen, default=astuple))
+    return msgpack.unpackb(msgpack.packb(seen, default=_values))
+
+
+def _values(view: Any) -> list[Any]:
+    """Return the values of a dataclass. ``astuple`` would copy each of them, which slows down every world."""
+    return [getattr(view, field.name) for field in fields(view)]
 
 
 def _frozen(value: Any) -> Any:
