@@ -42,7 +42,7 @@ demo: $(VENV)/installed
 	@$(BIN)/orderbook demo
 
 ## Run the quick tests of every package. CONTRIBUTING.md describes this tier and the others.
-test: build $(VENV)/test.installed
+test: $(VENV)/test.compiled build
 	$(BIN)/pytest $(PARALLEL) tests/quick
 
 ## Run all tests that need no cluster, and list those that this machine can't run.
@@ -129,6 +129,12 @@ $(VENV)/installed: pyproject.toml requirements/demo.lock
 $(VENV)/%.installed: requirements/%.lock | $(VENV)/installed
 	@echo "installing the packages of $<..."
 	@$(BIN)/pip install --quiet --no-compile --require-hashes -r $<
+	@touch $@
+
+# While the engine compiles on one core, collect the tests on another. Otherwise each worker would compile the same
+# bytecode. If the collection fails, `make test` reports why.
+$(VENV)/test.compiled: $(VENV)/image.installed $(VENV)/build.installed $(VENV)/test.installed
+	@$(BIN)/python hatch_build.py & $(BIN)/pytest --collect-only tests/quick >/dev/null 2>&1; wait $$!
 	@touch $@
 
 $(VENV)/clients/%/installed: tests/support/clients/requirements/%.txt
