@@ -81,7 +81,7 @@ class Wallet:
             raise ValueError(f"{reference}: {CONFLICT}")
 
     def dismiss(self, reference: str) -> None:
-        """Never send a rejected record again, because an administrator resolves it."""
+        """Never send a rejected record again, because an administrator resolves it. No step may be running."""
         query = "UPDATE journal SET is_dismissed = 1 WHERE reference = ? AND problem NOT NULL"
         if not self._sql(query, [reference]).rowcount:
             raise ValueError(f"the journal has no rejected transfer with the reference {reference}")
@@ -138,7 +138,14 @@ class Wallet:
                 content = [request.trader, str(request.amount), request.asset]
                 if not self._record(request.reference, "withdrawal", request.time_ms, content, decision=decision):
                     conflicts[request.reference] = CONFLICT
+                elif row := self._dismissed(request.reference):
+                    conflicts[request.reference] = (
+                        f"open, but dismissed: {row['decision']}, paid {row['is_paid']} times"
+                    )
         return conflicts
+
+    def _dismissed(self, reference: str) -> sqlite3.Row | None:
+        return self._sql("SELECT * FROM journal WHERE reference = ? AND is_dismissed", [reference]).fetchone()
 
     def _record(
         self, reference: str, type: str, time_ms: int, content: Any, reason: str = "", decision: str = ""
@@ -251,7 +258,7 @@ def main() -> None:
         ("run", "", "serve the nodes in ORDERBOOK_NODES"),
         ("pay-in", "id trader amount asset", "let the play bank receive a payment"),
         ("move", "reference sender receiver amount asset reason", "record a move between two accounts"),
-        ("dismiss", "reference", "never send a rejected record again"),
+        ("dismiss", "reference", "never send a rejected record again; stop the wallet first"),
     ):
         command = commands.add_parser(name, help=text)
         for argument in arguments.split():

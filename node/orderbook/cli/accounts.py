@@ -167,7 +167,7 @@ def transfer(
 ) -> None:
     """Show the state of a transfer.
 
-    Exit codes: 0 done, 1 unknown or not payable, 2 invalid arguments, 3 unavailable.
+    Exit codes: 0 done, 1 unknown, or with --wait not payable, 2 invalid arguments, 3 unavailable.
 
     Example: orderbook transfer payout-17 --wait 30
     """
@@ -181,6 +181,10 @@ def transfer(
         if (found := await client.transfer(reference)) is None:
             message = f"the reference {reference} is unknown, or was forgotten"
             raise ApiRejected(404, {"code": "unknown_reference", "message": message})
+        if wait is not None and not (found.withdrawal and found.withdrawal.payable):
+            raise ApiRejected(
+                409, {"code": "not_payable", "message": f"the withdrawal {reference} is no longer payable"}
+            )
         return found
 
     found = run(node, job, patience=patience, as_json=as_json)

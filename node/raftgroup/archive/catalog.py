@@ -15,7 +15,7 @@ from raftgroup.archive.objects import EMPTY_STATE, LogName, SnapshotName
 from raftgroup.groups.archive_state import Branch, Gap
 
 DAY_MS = 86_400_000
-UNREAD_DAYS = 7  # for which retention waits for a reader, in addition to its own days
+UNREAD_DAYS = 7  # for which retention waits for a reader, in addition to ``Retention.days``
 
 
 class Retention(NamedTuple):

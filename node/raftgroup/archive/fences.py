@@ -74,7 +74,7 @@ async def claim(bucket: Bucket, successor: str, predecessors: Collection[str] = 
 
 
 async def succeed(bucket: Bucket, number: int, successor: str, predecessors: Collection[str]) -> int:
-    """Fence the branch ``number`` for a successor at the same place, and return the number of its own branch.
+    """Fence the branch ``number`` for a successor at the same place, and return the number of the next one.
 
     Fences that name one of its ``predecessors`` are passed. Raises Fenced.
     """

@@ -54,7 +54,10 @@ class ObjectStoreBucket:
         self._store: ObjectStore | None = None
 
     def at(self, url: str) -> ObjectStoreBucket:
-        return self if url == self.url else ObjectStoreBucket(url, self._credentials)
+        try:
+            return self if url == self.url else ObjectStoreBucket(url, self._credentials)
+        except ValueError as error:  # anyone who can create objects can put a URL into a fence
+            raise ArchiveError(Reason.DAMAGED, f"invalid URL {url!r}: {error}") from error
 
     async def create(self, name: str, data: bytes) -> bool:
         async with self._request(len(data)) as store:
@@ -85,12 +88,14 @@ class ObjectStoreBucket:
         async with self._request() as store:
             pages = store.list(self._path(folder), offset=self._path(after) if after else None, chunk_size=PAGE)
         names: list[str] = []
+        depth = self._path(folder).strip("/").count("/") + 1  # the listing also has the objects of subfolders
         while True:
             async with self._request():
                 page = await anext(pages, None)
             if page is None:
                 return names
-            names += [f"{folder}/{each['path'].rpartition('/')[2]}" for each in page]
+            paths = [each["path"] for each in page if each["path"].count("/") == depth]
+            names += [f"{folder}/{path.rpartition('/')[2]}" for path in paths]
 
     async def folders(self) -> list[str]:
         async with self._request() as store:

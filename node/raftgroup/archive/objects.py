@@ -50,7 +50,7 @@ class Damaged(ArchiveError):
 class Log(Struct):
     entries: tuple[Entry, ...]
     state_hash: int  # of the majority, after the last entry
-    branch: Branch  # in case its own object is lost
+    branch: Branch  # in case the record of the branch is lost
 
 
 class Snapshot(Struct):
@@ -70,7 +70,7 @@ class LogName(Struct, frozen=True, order=True, gc=False):
     def parse(cls, name: str) -> LogName | None:
         found = _LOG_NAME.fullmatch(name)
         log = cls(int(found[2]), int(found[3]), int(found[4]), sys.intern(found[1])) if found else None
-        return log if log is not None and 0 < log.first <= log.last and str(log) == name else None
+        return log if log is not None and 0 < log.first <= log.last < 1 << 63 and str(log) == name else None
 
 
 class SnapshotName(Struct, frozen=True, order=True):

@@ -103,7 +103,8 @@ class Ownership:
         await change(replica, Left(branch.url))
 
     async def _open(self, replica: Replica, old: Branch) -> None:
-        self._require_key(old)
+        if old.url == self._bucket.url:  # otherwise the branch is needed only to leave the place
+            self._require_key(old)
         own, bucket = _own(replica), self.archive_of(old).bucket
         predecessors = await self._predecessors(replica)
         if not old.number:
@@ -119,7 +120,8 @@ class Ownership:
         if old.number:
             shared = replica.state.archive.position.index
             branch = Branch(own, old.url, old.public_key, number, old.incarnation, shared)
-        await bucket.create(branch_name(own), encode(branch_name(own), branch, self._key))
+        if branch.public_key == self.public_key:
+            await self._write_record(branch)
         await change(replica, Opened(branch))
 
     async def repair(self, replica: Replica, branch: Branch) -> None:
@@ -128,7 +130,13 @@ class Ownership:
         if not await bucket.exists(name):
             if branch.incarnation not in await incarnations_in(bucket):
                 await claim(bucket, branch.incarnation, await self._predecessors(replica))
-            await bucket.create(name, encode(name, branch, self._key))
+            await self._write_record(branch)
+
+    async def _write_record(self, branch: Branch) -> None:
+        """Raises Damaged if an invalid object has taken the name. It could hide the branch from readers."""
+        archive, name = self.archive_of(branch), branch_name(branch.incarnation)
+        if not await archive.bucket.create(name, encode(name, branch, self._key)):
+            await archive.read(name, Branch)
 
     async def obey_fence(self, replica: Replica, branch: Branch) -> None:
         """If the branch has a fence, raise Fenced. Demote the group, unless it has left the place itself."""
@@ -245,6 +253,8 @@ async def _require_last_entry(archive: Archive, replica: Replica) -> None:
         if error.reason is Reason.EMPTY:
             return
         raise
+    if (own := _own(replica)) in archive.ignored:
+        raise ArchiveError(Reason.DAMAGED, f"the branch {own} of the archive is damaged")
     node = replica.node
     if logs and (last := logs[-1]).last > node.commit:
         term = (await archive.read(last, Log)).entries[-1].term

@@ -105,12 +105,14 @@ class Archive:
                 logs += [log for log in await self.log_names(each, after) if log.last <= last]
                 found = map(SnapshotName.parse, await self.bucket.names(f"{each}/snapshots"))
                 snapshots += [snapshot for snapshot in found if snapshot is not None and 0 < snapshot.index <= last]
+        if not after and all(log.last <= branches[0].shared for log in logs):
+            logs = []  # they were copied from the previous place, which has more
         return Catalog(incarnation, snapshots, logs)
 
     async def _newest(self, branches: list[Branch], known: str) -> str:
         """Until a branch has an object, its parent can have more entries that were reported as archived."""
         for branch in reversed(branches[1:]):
-            if branch.incarnation == known or await self.log_names(branch.incarnation):
+            if branch.incarnation == known or await self.log_names(branch.incarnation, branch.shared):
                 return branch.incarnation
         return branches[0].incarnation
 

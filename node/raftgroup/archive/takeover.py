@@ -1,6 +1,6 @@
 """The fences that a restore or a promotion must write before it replaces the group of an archive.
 
-It claims the place of its own archive first, so that a wrong URL doesn't stop the old group. If the archive has the
+It claims the place of the new archive first, so that a wrong URL doesn't stop the old group. If the archive has the
 fence of another successor, it is refused. With ``supersede``, it fences this successor as well, and so on.
 """
 

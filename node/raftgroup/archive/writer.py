@@ -230,6 +230,8 @@ class Archiver:
             replica, now = self._group.replica, self._runtime.monotonic()
             if replica is None or not replica.is_online or replica.state.archive.is_fenced:
                 continue
+            if replica.state.archive.branch is None:  # until the claim, a member without an archive calls entries safe
+                continue
             last_cut, options = replica.state.archive.last_cut, self.options
             is_due = now >= cut_at + options.interval or replica.node.bytes_after(last_cut) >= options.object_bytes
             is_awaited = last_cut < self._awaited <= replica.state.index and now >= cut_at + HURRIED_INTERVAL
@@ -279,7 +281,7 @@ class Archiver:
                 and not _turn(replica)
                 and _continues(replica.state.archive.position, branch)
             ):
-                await self._attempt("watch", self.check(contents=rounds % (HOLE_INTERVALS * HOLE_CHECKS) == 0))
+                await self._attempt("check", self.check(contents=rounds % (HOLE_INTERVALS * HOLE_CHECKS) == 0))
             if replica.state.archive.position == position:
                 await self._attempt("watch", self.ownership.obey_fence(replica, branch))
             else:

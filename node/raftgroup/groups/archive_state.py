@@ -197,7 +197,7 @@ class ArchiveState(Struct, frozen=True, array_like=True):
         url = branch.url if branch is not None else ""
         match change:
             case Claimed(claimed) if claimed.parent_url == url and following is None and not self.is_copy:
-                return replace(self, next_branch=claimed) if url else replace(self, branch=claimed)
+                return replace(self, next_branch=claimed) if url else replace(self, branch=claimed, cuts=())
             case Left(left, is_forced) if branch is not None and left == url and (following or is_forced):
                 following = following and replace(following, parent=branch.incarnation, shared=self.position.index)
                 position = Position() if is_forced else self.position

@@ -162,3 +162,48 @@ async def test_a_group_fills_an_emptied_place_again(sites):
     assert "is missing" in await site.archiver.check()
     await site.add_safely(2)
     assert await inspected_total(sites) == 3
+
+
+async def open_without_objects(site, sites, place, key=KEY):
+    """Let the first member open a branch, but write nothing to it."""
+    site.configure(place, key, only=0)
+    site.archiver.close()
+    while site.archiver.ownership.has_work(site.group.replica):
+        await site.archiver.ownership.advance(site.group.replica)
+    site.archivers.clear()
+    return sites.place(place).objects
+
+
+@pytest.mark.parametrize("last", [1, 1 << 64])
+@on_sites
+async def test_a_forged_name_does_not_make_a_branch_without_objects_the_newest(sites, last):
+    site = await sites.begin(size=3)
+    await site.add_safely(1)
+    await site.lose_majority()
+    site.archiver.close()
+    await site.recover()
+    site.archivers.clear()
+    objects = await open_without_objects(site, sites, "a")
+    branch = site.archive.branch
+    objects[str(LogName(last, 1, 0, branch.incarnation))] = b"junk"
+    assert (await Archive(sites.place("a"), [public_key_of(KEY)]).catalog()).incarnation == branch.parent
+
+
+@on_sites
+async def test_old_objects_that_are_copied_to_a_new_place_are_not_its_archive(sites):
+    site = await sites.begin()
+    await site.add_safely(1)
+    early = {name: sites.place("a").objects[name] for name in sites.objects("a", "log")}
+    await site.add_safely(2)
+    (await open_without_objects(site, sites, "b")).update(early)
+    assert await (await (await sites.restore("a", "c", supersede=True)).online()).total() == 3
+
+
+@on_sites
+async def test_nothing_is_safe_while_an_invalid_object_has_the_name_of_the_branch(sites):
+    bucket = sites.place("a")
+    bucket.on_create = lambda name, _data: name.endswith("/branch") and bucket.objects.setdefault(name, b"junk")
+    site = await sites.begin()
+    with pytest.raises(TimeoutError):
+        await site.add_safely(1, timeout=5)
+    assert "branch is damaged" in str(site.archiver.problem)

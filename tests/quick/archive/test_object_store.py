@@ -38,3 +38,15 @@ async def test_a_key_that_was_given_instead_of_its_path_is_not_shown(name, is_fi
         monkeypatch.setenv(name, key)
     message = await failure("gs://backups/eth", tmp_path, {name: key} if is_file else {})
     assert "service account file" in message and "the secret" not in message
+
+
+async def test_files_in_subfolders_are_not_listed(tmp_path):
+    bucket = ObjectStoreBucket(tmp_path.as_uri())
+    for name in ("a/log/1", "a/log/x/2", "a/log/a/log/3"):
+        await bucket.create(name, b"")
+    assert (await bucket.names("a/log"), await bucket.folders()) == (["a/log/1"], ["a"])
+
+
+def test_an_invalid_url_of_a_fence_does_not_end_the_node():
+    with pytest.raises(ArchiveError, match="invalid URL"):
+        ObjectStoreBucket("s3://backups/eth").at("s3://a\u2100b")

@@ -324,6 +324,16 @@ async def test_a_group_does_not_return_to_a_place_that_it_has_left(sites):
 
 
 @on_sites
+async def test_a_group_can_change_its_place_and_key_before_it_has_opened_its_branch(sites):
+    await (await sites.begin()).add_safely(1)
+    site = await sites.restore("a", "b")
+    site.configure("c", OTHER_KEY)
+    await (await site.online()).add_safely(2)
+    assert site.archive.position.url == "memory://c"
+    assert b"memory://c" in sites.place("b").objects["fences/000002"]
+
+
+@on_sites
 async def test_a_place_that_is_gone_must_be_abandoned(sites):
     site = await sites.begin()
     await site.add_safely(1)

@@ -51,7 +51,7 @@ class Venue(Members):
         self.archiver: Archiver | None = None
         self.feeds: dict[str, Feeds] = {}
         self._feed_options = FeedOptions(retained, mark_every=0.02)
-        self._options = self._options._replace(unarchived_entries=10_000, unarchived_bytes=1 << 20)
+        self.options = self.options._replace(unarchived_entries=10_000, unarchived_bytes=1 << 20)
         self._stack = stack
         self._port = free_ports(1)
         stack.push_async_callback(self.close)

@@ -142,7 +142,11 @@ def test_the_gateway_mounts_no_key_of_the_members_or_the_history() -> None:
 
 def test_the_history_can_read_the_archive_of_the_predecessor() -> None:
     old, new = ({"url": f"s3://{name}/eth", "secret": name} for name in ("old", "new"))
-    restored = {"archive": new, "bootstrap": {"restore": old}, "history": {"skipArchives": ["s3://a/b", "s3://c/d"]}}
+    restored = {
+        "archive": new,
+        "bootstrap": {"restore": {**old, "unverified": True}},
+        "history": {"skipArchives": ["s3://a/b", "s3://c/d"]},
+    }
     pod = addons.deployment(resources.group(merged(EXCHANGE, restored)), "history", "image")["spec"]["template"]["spec"]
     variables = {one["name"]: one.get("value") for one in pod["containers"][0]["env"]}
     secrets = {one["name"]: one["secret"]["secretName"] for one in pod["volumes"] if "secret" in one}

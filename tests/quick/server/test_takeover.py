@@ -75,6 +75,9 @@ async def test_a_planned_move_has_one_successor(sites: Sites) -> None:
             await old.undemote()
         assert raised.value.code == "fenced"
         await until(lambda: metrics_of(sites.first)["orderbook_archive_fenced"], "the fence to be found")
+    async with client_of(await sites.serve(sites.first.group, None)) as unconfigured:
+        with pytest.raises(ApiRejected, match="can't abandon"):
+            await unconfigured.abandon_archive("s3://first")
 
 
 async def test_a_promotion_without_the_end_of_the_archive_must_be_forced(sites: Sites) -> None:

@@ -132,6 +132,7 @@ class Site:
 
     async def lose_majority(self) -> None:
         """Cut the first member off when the archive is complete."""
+        await self.group.resign(SECONDS)  # an election would add an entry to the archive
         await asyncio.sleep(3)
         self.network.partition(["n0"], [member.identity.name for member in self.members[1:]])
         await eventually(lambda: self.group.leader is None)
