@@ -79,7 +79,10 @@ class ObjectStoreBucket:
     async def exists(self, name: str) -> bool:
         async with self._request() as store:
             try:
-                await store.head_async(self._path(name))
+                try:
+                    await store.head_async(self._path(name))
+                except (exceptions.GenericError, exceptions.PermissionDeniedError):  # only GET returns the reason
+                    await store.get_async(self._path(name))
             except FileNotFoundError:
                 return False
             return True

@@ -20,6 +20,7 @@ import logging
 from collections import Counter, deque
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
+from itertools import count
 from typing import NamedTuple
 
 import msgpack
@@ -128,8 +129,8 @@ class Archiver:
 
     @property
     def problem(self) -> ArchiveError | None:
-        """The present failure of this member, or None."""
-        return next(iter(self._problems.values()), None)
+        """The newest failure of this member that still lasts, or None."""
+        return next(reversed(self._problems.values()), None)
 
     def close(self) -> None:
         self._group.on_applied.remove(self._applied)
@@ -267,22 +268,19 @@ class Archiver:
 
     async def _watch_regularly(self) -> None:
         """Look for the fence while no objects are written, and let the member that writes them look for holes."""
-        rounds = 0
-        while True:
-            position = self._group.replica and self._group.replica.state.archive.position
+        for number in count(1):
+            before = self._group.replica and self._group.replica.state.archive.position
             await asyncio.sleep(self.options.interval)
             replica = self._group.replica
             if replica is None or not replica.is_online or not (branch := self.ownership.writable_branch(replica)):
+                self._set_problem("check", None)
                 self._set_problem("watch", None)
                 continue
-            rounds += 1
-            if (
-                rounds % HOLE_INTERVALS == 0
-                and not _turn(replica)
-                and _continues(replica.state.archive.position, branch)
-            ):
-                await self._attempt("check", self.check(contents=rounds % (HOLE_INTERVALS * HOLE_CHECKS) == 0))
-            if replica.state.archive.position == position:
+            if _turn(replica) or not _continues(replica.state.archive.position, branch):
+                self._set_problem("check", None)
+            elif number % HOLE_INTERVALS == 0 or "check" in self._problems:
+                await self._attempt("check", self.check(contents=number % (HOLE_INTERVALS * HOLE_CHECKS) == 0))
+            if replica.state.archive.position == before:
                 await self._attempt("watch", self.ownership.obey_fence(replica, branch))
             else:
                 self._set_problem("watch", None)

@@ -60,7 +60,8 @@ def of_alerts() -> Iterator[Query]:
     """Yield the alert queries, changed to return data even if the alert does not fire."""
     for rule in rules():
         if "alert" in rule:
-            yield Query(f"{rule['alert']} ({rule['labels']['severity']})", with_bool(rule["expr"]))
+            condition, *exception = rule["expr"].partition("unless on ")
+            yield Query(f"{rule['alert']} ({rule['labels']['severity']})", with_bool(condition) + "".join(exception))
 
 
 def of_records() -> Iterator[Query]:
