@@ -144,7 +144,7 @@ class Wallet:
                     )
         return conflicts
 
-    def _dismissed(self, reference: str) -> sqlite3.Row | None:
+    def _dismissed(self, reference: str) -> Any:
         return self._sql("SELECT * FROM journal WHERE reference = ? AND is_dismissed", [reference]).fetchone()
 
     def _record(
