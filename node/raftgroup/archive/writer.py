@@ -330,9 +330,10 @@ class Archiver:
                 self._set_problem("write", None)
             if not archive.cuts or branch is None:
                 since = monotonic()
-            elif monotonic() - since >= patience * _turn(replica):  # noqa: SIM102
-                if not await self._attempt("write", self._write(replica, branch)):
-                    await asyncio.sleep(backoff.next())
+                continue
+            is_own_turn = monotonic() - since >= patience * _turn(replica)
+            if is_own_turn and not await self._attempt("write", self._write(replica, branch)):
+                await asyncio.sleep(backoff.next())
 
     async def _write(self, replica: Replica, branch: Branch) -> None:
         """Write the objects of the waiting cuts. This depends on no earlier attempt, so it may fail at any point."""
