@@ -92,7 +92,7 @@ class Wallet:
         if status.safe_index == 0:
             raise WrongGroup(f"{status.incarnation} is demoted, a standby or a copy, or has archived nothing yet")
         if status.incarnation != self._incarnation:
-            await self._go_back(client, status.incarnation, status.awaits_resume)
+            await self._go_back(client, status.incarnation, status.awaits_resume, status.horizon_ms)
         if status.safe_index >= self._mark[0]:
             self._sql("UPDATE progress SET safe = :number WHERE safe != :number", {"number": self._mark[1]})
             self._mark = (status.applied, self._sent)
@@ -104,16 +104,18 @@ class Wallet:
         rejected = self._sql("SELECT reference, problem FROM journal WHERE problem NOT NULL AND NOT is_dismissed")
         return Report(status.incarnation, status.awaits_resume, conflicts | dict(rejected.fetchall()))
 
-    async def _go_back(self, client: AsyncClient, incarnation: str, awaits_resume: bool) -> None:
+    async def _go_back(self, client: AsyncClient, incarnation: str, awaits_resume: bool, horizon_ms: int) -> None:
         """Continue after the newest safe record that the group has. Only a takeover outside of the law lacks any."""
-        query = "SELECT * FROM journal WHERE number <= (SELECT safe FROM progress) AND NOT is_dismissed"
-        row, number = None, 0
-        for row in self._sql(f"{query} ORDER BY number DESC"):
+        (safe,) = self._sql("SELECT safe FROM progress").fetchone()
+        number = safe  # stays if the group has forgotten all these records
+        query = "SELECT * FROM journal WHERE number <= ? AND time_ms > ? AND NOT is_dismissed ORDER BY number DESC"
+        for row in self._sql(query, [safe, horizon_ms]):
             found = await client.transfer(row["reference"])
             if found and found.incarnation == incarnation and found.time_ms == row["time_ms"] and not found.withdrawal:
                 number = row["number"]
                 break
-        if row and not number and not awaits_resume:
+            number = 0
+        if safe and not number and not awaits_resume:
             raise WrongGroup(f"{incarnation} has no transfer of this wallet; check the addresses")
         logger.info("incarnation %s: repeating the journal after record %d", incarnation, number)
         self._incarnation, self._sent, self._mark = incarnation, number, (0, number)

@@ -501,6 +501,7 @@ class GroupResponse(f.Document):
     awaits_resume: Annotated[
         bool, Field(description="after a takeover: no orders and no payouts until /v1/takeover/resume")
     ] = False
+    horizon_ms: Annotated[int, Field(description="time of the newest transfer whose reference is forgotten, or 0")] = 0
     engine: Annotated[Literal["compiled", "interpreted"], Field(description="form of this node's matching engine")]
     book_filled: Annotated[
         float, Field(description="used share of the memory for open orders; new orders are rejected from 1 on")

@@ -305,3 +305,14 @@ async def test_it_does_not_repeat_its_journal_in_an_unrelated_group(venue: Venue
     await venue.make_safe()
     with pytest.raises(WrongGroup, match="has no transfer of this wallet"):
         await venue.wallet.step(await new_client("staging"))
+
+
+async def test_it_continues_with_a_group_that_has_forgotten_all_its_records(venue: Venue) -> None:
+    await venue.credit("1", 100)
+    await venue.make_safe()
+    await venue.client.sleep(36 * DAY_MS / 1000)
+    await venue.client.deposit("bob", 1, "USDC")
+    assert await venue.client.transfer("bank:1") is None
+    venue.restart()
+    assert await venue.credit("2", 5, time_ms=venue.client.time_ms()) == Report("a", False, {})
+    assert await venue.balance() == (105, 0)

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from orderbook import ApiRejected
-from orderbook.book import Command, CommandResult, FindTransfer, Limits, Withdrawals
+from orderbook.book import Command, CommandResult, FindTransfer, Limits, References, Withdrawals
 from orderbook.client.backend import Document
 from orderbook.client.trading import AsyncTrading
 from orderbook.exchange import START_MS, _Engine
@@ -73,7 +73,8 @@ class MovableClient(AsyncTrading):
         group = self.group
         indexes = {"applied": len(group.entries), "safe_index": group.safe_index}
         awaits_resume = group.machine.query(Limits()).awaits_resume
-        return SimpleNamespace(incarnation=group.name, awaits_resume=awaits_resume, **indexes)
+        horizon_ms = group.machine.query(References()).horizon_ms
+        return SimpleNamespace(incarnation=group.name, awaits_resume=awaits_resume, horizon_ms=horizon_ms, **indexes)
 
 
 class _Forward:

@@ -12,6 +12,7 @@ from orderbook.book import (
     Limits,
     MemoryUsed,
     OrderCount,
+    References,
 )
 from orderbook.protocol import fields as f
 from orderbook.protocol.fields import NoParameters, Reading
@@ -72,7 +73,7 @@ async def get_group(call: Call[NoParameters, GroupReading, None]) -> Response:
     query = call.group.machine.query
     accounts = "none" if query(Assets()) is None else "spot"
     book = {"book_filled": round(query(MemoryUsed()), 3), "accounts": accounts, "engine": FORM}
-    book["awaits_resume"] = query(Limits()).awaits_resume
+    book |= {"awaits_resume": query(Limits()).awaits_resume, "horizon_ms": query(References()).horizon_ms}
     names = _names(call.node.names) if call.node.names is not None else {"name_refused": "", "name_conflicts": []}
     document = group_document(status) | book | security | names | archive_fields(call.group, call.node.archiver)
     return Response(document | {"nodes": call.node.nodes}, headers={INDEX_HEADER: str(status.applied)})

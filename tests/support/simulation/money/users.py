@@ -113,7 +113,8 @@ class Connection:
 
 def _status(group: GroupMember, limits: Any) -> SimpleNamespace:
     indexes = {"safe_index": group.safe_index, "applied": group.applied_index}
-    return SimpleNamespace(incarnation=group.identity.incarnation.hex(), awaits_resume=limits.awaits_resume, **indexes)
+    state = {"awaits_resume": limits.awaits_resume, "horizon_ms": group.machine.query(book.References()).horizon_ms}
+    return SimpleNamespace(incarnation=group.identity.incarnation.hex(), **state, **indexes)
 
 
 def _transfer(group: GroupMember, found: Any) -> Transfer | None:
