@@ -37,6 +37,16 @@ RESTART_SECONDS = 10.0  # time for the user to try the group without the node
 DEFAULT_PAIR = "ETH/USDC:tick=0.01:lot=0.001"
 
 Services = dict[str, list[str]]  # name: arguments of ``orderbook``
+NodeCount = Annotated[
+    int, typer.Option(help="Number of nodes. It can't be changed for an existing --dir.", min=1, max=99)
+]
+Directory = Annotated[Path, typer.Option("--dir", metavar="DIR", help="Directory for logs and data.")]
+FirstPort = Annotated[
+    int,
+    typer.Option(
+        help="Client port of node-1; the next nodes use the next ports. 0 selects free ones.", min=0, max=65500
+    ),
+]
 PopulationSize = Annotated[
     int | None,
     typer.Option(
@@ -60,21 +70,12 @@ GatewayPort = Annotated[int, typer.Option(help="Port of the gateway. 0 selects a
 
 
 def local(
-    nodes: Annotated[
-        int, typer.Option(help="Number of nodes. It can't be changed for an existing --dir.", min=1, max=99)
-    ] = 3,
-    directory: Annotated[Path, typer.Option("--dir", metavar="DIR", help="Directory for logs and data.")] = Path(
-        "orderbook-data"
-    ),
+    nodes: NodeCount = 3,
+    directory: Directory = Path("orderbook-data"),
     pair: PairsOption = None,
     accounts: AccountsOption = None,
     asset: AssetsOption = None,
-    port: Annotated[
-        int,
-        typer.Option(
-            help="Client port of node-1; the next nodes use the next ports. 0 selects free ones.", min=0, max=65500
-        ),
-    ] = 8443,
+    port: FirstPort = 8443,
     auth: Annotated[str | None, typer.Option(metavar="none", help="Required: every client is an admin.")] = None,
     tls: Annotated[bool, typer.Option("--tls", help="Use TLS with generated certificates.")] = False,
     archive: ArchiveUrl = None,
@@ -98,13 +99,7 @@ def local(
     if auth != "none":
         typer.echo("Error: add --auth none; docs/security.md shows how to start a node with tokens", err=True)
         raise typer.Exit(EXIT_USAGE)
-    found = sorted(path.name for path in directory.glob("node-*")) if directory.is_dir() else []
-    if found and len(found) != nodes:
-        typer.echo(
-            f"Error: {directory} has the data of {len(found)} nodes, not {nodes}; add --nodes {len(found)}",
-            err=True,
-        )
-        raise typer.Exit(EXIT_USAGE)
+    exists = _has_group(directory, nodes)
     if gateway and (no_history or standby or accounts == "none"):
         raise typer.BadParameter("--gateway can't be combined with --no-history, --standby or --accounts none")
     services: Services = {}
@@ -116,13 +111,22 @@ def local(
     make_output_optional()  # a closed pipe must not stop the group
     if FORM == "interpreted":
         typer.echo(f"warning: {INTERPRETED}", err=True)
-    if found:
+    if exists:
         typer.echo(f"continuing the group in {directory}; to start a new one or change --accounts, use another --dir")
     if archive is not None:
         environment |= _archive(archive, directory)
     spot_port = gateway_port if gateway else None
     running = _run(directory, nodes, pairs, port, environment, services, spot_port, tls=tls, history=not no_history)
     raise typer.Exit(asyncio.run(running))
+
+
+def _has_group(directory: Path, nodes: int) -> bool:
+    """Return whether the directory has the data of a group. Exit if that group has another size."""
+    found = len(list(directory.glob("node-*"))) if directory.is_dir() else 0
+    if found not in (0, nodes):
+        typer.echo(f"Error: {directory} has the data of {found} nodes, not {nodes}; add --nodes {found}", err=True)
+        raise typer.Exit(EXIT_USAGE)
+    return found > 0
 
 
 def _bootstrap(archive: str | None, standby: str | None, restore: str | None, keys: list[str]) -> dict[str, str]:

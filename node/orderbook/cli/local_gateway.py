@@ -16,7 +16,7 @@ from orderbook.book import Assets
 from orderbook.book.constants import MAX_AMOUNT
 from orderbook.client.async_client import AsyncClient
 from orderbook.server.local_group import START_SECONDS, LocalGroup, NodeDied, last_lines
-from orderbook.server.local_tls import write_private
+from orderbook.server.local_tls import CERTIFICATE_FILE, KEY_FILE, write_private
 
 KEYS_FILE = "keys.toml"
 TRADER = "admin"  # the web page and the commands act under this name too, so they show the program's orders
@@ -30,8 +30,10 @@ async def start_gateway(group: LocalGroup, directory: Path, port: int) -> None:
     if not file.exists():
         key = f'key = "{secrets.token_hex(16)}"\nsecret = "{secrets.token_hex(32)}"'
         write_private(file, f'[[keys]]\n{key}\ntrader = "{TRADER}"\nrights = ["read", "trade"]\n')
-    url, probe_port = f"http://127.0.0.1:{port}", group.reserve_port()
+    probe_port = group.reserve_port()
     options = [f"--keys={file}", f"--port={port}", f"--probe-port={probe_port}"]
+    if group.ca is not None:
+        options += [f"--tls-cert={group.ca.with_name(CERTIFICATE_FILE)}", f"--tls-key={group.ca.with_name(KEY_FILE)}"]
     gateway = await group.start_service("gateway", ["gateway", "spot-api", *options])
     async with group.http_session() as http:
         while not await _is_ready(http, probe_port):
@@ -40,7 +42,9 @@ async def start_gateway(group: LocalGroup, directory: Path, port: int) -> None:
             await asyncio.sleep(_POLL_SECONDS)
         async with AsyncClient(group.addresses(), trader=TRADER, patience=START_SECONDS, http=http) as client:
             await _fund(client)
-    typer.echo(f"gateway: {url}, probes http://127.0.0.1:{probe_port}, keys in {file}")
+    typer.echo(f"gateway: {group.url(port)}, probes http://127.0.0.1:{probe_port}, keys in {file}")
+    if group.ca is not None:
+        typer.echo(f"trading programs must trust the CA in {group.ca}")
     for found in Keys.parse(file.read_text()):
         if found.trader == TRADER and found.secret:
             typer.echo(f"export API_KEY={found.key} API_SECRET={found.secret}")

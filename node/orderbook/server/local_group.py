@@ -123,9 +123,9 @@ class LocalGroup:
         for node in self.nodes:  # before the first start, since other commands count the directories
             node.directory.mkdir(parents=True, exist_ok=True)
         down = [node for node in self.nodes if not node.running]
-        self._environment["ORDERBOOK_PAGE__NODES"] = ",".join(map(self._url, self._client_ports))
+        self._environment["ORDERBOOK_PAGE__NODES"] = ",".join(map(self.url, self._client_ports))
         if self._history_port:
-            self._environment["ORDERBOOK_HISTORY__URL"] = self._url(self._history_port)
+            self._environment["ORDERBOOK_HISTORY__URL"] = self.url(self._history_port)
             self._environment.setdefault("ORDERBOOK_DATABASE", str(self._root / "history.sqlite"))
         if self._certificates is not None:
             if len(down) == len(self.nodes):
@@ -142,7 +142,8 @@ class LocalGroup:
         if self._history_port and not ("history" in self.services and self.services["history"].running):
             await self.start_service("history", ["history", "--port", str(self._history_port), "--probe-port", "0"])
 
-    def _url(self, port: int) -> str:
+    def url(self, port: int) -> str:
+        """Return the URL of a port that uses TLS if the group does."""
         return f"{'http' if self._certificates is None else 'https'}://127.0.0.1:{port}"
 
     async def start_node(self, node: NodeProcess) -> None:

@@ -10,6 +10,7 @@ from unittest.mock import Mock
 import pytest
 
 from orderbook.addons.binance import errors, new_orders
+from orderbook.addons.binance.endpoints import ENDPOINTS
 from orderbook.addons.binance.errors import SpotError
 from orderbook.addons.binance.keys import Keys, check_timestamp
 from orderbook.addons.binance.parameters import Parameters
@@ -22,7 +23,7 @@ from orderbook.protocol.tokens import TokenKeys, private_pem
 from raftgroup.roles import Role
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
 from support.gateway.spot_client import SECRET, key_entry
-from support.gateway.symbols import PAIR, SYMBOL
+from support.gateway.symbols import PAIR, SYMBOL, SYMBOLS
 from support.server.tokens import Minter
 
 LIMIT = "side=BUY&type=LIMIT&timeInForce=GTC&quantity=1&price=100"
@@ -104,6 +105,13 @@ def test_numbers_are_exact_and_have_no_exponent_in_any_decimal_context() -> None
         assert symbol.value(10**30 + 1) == f"{10**24}.000001000000000000"
         assert symbol.average_price(Fraction(1001, 2)) == "0.000002502"
         assert symbol.read_price(Parameters({"price": "0.000617285"}), "price") == 123_457
+
+
+@pytest.mark.parametrize(("query", "assets"), [("", ["ETH", "USDC"]), ("asset=ETH", ["ETH"])])
+async def test_the_details_of_assets_that_xchange_needs_to_start(query: str, assets: list[str]) -> None:
+    [endpoint] = [one for one in ENDPOINTS if one.route == "GET /sapi/v1/asset/assetDetail"]
+    details = await endpoint.handler(Mock(parameters=Parameters.parse(query), venue=Mock(symbols=SYMBOLS)))
+    assert {asset: one["withdrawStatus"] for asset, one in details.items()} == dict.fromkeys(assets, False)
 
 
 def test_a_rejection_by_the_book_keeps_its_details() -> None:

@@ -8,10 +8,12 @@ from typing import Any
 from unittest.mock import AsyncMock, MagicMock, Mock, patch
 
 import pytest
-from aiohttp import web
+from aiohttp import WSMsgType, web
+from aiohttp.test_utils import RawTestServer, TestClient
 from msgspec.json import decode
 from prometheus_client import CollectorRegistry
 
+from orderbook.addons.binance import sockets
 from orderbook.addons.binance.endpoints import ENDPOINTS, Dispatcher, Request
 from orderbook.addons.binance.errors import SpotError
 from orderbook.addons.binance.keys import Keys
@@ -67,6 +69,19 @@ async def test_a_slow_reader_is_disconnected_instead_of_missing_a_message() -> N
     await socket.serve(AsyncMock())
     assert response.send_frame.await_count == 3
     assert response.close.await_args.kwargs["message"] == b"the client reads too slowly"
+
+
+async def test_a_quiet_socket_is_pinged_well_within_the_timeout_of_nginx(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert 2 * sockets.PING_SECONDS < 60
+    monkeypatch.setattr(sockets, "PING_SECONDS", 0.001)
+
+    async def serve(request: web.Request) -> web.StreamResponse:
+        socket = ClientSocket(request, QueueTotal())
+        await socket.serve(AsyncMock())
+        return socket.response
+
+    async with TestClient(RawTestServer(serve)) as http, http.ws_connect("/", autoping=False) as client:
+        assert [(await client.receive()).type for _ in range(5)] == [WSMsgType.PING] * 5  # a late pong is tolerated
 
 
 def test_slow_readers_without_a_key_share_a_limit() -> None:

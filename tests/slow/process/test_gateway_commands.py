@@ -8,7 +8,9 @@ from pathlib import Path
 from typing import Any
 
 import aiohttp
+import pytest
 
+from orderbook.client.credentials import trusting
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.client.json_api import ApiClient
 from support.gateway.spot_client import SpotClient, check
@@ -23,15 +25,18 @@ async def answered(client: SpotClient, route: str, **parameters: Any) -> Any:
             return answer
 
 
-async def test_local_prints_a_funded_key_that_sees_only_its_own_orders(tmp_path: Path) -> None:
+@pytest.mark.parametrize("tls", [False, True], ids=["plain", "tls"])
+async def test_local_prints_a_funded_key_that_sees_only_its_own_orders(tmp_path: Path, tls: bool) -> None:
     """The gateway is an admin of this group, so the group does not separate the traders for it."""
-    options = ("--auth=none", "--nodes=1", "--port=0", "--gateway", "--gateway-port=0")
+    options = ("--auth=none", "--nodes=1", "--port=0", "--gateway", "--gateway-port=0", *["--tls"] * tls)
     process = await start_command("local", "--dir", tmp_path, *options)
     try:
         assert process.stdout is not None
         output = (await process.stdout.readuntil(b"API_SECRET=") + await process.stdout.readline()).decode()
         node, url, key, secret = re.findall(r"(?:NODES=|gateway: |API_KEY=|API_SECRET=)([^\s,]+)", output)
-        async with aiohttp.ClientSession() as http:
+        assert url.startswith("https:") == tls
+        trust = trusting(Path(re.findall(r"trust the CA in (.+)", output)[0])) if tls else True
+        async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(ssl=trust)) as http:
             client = SpotClient(http, url, "ETHUSDC", key, secret)
             check((await answered(client, "GET account"))["balances"][0], asset="ETH", free="1000000.00000000")
             listen_key = (await client("POST userDataStream"))["listenKey"]

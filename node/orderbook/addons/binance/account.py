@@ -117,6 +117,13 @@ async def trade_fees(call: Call) -> list[Document]:
     ]
 
 
+async def asset_details(call: Call) -> Document:
+    """Return that no asset can be deposited or withdrawn through the gateway. XChange needs this to start."""
+    closed = {"depositStatus": False, "withdrawStatus": False, "minWithdrawAmount": "0", "withdrawFee": "0"}
+    wanted = call.parameters.text("asset", "")
+    return {asset: closed for asset in call.venue.symbols.units if wanted in ("", asset)}
+
+
 async def listen_key(call: Call) -> Document:
     return {"listenKey": call.key.listen_key}
 

@@ -71,6 +71,7 @@ ENDPOINTS = (
     Endpoint("GET /api/v3/myTrades", "myTrades", account.trades, 5, "read"),
     Endpoint("GET /api/v3/account", "account.status", account.status, 20, "read"),
     Endpoint("GET /api/v3/account/commission", "account.commission", account.commission, 20, "read"),
+    Endpoint("GET /sapi/v1/asset/assetDetail", "", account.asset_details, 1, "read"),
     Endpoint("GET /sapi/v1/asset/tradeFee", "", account.trade_fees, 1, "read"),
     Endpoint("POST /api/v3/userDataStream", "userDataStream.start", account.listen_key, 2, "key"),
     Endpoint("PUT /api/v3/userDataStream", "userDataStream.ping", account.check_listen_key, 2, "key"),

@@ -21,7 +21,8 @@ MAX_QUEUED_BYTES = 4 << 20
 MAX_TOTAL_BYTES = 16 << 20
 SHORT_QUEUE_BYTES = 16 << 10
 MAX_SUBSCRIPTIONS = 1024
-PING_SECONDS = 60.0  # the pong is due after half of it, which is longer than a request can take
+PING_SECONDS = 20.0  # as at Binance; proxies such as nginx close a connection that is quiet for 60 s
+SILENCE_SECONDS = 60.0  # aiohttp then pings once more, and disconnects the client after half of this time
 
 
 @dataclass
@@ -37,7 +38,7 @@ class ClientSocket:
     def __init__(self, request: web.Request, total: QueueTotal) -> None:
         self.request = request
         self.keys: dict[str, ApiKey] = {}
-        self.response = web.WebSocketResponse(max_msg_size=MAX_MESSAGE_BYTES, heartbeat=PING_SECONDS, compress=False)
+        self.response = web.WebSocketResponse(max_msg_size=MAX_MESSAGE_BYTES, heartbeat=SILENCE_SECONDS, compress=False)
         if not self.response.can_prepare(request):
             raise SpotError(Code.UNSUPPORTED, "this path requires a WebSocket", 426)
         self._queue: asyncio.Queue[bytes | None] = asyncio.Queue()
@@ -79,7 +80,7 @@ class ClientSocket:
             await self._read(answer)
 
     async def _read(self, answer: Callable[[str], Awaitable[bytes]]) -> None:
-        writing = asyncio.create_task(self._write())
+        writing, pinging = asyncio.create_task(self._write()), asyncio.create_task(self._ping())
         try:
             async for message in self.response:
                 if message.type is not WSMsgType.TEXT:
@@ -87,8 +88,16 @@ class ClientSocket:
                 elif not self._close_reason:
                     self.send(await answer(message.data))
         finally:
+            pinging.cancel()
             self.close("closed")
             await writing
+
+    async def _ping(self) -> None:
+        """Ping at fixed times. aiohttp alone pings only a silent client, and gives it half that time for the pong."""
+        with suppress(ConnectionError):  # the reading side ends too
+            while True:
+                await asyncio.sleep(PING_SECONDS)
+                await self.response.ping()
 
     async def _write(self) -> None:
         with suppress(ConnectionError):  # the reading side ends too
