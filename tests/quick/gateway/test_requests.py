@@ -30,7 +30,10 @@ LIMIT = "side=BUY&type=LIMIT&timeInForce=GTC&quantity=1&price=100"
 
 
 def translated(query: str, form: str = "") -> Order:
-    parameters = Parameters.parse(query, form)
+    replaced = {term.partition("=")[0] for term in query.split("&")}
+    parameters = Parameters.parse(
+        query, "&".join(term for term in form.split("&") if term.partition("=")[0] not in replaced)
+    )
     order = new_orders.new_order(parameters, SYMBOL, "alice", "id")
     parameters.reject_unread()
     return order

@@ -100,7 +100,9 @@ def test_slow_readers_without_a_key_share_a_limit() -> None:
 
 async def test_a_key_that_is_removed_during_an_earlier_subscription_gets_no_stream() -> None:
     dispatcher = Mock(keys=Keys.parse(key_entry("alice") + key_entry("bob")))
-    request = Mock(path="/stream", query={"streams": "/".join(key.listen_key for key in dispatcher.keys)})
+    request = Mock(
+        path="/stream", query={"streams": "/".join(key.listen_key for key in dispatcher.keys)}, match_info={}
+    )
 
     async def remove_bob(*_arguments: Any) -> None:
         dispatcher.keys = Keys.parse(key_entry("alice"))

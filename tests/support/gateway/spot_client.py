@@ -15,6 +15,7 @@ from yarl import URL
 from orderbook.protocol.tokens import read_private_key
 
 SECRET = "the secret of the tests"
+_WITHOUT_SYMBOL = ("ping", "time", "account", "userDataStream", "openOrderList", "allOrderList", "rateLimit/order")
 
 
 def key_of(name: str) -> str:
@@ -32,7 +33,7 @@ def key_entry(trader: str, name: str = "", rights: str = "read trade", private_k
 
 
 def stamped(**parameters: Any) -> dict[str, Any]:
-    return {"timestamp": time.time_ns() // 10**6, "recvWindow": 60_000} | parameters
+    return {"timestamp": time.time_ns() // 1000, "recvWindow": 60_000} | parameters
 
 
 def signature(payload: str, secret: str = SECRET) -> str:
@@ -51,7 +52,8 @@ class SpotClient:
 
     async def __call__(self, route: str, **parameters: Any) -> Any:
         method, path = route.split()
-        query = urlencode(stamped(**{"symbol": self._symbol} | parameters))
+        symbol = {} if path in _WITHOUT_SYMBOL or route == "GET orderList" else {"symbol": self._symbol}
+        query = urlencode(stamped(**symbol | parameters))
         url = URL(f"{self._url}/api/v3/{path}?{query}&signature={signature(query, self.secret)}", encoded=True)
         async with self._http.request(method, url, headers={"X-MBX-APIKEY": self.key}) as response:
             self.status, self.headers = response.status, response.headers

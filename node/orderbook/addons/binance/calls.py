@@ -17,13 +17,17 @@ from orderbook.client.errors import CommandRejected
 
 
 class Call(NamedTuple):
-    """A request that has passed authentication and rate limits. ``caller`` is None at a public endpoint."""
+    """A request that has passed authentication and rate limits. ``caller`` is None at a public endpoint.
+
+    ``default_id`` is a client order id for an order without one. A replay of a signed request has the same.
+    """
 
     parameters: Parameters
     caller: ApiKey | None
     venue: Venue
     market: Market
     rate_limits: list[Document]
+    default_id: str
 
     @property
     def key(self) -> ApiKey:
@@ -36,6 +40,7 @@ class Call(NamedTuple):
 
     async def execute(self, command: Command) -> CommandResult[int]:
         """Execute a command under a new idempotency key. Raises CommandRejected, with a result in ticks and lots."""
+        self.parameters.reject_unread()
         result: CommandResult[Any] = await self.client.execute(command, key=secrets.token_hex(16))
         if result.rejected:
             raise CommandRejected(result)
@@ -59,9 +64,10 @@ class Call(NamedTuple):
 
     def page(self, first_id: str | None = None) -> Document:
         """Return the parameters that select rows of the history. ``first_id`` names the one with the lowest id."""
+        given = self.parameters
         return {
-            "from_id": self.parameters.optional_integer(first_id) if first_id else None,
-            "start_ms": self.parameters.optional_integer("startTime"),
-            "end_ms": self.parameters.optional_integer("endTime"),
-            "limit": self.parameters.limit(),
+            "from_id": given.optional_integer(first_id) if first_id else None,
+            "start_ms": given.time_ms("startTime", round_up=True) if "startTime" in given else None,
+            "end_ms": given.time_ms("endTime") if "endTime" in given else None,
+            "limit": given.limit(),
         }

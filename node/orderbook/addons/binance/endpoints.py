@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import secrets
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Literal, NamedTuple
 
@@ -117,13 +118,13 @@ class Dispatcher:
         client = _anonymous(request.http)
         try:
             try:
-                key = self._authenticate(endpoint, request, now)
+                key, default_id = self._authenticate(endpoint, request, now)
                 if key is not None and endpoint.access != "key":
                     client = f"trader {key.trader}"
             finally:  # a failed attempt counts for the address, so that it cannot use up a trader's limit
                 self._weight.charge(client, endpoint.weight, now)
             self._orders.charge(client, endpoint.orders, now)
-            result = await self._handle(endpoint, request.parameters, key)
+            result = await self._handle(endpoint, request.parameters, key, default_id)
         except SpotError as error:
             result = error
         status = result.status if isinstance(result, SpotError) else 200
@@ -144,30 +145,37 @@ class Dispatcher:
             return limited
         return error
 
-    async def _handle(self, endpoint: Endpoint, parameters: Parameters, key: ApiKey | None) -> Any:
+    async def _handle(self, endpoint: Endpoint, parameters: Parameters, key: ApiKey | None, default_id: str) -> Any:
         limits = [self._weight.document, self._orders.document]
         try:
-            return await endpoint.handler(Call(parameters, key, self._venue, self._market, limits))
+            result = await endpoint.handler(Call(parameters, key, self._venue, self._market, limits, default_id))
         except GroupError as error:
             translated = translate(error)
             if translated.status >= 500:
                 logger.warning("%s failed: %s", endpoint.method or endpoint.route, error)
             raise translated from error
+        parameters.reject_unread()  # for a query; ``Call.execute`` does it before a command
+        return result
 
-    def _authenticate(self, endpoint: Endpoint, request: Request, now_ms: int) -> ApiKey | None:
-        if endpoint.access == "public":
-            return None
+    def _authenticate(self, endpoint: Endpoint, request: Request, now_ms: int) -> tuple[ApiKey | None, str]:
+        """Return the caller and ``Call.default_id``. A signature and a timestamp are checked even if not required."""
+        parameters, needs_signature = request.parameters, endpoint.access in ("read", "trade")
         session = request.session if request.key_name is None else None
+        default_id = secrets.token_hex(11)
+        if "signature" in parameters or (needs_signature and session is None):
+            key, signature = session or self.keys.named(request.key_name), parameters.text("signature")
+            signed = next((payload for payload in request.payloads if key.has_signed(payload, signature)), None)
+            if signed is None:
+                raise SpotError(Code.INVALID_SIGNATURE, "the signature does not match the request and the API key")
+            default_id = key.id_of(signed)
+        if "timestamp" in parameters or needs_signature:
+            check_timestamp(parameters, now_ms)
+        if endpoint.access == "public":
+            return None, default_id
         key = session or self.keys.named(request.key_name)
-        if endpoint.access != "key":
-            if session is None:
-                signature = request.parameters.text("signature")
-                if not any(key.has_signed(payload, signature) for payload in request.payloads):
-                    raise SpotError(Code.INVALID_SIGNATURE, "the signature does not match the request and the API key")
-            check_timestamp(request.parameters, now_ms)
         key.require("trade" if endpoint.access == "trade" else "read")
         mark_authenticated(request.http, key.trader)
-        return key
+        return key, default_id
 
 
 def _anonymous(request: web.Request) -> str:

@@ -45,12 +45,16 @@ class Code(IntEnum):
     INVALID_SIDE = -1117
     INVALID_INTERVAL = -1120
     UNKNOWN_SYMBOL = -1121
+    INVALID_SYMBOL_STATUS = -1122
     UNKNOWN_LISTEN_KEY = -1125
     INVALID_PARAMETER = -1130
     INVALID_WINDOW = -1131
     INVALID_JSON = -1135
+    INVALID_TICKER_TYPE = -1139
     INVALID_LIST_TYPE = -1158
     TOO_MANY_SUBSCRIPTIONS = -1191
+    INVALID_TIME_UNIT = -1194
+    OTHER_SYMBOL_STATUS = -1220
     ORDER_REJECTED = -2010
     CANCEL_REJECTED = -2011
     UNKNOWN_ORDER = -2013
@@ -59,6 +63,32 @@ class Code(IntEnum):
     REPLACE_PARTLY_FAILED = -2021
     REPLACE_FAILED = -2022
     ORDER_ARCHIVED = -2026
+    UNKNOWN_SUBSCRIPTION = -2036
+
+
+# Clients search a message for Binance's wording, so it comes before the details.
+_WORDING = {
+    Code.NOT_LOGGED_ON: "You are not authorized to execute this request.",
+    Code.TOO_MANY_REQUESTS: "Too much request weight used.",
+    Code.OUTCOME_UNKNOWN: "Send status unknown; execution status unknown.",
+    Code.TOO_MANY_ORDERS: "Too many new orders.",
+    Code.UNSUPPORTED: "This operation is not supported.",
+    Code.INVALID_SIGNATURE: "Signature for this request is not valid.",
+    Code.MALFORMED_PARAMETER: "Illegal characters found in a parameter.",
+    Code.REPEATED_PARAMETER: "Duplicate values for a parameter detected.",
+    Code.MISSING_PARAMETER: "A mandatory parameter was not sent, was empty/null, or malformed.",
+    Code.UNREAD_PARAMETER: "Not all sent parameters were read.",
+    Code.INVALID_TIME_IN_FORCE: "Invalid timeInForce.",
+    Code.INVALID_TYPE: "Invalid orderType.",
+    Code.INVALID_SIDE: "Invalid side.",
+    Code.INVALID_INTERVAL: "Invalid interval.",
+    Code.UNKNOWN_SYMBOL: "Invalid symbol.",
+    Code.UNKNOWN_LISTEN_KEY: "This listenKey does not exist.",
+    Code.KEY_MISSING: "API-key format invalid.",
+    Code.KEY_REJECTED: "Invalid API-key, IP, or permissions for action.",
+    Code.REPLACE_PARTLY_FAILED: "Order cancel-replace partially failed.",
+    Code.REPLACE_FAILED: "Order cancel-replace failed.",
+}
 
 
 class SpotError(Exception):
@@ -72,7 +102,8 @@ class SpotError(Exception):
         self.retry_ms = retry_ms
 
     def document(self) -> Document:
-        return {"code": self.code.value, "msg": str(self)} | ({} if self.data is None else {"data": self.data})
+        message = f"{_WORDING[self.code]} ({self})" if self.code in _WORDING else str(self)
+        return {"code": self.code.value, "msg": message} | ({} if self.data is None else {"data": self.data})
 
 
 # Clients compare these texts to choose an exception, so they are a part of the protocol.

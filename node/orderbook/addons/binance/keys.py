@@ -30,6 +30,9 @@ from orderbook.protocol.tokens import subject_problem
 DEFAULT_WINDOW_MS = 5_000
 MAX_WINDOW_MS = 60_000
 MAX_AHEAD_MS = 1_000
+# Hummingbot corrects its clock only after these texts.
+_TOO_EARLY = "Timestamp for this request was 1000ms ahead of the server's time."
+_TOO_LATE = "Timestamp for this request is outside of the recvWindow."
 
 Right = Literal["read", "trade"]
 
@@ -82,6 +85,10 @@ class ApiKey(msgspec.Struct, forbid_unknown_fields=True, dict=True):
             return False
         return True
 
+    def id_of(self, payload: bytes) -> str:
+        """Return a client order id for a signed payload. The signature would not do: it has several spellings."""
+        return hmac.digest(f"id {self.secret or self.public_key}".encode(), payload, "sha256").hex()[:22]
+
     def require(self, right: Right) -> None:
         if right not in self.rights:
             raise SpotError(Code.KEY_REJECTED, f"the API key does not have the right {right!r}", 401)
@@ -131,8 +138,10 @@ def check_timestamp(parameters: Parameters, now_ms: int) -> None:
     window = parameters.decimal("recvWindow") if "recvWindow" in parameters else DEFAULT_WINDOW_MS
     if window > MAX_WINDOW_MS:
         raise SpotError(Code.INVALID_WINDOW, f"recvWindow must be at most {MAX_WINDOW_MS}")
-    age = now_ms - parameters.integer("timestamp")
+    age = now_ms - parameters.time_ms("timestamp")
     if age <= -MAX_AHEAD_MS:
-        raise SpotError(Code.INVALID_TIMESTAMP, f"timestamp is {-age} ms ahead of the gateway's clock")
+        raise SpotError(Code.INVALID_TIMESTAMP, f"{_TOO_EARLY} (it is {-age} ms ahead)")
     if age > window:
-        raise SpotError(Code.INVALID_TIMESTAMP, f"timestamp is {age} ms old, but recvWindow is {float(window):g}")
+        raise SpotError(
+            Code.INVALID_TIMESTAMP, f"{_TOO_LATE} (it is {age} ms old, and recvWindow is {float(window):g})"
+        )

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 from urllib.parse import quote
 
 from orderbook.addons.binance import summaries
 from orderbook.addons.binance.calls import Call
 from orderbook.addons.binance.errors import Code, SpotError
+from orderbook.addons.binance.symbols import Symbol
 from orderbook.client.backend import Document
 from orderbook.protocol.candles import DAY, HOUR, INTERVALS, MINUTE
 
@@ -17,6 +19,8 @@ _WINDOWS = {
     for unit, length, most in (("m", MINUTE, 59), ("h", HOUR, 23), ("d", DAY, 7))
     for count in range(1, most + 1)
 }
+_TIME_ZONE = re.compile(r"([+-]?)([0-9]{1,2})(?::([0-5][0-9]))?")
+_MINI_FIELDS = (*summaries.MINI_TICKER.values(), "openTime", "closeTime", "firstId", "lastId", "count")
 
 
 async def ping(call: Call) -> Document:
@@ -33,18 +37,22 @@ async def system_status(call: Call) -> Document:
 
 
 async def exchange_info(call: Call) -> Document:
+    symbols, permissions = _symbols(call), call.parameters.text("permissions", "SPOT")
+    if "SPOT" not in (call.parameters.names("permissions") if permissions.startswith("[") else [permissions]):
+        symbols = []
+    hidden: Document = {} if call.parameters.flag("showPermissionSets", default=True) else {"permissionSets": []}
     return {
         "timezone": "UTC",
         "serverTime": call.venue.runtime.wall_ms(),
         "rateLimits": call.rate_limits,
         "exchangeFilters": [],
-        "symbols": [symbol.document() for symbol in call.symbols()],
+        "symbols": [symbol.document() | hidden for symbol in symbols],
     }
 
 
 async def depth(call: Call) -> Document:
     """Return a snapshot. It is a strong read, so no gateway has sent a later update before the request."""
-    symbol = call.symbol()
+    (symbol,) = _with_status(call, [call.symbol()])
     parameters = {"depth": call.parameters.limit(100), "consistency": "strong"}
     book = await call.venue.client().request(
         "GET", f"/v1/book/{quote(symbol.pair)}", parameters
@@ -90,7 +98,9 @@ async def aggregate_trades(call: Call) -> list[Document]:
 async def klines(call: Call) -> list[list[Any]]:
     symbol = call.symbol()
     interval = call.parameters.choice("interval", INTERVALS, code=Code.INVALID_INTERVAL)
-    call.parameters.choice("timeZone", ("0",), "0")
+    shifted_ms = INTERVALS[interval].floor(call.venue.runtime.wall_ms()) - _utc_offset_ms(call)
+    if INTERVALS[interval].floor(shifted_ms) != shifted_ms:
+        raise SpotError(Code.INVALID_PARAMETER, "klines begin in UTC; leave out timeZone, or use a shorter interval")
     found = await call.venue.history("candles", {"pair": symbol.pair, "interval": interval, **call.page()})
     return [summaries.kline(symbol, candle) for candle in found]
 
@@ -104,25 +114,51 @@ async def ticker(call: Call) -> Document | list[Document]:
     window_ms = _WINDOWS.get(call.parameters.text("windowSize", "1d"))
     if window_ms is None:
         raise SpotError(Code.INVALID_PARAMETER, "windowSize must be 1m to 59m, 1h to 23h, or 1d to 7d")
-    return _one_or_all(call, await summaries.read_tickers(call.venue, call.market, call.symbols(), window_ms))
+    return await _tickers(call, window_ms)
 
 
 async def trading_day_ticker(call: Call) -> Document | list[Document]:
-    call.parameters.choice("timeZone", ("0",), "0")
-    window_ms = call.venue.runtime.wall_ms() % DAY
-    return _one_or_all(call, await summaries.read_tickers(call.venue, call.market, call.symbols(), window_ms))
+    return await _tickers(call, (call.venue.runtime.wall_ms() + _utc_offset_ms(call)) % DAY)
 
 
 async def price_ticker(call: Call) -> Document | list[Document]:
-    symbols = call.symbols()
+    symbols = _symbols(call)
     prices = await call.venue.last_prices()
     return _one_or_all(call, [{"symbol": one.name, "price": one.tick.text(prices[one.pair])} for one in symbols])
 
 
 async def book_ticker(call: Call) -> Document | list[Document]:
-    symbols = call.symbols()
+    symbols = _symbols(call)
     books = await call.market.live_books()
     return _one_or_all(call, [summaries.book_ticker(symbol, books) for symbol in symbols])
+
+
+async def _tickers(call: Call, window_ms: int) -> Document | list[Document]:
+    is_mini = call.parameters.choice("type", ("FULL", "MINI"), "FULL", Code.INVALID_TICKER_TYPE) == "MINI"
+    found = await summaries.read_tickers(call.venue, call.market, _symbols(call), window_ms)
+    return _one_or_all(call, [{name: one[name] for name in _MINI_FIELDS} for one in found] if is_mini else found)
+
+
+def _symbols(call: Call) -> list[Symbol]:
+    return _with_status(call, call.symbols())
+
+
+def _with_status(call: Call, symbols: list[Symbol]) -> list[Symbol]:
+    """Apply ``symbolStatus``. It is an error if the only requested symbol has another one."""
+    if "symbolStatus" not in call.parameters:
+        return symbols
+    status = call.parameters.choice("symbolStatus", ("TRADING", "HALT", "BREAK"), code=Code.INVALID_SYMBOL_STATUS)
+    if "symbol" in call.parameters and symbols[0].status != status:
+        raise SpotError(Code.OTHER_SYMBOL_STATUS, f"the status of {symbols[0].name} is {symbols[0].status}")
+    return [symbol for symbol in symbols if symbol.status == status]
+
+
+def _utc_offset_ms(call: Call) -> int:
+    if zone := _TIME_ZONE.fullmatch(call.parameters.text("timeZone", "0")):
+        offset_ms = (int(zone[2]) * HOUR + int(zone[3] or 0) * MINUTE) * (-1 if zone[1] == "-" else 1)
+        if -12 * HOUR <= offset_ms <= 14 * HOUR:
+            return offset_ms
+    raise SpotError(Code.INVALID_PARAMETER, "timeZone must be from -12:00 to +14:00, such as 8 or 05:45")
 
 
 def _one_or_all(call: Call, documents: list[Document]) -> Document | list[Document]:

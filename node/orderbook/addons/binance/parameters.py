@@ -1,13 +1,16 @@
 """The parameters of a request, from a query, a form or a message of the WebSocket API.
 
-Each method raises ``SpotError`` with the name of the parameter and what is allowed.
+Each method raises ``SpotError`` with the name of the parameter and what is allowed. A parameter that no method has read
+fails its request, so a handler must read all of them before it executes a command.
 """
 
 from __future__ import annotations
 
+import json
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from decimal import Decimal
+from typing import Any, TypeVar
 from urllib.parse import parse_qsl
 
 import msgspec
@@ -15,9 +18,31 @@ import msgspec
 from orderbook.addons.binance.errors import Code, SpotError
 from orderbook.book.constants import MAX_INTEGER
 
+_T = TypeVar("_T")
 _INTEGER = re.compile(r"[0-9]{1,16}")
 _DECIMAL = re.compile(r"[0-9]{1,20}(\.[0-9]{1,20})?")
 _CLIENT_ID = re.compile(r"[A-Za-z0-9.:/_-]{1,36}")
+_FIRST_MICROSECOND = 10**15  # a time with 16 digits is in microseconds
+
+
+def unique(pairs: Iterable[tuple[str, Any]]) -> dict[str, Any]:
+    """Return the values by name. Raises SpotError if a name is repeated."""
+    values: dict[str, Any] = {}
+    for name, value in pairs:
+        if name in values:
+            raise SpotError(Code.REPEATED_PARAMETER, f"{name!a:.50} is repeated")
+        values[name] = value
+    return values
+
+
+def decode_message(text: str, kind: type[_T]) -> _T:
+    """Decode a message of a WebSocket. Raises SpotError."""
+    try:
+        message = msgspec.json.decode(text, type=kind)
+        json.loads(text, object_pairs_hook=unique)  # msgspec keeps the last value of a repeated name
+    except (ValueError, RecursionError) as error:
+        raise SpotError(Code.INVALID_JSON, f"invalid request: {error}") from error
+    return message
 
 
 class Parameters:
@@ -29,22 +54,16 @@ class Parameters:
 
     @classmethod
     def parse(cls, query: str, form: str = "") -> Parameters:
-        """Parse a request. If both parts contain a parameter, the query applies."""
-        values: dict[str, str] = {}
-        for part in (form, query):
-            pairs = parse_qsl(part, keep_blank_values=True)
-            if len(dict(pairs)) < len(pairs):
-                raise SpotError(Code.REPEATED_PARAMETER, "a parameter is repeated")
-            values.update(pairs)
-        return cls(values)
+        return cls(unique(parse_qsl(f"{query}&{form}", keep_blank_values=True)))
 
     def __contains__(self, name: str) -> bool:
         return name in self._values
 
     def text(self, name: str, default: str | None = None) -> str:
+        """Return a value. It can be empty only if the default is."""
         self._unread.discard(name)
-        value = self._values.get(name) or default
-        if value is None:
+        value = self._values.get(name, default)
+        if value is None or (not value and default != ""):
             raise SpotError(Code.MISSING_PARAMETER, f"the parameter {name} is missing or empty")
         return value
 
@@ -56,8 +75,8 @@ class Parameters:
             raise SpotError(code, f"{name} must be one of {', '.join(allowed)}, not {value!a:.40}")
         return value
 
-    def flag(self, name: str) -> bool:
-        return self.choice(name, ("true", "false", "True", "False"), "false").lower() == "true"
+    def flag(self, name: str, *, default: bool = False) -> bool:
+        return self.choice(name, ("true", "false", "True", "False"), str(default)).lower() == "true"
 
     def integer(self, name: str) -> int:
         value = int(self._matching(name, _INTEGER, "a whole number of up to 16 digits"))
@@ -68,9 +87,16 @@ class Parameters:
     def optional_integer(self, name: str) -> int | None:
         return self.integer(name) if name in self else None
 
+    def time_ms(self, name: str, *, round_up: bool = False) -> int:
+        """Return a time that is given in milliseconds or in microseconds."""
+        time = self.integer(name)
+        return time if time < _FIRST_MICROSECOND else (time + 999 * round_up) // 1000
+
     def limit(self, default: int = 500, most: int = 1000) -> int:
         """Return the parameter ``limit``, reduced to ``most``."""
-        return min(self.optional_integer("limit") or default, most)
+        if (limit := self.optional_integer("limit")) == 0:
+            raise SpotError(Code.INVALID_PARAMETER, "limit must be at least 1")
+        return min(limit or default, most)
 
     def decimal(self, name: str) -> Decimal:
         return Decimal(self._matching(name, _DECIMAL, "a decimal number such as 12.5"))
@@ -85,7 +111,7 @@ class Parameters:
             raise SpotError(Code.MALFORMED_PARAMETER, f"{name} must be a JSON array of strings") from error
 
     def reject_unread(self) -> None:
-        """Reject the parameters that were not read, because an order must not be placed without one of its terms."""
+        """Reject the parameters that were not read: they may be terms of an order, or signed for another endpoint."""
         if self._unread:
             names = ", ".join(sorted(self._unread))
             raise SpotError(Code.UNREAD_PARAMETER, f"not supported in this request: {names!a:.200}")

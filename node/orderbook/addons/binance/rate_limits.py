@@ -24,7 +24,7 @@ class RateLimit:
         self, kind: Literal["REQUEST_WEIGHT", "ORDERS"], limit: int, units: int, unit: Literal["SECOND", "MINUTE"]
     ) -> None:
         self._code, header = _KINDS[kind]
-        self.header = f"{header}-{units}{unit[0]}"
+        self.headers = [f"{header}-{units}{unit[0]}"] + ([header] if kind == "REQUEST_WEIGHT" else [])
         self.document: dict[str, Any] = {"rateLimitType": kind, "interval": unit, "intervalNum": units, "limit": limit}
         self._limit = limit
         self._window_ms = units * _UNIT_MS[unit]

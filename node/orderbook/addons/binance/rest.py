@@ -12,10 +12,12 @@ from msgspec.json import encode
 
 from orderbook.addons.binance.endpoints import ENDPOINTS, Answer, Dispatcher, Endpoint, Request
 from orderbook.addons.binance.errors import Code, SpotError
-from orderbook.addons.binance.parameters import Parameters
+from orderbook.addons.binance.parameters import Parameters, unique
+from orderbook.addons.binance.time_units import in_microseconds, wants_microseconds
 from raftgroup.network.http_server import REQUEST_SECONDS, JsonResponse
 
 KEY_HEADER = "X-MBX-APIKEY"
+UNIT_HEADER = "X-MBX-TIME-UNIT"
 MAX_BODY_BYTES = 8 << 10
 
 
@@ -32,8 +34,12 @@ async def _serve(dispatcher: Dispatcher, endpoint: Endpoint, request: web.Reques
     if not (query + form).isascii():
         raise SpotError(Code.MALFORMED_PARAMETER, "characters outside of ASCII must be percent-encoded")
     payload = (_unsigned(query) + _unsigned(form)).encode()
-    parsed = Request(request, Parameters.parse(query, form), request.headers.get(KEY_HEADER), [payload])
-    return _response(await dispatcher.answer(endpoint, parsed))
+    named = ((name.upper(), value) for name, value in request.headers.items())
+    headers = Parameters(unique(header for header in named if header[0].startswith("X-MBX-")))
+    key_name, is_micro = headers.text(KEY_HEADER, "") or None, wants_microseconds(headers, UNIT_HEADER)
+    headers.reject_unread()
+    answer = await dispatcher.answer(endpoint, Request(request, Parameters.parse(query, form), key_name, [payload]))
+    return _response(answer, is_micro=is_micro)
 
 
 async def _form(request: web.Request) -> str:
@@ -50,13 +56,14 @@ def _unsigned(encoded: str) -> str:
     return "&".join(part for part in encoded.split("&") if not part.startswith("signature="))
 
 
-def _response(answer: Answer) -> web.StreamResponse:
-    headers = {limit.header: str(used) for limit, used in answer.usage.items()}
-    if not isinstance(answer.result, SpotError):
-        return JsonResponse(encode(answer.result), 200, headers)
-    if answer.result.retry_ms:
-        headers[hdrs.RETRY_AFTER] = str(math.ceil(answer.result.retry_ms / 1000))
-    return JsonResponse(encode(answer.result.document()), answer.result.status, headers)
+def _response(answer: Answer, *, is_micro: bool = False) -> web.StreamResponse:
+    headers = {name: str(used) for limit, used in answer.usage.items() for name in limit.headers}
+    body, status = answer.result, 200
+    if isinstance(body, SpotError):
+        if body.retry_ms:
+            headers[hdrs.RETRY_AFTER] = str(math.ceil(body.retry_ms / 1000))
+        body, status = body.document(), body.status
+    return JsonResponse(encode(in_microseconds(body) if is_micro else body), status, headers)
 
 
 @web.middleware
@@ -68,5 +75,7 @@ async def _errors(request: web.Request, handler: Handler) -> web.StreamResponse:
     except SpotError as error:
         return _response(Answer(error, {}))
     except web.HTTPClientError as error:
-        message = f"{request.method} {request.path!a:.100}: {error.reason.lower()}"
+        message = (
+            f"{request.method} {request.path!a:.100}: {error.reason.lower()}; see docs/clients.md for what is offered"
+        )
         return _response(Answer(SpotError(Code.UNSUPPORTED, message, error.status), {}))

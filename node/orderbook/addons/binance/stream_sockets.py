@@ -17,15 +17,17 @@ from orderbook.addons.binance import market, summaries
 from orderbook.addons.binance.endpoints import Dispatcher
 from orderbook.addons.binance.errors import Code, SpotError
 from orderbook.addons.binance.keys import ApiKey
+from orderbook.addons.binance.parameters import Parameters, decode_message, unique
 from orderbook.addons.binance.sockets import MAX_SUBSCRIPTIONS, ClientSocket
 from orderbook.addons.binance.streams import Streams, Subscriber
+from orderbook.addons.binance.time_units import wants_microseconds
 from orderbook.addons.binance.user_data import UserData
 from orderbook.addons.binance.venue import Venue
 
 _KINDS = market.STREAMS | summaries.STREAMS
 
 
-class _Message(msgspec.Struct):
+class _Message(msgspec.Struct, forbid_unknown_fields=True):
     method: str
     id: int | str | None = None
     params: tuple[str, ...] = ()
@@ -43,22 +45,23 @@ class StreamConnection:
         self._streams = streams
         self._user_data = user_data
         self._is_combined = socket.request.path.rstrip("/") == "/stream"
+        options = Parameters(unique(socket.request.query.items()))
+        self._first_names = f"{socket.request.match_info.get('names', '')}/{options.text('streams', '')}".split("/")
+        self._is_micro = wants_microseconds(options, "timeUnit")
+        options.reject_unread()
         self._subscriptions: dict[str, Callable[[], None]] = {}  # name: the function that ends it
 
     async def serve(self) -> None:
-        request = self._socket.request
-        names = (request.query.get("streams") or request.match_info.get("names", "")).split("/")
         try:
-            await self._subscribe([name for name in names if name and not name.isdecimal()])
+            await self._subscribe([name for name in self._first_names if name and not name.isdecimal()])
             await self._socket.serve(self._answer)
         finally:
             self._unsubscribe(list(self._subscriptions))
 
     async def _answer(self, text: str) -> bytes:
         try:
-            message = msgspec.json.decode(text, type=_Message)
-        except (ValueError, RecursionError) as error:
-            invalid = SpotError(Code.INVALID_JSON, f"invalid request: {error}")
+            message = decode_message(text, _Message)
+        except SpotError as invalid:
             rejection = self._dispatcher.reject(self._socket.request, invalid)
             return msgspec.json.encode({"error": rejection.document(), "id": None})
         try:
@@ -73,10 +76,10 @@ class StreamConnection:
                 await self._subscribe(message.params)
             case "UNSUBSCRIBE":
                 self._unsubscribe(message.params)
-            case "LIST_SUBSCRIPTIONS":
+            case "LIST_SUBSCRIPTIONS" if not message.params:
                 return list(self._subscriptions)
             case _:
-                raise SpotError(Code.UNSUPPORTED, "method must be SUBSCRIBE, UNSUBSCRIBE or LIST_SUBSCRIPTIONS")
+                raise SpotError(Code.UNSUPPORTED, "send SUBSCRIBE, UNSUBSCRIBE, or LIST_SUBSCRIPTIONS without params")
         return None
 
     async def _subscribe(self, names: Iterable[str]) -> None:
@@ -84,8 +87,8 @@ class StreamConnection:
         if len(self._subscriptions) + len(new) > MAX_SUBSCRIPTIONS:
             raise SpotError(Code.TOO_MANY_SUBSCRIPTIONS, f"a connection has at most {MAX_SUBSCRIPTIONS} streams")
         for name, key in new.items():
-            around = (f'{{"stream":"{name}","data":'.encode(), b"}") if self._is_combined else ()
-            subscriber = Subscriber(self._socket, *around)
+            around = (f'{{"stream":"{name}","data":'.encode(), b"}") if self._is_combined else (b"", b"")
+            subscriber = Subscriber(self._socket, *around, self._is_micro)
             if key is None:
                 self._streams.subscribe(name, subscriber)
                 self._subscriptions[name] = partial(self._streams.unsubscribe, name, subscriber)

@@ -8,15 +8,17 @@ from typing import Any
 from msgspec.json import encode
 
 from orderbook.addons.binance.sockets import ClientSocket
+from orderbook.addons.binance.time_units import in_microseconds
 
 
 @dataclass(frozen=True, eq=False)
 class Subscriber:
-    """A connection, and the JSON text that encloses each event for it."""
+    """A connection, and the JSON text that encloses each event for it. ``is_micro`` is its unit of time."""
 
     socket: ClientSocket
     prefix: bytes = b""
     suffix: bytes = b""
+    is_micro: bool = False
 
 
 class Streams:
@@ -41,9 +43,11 @@ class Streams:
 
     def publish(self, name: str, event: Any) -> None:
         if name in self._subscribers:
-            data = encode(event)
+            data = {False: encode(event)}  # by unit of time
             for subscriber in self._subscribers[name]:
-                subscriber.socket.send(subscriber.prefix + data + subscriber.suffix)
+                if subscriber.is_micro not in data:
+                    data[True] = encode(in_microseconds(event))
+                subscriber.socket.send(subscriber.prefix + data[subscriber.is_micro] + subscriber.suffix)
 
     def disconnect(self, name: str, reason: str) -> None:
         """Close the connections of a stream. The protocol has no other way to report missing events."""

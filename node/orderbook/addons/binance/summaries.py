@@ -21,7 +21,7 @@ ALL_SYMBOL_STREAMS = {"!ticker@arr", "!miniTicker@arr"}
 SETTLE_MS = 250  # a trade gets its time before it is committed, so a kline is closed this long after its end
 _PERCENT_STEP = Step(Decimal("0.001"), "the step of a percentage")
 _KLINE_FIELDS = "tohlcvTqnVQB"
-_MINI_TICKER = {
+MINI_TICKER = {
     "s": "symbol",
     "c": "lastPrice",
     "o": "openPrice",
@@ -30,7 +30,7 @@ _MINI_TICKER = {
     "v": "volume",
     "q": "quoteVolume",
 }
-_TICKER = _MINI_TICKER | {
+_TICKER = MINI_TICKER | {
     "p": "priceChange",
     "P": "priceChangePercent",
     "w": "weightedAvgPrice",
@@ -145,7 +145,7 @@ class Summaries:
     async def _publish_tickers(self, now_ms: int) -> None:
         symbols = list(self._venue.symbols.by_name.values())
         tickers = await read_tickers(self._venue, self._market, symbols, DAY)
-        for kind, event, fields in (("ticker", "24hrTicker", _TICKER), ("miniTicker", "24hrMiniTicker", _MINI_TICKER)):
+        for kind, event, fields in (("ticker", "24hrTicker", _TICKER), ("miniTicker", "24hrMiniTicker", MINI_TICKER)):
             events = [
                 {"e": event, "E": now_ms} | {short: ticker[name] for short, name in fields.items()}
                 for ticker in tickers

@@ -58,7 +58,7 @@ class Symbol:
         self.maker_rate, self.taker_rate = MILLIONTH.text(settings.maker_fee), MILLIONTH.text(settings.taker_fee)
         self.max_value = settings.max_value or MAX_AMOUNT
         self.quote_units = settings.quote_units  # in a tick times a lot
-        self._is_halted = pair.halted
+        self.status = "HALT" if pair.halted else "TRADING"
         self._average_step = Step(Decimal(f"1E-{max(_places(self.tick), 8)}"), "the step of an average price")
         self._average_steps = Fraction(self.tick.size) / Fraction(self._average_step.size)  # in a tick
 
@@ -88,7 +88,7 @@ class Symbol:
         """Return the symbol's part of ``exchangeInfo``."""
         return {
             "symbol": self.name,
-            "status": "HALT" if self._is_halted else "TRADING",
+            "status": self.status,
             "baseAsset": self.base,
             "baseAssetPrecision": _places(self.base_unit),
             "baseCommissionPrecision": _places(self.base_unit),

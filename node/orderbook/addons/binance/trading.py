@@ -10,7 +10,6 @@ Handlers read from the group before their change, because a failed read is repor
 from __future__ import annotations
 
 import logging
-import secrets
 from collections.abc import Awaitable
 from dataclasses import replace
 from typing import Any
@@ -52,7 +51,8 @@ async def check(call: Call) -> Document:
 
 async def place_list(call: Call) -> Document:
     symbol = call.symbol()
-    command = new_orders.new_order_list(call.parameters, symbol, call.key.trader, (_new_id(), _new_id()))
+    ids = call.default_id, f"{call.default_id}-stop"
+    command = new_orders.new_order_list(call.parameters, symbol, call.key.trader, ids)
     _end_of_parameters(call)
     result = await _submit(call, command)
     orders, first = reports.orders_in(result.events), result.reports[0]
@@ -62,7 +62,6 @@ async def place_list(call: Call) -> Document:
 async def cancel(call: Call) -> Document:
     symbol, id = call.symbol(), account.order_id(call.parameters, "orderId", "origClientOrderId")
     call.parameters.client_id("newClientOrderId")  # the group stores no id for a cancel
-    call.parameters.reject_unread()
     return await _cancel(call, symbol, id)
 
 
@@ -129,7 +128,7 @@ async def _step(step: Awaitable[Document], *, is_first: bool) -> tuple[str, Any]
 
 
 def _new_order(call: Call, symbol: Symbol) -> Order:
-    order = new_orders.new_order(call.parameters, symbol, call.key.trader, _new_id())
+    order = new_orders.new_order(call.parameters, symbol, call.key.trader, call.default_id)
     _end_of_parameters(call)
     return order
 
@@ -137,11 +136,6 @@ def _new_order(call: Call, symbol: Symbol) -> Order:
 def _end_of_parameters(call: Call) -> None:
     call.parameters.choice("newOrderRespType", ("ACK", "RESULT", "FULL"), "FULL")  # FULL contains the other two
     call.parameters.reject_unread()
-
-
-def _new_id() -> str:
-    """Return a client order id. Only an order that has one gets execution reports from its start."""
-    return secrets.token_hex(11)
 
 
 async def _place(call: Call, symbol: Symbol, order: Order) -> Document:

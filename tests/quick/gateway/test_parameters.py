@@ -1,0 +1,190 @@
+"""Each parameter and header has an effect or fails its request, and a captured signature is of little use."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import AsyncIterator
+from typing import Any
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+from aiohttp.test_utils import TestClient, TestServer
+from prometheus_client import CollectorRegistry
+from yarl import URL
+
+from orderbook.addons.binance import rest
+from orderbook.addons.binance.endpoints import Dispatcher
+from orderbook.addons.binance.errors import SpotError
+from orderbook.addons.binance.keys import MAX_AHEAD_MS, MAX_WINDOW_MS, Keys
+from orderbook.addons.binance.stream_sockets import StreamConnection
+from orderbook.addons.binance.streams import Streams
+from orderbook.addons.binance.time_units import in_microseconds
+from orderbook.addons.binance.venue import PATIENCE_SECONDS
+from orderbook.addons.binance.websocket_api import ApiConnection
+from orderbook.book.constants import RESERVED_MS
+from orderbook.protocol.candles import DAY, HOUR
+from raftgroup.sessions.errors import Unavailable
+from support.gateway.spot_client import key_entry, key_of, signature
+from support.gateway.symbols import SYMBOLS
+
+NOW = 20_000 * DAY + HOUR
+ORDER = "symbol=ETHUSDC&side=BUY&type=LIMIT&timeInForce=GTC&quantity=1&price=100"
+
+
+class Api:
+    """Both APIs in front of a group that has an open order, no trades, and executes nothing."""
+
+    def __init__(self) -> None:
+        self.execute = AsyncMock(side_effect=Unavailable("no_leader"))
+        self.venue = Mock(runtime=Mock(wall_ms=lambda: NOW, monotonic=lambda: 0), symbols=SYMBOLS)
+        self.venue.history = AsyncMock(return_value=[])
+        self.venue.client.return_value = AsyncMock(execute=self.execute, query=AsyncMock(return_value=[Mock(id=1)]))
+        market = Mock(live_books=AsyncMock(return_value=Mock(best=lambda _symbol: "0000")))
+        self.dispatcher = Dispatcher(self.venue, market, 1000, 100, CollectorRegistry())
+        self.dispatcher.keys = Keys.parse(key_entry("alice"))
+        self.http = TestClient(TestServer(rest.application(self.dispatcher)))
+
+    async def __call__(self, route: str, query: str = "", form: str = "", **headers: str) -> Any:
+        method, path = route.split()
+        headers = {f"X-MBX-{name.replace('_', '-')}": value for name, value in headers.items()}
+        url = URL(f"/api/v3/{path}?{query}", encoded=True)
+        response = await self.http.request(method, url, data=form, headers={"X-MBX-APIKEY": key_of("alice")} | headers)
+        self.headers = response.headers
+        return await response.json()
+
+    async def ask(self, text: str, **options: str) -> Any:
+        socket = Mock(serve=AsyncMock(), request=Mock(remote="127.0.0.1", headers={}, query=options))
+        await ApiConnection(self.venue.runtime, socket, self.dispatcher, Mock()).serve()
+        return json.loads(await socket.serve.await_args.args[0](text))
+
+
+@pytest.fixture
+async def api() -> AsyncIterator[Api]:
+    made = Api()
+    async with made.http:
+        yield made
+
+
+def signed(query: str, timestamp: int = NOW) -> str:
+    query += f"&timestamp={timestamp}"
+    return f"{query}&signature={signature(query)}"
+
+
+@pytest.mark.parametrize("route", ["DELETE openOrders", "GET allOrders", "GET account/commission", "GET time"])
+async def test_the_signature_of_an_order_is_useless_at_other_endpoints(api: Api, route: str) -> None:
+    assert (await api(route, signed(ORDER)))["code"] == -1104
+    api.execute.assert_not_awaited()
+
+
+async def test_a_replayed_order_has_the_same_client_order_id_in_every_spelling(api: Api) -> None:
+    query, _, digest = signed(ORDER).partition("&signature=")
+    for spelling in (digest, digest.upper(), f"{digest[:2]}+{digest[2:]}"):
+        await api("POST order", f"{query}&signature={spelling}")
+    await api("POST order", f"signature={digest}", query)
+    await api("POST order", signed(ORDER, NOW * 1000 + 1))
+    *replays, next_order = (call.args[0].order.client_order_id for call in api.execute.await_args_list)
+    assert replays == [replays[0]] * 4
+    assert next_order != replays[0]
+    assert MAX_AHEAD_MS + MAX_WINDOW_MS + PATIENCE_SECONDS * 1000 < RESERVED_MS
+
+
+async def test_a_signed_term_cannot_be_hidden_in_the_value_before_it(api: Api) -> None:
+    terms = dict(term.split("=") for term in f"{ORDER}&timestamp={NOW}&apiKey={key_of('alice')}".split("&"))
+    terms["returnRateLimits"] = "false&selfTradePreventionMode=EXPIRE_BOTH"
+    terms["signature"] = signature("&".join(map("=".join, sorted(terms.items()))))
+    assert (await api.ask(json.dumps({"method": "order.place", "params": terms})))["status"] == 400
+    api.execute.assert_not_awaited()
+
+
+@pytest.mark.parametrize(
+    ("route", "query", "code", "text"),
+    [
+        ("GET ping", "symbol=ETHUSDC", -1104, "Not all sent parameters were read."),
+        ("GET exchangeInfo", 'symbol=ETHUSDC&symbols=["ETHUSDC"]', -1104, "symbols"),
+        ("GET exchangeInfo", "symbol=BTCUSDC", -1121, "Invalid symbol."),
+        ("GET depth", "symbol=ETHUSDC&symbolStatus=HALT", -1220, "TRADING"),
+        ("GET trades", "symbol=ETHUSDC&limit=0", -1130, "limit"),
+        ("GET ticker", "type=", -1102, "type"),
+        ("GET ticker/tradingDay", "timeZone=14:01", -1130, "timeZone"),
+        ("GET klines", "symbol=ETHUSDC&interval=1h&timeZone=05:45", -1130, "timeZone"),
+        ("GET time", f"timestamp={NOW}&signature=00", -1022, "Signature for this request is not valid."),
+        ("GET account", signed("recvWindow=5000", NOW + 3000), -1021, "Timestamp for this request was 1000ms ahead"),
+        ("GET account", signed("recvWindow=5000", NOW - 9000), -1021, "Timestamp for this request is outside"),
+        ("POST sor/order", "", -1020, "This operation is not supported."),
+    ],
+)
+async def test_an_error_has_the_code_and_the_text_that_clients_expect(
+    api: Api, route: str, query: str, code: int, text: str
+) -> None:
+    error = await api(route, query)
+    assert error["code"] == code
+    assert text in error["msg"]
+
+
+async def test_a_parameter_in_both_the_query_and_the_body_is_rejected(api: Api) -> None:
+    assert (await api("POST order", "price=1", signed(ORDER)))["code"] == -1101
+
+
+async def test_headers_are_followed_or_rejected(api: Api) -> None:
+    assert await api("GET time", TIME_UNIT="microsecond") == {"serverTime": NOW * 1000}
+    assert api.headers["X-MBX-USED-WEIGHT"] == api.headers["X-MBX-USED-WEIGHT-1M"] == "1"
+    assert (await api("GET time", TIME_UNIT="SECOND"))["code"] == -1194
+    assert "X-MBX-SBE" in (await api("GET time", SBE="3:1"))["msg"]
+
+
+async def test_times_can_be_given_in_microseconds(api: Api) -> None:
+    await api("GET aggTrades", f"symbol=ETHUSDC&startTime={NOW}001&endTime={NOW + 5}999")
+    page = api.venue.history.await_args.args[1]
+    assert (page["start_ms"], page["end_ms"]) == (NOW + 1, NOW + 5)
+
+
+def test_only_times_become_microseconds() -> None:
+    for before, after in (
+        ([[1, *"ohlcv", 2, "q", 3]], [[1000, *"ohlcv", 2999, "q", 3]]),
+        ({"E": 1, "k": {"t": 1, "T": 2, "L": 3}}, {"E": 1000, "k": {"t": 1000, "T": 2999, "L": 3}}),
+        ({"e": "outboundAccountPosition", "u": 1}, {"e": "outboundAccountPosition", "u": 1000}),
+        ({"t": 1, "u": 2, "C": "id", "O": 3}, {"t": 1, "u": 2, "C": "id", "O": 3000}),
+        ({"workingTime": -1, "updateTime": 1}, {"workingTime": -1, "updateTime": 1000}),
+    ):
+        assert in_microseconds(before) == after
+
+
+async def test_options_of_market_data_select_symbols_and_fields(api: Api) -> None:
+    for query, count in (("symbolStatus=HALT", 0), ("permissions=MARGIN", 0), ('permissions=["SPOT"]', 1)):
+        assert len((await api("GET exchangeInfo", query))["symbols"]) == count
+    assert (await api("GET exchangeInfo", "showPermissionSets=false"))["symbols"][0]["permissionSets"] == []
+    (mini,) = await api("GET ticker/tradingDay", "type=MINI&timeZone=-1:30")
+    assert (len(mini), mini["openTime"]) == (12, NOW - DAY + HOUR // 2)
+    assert await api("GET klines", "symbol=ETHUSDC&interval=4h&timeZone=8") == []
+
+
+async def test_the_websocket_api_follows_or_rejects_all_options(api: Api) -> None:
+    answer = await api.ask('{"method": "time"}', timeUnit="MICROSECOND", returnRateLimits="false")
+    assert answer == {"id": None, "status": 200, "result": {"serverTime": NOW * 1000}}
+    assert "rateLimits" not in await api.ask('{"method": "time", "params": {"returnRateLimits": false}}')
+    for text, code in (
+        ('{"method": "ticker", "params": {"type": "FULL", "type": "MINI"}}', -1101),
+        ('{"method": "ticker", "parameters": {}}', -1135),
+        ('{"method": "ticker", "params": {"symbol": "\\ud800"}}', -1135),
+        ('{"method": "userDataStream.unsubscribe", "params": {"id": 1}}', -1104),
+        ('{"method": "userDataStream.unsubscribe", "params": {"subscriptionId": 1}}', -2036),
+    ):
+        assert (await api.ask(text))["error"]["code"] == code
+    with pytest.raises(SpotError, match="responseFormat"):
+        await api.ask("", responseFormat="sbe")
+
+
+async def test_each_subscriber_of_a_stream_has_its_own_unit_of_time(api: Api) -> None:
+    streams, sent = Streams(), []
+
+    async def listen(*options: dict[str, str]) -> None:
+        if not options:
+            return streams.publish("ethusdc@trade", {"T": 1})
+        request = Mock(path="/ws", headers={}, query=options[0], match_info={"names": "ethusdc@trade"})
+        socket = Mock(request=request, send=sent.append, serve=lambda _answer: listen(*options[1:]))
+        return await StreamConnection(socket, api.venue, api.dispatcher, streams, Mock()).serve()
+
+    await listen({}, {"timeUnit": "MICROSECOND"})
+    assert sorted(sent) == [b'{"T":1000}', b'{"T":1}']
+    with pytest.raises(SpotError, match="timeunit"):
+        await listen({"timeunit": "MICROSECOND"})
