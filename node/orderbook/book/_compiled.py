@@ -52,6 +52,7 @@ COMPILED = (
     "pairs",
     "pending_cancels",
     "references",
+    "reservations",
     "snapshots",
     "state",
     "state_hash",

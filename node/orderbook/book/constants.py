@@ -55,9 +55,10 @@ EXPIRY_BYTES: Final = 140  # in addition for its expiry,
 LEVEL_BYTES: Final = 180  # for a price level,
 TRADER_BYTES: Final = 230  # for a trader,
 DETAILS_BYTES: Final = 400  # for the details of an order,
+RESERVED_BYTES: Final = 56  # for a reserved client order id,
 BALANCE_BYTES: Final = 16  # and for each asset of an account
 ROOM_PER_FINISHED: Final = 4096  # bytes of the book's memory limit that allow one finished order,
-ROOM_PER_RESERVED: Final = 2048  # one reserved client order id,
+ROOM_PER_RESERVED: Final = 128  # one reserved client order id,
 ROOM_PER_REFERENCE: Final = 128  # one reference of a transfer,
 ROOM_PER_WITHDRAWAL: Final = 8192  # and one open request for a withdrawal
 

@@ -14,7 +14,8 @@ hidden part of an iceberg. All that only the owner of an order may see is in its
 - ``continued`` reports an order that needs several entries to match. ``open`` is its remainder. ``resting`` is 0 while
   it is matching, and equals ``open`` when it rests. It also reports that a triggered stop or the next part of an
   iceberg rests.
-- In ``rejected``, an invalid id is 0, and an invalid pair is empty.
+- In ``rejected``, an invalid id is 0, and an invalid pair is empty. ``first_order_id`` is the order that has a repeated
+  client order id.
 """
 
 from __future__ import annotations
@@ -43,6 +44,8 @@ _ZERO: Any = 0  # a default for both kinds of Number
 _RULES = {
     RejectReason.INVALID_EXPIRY: "gtd requires expires, in milliseconds since 1970; other orders must not have it",
     RejectReason.INVALID_ID: "ids of 15 digits that begin with 9 are reserved, and linked orders need different ids",
+    RejectReason.TOO_MANY_CLIENT_ORDER_IDS: "the trader has used more than its share in the last two minutes; safe to "
+    "retry",
     RejectReason.INVALID_DISPLAY: "only a limit order that can rest has it, from a hundredth of its quantity to all",
     RejectReason.INVALID_FUNDS: "they must be above 0, in a market bid without fok or the self-trade mode decrement",
     RejectReason.INVALID_TRIGGER: "a stop has one of trigger_price, trailing_ticks and trailing_bps, and is neither "
@@ -100,6 +103,7 @@ class Rejected(BaseEvent):
     pair: str
     time_ms: int
     message: str = ""
+    first_order_id: int = 0
 
     @property
     def explanation(self) -> str:

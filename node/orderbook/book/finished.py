@@ -1,7 +1,7 @@
 """Keep finished orders for queries, and reserve their client order ids for retries.
 
 The last finished orders of each trader are *kept*: plain ones in the ``order_table``, and the others as objects in a
-list of the trader. An order with a client order id is also *reserved* for two minutes, in one queue for all traders.
+list of the trader. An order with a client order id is also *reserved* for two minutes; see ``reservations``.
 The id becomes free when the order is neither.
 """
 
@@ -15,10 +15,9 @@ from orderbook.book import constants as c
 from orderbook.book.orders import Details, LiveOrder, Trader
 from orderbook.book.pairs import Pair
 from orderbook.book.state import Book
-from orderbook.book.state_hash import HASH_MASK, mix_chain
+from orderbook.book.state_hash import HASH_MASK
 
 _DROPS: Final = 2  # for each new order; more than one, so that a lowered limit is reached
-_RESERVED_BYTES: Final = c.ORDER_BYTES + c.DETAILS_BYTES
 
 
 def remember(book: Book, order: LiveOrder) -> None:
@@ -27,7 +26,7 @@ def remember(book: Book, order: LiveOrder) -> None:
     keep(book, order)
     details = order.details
     if details is not None and details.client_order_id:
-        reserve(book, order, book.elapsed + c.RESERVED_MS)
+        reserve(book, order.trader, details.digest, order.number, book.elapsed + c.RESERVED_MS)
     trader = order.trader
     left: i64 = _DROPS
     while left > 0 and trader.finished > book.finished_kept:
@@ -52,7 +51,7 @@ def keep(book: Book, order: LiveOrder) -> None:
         book.table.add(order, trader.dropped + trader.finished, book.finished)
         return
     details.serial = trader.dropped + trader.finished
-    order.is_kept, order.session = True, None
+    order.session = None
     if trader.last_finished is None:
         trader.first_finished = order
     else:
@@ -74,8 +73,8 @@ def _unlink_if_dropped(trader: Trader, first: LiveOrder, details: Details) -> No
     trader.first_finished = first.trader_next
     if trader.first_finished is None:
         trader.last_finished = None
-    first.is_kept, first.trader_next = False, None
-    if details.client_order_id and details.reserved_until == 0:
+    first.trader_next = None
+    if details.client_order_id:
         _free_id(trader, details)
 
 
@@ -88,40 +87,20 @@ def _drop_in_turn(book: Book) -> None:
         book.forget_idle(trader)
 
 
-def can_reserve(book: Book, trader: Trader) -> bool:
-    """Return whether a trader may use another client order id. Those of open orders will be reserved, so they count."""
-    most = book.room // c.ROOM_PER_RESERVED
-    return len(book.reserved) < most and trader.reserved + trader.named < most // 4
-
-
-def reserve(book: Book, order: LiveOrder, until: i64) -> None:
-    book.details_of(order).reserved_until = until
-    book.reserved.append(order)
-    order.trader.reserved += 1
-    book.size += _RESERVED_BYTES
-    book.reserved_hash = (book.reserved_hash + _mix_reservation(order, book.details_of(order))) & HASH_MASK
-
-
-def _mix_reservation(order: LiveOrder, details: Details) -> i64:
-    return mix_chain(details.terms_hash, order.trader.text, order.number, order.value, details.reserved_until)
+def reserve(book: Book, trader: Trader, digest: tuple[i64, i64], order_id: i64, until: i64) -> None:
+    book.reserved.add(trader, digest, order_id, until)
+    book.size += c.RESERVED_BYTES
 
 
 def end_reservations(book: Book, most: i64) -> None:
     """End up to ``most`` reservations that are due."""
-    while most > 0 and book.reserved:
-        order = book.reserved[0]
-        details = book.details_of(order)
-        if details.reserved_until > book.elapsed:
+    while most > 0:
+        trader = book.reserved.end_oldest(book.elapsed)
+        if trader is None:
             return
         most -= 1
-        book.reserved_hash = (book.reserved_hash - _mix_reservation(order, details)) & HASH_MASK
-        details.reserved_until = 0
-        book.reserved.popleft()
-        order.trader.reserved -= 1
-        book.size -= _RESERVED_BYTES
-        if not order.is_kept:
-            _free_id(order.trader, details)
-            book.forget_idle(order.trader)
+        book.size -= c.RESERVED_BYTES
+        book.forget_idle(trader)
 
 
 def _free_id(trader: Trader, details: Details) -> None:

@@ -163,10 +163,12 @@ def _release(book: Book) -> Iterator[None]:
     """Free an unused book in slices. Its orders form reference cycles that garbage collection does not find."""
     for pair in book.pairs.values():
         pair.stops.discard()
-    while book.keepers or book.reserved:  # kept orders first, because ``release`` clears the lists of a trader
+    while book.reserved.discard():
+        yield
+    while book.keepers:  # kept orders first, because ``release`` clears the lists of a trader
         orders: list[LiveOrder] = []
-        while (book.keepers or book.reserved) and len(orders) < _RELEASED_PER_SLICE:
-            orders += kept_objects(book.keepers.pop()) if book.keepers else [book.reserved.pop()]
+        while book.keepers and len(orders) < _RELEASED_PER_SLICE:
+            orders += kept_objects(book.keepers.pop())
         release(orders)
         yield
     while book.orders or book.expiries:

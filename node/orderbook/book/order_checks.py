@@ -11,7 +11,6 @@ from mypy_extensions import i64
 from orderbook.book import constants as c
 from orderbook.book.accounts import can_hold
 from orderbook.book.endings import unless_leaving
-from orderbook.book.finished import can_reserve
 from orderbook.book.matching import check_fill
 from orderbook.book.orders import LiveOrder, Trigger
 from orderbook.book.pairs import Pair
@@ -47,10 +46,12 @@ def _check_client_order_id(book: Book, order: LiveOrder) -> i64:
     details = order.details
     if details is None or not details.client_order_id:
         return c.OK
-    book.duplicate = order.trader.by_client_id.get(details.client_order_id)
-    if book.duplicate is not None:
-        return c.DUPLICATE_CLIENT_ORDER_ID
-    return c.OK if can_reserve(book, order.trader) else c.TOO_MANY_CLIENT_ORDER_IDS
+    first = order.trader.by_client_id.get(details.client_order_id)
+    number = book.reserved.find(order.trader, details.digest) if first is None else first.number
+    if number != 0:
+        book.duplicate, book.duplicate_id = first, number
+        return book.explain(c.DUPLICATE_CLIENT_ORDER_ID, f"it belongs to order {number}")
+    return c.OK if book.reserved.admits(order.trader, book.room) else c.TOO_MANY_CLIENT_ORDER_IDS
 
 
 def _check_halts(book: Book, order: LiveOrder) -> i64:

@@ -142,8 +142,12 @@ def _read_details(book: Book, order: LiveOrder, command: CommandReader) -> i64:
 def _read_client_order_id(book: Book, order: LiveOrder, command: CommandReader, position: i64) -> bool:
     if command.field(position) == ABSENT:
         return True
-    text = book.details_of(order).client_order_id = command.text(position) or ""
-    return is_client_order_id(text)
+    text = command.text(position) or ""
+    if not is_client_order_id(text):
+        return False
+    details = book.details_of(order)
+    details.client_order_id, details.digest = text, order.trader.digest_of(text)
+    return True
 
 
 def _read_trigger(book: Book, order: LiveOrder, command: CommandReader) -> bool:

@@ -62,15 +62,17 @@ def from_row(row: tuple[Any, ...], pairs: list[Pair], traders: list[Trader]) -> 
     order.kind, order.time_in_force, order.status, order.reason, *rest = rest
     order.created, order.updated, order.value, order.fee_rates, details = rest
     if details is not None:
-        order.details = _load_details(details)
+        order.details = _load_details(details, order.trader)
         order.seal()
     return order
 
 
-def _load_details(row: tuple[Any, ...]) -> Details:
+def _load_details(row: tuple[Any, ...], trader: Trader) -> Details:
     details = Details()
     details.client_order_id, details.display, details.funds, details.worst_price, details.linked_id, *state = row
     details.hidden, details.fee, details.maker_carry, details.taker_carry, _, trigger = state
+    if details.client_order_id:
+        details.digest = trader.digest_of(details.client_order_id)
     if trigger is not None:
         on_rise, price, ticks, points, fired_by = trigger
         details.trigger = Trigger(on_rise, price, ticks, points)

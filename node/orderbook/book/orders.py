@@ -10,8 +10,10 @@ garbage collection (``acyclic``). Therefore the orders of a discarded book must 
 
 from __future__ import annotations
 
+from hashlib import blake2s
 from typing import TYPE_CHECKING, Final, final
 
+from librt.strings import read_i64_le
 from librt.vecs import vec
 from mypy_extensions import i64, mypyc_attr
 
@@ -53,8 +55,8 @@ class Trader:
     __slots__ = (
         "balances", "by_client_id", "contribution", "deadline", "detailed", "dropped", "finished", "first",
         "first_finished", "is_dirty", "is_registered", "is_suspended", "last", "last_finished", "last_row",
-        "max_open_orders", "max_stops", "name", "named", "open_orders", "packed_name", "rate_commands",
-        "rate_window_ms", "reserved", "stops", "text", "window_count", "window_end",
+        "max_open_orders", "max_stops", "name", "open_orders", "packed_name", "rate_commands", "rate_window_ms",
+        "reserved", "stops", "text", "window_count", "window_end",
     )  # fmt: skip
 
     def __init__(self, name: str) -> None:
@@ -83,10 +85,14 @@ class Trader:
         self.window_count: i64 = 0
         self.deadline: i64 = 0  # see ``timers``
         self.stops: i64 = 0  # open orders that are waiting
-        self.named: i64 = 0  # open orders with a client order id
-        self.reserved: i64 = 0
-        self.by_client_id: Final[dict[str, LiveOrder]] = {}  # open, kept and reserved orders
+        self.reserved: i64 = 0  # see ``reservations``
+        self.by_client_id: Final[dict[str, LiveOrder]] = {}  # open and kept orders
         self.contribution: i64 = 0  # to the state hash
+
+    def digest_of(self, client_order_id: str) -> tuple[i64, i64]:
+        """Return 124 bits of a cryptographic hash of the trader and the id, as two halves."""
+        digest = blake2s(self.packed_name + client_order_id.encode()).digest()
+        return read_i64_le(digest, 0) & HASH_MASK, read_i64_le(digest, 8) & HASH_MASK
 
     def has_limits(self) -> bool:
         return self.max_open_orders >= 0 or self.rate_commands >= 0 or self.rate_window_ms >= 0
@@ -269,13 +275,14 @@ class Details:
     """The fields that most orders do not need. An order has execution reports if it has details. 0 means none."""
 
     __slots__ = (
-        "client_order_id", "display", "fee", "funds", "hidden", "linked_id", "maker_carry", "partner", "reserved_until",
+        "client_order_id", "digest", "display", "fee", "funds", "hidden", "linked_id", "maker_carry", "partner",
         "serial", "taker_carry", "terms_hash", "trigger", "worst_price",
     )  # fmt: skip
 
     def __init__(self) -> None:
         # Terms, which never change
         self.client_order_id = ""
+        self.digest: tuple[i64, i64] = (0, 0)  # of that id
         self.display: i64 = 0
         self.funds: i64 = 0
         self.worst_price: i64 = 0
@@ -288,8 +295,7 @@ class Details:
         self.fee: i64 = 0
         self.maker_carry: i64 = 0  # see ``amounts.fee_of``
         self.taker_carry: i64 = 0
-        self.reserved_until: i64 = 0  # see ``finished``
-        self.serial: i64 = 0
+        self.serial: i64 = 0  # see ``finished``
 
     def has_terms(self) -> bool:
         return self.terms_hash != _DETAILS_SEED
@@ -301,7 +307,8 @@ class Details:
             terms += [int(trigger.on_rise), trigger.ticks, trigger.points]
             terms.append(0 if trigger.is_trailing() else int(trigger.price))
         if self.client_order_id or any(terms):
-            self.terms_hash = mix_text(self.client_order_id, mix_integers(terms))
+            high, _ = self.digest
+            self.terms_hash = stir(mix_integers(terms), high)
 
     def mixed(self) -> i64:
         carries = self.maker_carry * c.MILLIONTHS + self.taker_carry
@@ -318,10 +325,10 @@ class LiveOrder:
     """
 
     __slots__ = (
-        "arrival", "contribution", "created", "details", "expiry", "fee_rates", "held", "index_next", "is_kept",
-        "is_stored", "kind", "level", "next", "number", "open", "post_only", "previous", "price", "quantity", "reason",
-        "self_trade", "session", "session_next", "session_previous", "side", "status", "time_in_force", "trader",
-        "trader_next", "trader_previous", "updated", "value",
+        "arrival", "contribution", "created", "details", "expiry", "fee_rates", "held", "index_next", "is_stored",
+        "kind", "level", "next", "number", "open", "post_only", "previous", "price", "quantity", "reason", "self_trade",
+        "session", "session_next", "session_previous", "side", "status", "time_in_force", "trader", "trader_next",
+        "trader_previous", "updated", "value",
     )  # fmt: skip
 
     def __init__(self, side: BookSide, trader: Trader) -> None:
@@ -352,7 +359,6 @@ class LiveOrder:
         self.status: u8 = c.STATUS_OPEN
         self.reason: u8 = c.OK  # for its cancellation
         self.is_stored = False  # in the lists and indexes of open orders
-        self.is_kept = False  # see ``finished``
         self.created: i64 = 0
         self.updated: i64 = 0
         self.value: i64 = 0  # of its fills

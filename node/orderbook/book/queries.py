@@ -14,6 +14,7 @@ from orderbook.book.enums import (
 )
 from orderbook.book.finished import find_kept, kept_orders
 from orderbook.book.ledger import Request
+from orderbook.book.order_reader import is_client_order_id
 from orderbook.book.order_state import state_of
 from orderbook.book.orders import LiveOrder
 from orderbook.book.pairs import BookSide, FillRing, Pair
@@ -79,6 +80,7 @@ class Orders(NamedTuple):
 class FindOrder(NamedTuple):
     """Get an open or finished order of a trader as an OrderState, or None. A string is a client order id.
 
+    If a client order id is only reserved, the answer is the id of its order.
     Without ``trader``, a number is searched among the finished orders of all traders, which takes milliseconds.
     """
 
@@ -329,7 +331,7 @@ def answer(book: Book, query: Any) -> Any:
         return [state_of(order) for order in _orders(book, query)]
     if isinstance(query, FindOrder):
         order = _find_order(book, query)
-        return None if order is None else state_of(order)
+        return state_of(order) if isinstance(order, LiveOrder) else order
     if isinstance(query, Assets | Balances | BrokenLaws):
         return _about_accounts(book, query)
     if isinstance(query, Withdrawals):
@@ -362,7 +364,7 @@ def statistics(book: Book) -> Statistics:
         )
         for pair in book.pairs.values()
     ]
-    memory = (book.size, book.room, book.finished, len(book.reserved), _references(book))
+    memory = (book.size, book.room, book.finished, book.reserved.count, _references(book))
     return Statistics(pairs, list(book.rejected), _count_orders(book), len(book.traders), *memory, book.awaits_resume)
 
 
@@ -477,10 +479,12 @@ def _orders(book: Book, query: Orders | FinishedOrders) -> list[LiveOrder]:
     return book.orders_of(query.trader, query.pair, after, limit)
 
 
-def _find_order(book: Book, query: FindOrder) -> LiveOrder | None:
+def _find_order(book: Book, query: FindOrder) -> LiveOrder | int | None:
     trader = book.trader_named(query.trader)
     if isinstance(query.id, str):
-        return trader.by_client_id.get(query.id)
+        if not is_client_order_id(query.id):
+            return None
+        return trader.by_client_id.get(query.id) or book.reserved.find(trader, trader.digest_of(query.id)) or None
     if not _is_positive(query.id):
         return None
     order = book.orders.get(query.id)

@@ -59,7 +59,7 @@ class CommandResult(Generic[Number]):
 
     @property
     def reports(self) -> list[Report[Number]]:
-        """The execution reports of the order. If its client order id was used before, the report of the first order."""
+        """The execution reports of the order. For a repeated client order id, that of the first order if it is kept."""
         id, is_rejected = self.order_id, self.rejected is not None
         return [event for event in self.events if isinstance(event, Report) and (is_rejected or event.order_id == id)]
 

@@ -18,7 +18,7 @@ w    open withdrawals: the fields of a ``Request``
 d    runs of records, see ``references``
 o    open orders, see ``order_rows``
 k    kept orders, by trader in turn
-r    reservations: trader, client order id, end, and the order unless it is kept
+r    reservations: trader, the halves of the digest, order id, end
 c    mass cancels: ["p", pair], ["s", session], ["t", trader, again, id of the next order, last arrival to cancel,
      reason], each followed by its ["m", pair, last arrival to cancel]
 e    once, without rows: the number of open orders
@@ -84,7 +84,7 @@ def dump(book: Book) -> Iterator[bytes]:
     yield from _chunks("o", [], _order_rows(book.orders.by_arrival(), places), _ORDERS_PER_CHUNK)
     kept = [order for trader in book.keepers for order in kept_orders(book, trader)]
     yield from _chunks("k", [], _order_rows(kept, places), _ORDERS_PER_CHUNK)
-    yield from _chunks("r", [], _reservation_rows(book, places), _ORDERS_PER_CHUNK)
+    yield from _chunks("r", [], book.reserved.rows(places), _SHORT_ROWS_PER_CHUNK)
     yield from _chunks("c", [], _cancel_rows(book), _CANCELS_PER_CHUNK)
     yield _packed("e", [len(book.orders)])
 
@@ -143,10 +143,8 @@ class _Loader:
         elif letter == "k":
             keep(book, from_row(row, self.pairs, self.traders))
         elif letter == "r":
-            trader, client_order_id, until, order = row
-            if order is not None:
-                from_row(order, self.pairs, self.traders)  # registers its client order id
-            reserve(book, self.traders[trader].by_client_id[client_order_id], until)
+            trader, high, low, order_id, until = row
+            reserve(book, self.traders[trader], (high, low), order_id, until)
         elif letter == "t":
             self.traders.append(_load_trader(book, row))
         elif letter == "m":
@@ -211,13 +209,6 @@ def _link_to_stop(book: Book, limit: LiveOrder) -> None:
 def _order_rows(orders: list[LiveOrder], places: dict[str, int]) -> Iterator[tuple[Any, ...]]:
     for order in orders:
         yield to_row(order, places)
-
-
-def _reservation_rows(book: Book, places: dict[str, int]) -> Iterator[tuple[Any, ...]]:
-    for order in book.reserved:
-        details = book.details_of(order)
-        row = None if order.is_kept else to_row(order, places)
-        yield (places[order.trader.name], details.client_order_id, details.reserved_until, row)
 
 
 def _balance_rows(book: Book) -> Iterator[tuple[Any, ...]]:

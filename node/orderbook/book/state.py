@@ -25,6 +25,7 @@ from orderbook.book.order_table import OrderTable
 from orderbook.book.orders import Details, Level, LiveOrder, Session, Trader
 from orderbook.book.pairs import Pair
 from orderbook.book.pending_cancels import PendingCancels
+from orderbook.book.reservations import Reservations
 from orderbook.book.state_hash import HASH_MASK, mix_integers
 from orderbook.book.timers import Timers
 
@@ -37,11 +38,11 @@ class Book:
     """The replicated state, followed by the context of the batch that is being applied."""
 
     __slots__ = (
-        "arrivals", "awaits_resume", "base", "busy", "commands", "dirty", "duplicate", "elapsed", "events", "expiries",
-        "fee_account", "finished", "finished_hash", "finished_kept", "has_accounts", "has_run_batch", "index",
-        "is_halted", "keepers", "ledger", "matches_left", "matches_limit", "max_open_orders", "max_stops", "message",
-        "next_id", "now", "orders", "orders_hash", "overdue", "pairs", "pending", "principal", "rate_commands",
-        "rate_window_ms", "rejected", "reserved", "reserved_hash", "role", "room", "search_steps_left", "session",
+        "arrivals", "awaits_resume", "base", "busy", "commands", "dirty", "duplicate", "duplicate_id", "elapsed",
+        "events", "expiries", "fee_account", "finished", "finished_hash", "finished_kept", "has_accounts",
+        "has_run_batch", "index", "is_halted", "keepers", "ledger", "matches_left", "matches_limit", "max_open_orders",
+        "max_stops", "message", "next_id", "now", "orders", "orders_hash", "overdue", "pairs", "pending", "principal",
+        "rate_commands", "rate_window_ms", "rejected", "reserved", "role", "room", "search_steps_left", "session",
         "sessions", "size", "stale", "table", "timers", "trade_floor", "traders", "traders_hash", "unfinished",
         "windows",
     )  # fmt: skip
@@ -64,8 +65,7 @@ class Book:
         self.finished_hash: i64 = 0  # of all orders that ever finished, including dropped ones
         self.table: Final = OrderTable()
         self.keepers: Final[deque[Trader]] = deque()  # the traders with kept orders, in the turn to lose one
-        self.reserved: Final[deque[LiveOrder]] = deque()
-        self.reserved_hash: i64 = 0
+        self.reserved: Final = Reservations()
         self.windows: list[tuple[int, str]] = []  # heap of (end of a rate window, trader)
         self.size: i64 = 0  # approximate memory of orders, price levels, traders and accounts, in bytes
         self.arrivals: i64 = 0
@@ -99,7 +99,8 @@ class Book:
         self.matches_limit: i64 = c.MATCHES_PER_BATCH
         self.matches_left: i64 = c.MATCHES_PER_BATCH
         self.message = ""  # for the rejection of the current command
-        self.duplicate: LiveOrder | None = None  # the order whose client order id it repeats
+        self.duplicate: LiveOrder | None = None  # the order whose client order id it repeats, if it is open or kept
+        self.duplicate_id: i64 = 0  # the id of that order, also if it is only reserved
 
     def begin(self, index: i64, now_ms: i64, elapsed_ms: i64, room: i64) -> None:
         """Start a call of the state machine. Events are numbered through all calls for the same entry."""
@@ -145,7 +146,7 @@ class Book:
             int(self.awaits_resume),
         ]
         settings += [int(self.has_accounts), self.max_stops, self.finished_kept]
-        counters += [self.finished, self.finished_hash, self.reserved_hash, self.ledger.mixed()]
+        counters += [self.finished, self.finished_hash, self.reserved.checksum, self.ledger.mixed()]
         counters += [pair.place for pair in self.busy.values()]
         total = (self.orders_hash + self.traders_hash) & HASH_MASK
         total = (total + mix_integers(settings + counters)) & HASH_MASK
@@ -313,8 +314,6 @@ class Book:
         if details is not None:
             self.size += change * c.DETAILS_BYTES
             order.trader.detailed += change
-            if details.client_order_id:
-                order.trader.named += change
             if details.display or details.linked_id:
                 order.side.irregular += change
 

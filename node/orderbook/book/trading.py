@@ -121,11 +121,13 @@ def _reject(book: Book, operation: i64, command: CommandReader, reason: i64) -> 
     pair = command.text(_PAIR_FIELDS[operation]) if operation in _PAIR_FIELDS else None
     if pair is None or not is_pair_name(pair):
         pair = ""
-    message = [book.message] if book.message else []
+    message: list[int | str] = [book.message] if book.message else []
+    if book.duplicate_id:
+        message.append(book.duplicate_id)
     book.events.write(c.REJECTED, number, reason, trader.text, pair, book.now, *message)
     if book.duplicate is not None:
         book.events.report(book.duplicate, c.EXECUTION_DUPLICATE)
-    book.message, book.duplicate = "", None
+    book.message, book.duplicate, book.duplicate_id = "", None, 0
 
 
 def place(book: Book, command: CommandReader, last_required: i64, last: i64) -> i64:

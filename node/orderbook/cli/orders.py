@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from orderbook.book import OrderState
+from orderbook.book import FindOrder, OrderState
 from orderbook.book.constants import MAX_TIMEOUT_MS
 from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
 from orderbook.cli.options import Key, PairFilter, PairOption, TraderName, new_key, one_pair
@@ -178,7 +178,7 @@ async def _require_known(client: AsyncClient, id: int | str, trader: str | None)
     An earlier request with the same key may have removed it. To get that answer again, the same request must be sent,
     and its decimals can only be converted with the pair.
     """
-    if await client.order(id, trader=trader if trader and isinstance(id, str) else "") is None:
+    if not isinstance(await client.query(FindOrder(id, trader if trader and isinstance(id, str) else "")), OrderState):
         advice = "an earlier request with this key may have removed it: repeat the command with --pair"
         raise OutcomeUnknown(f"{_unknown(id)}; {advice}")
 

@@ -183,7 +183,7 @@ class Converting:
         """Return the pair of an order, which is ``pair`` if the group has dropped the order."""
         await self._backend.settle()  # the order may be in flight
         order, index = await self._ask(FindOrder(id, trader or self._trader), "strong")
-        if order is None:
+        if order is None or isinstance(order, int):
             if pair is not None:
                 return await self._pair(pair)
             number, reason = id if isinstance(id, int) else 0, RejectReason.UNKNOWN_ORDER

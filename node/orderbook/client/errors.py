@@ -37,7 +37,8 @@ class CommandRejected(RequestRejected):
     """The book rejected a command.
 
     reason: a ``RejectReason``, such as ``"insufficient_funds"``.
-    result: the events of the command. If its client order id was used before, ``result.reports`` has the first order.
+    result: the events of the command. If its client order id was used before, ``result.rejected.first_order_id`` names
+        that order, and ``result.reports`` has its state unless it is no longer kept.
     """
 
     def __init__(self, result: CommandResult[Decimal]) -> None:

@@ -115,7 +115,7 @@ class Remote:
         except ApiRejected as error:
             if error.code not in _ABSENT:
                 raise
-            return [] if isinstance(query, _LISTS) else None, error.document["index"]
+            return [] if isinstance(query, _LISTS) else error.document.get("order_id"), error.document["index"]
         found = read(answer)
         if isinstance(query, Orders) and answer["more"] and len(found) != query.limit:
             rest = query._replace(

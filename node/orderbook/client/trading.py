@@ -44,6 +44,7 @@ from orderbook.book import (
 )
 from orderbook.book.constants import DEFAULT_DECIMALS
 from orderbook.client.backend import Consistency, Document, Result, Start
+from orderbook.client.errors import ApiRejected
 from orderbook.client.pairs import MILLIONTH, Amount, Pair, Step, decimal_of
 from orderbook.client.records import Balance, Book, Candle, Trade
 from orderbook.client.routes import order_of, trade_of, transferred_of
@@ -263,9 +264,15 @@ class AsyncTrading(AsyncTransfers):
     async def order(
         self, id: int | str, *, trader: str = "", consistency: Consistency = "strong"
     ) -> OrderState[Decimal] | None:
-        """Return an open order, or a finished one that the group keeps, or None. A string is a client order id."""
+        """Return an open order, or a finished one that the group keeps, or None. A string is a client order id.
+
+        If that id is reserved but its order is no longer kept, raises ApiRejected with ``document["order_id"]``.
+        """
         _check_id(id)
         found, _ = await self._ask(FindOrder(id, trader or self._trader), consistency)
+        if isinstance(found, int):
+            message = f"{id} is order {found}, which has finished and is no longer kept; a history has it"
+            raise ApiRejected(404, {"code": "unknown_order", "message": message, "order_id": found})
         return None if found is None else await self._in_decimals(found)
 
     async def orders(

@@ -48,6 +48,7 @@ class Error(f.Document):
     problems: tuple[Problem, ...] = ()
     index: f.Index = 0
     events: tuple[dict[str, Any], ...] = ()
+    order_id: Annotated[int, Field(description="of a client order id whose order is no longer kept")] = 0
     incarnation: Annotated[str, Field(description="that rejected a transfer")] = ""
 
 
@@ -79,6 +80,7 @@ _DESCRIPTIONS = {
     "fee": "in units of the asset that it receives",
     "trigger_price": "ticks; that of a trailing stop moves",
     "linked_order_id": "the other order, if one cancels the other",
+    "first_order_id": "the order that has the repeated client order id",
     "bid_trader": _OWNER,
     "ask_trader": _OWNER,
     "trade_id": "counts the fills of the pair, and skips ahead after a takeover",

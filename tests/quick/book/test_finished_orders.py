@@ -7,7 +7,6 @@ from dataclasses import replace
 import pytest
 
 from orderbook.book import (
-    CancelAll,
     CancelAllAfter,
     Configure,
     FinishedOrders,
@@ -62,7 +61,9 @@ def test_an_id_is_free_when_it_is_neither_kept_nor_reserved():
     market.buy(1, 5, at=100, tif="ioc", client_order_id="a")
     market.buy(2, 5, at=100, tif="ioc", client_order_id="b")
     market.tick(119_999)
-    assert market.find("a", "bob").id == 1
+    assert market.find("a", "bob") == 1
+    assert market.buy(3, 5, at=100, client_order_id="a") == ["rejected 3 duplicate_client_order_id"]
+    assert [event.first_order_id for event in market.events] == [1]
     market.tick(120_000)
     assert (market.find("a", "bob"), market.find("b", "bob").id) == (None, 2)
     market.buy(3, 5, at=100, tif="ioc")
@@ -85,14 +86,6 @@ def test_above_the_bound_for_all_the_traders_lose_orders_in_turn():
     for id, trader in enumerate("aabbc", start=1):
         market.buy(id, 1, at=100, trader=trader, tif="ioc")
     assert [finished(market, trader) for trader in "abc"] == [[2], [4], [5]]
-
-
-def test_one_trader_cannot_use_up_the_client_order_ids_of_all():
-    market = Market()
-    market.context.machine_bytes = 40 * c.ROOM_PER_RESERVED
-    orders = [PlaceOrder(order(None, Side.BID, 1, 100, "eve", client_order_id=str(n))) for n in range(50)]
-    assert market.do(*orders, CancelAll("eve")).count("rejected 0 too_many_client_order_ids") == 40
-    assert market.buy(1, 1, at=100, client_order_id="a") == ["accepted 1 rests 1"]
 
 
 def test_memory_stays_bounded_and_a_discarded_book_is_freed():

@@ -73,6 +73,17 @@ def test_the_number_of_trailing_stops_is_bounded() -> None:
     assert seen["accepted"] == 500
 
 
+def test_the_reservations_of_client_order_ids_are_shared() -> None:
+    comparison, order = Comparison(), Order(None, PAIR, Side.BID, 1, 1, time_in_force=TimeInForce.IOC)
+    comparison.batch([DefinePair(PairSpec(PAIR))])
+    comparison.context.machine_bytes = 100 * 128
+    for trader, count in (("a", 100), ("b", 10), ("c", 5), ("a", 2)):
+        comparison.batch([PlaceOrder(replace(order, trader=trader, client_order_id=str(n))) for n in range(count)])
+        comparison.restore()
+    comparison.compare_queries(ids=["0"])
+    assert comparison.seen["rejected too_many_client_order_ids"] == 5 + 5 + 2
+
+
 def test_the_open_requests_of_a_trader_are_bounded() -> None:
     requests = [book.RequestWithdrawal(f"out {number}", NOW, "bob", "ETH", 1) for number in range(102)]
     seen = run_batches(

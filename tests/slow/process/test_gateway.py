@@ -162,6 +162,21 @@ async def test_a_repeat_at_another_gateway_is_rejected_with_the_first_order(spot
     assert len(await spot.alice("GET myTrades")) == 1
 
 
+async def test_a_repeat_of_a_dropped_order_is_rejected_with_its_state_or_its_id(
+    spot: Spot, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    id = (await spot.alice.limit("BUY", 1, 100, newClientOrderId="a"))["orderId"]
+    await spot.admin.place(
+        [{"trader": spot.traders["alice"], "pair": spot.pair, "side": "bid", "price": 1, "quantity": 1}] * 100
+    )
+    await spot.alice("DELETE openOrders")
+    check((await spot.alice.limit("BUY", 1, 100, newClientOrderId="a"))["data"], orderId=id, status="CANCELED")
+    check(await spot.alice("GET order", origClientOrderId="a"), orderId=id)
+    monkeypatch.setattr(Venue, "history", AsyncMock(return_value=[]))
+    check(await spot.alice.limit("BUY", 1, 100, newClientOrderId="a"), code=-2010, data={"orderId": id})
+    check(await spot.alice("GET order", origClientOrderId="a"), code=-2026, data={"orderId": id})
+
+
 async def test_an_order_that_the_group_has_dropped_comes_from_the_history(spot: Spot) -> None:
     order = {"trader": spot.traders["alice"], "pair": spot.pair, "side": "bid", "price": 1, "quantity": 1}
     id = (await spot.admin.place(order))["order_id"]

@@ -140,9 +140,10 @@ class Comparison:
         for id in ids:
             found = engine.query(book.FindOrder(id, trader))
             wanted = state.named(trader, id) if isinstance(id, str) else by_id.get(id)
-            _same(f"order {id} of {trader}", found and found.id, wanted and wanted.id)
-            if wanted:
+            if wanted and state.is_stored(wanted):
                 _compare_order(found, wanted)
+            else:
+                _same(f"order {id} of {trader}", found, wanted and wanted.id)
 
     def _compare_account(self, engine: OrderBook, trader: str) -> None:
         state = self.model.state

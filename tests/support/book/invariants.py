@@ -13,6 +13,7 @@ from orderbook.book.constants import (
     LEVEL_BYTES,
     NEVER,
     ORDER_BYTES,
+    RESERVED_BYTES,
     TRADER_BYTES,
 )
 from orderbook.book.enums import Execution
@@ -56,7 +57,7 @@ def _check_stops(book: Any, index: list[Any]) -> list[Any]:
 def _check_finished(book: Any, index: list[Any]) -> None:
     kept = [order for trader in book.keepers for order in kept_orders(book, trader)]
     assert len(kept) == book.finished == sum(trader.finished for trader in book.traders.values())
-    named = {order for order in (*index, *kept, *book.reserved) if order.details and order.details.client_order_id}
+    named = {order for order in (*index, *kept) if order.details and order.details.client_order_id}
     assert named == {order for trader in book.traders.values() for order in trader.by_client_id.values()}
 
 
@@ -128,7 +129,7 @@ def _check_size(book: Any) -> None:
         + (levels + len(book.unfinished)) * LEVEL_BYTES
         + len(book.traders) * TRADER_BYTES
         + sum(order.details is not None for order in orders) * DETAILS_BYTES
-        + len(book.reserved) * (ORDER_BYTES + DETAILS_BYTES)
+        + book.reserved.count * RESERVED_BYTES
         + sum(trader.count_assets() for trader in book.traders.values()) * BALANCE_BYTES
     )
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import pickle
 import secrets
 from decimal import Decimal, localcontext
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import pytest
 
@@ -108,6 +108,17 @@ class TradingContract:
         bought = venue.place("bid", pair, funds="310", trader=bob, key=key and bob)
         assert [fill.quantity for fill in bought.fills] == [Decimal("0.1")]
         assert venue.order(stop.id).reason == "linked_order"
+
+    def test_a_reserved_client_order_id_names_its_dropped_order(self, venue: Trading, market: Market) -> None:
+        terms: dict[str, Any] = {"trader": market.alice, "time_in_force": "ioc"}
+        id = venue.place("ask", market.pair, 1, 3000, client_order_id="first", **terms).order_id
+        for _ in range(100):  # the kept orders
+            venue.place("ask", market.pair, 1, 3000, **terms)
+        with pytest.raises(CommandRejected, match=f"belongs to order {id}"):
+            venue.place("ask", market.pair, 1, 3000, client_order_id="first", **terms)
+        with pytest.raises(ApiRejected, match="no longer kept") as dropped:
+            venue.order("first", trader=market.alice)
+        assert dropped.value.document["order_id"] == id
 
     def test_a_repeat_with_a_key_returns_the_first_result(self, venue: Trading, market: Market) -> None:
         first, again = (venue.place("ask", market.pair, 1, 3000, trader=market.alice, key=market.pair) for _ in "12")

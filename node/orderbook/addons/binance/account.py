@@ -29,18 +29,18 @@ _NO_RATES = {"maker": "0", "taker": "0", "buyer": "0", "seller": "0"}
 
 async def order(call: Call) -> Document:
     symbol = call.symbol()
-    found = await _find(call, order_id(call.parameters, "orderId", "origClientOrderId"))
+    found = await find(call, order_id(call.parameters, "orderId", "origClientOrderId"))
     if found.pair != symbol.pair:
         raise SpotError(Code.UNKNOWN_ORDER, _NO_SUCH_ORDER)
     return reports.order_document(symbol, found)
 
 
 async def order_list(call: Call) -> Document:
-    found = await _find(call, order_id(call.parameters, "orderListId", "origClientOrderId"))
+    found = await find(call, order_id(call.parameters, "orderListId", "origClientOrderId"))
     symbol = call.venue.symbols.by_pair.get(found.pair)
     if symbol is None or not found.linked_order_id:
         raise SpotError(Code.UNKNOWN_ORDER, "the order is not a part of an order list")
-    return reports.list_document(symbol, [found, await _find(call, found.linked_order_id)])
+    return reports.list_document(symbol, [found, await find(call, found.linked_order_id)])
 
 
 async def open_orders(call: Call) -> list[Document]:
@@ -157,8 +157,8 @@ def order_id(parameters: Parameters, id_name: str, client_id_name: str) -> int |
 
 async def read_order(call: Call, id: int | str) -> OrderState[int] | None:
     """Return an order of the caller, if the group still has it."""
-    found: OrderState[int] | None = await call.client.query(FindOrder(id, call.key.trader))
-    return found if found and found.trader == call.key.trader else None
+    found = await call.client.query(FindOrder(id, call.key.trader))
+    return found if isinstance(found, OrderState) and found.trader == call.key.trader else None
 
 
 async def read_open_orders(call: Call, pair: str | None) -> reports.OrdersById:
@@ -166,16 +166,20 @@ async def read_open_orders(call: Call, pair: str | None) -> reports.OrdersById:
     return {one.id: one for one in await call.client.query(Orders(call.key.trader, pair))}
 
 
-async def _find(call: Call, id: int | str) -> OrderState[int]:
+async def find(call: Call, id: int | str) -> OrderState[int]:
     """Return an order of the caller from the group, or else from the history."""
-    if found := await read_order(call, id):
-        return found
+    known = await call.client.query(FindOrder(id, call.key.trader))
+    if isinstance(known, OrderState):
+        return known
+    id = known or id  # a reserved client order id has the id of its order
     try:
         older = await call.own_history("orders", {"id" if isinstance(id, int) else "client_order_id": id, "limit": 1})
     except ApiRejected as error:
         if error.code != NO_HISTORY:
             raise
         older = []
+    if known and not older:
+        raise SpotError(Code.ORDER_ARCHIVED, "the order has ended, and is no longer stored", data={"orderId": known})
     if not older:
         raise SpotError(Code.UNKNOWN_ORDER, _NO_SUCH_ORDER)
     found = order_of(older[0])

@@ -19,7 +19,7 @@ from orderbook.addons.binance.calls import Call
 from orderbook.addons.binance.errors import DUPLICATE_ORDER, UNKNOWN_ORDER, Code, SpotError, translate
 from orderbook.addons.binance.reports import OrdersById
 from orderbook.addons.binance.symbols import Symbol
-from orderbook.book import OrderState
+from orderbook.book import FindOrder, OrderState
 from orderbook.book.commands import CancelAll, CancelOrder, Order, PlaceOco, PlaceOrder
 from orderbook.book.enums import CancelReason, OrderStatus, RejectReason
 from orderbook.book.events import Cancelled
@@ -94,8 +94,10 @@ async def cancel_replace(call: Call) -> Document:
     mode = call.parameters.choice("cancelReplaceMode", ("STOP_ON_FAILURE", "ALLOW_FAILURE"))
     call.parameters.client_id("cancelNewClientOrderId")
     order = _new_order(call, symbol)
-    if "newClientOrderId" in call.parameters and (first := await account.read_order(call, order.client_order_id)):
-        raise _duplicate(call, first)
+    if "newClientOrderId" in call.parameters and (
+        first := await call.client.query(FindOrder(order.client_order_id, order.trader))
+    ):
+        raise await _duplicate(call, first)
     cancel_result, cancelled = await _step(_cancel(call, symbol, id), is_first=True)
     place_result, placed = "NOT_ATTEMPTED", None
     if cancel_result == "SUCCESS" or mode == "ALLOW_FAILURE":
@@ -181,11 +183,19 @@ async def _submit(call: Call, command: PlaceOrder | PlaceOco) -> CommandResult[i
     except CommandRejected as error:
         if error.reason is not RejectReason.DUPLICATE_CLIENT_ORDER_ID:
             raise
-        first: Any = error.result.reports[-1]
-        raise _duplicate(call, reports.order_of(first)) from error
+        result: CommandResult[Any] = error.result
+        assert result.rejected is not None
+        first = reports.order_of(result.reports[-1]) if result.reports else result.rejected.first_order_id
+        raise await _duplicate(call, first) from error
 
 
-def _duplicate(call: Call, first: OrderState[int]) -> SpotError:
+async def _duplicate(call: Call, first: OrderState[int] | int) -> SpotError:
+    """Return the error for a repeat. If neither the group nor the history has the first order, it has only its id."""
+    if isinstance(first, int):
+        try:
+            first = await account.find(call, first)
+        except (SpotError, GroupError):
+            return SpotError(Code.ORDER_REJECTED, DUPLICATE_ORDER, data={"orderId": first})
     symbol = call.venue.symbols.by_pair.get(first.pair)
     document = reports.order_document(symbol, first) if symbol else None
     return SpotError(Code.ORDER_REJECTED, DUPLICATE_ORDER, data=document)

@@ -295,6 +295,9 @@ async def cancel_client_order(call: Call[NoParameters, CancelOfClientOrder, None
 async def _find(call: Call[Any, Any, Any], id: int | str, trader: str) -> Response:
     """Return an order. One of another trader gets the same response as one that never existed."""
     order, index = await call.ask(FindOrder(id, trader), call.query)
+    if isinstance(order, int):
+        message = f"the client order id {id} belongs to order {order}, which has finished and is no longer kept"
+        raise ApiError(404, "unknown_order", message, {INDEX_HEADER: str(index)}, index=index, order_id=order)
     if order is None or trader not in ("", order.trader):
         message = f"order {id} is not open, and not among the finished orders that are kept"
         raise ApiError(404, "unknown_order", message, {INDEX_HEADER: str(index)}, index=index)

@@ -105,8 +105,9 @@ class Model:
             trader if acts_for_trader else state.principal,
             pair if administration.PAIR.fullmatch(pair) else "",
             state.now,
+            rejection.first.id if isinstance(rejection, trading.Duplicate) else 0,
         )
-        if isinstance(rejection, trading.Duplicate):
+        if isinstance(rejection, trading.Duplicate) and state.is_stored(rejection.first):
             matching.report(state, rejection.first, "duplicate")
 
 

@@ -301,6 +301,9 @@ class State:
         known = (*self.orders, *self.kept.get(trader, ()), *self.reserved)
         return next((each for each in known if each.client_order_id == client_order_id and each.trader == trader), None)
 
+    def is_stored(self, order: Order) -> bool:
+        return order in self.orders or order in self.kept.get(order.trader, ())
+
     def is_busy(self, pair: Pair) -> bool:
         return bool(self.orders_in(pair, "unfinished")) or any(stop.pair is pair for stop in self.triggered)
 
@@ -361,7 +364,8 @@ class State:
     def size(self) -> int:
         levels = {(each.pair, each.side, each.price) for each in self.orders if each.phase == "resting"}
         return (
-            sum(order.size for order in (*self.orders, *self.reserved))
+            sum(order.size for order in self.orders)
+            + 56 * len(self.reserved)
             + 140 * sum(order.expires is not None for order in self.orders)
             + 180 * (len(levels) + sum(order.phase == "unfinished" for order in self.orders))
             + 230 * len(self.traders())

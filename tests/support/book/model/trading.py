@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from dataclasses import replace
 from itertools import groupby
 from typing import Any
@@ -146,9 +147,9 @@ def _check_client_order_id(state: State, order: Order) -> None:
     if order.client_order_id:
         if first := state.named(order.trader, order.client_order_id):
             raise Duplicate(first)
-        allowed = state.room // 2048
-        own = sum(each.trader == order.trader for each in (*state.reserved, *state.orders) if each.client_order_id)
-        require(len(state.reserved) < allowed and own < allowed // 4, "too_many_client_order_ids")
+        most, used = state.room // 128, Counter(each.trader for each in state.reserved)
+        own = used[order.trader]
+        require(own < 16 * (most - used.total()) or own * 16 * len(used) <= most, "too_many_client_order_ids")
 
 
 def _check_halts(state: State, order: Order) -> None:
