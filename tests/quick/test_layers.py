@@ -20,7 +20,7 @@ MODULES = {
     for folder in ("node", "operator")
     for file in (ROOT / folder).rglob("*.py")
 }
-BASICS = ("packing", "roles", "runtime", "backoff", "tracing", "codec", "state_machine", "asyncio_runtime")
+BASICS = ("packing", "roles", "shares", "runtime", "backoff", "tracing", "codec", "state_machine", "asyncio_runtime")
 LAYERS = (  # a package may import only those before it
     *(f"raftgroup.{name}" for name in (*BASICS, "raft", "storage", "network", "sessions", "streams", "groups")),
     *("raftgroup.archive", "raftgroup.api"),

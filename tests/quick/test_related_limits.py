@@ -39,7 +39,7 @@ ASCENDING = {
         envelope.MAX_BODY_BYTES + tracing.MAX_CONTEXT_BYTES,
         MAX_REQUEST_BYTES,
         http_server.UNAUTHENTICATED_BYTES,
-        REPLICA.max_pending_bytes // 2,
+        REPLICA.max_pending_bytes * 3 // 8,
     ),
     "a body needs no token": (application.MAX_BODY_BYTES + tokens.MAX_TOKEN_BYTES, http_server.UNAUTHENTICATED_BYTES),
     "entries fit a frame": (

@@ -40,3 +40,12 @@ def points_down(price: i64, points: i64) -> i64:
 def points_up(price: i64, points: i64) -> i64:
     """Return basis points of a price, rounded up."""
     return price - points_down(price, BASIS_POINTS - points)
+
+
+def exceeds_share(own: i64, used: i64, total: i64) -> bool:
+    """Return whether a trader that has ``own`` of a shared bound may take no more; the rule of ``raftgroup.shares``."""
+    return own >= total - (total >> 2) - used and not is_little(own, total)
+
+
+def is_little(own: i64, total: i64) -> bool:
+    return own < (total >> 12) + 2

@@ -257,9 +257,9 @@ class ResumePair:
 class Configure:
     """Set the default limits, or those of one ``trader``. 0 means unlimited, and None leaves a limit unchanged.
 
-    A trader may have ``max_open_orders`` resting orders, and ``rate_commands`` accepted orders and amends in each
-    window of ``rate_window_ms``. A window begins with its first command. ``max_stops`` of its open orders may be
-    waiting stops. If all four are None, the trader returns to the defaults.
+    A trader may have ``max_open_orders`` resting orders, and ``rate_commands`` commands and fills as a taker in each
+    window of ``rate_window_ms``; see docs/orders.md. ``max_stops`` of its open orders may be waiting stops. If all four
+    are None, the trader returns to the defaults.
 
     ``finished_kept`` is the number of finished orders that are kept for each trader, from 1. ``reference_days`` is the
     time for which the references of transfers are kept, 1 to 3,650. Both have only a default.

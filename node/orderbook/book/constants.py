@@ -30,7 +30,6 @@ MAX_CLIENT_ORDER_ID: Final = 36  # characters
 MAX_ICEBERG_PARTS: Final = 100
 MAX_STOPS: Final = 125000  # in a pair
 MAX_TRAILING_STOPS: Final = 500  # in a pair; each change of the price visits all of them
-MAX_TRAILING_STOPS_OF_ONE: Final = 50  # of one trader in a pair
 MAX_ASSETS: Final = 2048
 MAX_DECIMALS: Final = 18
 DEFAULT_DECIMALS: Final = 8
@@ -67,6 +66,7 @@ EXPIRIES_PER_BATCH: Final = 1000
 CANCELS_PER_BATCH: Final = 4096  # orders that mass cancels examine
 MATCHES_PER_BATCH: Final = 8192  # resting orders that takers match, and stops that start
 ORDERS_PER_TICK: Final = 2048  # replaces both limits in a TICK entry, because new orders wait behind it
+BUSY_MATCHES_PER_SECOND: Final = 8192  # of a trader without a rate limit, in pairs that it keeps busy
 SEARCH_STEPS_PER_BATCH: Final = 100000  # resting orders that fill-or-kill and post-only orders examine
 SEARCH_STEPS_PER_LEVEL: Final = 16  # the cost of examining a price level, in orders
 

@@ -65,8 +65,8 @@ def start_stops(book: Book, pair: Pair) -> None:
         if book.matches_left == 0:
             book.busy[pair.name] = pair
             return
-        book.matches_left -= 1
         order = pair.stops.next_triggered()
+        book.use_match(order.trader)
         if must_leave(book, order):
             leave(book, order)
         else:
@@ -100,6 +100,7 @@ def continue_busy_pairs(book: Book) -> None:
     if book.is_halted or book.awaits_resume:
         return
     book.matches_left = min(book.matches_left, c.ORDERS_PER_TICK)
+    book.is_continuing = True
     for pair in list(book.busy.values()):
         if book.matches_left == 0:
             break
@@ -113,3 +114,4 @@ def continue_busy_pairs(book: Book) -> None:
             book.remove(order)
             _continue(book, order)
         start_stops(book, pair)
+    book.is_continuing = False

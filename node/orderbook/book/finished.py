@@ -34,7 +34,7 @@ def remember(book: Book, order: LiveOrder) -> None:
         left -= 1
     left = _DROPS
     while left > 0 and book.finished * c.ROOM_PER_FINISHED > book.room:
-        _drop_in_turn(book)
+        _drop_in_turn(book, trader)
         left -= 1
 
 
@@ -78,9 +78,10 @@ def _unlink_if_dropped(trader: Trader, first: LiveOrder, details: Details) -> No
         _free_id(trader, details)
 
 
-def _drop_in_turn(book: Book) -> None:
+def _drop_in_turn(book: Book, newest: Trader) -> None:
+    """Drop an order of the trader whose turn it is, or of ``newest`` if that keeps more."""
     trader = book.keepers.popleft()
-    _drop_oldest(book, trader)
+    _drop_oldest(book, newest if newest.finished > trader.finished else trader)
     if trader.finished:
         book.keepers.append(trader)
     else:

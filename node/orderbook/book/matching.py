@@ -132,7 +132,7 @@ def match(book: Book, taker: LiveOrder) -> bool:
             break
         if book.matches_left == 0:
             return False
-        book.matches_left -= 1
+        book.use_match(taker.trader)
         maker = level.first
         assert maker is not None
         if book.overdue and must_leave(book, maker):
@@ -174,6 +174,7 @@ def _trade(book: Book, taker: LiveOrder, maker: LiveOrder, level: Level, wanted:
     """Execute one fill."""
     cancel_partner(book, maker)
     cancel_partner(book, taker)
+    book.count(taker.trader, 1)
     quantity = min(maker.open, wanted)
     taker.open -= quantity
     maker.open -= quantity

@@ -10,6 +10,7 @@ from mypy_extensions import i64
 
 from orderbook.book import constants as c
 from orderbook.book.accounts import can_hold
+from orderbook.book.amounts import exceeds_share
 from orderbook.book.endings import unless_leaving
 from orderbook.book.matching import check_fill
 from orderbook.book.orders import LiveOrder, Trigger
@@ -120,15 +121,22 @@ def _check_stop(book: Book, order: LiveOrder, trigger: Trigger) -> i64:
     most = trader.max_stops if trader.max_stops >= 0 else book.max_stops
     if 0 < most <= trader.stops:
         return book.explain(c.TOO_MANY_STOPS, f"the trader can have at most {most} waiting stops")
-    if pair.stops.count >= c.MAX_STOPS:
-        return book.explain(c.TOO_MANY_STOPS, f"a pair can have at most {c.MAX_STOPS} waiting stops")
-    if trigger.is_trailing():
+    reason = _check_share_of_stops(book, trader.stops, pair.stops.count, c.MAX_STOPS, "waiting")
+    if reason == c.OK and trigger.is_trailing():
         of_all, own = pair.stops.count_trailing(trader)
-        if of_all >= c.MAX_TRAILING_STOPS or own >= c.MAX_TRAILING_STOPS_OF_ONE:
-            limits = f"{c.MAX_TRAILING_STOPS} trailing stops, and {c.MAX_TRAILING_STOPS_OF_ONE} of one trader"
-            return book.explain(c.TOO_MANY_STOPS, f"a pair can have at most {limits}")
+        reason = _check_share_of_stops(book, own, of_all, c.MAX_TRAILING_STOPS, "trailing")
+    if reason != c.OK:
+        return reason
     if pair.last_price and trigger.is_reached(pair.last_price, pair.last_price):
         return c.WOULD_TRIGGER
+    return c.OK
+
+
+def _check_share_of_stops(book: Book, own: i64, used: i64, total: i64, kind: str) -> i64:
+    if used >= total:
+        return book.explain(c.TOO_MANY_STOPS, f"a pair can have at most {total} {kind} stops")
+    if exceeds_share(own, used, total):
+        return book.explain(c.TOO_MANY_STOPS, f"the trader has its share of the {total} {kind} stops of a pair")
     return c.OK
 
 
@@ -182,6 +190,8 @@ def check_amend(book: Book, order: LiveOrder, price: i64, quantity: i64) -> i64:
 def _check_move(book: Book, order: LiveOrder, price: i64, unfilled: i64) -> i64:
     if book.is_over_rate(order.trader):
         return c.RATE_LIMITED
+    if not book.may_move(order.trader):
+        return c.SHARE_OF_BOOK_FULL
     standing: i64 = order.open if price == order.price else 0
     if not order.side.has_room(price, unfilled, standing):
         return c.LEVEL_FULL

@@ -105,6 +105,10 @@ class Trader:
             return False
         return self.window_end == 0 and not self.has_limits() and not self.has_controls()
 
+    def memory(self) -> i64:
+        """Return the bytes that count for the trader's share of the book."""
+        return self.open_orders * c.ORDER_BYTES + self.detailed * c.DETAILS_BYTES
+
     def count_assets(self) -> i64:
         return len(self.balances) >> 1
 
@@ -428,6 +432,13 @@ class LiveOrder:
         """Return the total quantity that others may see."""
         details = self.details
         return self.shown() if details is not None and (details.display or details.funds) else self.quantity
+
+    def further_parts(self, quantity: i64) -> i64:
+        """Return how many parts after the first an iceberg needs for a quantity; 0 for other orders."""
+        details = self.details
+        if details is None or details.display == 0 or quantity < 1:
+            return 0
+        return (quantity - 1) // details.display
 
     def hide(self) -> None:
         """Divide the open quantity of an iceberg into its next displayed part and the hidden part."""

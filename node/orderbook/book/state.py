@@ -17,6 +17,7 @@ from typing import Any, Final, final
 from mypy_extensions import i64
 
 from orderbook.book import constants as c
+from orderbook.book.amounts import exceeds_share, is_little
 from orderbook.book.command_reader import CommandReader, Name
 from orderbook.book.event_writer import EventWriter
 from orderbook.book.ledger import Ledger
@@ -40,11 +41,11 @@ class Book:
     __slots__ = (
         "arrivals", "awaits_resume", "base", "busy", "commands", "dirty", "duplicate", "duplicate_id", "elapsed",
         "events", "expiries", "fee_account", "finished", "finished_hash", "finished_kept", "has_accounts",
-        "has_run_batch", "index", "is_halted", "keepers", "ledger", "matches_left", "matches_limit", "max_open_orders",
-        "max_stops", "message", "next_id", "now", "orders", "orders_hash", "overdue", "pairs", "pending", "principal",
-        "rate_commands", "rate_window_ms", "rejected", "reserved", "role", "room", "search_steps_left", "session",
-        "sessions", "size", "stale", "table", "timers", "trade_floor", "traders", "traders_hash", "unfinished",
-        "windows",
+        "has_run_batch", "index", "is_continuing", "is_halted", "keepers", "ledger", "matches_left", "matches_limit",
+        "max_open_orders", "max_stops", "message", "next_id", "now", "orders", "orders_hash", "overdue", "pairs",
+        "pending", "principal", "rate_commands", "rate_window_ms", "rejected", "reserved", "role", "room",
+        "search_steps_left", "session", "sessions", "size", "stale", "table", "timers", "trade_floor", "traders",
+        "traders_hash", "unfinished", "windows",
     )  # fmt: skip
 
     def __init__(self) -> None:
@@ -90,6 +91,7 @@ class Book:
         self.index: i64 = -1
         self.base: i64 = 0  # ordinal of the first event of this call within its entry
         self.has_run_batch = False  # in this entry
+        self.is_continuing = False  # the work of busy pairs
         self.principal = self.commands.intern("")
         self.role: i64 = 0
         self.session: Session | None = None
@@ -447,37 +449,46 @@ class Book:
             self.size -= c.TRADER_BYTES
             del self.traders[trader.name]
 
-    def count_command(self, trader: Trader) -> None:
-        """Count an accepted order or amend towards the trader's rate limit."""
-        limit = trader.rate_commands if trader.rate_commands >= 0 else self.rate_commands
-        if limit == 0:
-            return
-        if trader.window_end <= self.elapsed:
-            length = trader.rate_window_ms if trader.rate_window_ms >= 0 else self.rate_window_ms
-            trader.window_end = self.elapsed + length
-            trader.window_count = 0
-            heappush(self.windows, (trader.window_end, trader.name))
-        trader.window_count += 1
-        self.touch(trader)
-
-    def is_over_rate(self, trader: Trader) -> bool:
-        limit = trader.rate_commands if trader.rate_commands >= 0 else self.rate_commands
-        return limit > 0 and trader.window_end > self.elapsed and trader.window_count >= limit
-
     def check_capacity(self, trader: Trader, companions: i64) -> i64:
-        """Return OK if the trader may have another open order after ``companions`` more, and otherwise the reason.
-
-        Without a limit on its open orders, a trader may use a quarter of the book's memory.
-        """
+        """Return OK if the trader may have another open order after ``companions`` more, and otherwise the reason."""
         if self.size >= self.room:
             return c.BOOK_FULL
         limit = trader.max_open_orders if trader.max_open_orders >= 0 else self.max_open_orders
-        orders = trader.open_orders + companions
-        if limit > 0:
-            return c.TOO_MANY_OPEN_ORDERS if orders >= limit else c.OK
-        if 4 * (orders * c.ORDER_BYTES + trader.detailed * c.DETAILS_BYTES) >= self.room:
+        if 0 < limit <= trader.open_orders + companions:
+            return c.TOO_MANY_OPEN_ORDERS
+        if exceeds_share(trader.memory(), self.size, self.room) and trader.max_open_orders <= 0:
             return c.SHARE_OF_BOOK_FULL
         return c.OK
+
+    def may_move(self, trader: Trader) -> bool:
+        """Return whether an amend may move an order. Its new level must not take the room of small traders."""
+        if self.size < self.room - (self.room >> 2) or trader.max_open_orders > 0:
+            return True
+        return trader.open_orders == 1 or is_little(trader.memory(), self.room)
+
+    # Rates
+
+    def count(self, trader: Trader, cost: i64) -> None:
+        """Count towards the trader's rate limit, if it has one. What exceeds it is a debt for the next windows."""
+        if self._rate_limit(trader):
+            self._charge(trader, cost)
+
+    def count_without_debt(self, trader: Trader) -> None:
+        """Count a command that the rate cannot prevent. With a debt, a client's retries would lock it out for ever."""
+        if self._rate_limit(trader) and not self.is_over_rate(trader):
+            self._charge(trader, 1)
+
+    def use_match(self, trader: Trader) -> None:
+        """Use a match of the batch for a trader's order. Even without a rate limit, it counts in a busy pair."""
+        self.matches_left -= 1
+        if self.is_continuing and not self._rate_limit(trader):
+            self._charge(trader, 1)
+
+    def is_over_rate(self, trader: Trader) -> bool:
+        if trader.window_end == 0:
+            return False
+        self._advance_window(trader)
+        return trader.window_count >= self._window_of(trader)[0]
 
     def close_windows(self) -> None:
         """Close a limited number of rate windows that have ended."""
@@ -491,10 +502,41 @@ class Book:
             trader = self.traders.get(name)
             if trader is not None and trader.window_end == end:  # otherwise a newer window has replaced it
                 left -= 1
-                trader.window_end = 0
-                trader.window_count = 0
-                self.touch(trader)
-                self.forget_idle(trader)
+                self._advance_window(trader)
+
+    def _rate_limit(self, trader: Trader) -> i64:
+        return trader.rate_commands if trader.rate_commands >= 0 else self.rate_commands
+
+    def _window_of(self, trader: Trader) -> tuple[i64, i64]:
+        """Return how much a window of the trader allows, and its length in ms."""
+        limit = self._rate_limit(trader)
+        if limit == 0:
+            return c.BUSY_MATCHES_PER_SECOND, 1000
+        return limit, trader.rate_window_ms if trader.rate_window_ms >= 0 else self.rate_window_ms
+
+    def _charge(self, trader: Trader, cost: i64) -> None:
+        self._advance_window(trader)
+        if trader.window_end == 0:
+            trader.window_end = self.elapsed + self._window_of(trader)[1]
+            heappush(self.windows, (trader.window_end, trader.name))
+        trader.window_count += cost
+        self.touch(trader)
+
+    def _advance_window(self, trader: Trader) -> None:
+        """If the trader's window has ended, carry its debt into the present one, or else close it."""
+        if not 0 < trader.window_end <= self.elapsed:
+            return
+        limit, length = self._window_of(trader)
+        ended = (self.elapsed - trader.window_end) // length + 1
+        if ended <= (trader.window_count - 1) // limit:
+            trader.window_count -= ended * limit
+            trader.window_end += ended * length
+            heappush(self.windows, (trader.window_end, trader.name))
+        else:
+            trader.window_end = 0
+            trader.window_count = 0
+        self.touch(trader)
+        self.forget_idle(trader)
 
     def _settle_all(self) -> None:
         for trader in self.dirty:

@@ -1,7 +1,7 @@
 """Execute a batch, and the commands of traders in it: place, cancel, amend and cancel all.
 
 The function for a command validates it, and returns OK or the reason for a rejection. A rejected command changes
-nothing, except that it may remove an order that is due or has a pending cancel.
+nothing, except that it counts towards a rate limit, and may remove an order that is due or has a pending cancel.
 """
 
 from __future__ import annotations
@@ -118,6 +118,8 @@ def _reject(book: Book, operation: i64, command: CommandReader, reason: i64) -> 
     trader = command.name(_TRADER_FIELDS[operation]) if operation in _TRADER_FIELDS else None
     if trader is None or book.role != c.ADMIN or not trader.is_valid_trader:
         trader = book.principal
+    if reason != c.PAIR_BUSY:  # other traders cause it
+        book.count_without_debt(book.trader_of(trader))
     pair = command.text(_PAIR_FIELDS[operation]) if operation in _PAIR_FIELDS else None
     if pair is None or not is_pair_name(pair):
         pair = ""
@@ -162,7 +164,7 @@ def place(book: Book, command: CommandReader, last_required: i64, last: i64) -> 
 def _place_one(book: Book, order: LiveOrder) -> i64:
     reason = check_order(book, order, companions=0) or check_liquidity(book, order, order.price, order.open)
     if reason == c.OK:
-        book.count_command(order.trader)
+        book.count(order.trader, 1 + order.further_parts(order.quantity))
         book.assign_id(order)
         accept(book, order)
     return reason
@@ -178,7 +180,7 @@ def _place_linked(book: Book, limit: LiveOrder, command: CommandReader) -> i64:
     )
     if reason != c.OK:
         return reason
-    book.count_command(limit.trader)
+    book.count(limit.trader, 1 + limit.further_parts(limit.quantity))
     book.assign_id(limit)
     book.assign_id(stop)
     for order, partner in ((limit, stop), (stop, limit)):
@@ -220,10 +222,13 @@ def cancel(book: Book, command: CommandReader) -> i64:
         return c.NOT_OWNER
     if quantity >= order.unfilled() or order.funds():
         cancel_order(book, order, c.REQUESTED)
-    elif order.is_amendable():
-        cancel_quantity(book, order, quantity, c.REQUESTED)
-    else:
+    elif not order.is_amendable():
         return c.NOT_AMENDABLE
+    elif book.is_over_rate(order.trader):
+        return c.RATE_LIMITED
+    else:
+        book.count(order.trader, 1)
+        cancel_quantity(book, order, quantity, c.REQUESTED)
     return c.OK
 
 
@@ -275,7 +280,7 @@ def _change(book: Book, order: LiveOrder, price: i64, quantity: i64) -> None:
     """Execute an amend. An order that loses its priority is matched like a new one."""
     old_price, old_quantity, old_open = order.price, order.shown_total(), order.open
     keeps_place = order.keeps_place(price, quantity)
-    book.count_command(order.trader)
+    book.count(order.trader, 1 + order.further_parts(quantity - order.quantity))
     if keeps_place:
         book.reduce(order, order.quantity - quantity)
     else:
@@ -306,7 +311,9 @@ def cancel_all(book: Book, command: CommandReader) -> i64:
         return c.INVALID_PAIR
     if pair is not None and pair not in book.pairs:
         return c.UNKNOWN_PAIR
-    cancel_of_trader(book, book.trader_of(name or book.principal), pair or EVERY_PAIR, c.REQUESTED)
+    trader = book.trader_of(name or book.principal)
+    book.count_without_debt(trader)
+    cancel_of_trader(book, trader, pair or EVERY_PAIR, c.REQUESTED)
     return c.OK
 
 
@@ -327,6 +334,7 @@ def cancel_all_after(book: Book, command: CommandReader) -> i64:
     trader = book.trader_of(owner)
     if timeout and not trader.is_registered and book.size >= book.room:
         return c.BOOK_FULL
+    book.count_without_debt(trader)
     book.set_timer(trader, book.elapsed + timeout if timeout else 0)
     book.events.write(c.TIMER_SET, trader.name, timeout)
     return c.OK

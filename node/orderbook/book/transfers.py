@@ -14,6 +14,7 @@ from mypy_extensions import i64
 from orderbook.book import command_fields as at
 from orderbook.book import constants as c
 from orderbook.book.accounts import change_balance, close_if_empty
+from orderbook.book.amounts import exceeds_share
 from orderbook.book.assets import supply_limit
 from orderbook.book.command_reader import ABSENT, CommandReader
 from orderbook.book.ledger import Asset, Request
@@ -186,8 +187,9 @@ def _check_room(book: Book, transfer: _Transfer) -> i64:
     ledger = book.ledger
     if type_of(transfer.record) == c.TYPE_WITHDRAWAL:
         of_one, of_all = c.MAX_WITHDRAWALS_OF_ONE, book.room // c.ROOM_PER_WITHDRAWAL
-        if ledger.requests_of.get(transfer.postings[0].trader, 0) >= of_one or len(ledger.requests) >= of_all:
-            limits = f"a trader can have at most {of_one} open requests, and all together {of_all}"
+        own, used = ledger.requests_of.get(transfer.postings[0].trader, 0), len(ledger.requests)
+        if own >= of_one or used >= of_all or exceeds_share(own, used, of_all):
+            limits = f"a trader can have at most {of_one} open requests, and its share of the {of_all} of all"
             return book.explain(c.TOO_MANY_WITHDRAWALS, limits)
     if book.size >= book.room:
         for posting in transfer.postings:

@@ -9,6 +9,8 @@ from itertools import count
 from math import inf
 from typing import Generic, TypeVar
 
+from raftgroup.shares import exceeds_share
+
 T = TypeVar("T")
 MOST_REMEMBERED = 1024  # accounts of principals without waiting work
 
@@ -111,24 +113,22 @@ class FairQueue(Generic[T]):
 
 
 class Budgets:
-    """Divides ``total`` between the principals, without a fixed limit for each.
-
-    After an allocation, a principal may hold no more than the amount that remains free. So a single one can hold half
-    of the total. Nine that want as much as possible get a tenth each, and a tenth is left for the next one. This is the
-    dynamic threshold of Choudhury and Hahne (1998).
-    """
+    """Divides ``total`` between the principals by the rule of ``shares``."""
 
     def __init__(self, total: int) -> None:
         self.held = 0  # by all principals
         self._total = total
         self._held: dict[str, int] = {}
 
-    def take(self, principal: str, amount: int) -> bool:
-        """Let a principal hold ``amount`` more. Return False and change nothing if this exceeds its budget."""
-        held = self._held.get(principal, 0) + amount
-        if held > self._total - self.held - amount:
+    def take(self, principal: str, amount: int, is_exempt: bool = False) -> bool:
+        """Let a principal hold ``amount`` more. Return False and change nothing if this exceeds its budget.
+
+        An exempt amount only has to fit into the total.
+        """
+        held, used = self._held.get(principal, 0) + amount, self.held + amount
+        if used > self._total or (not is_exempt and exceeds_share(held - 1, used - 1, self._total)):
             return False
-        self.held += amount
+        self.held = used
         self._held[principal] = held
         return True
 

@@ -38,6 +38,7 @@ from raftgroup.sessions.envelope import (
     COMMAND_TYPES,
     MAX_BODY_BYTES,
     MAX_COMMANDS,
+    EntryType,
     Proposal,
     Request,
     decode_proposal,
@@ -96,7 +97,7 @@ class Proposals:
                 f"not {request.commands} and {size}"
             )
         size += REQUEST_BYTES
-        if self._budgets.take(principal, size):
+        if self._budgets.take(principal, size) or self._take_reserve(principal, size, [request]):
             joinable = is_joinable(request, metadata)
             self._queue.add(Accepted(principal, size, self._monotonic(), joinable, role, request, metadata, done))
         else:
@@ -109,11 +110,19 @@ class Proposals:
         for proposal, encoded in [(decode_proposal(encoded), encoded) for encoded in proposals]:  # all or none
             principal, number, requests = proposal.principal, proposal.number, proposal.requests
             size = sum(REQUEST_BYTES + len(request.body) for request in requests)
-            if self._budgets.take(principal, size):
+            if self._budgets.take(principal, size) or self._take_reserve(principal, size, requests):
                 joinable = is_joinable(requests[0], proposal.metadata)
                 self._queue.add(Pending(principal, size, now, joinable, proposal.origin, number, encoded, deque()))
             else:
                 self._transport.send(sender, FrameKind.PROPOSED, [[number, "over_budget"]])
+
+    def _take_reserve(self, principal: str, size: int, requests: list[Request]) -> bool:
+        """Let a small request without a session exceed the budget, so that a client can stop what its batches began.
+
+        The member that receives such requests must limit their number for each principal.
+        """
+        is_exempt = any(each.type is not EntryType.COMMANDS and is_joinable(each, None) for each in requests)
+        return is_exempt and self._budgets.take(principal, size, is_exempt=True)
 
     # --- into the log -------------------------------------------------------------------------------------------------
 

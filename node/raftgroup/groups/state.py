@@ -53,6 +53,7 @@ from raftgroup.sessions.state import (
     Sessions,
     mix,
 )
+from raftgroup.shares import exceeds_share
 from raftgroup.state_machine import ApplyContext, ByteStateMachine, RawEvent, SelfChecking
 
 SNAPSHOT_FORMAT = 1
@@ -295,8 +296,9 @@ class ReplicatedState:
             return self._result(Outcome.TOO_MANY_SESSIONS, self.settings.max_sessions)
         allowed = self.settings.max_sessions_of_one
         owner = self.sessions.owners.get(context.principal)
-        if owner is not None and len(owner.sessions) >= allowed:
-            return self._result(Outcome.TOO_MANY_OF_PRINCIPAL, allowed)
+        own = 0 if owner is None else len(owner.sessions)
+        if own >= allowed or exceeds_share(own, len(self.sessions.by_id), self.settings.max_sessions):
+            return self._result(Outcome.TOO_MANY_OF_PRINCIPAL, min(own, allowed))
         timeout = min(max(fields[0], self.settings.min_session_timeout_ms), self.settings.max_session_timeout_ms)
         id = self.recovery_number << RECOVERY_SHIFT | context.index
         self.sessions.open(Session(id, context.principal, context.role, timeout, fields[1], self.elapsed_ms))

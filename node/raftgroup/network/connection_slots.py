@@ -3,10 +3,10 @@
 ================  ====================================================================================================
 a connection      its slot
 ================  ====================================================================================================
-authenticated     One of those for authenticated connections, of which one principal has at most a quarter. Never
-                  evicted.
+authenticated     One of those for authenticated connections, of which one principal has at most a quarter, and
+                  no more than its share (``shares``). Never evicted.
 unauthenticated   One of the others, of which one address has at most half. If all slots of the address are taken, its
-                  oldest connection is evicted. If all slots are taken, the oldest connection is.
+                  oldest connection is evicted. If all slots are taken, that of the address with the most is.
 ================  ====================================================================================================
 
 A new connection is therefore always accepted. It has time to authenticate until newer connections fill the slots and
@@ -20,6 +20,8 @@ from __future__ import annotations
 
 from ipaddress import IPv6Address
 from typing import Generic, TypeVar
+
+from raftgroup.shares import exceeds_share
 
 Connection = TypeVar("Connection")
 
@@ -48,7 +50,7 @@ class ConnectionSlots(Generic[Connection]):
 
         An empty ``principal`` may have all slots.
         """
-        if connection in self._unauthenticated and self._authenticated.next_to_evict(principal) is None:
+        if connection in self._unauthenticated and self._authenticated.has_room(principal):
             self._unauthenticated.remove(connection)
             self._authenticated.add(connection, principal)
         return connection in self._authenticated
@@ -80,7 +82,11 @@ class _Pool(Generic[Connection]):
         of_one = self._of_one.get(holder, {})
         if holder and len(of_one) >= self._slots_of_one:
             return next(iter(of_one))
-        return next(iter(self._holders)) if len(self._holders) >= self._slots else None
+        return next(iter(max(self._of_one.values(), key=len))) if len(self._holders) >= self._slots else None
+
+    def has_room(self, holder: str) -> bool:
+        own, used = len(self._of_one.get(holder, ())) if holder else 0, len(self._holders)
+        return used < self._slots and own < self._slots_of_one and not exceeds_share(own, used, self._slots)
 
     def add(self, connection: Connection, holder: str) -> None:
         self._holders[connection] = holder

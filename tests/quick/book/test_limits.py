@@ -1,8 +1,10 @@
 """The limits on a trader's open orders and command rate are replicated state that only an admin changes."""
 
-from orderbook.book import Configure, Limits, PlaceOrder, Side
-from orderbook.book.constants import EXPIRIES_PER_BATCH
-from support.book.market import Market, order, restored
+import pytest
+
+from orderbook.book import CancelAll, CancelAllAfter, CancelOrder, Command, Configure, Limits, PlaceOrder, Side
+from orderbook.book.constants import BUSY_MATCHES_PER_SECOND, EXPIRIES_PER_BATCH
+from support.book.market import Market, RestartingMarket, order, restored
 
 
 def test_the_open_orders_of_a_trader_are_limited() -> None:
@@ -44,15 +46,68 @@ def test_the_commands_of_a_trader_in_a_window_are_limited() -> None:
     assert market.buy(3, 10, at=300) == ["accepted 3 rests 10"]
 
 
-def test_cancels_are_never_limited_and_rejections_do_not_count() -> None:
-    market = Market()
-    market.do(Configure(rate_commands=2, rate_window_ms=100))
+def limited(rate: int) -> Market:
+    market = RestartingMarket()
+    market.do(Configure(rate_commands=rate, rate_window_ms=100))
+    return market
+
+
+def is_limited_at(market: Market, elapsed_ms: int, trader: str = "bob") -> bool:
+    market.context.elapsed_ms = elapsed_ms
+    return market.buy(99, 1, at=1, trader=trader, tif="ioc") == ["rejected 99 rate_limited"]
+
+
+@pytest.mark.parametrize("command", [CancelOrder(7, trader="bob"), CancelAll("bob"), CancelAllAfter(0, "bob")])
+def test_commands_without_an_effect_use_up_the_rate_but_leave_no_debt(command: Command) -> None:
+    market = limited(2)
+    market.do(*[command] * 50)
+    assert [is_limited_at(market, elapsed_ms) for elapsed_ms in (99, 100)] == [True, False]
+
+
+def test_over_the_rate_an_order_can_be_cancelled_but_not_lot_by_lot() -> None:
+    market = limited(2)
     market.buy(1, 10, at=300)
-    for _ in range(5):
-        assert market.buy(1, 10, at=300) == ["rejected 1 duplicate_order_id"]
-    market.buy(2, 10, at=300)
-    assert market.buy(3, 10, at=300) == ["rejected 3 rate_limited"]
-    assert market.cancel(1) == ["cancelled 1 10 requested"]
+    assert market.cancel(1, 1) == ["cancelled 1 1 requested leaves 9"]
+    assert market.cancel(1, 1) == ["rejected 1 rate_limited"]
+    assert market.cancel(1) == ["cancelled 1 9 requested"]
+
+
+def test_fills_count_for_the_taker_and_its_debt_carries_over() -> None:
+    market = limited(3)
+    for id in range(1, 9):
+        market.context.elapsed_ms = id * 100
+        market.sell(id, 1, at=300)
+    market.buy(9, 8, at=300)
+    assert not is_limited_at(market, 800, "alice")
+    assert [is_limited_at(market, elapsed_ms) for elapsed_ms in (800, 1_099, 1_100)] == [True, True, False]
+
+
+def test_each_part_of_an_iceberg_counts_when_it_is_placed_or_added() -> None:
+    market = limited(3)
+    market.sell(1, 5, at=300, trader="bob", display=1)
+    market.context.elapsed_ms = 100
+    market.amend(1, quantity=9)
+    assert [is_limited_at(market, elapsed_ms) for elapsed_ms in (299, 300)] == [True, False]
+
+
+def test_a_rejection_in_a_busy_pair_does_not_count() -> None:
+    market = limited(3)
+    market.machine._book.matches_limit = 1
+    market.sell(1, 20, at=300, display=1)
+    market.buy(2, 20, at=300, trader="carol")
+    assert [market.buy(3, 1, at=1)[-1] for _ in range(3)] == ["rejected 3 pair_busy"] * 3
+    assert "bob" not in market.machine._book.traders
+
+
+def test_without_a_rate_limit_a_trader_cannot_keep_a_pair_busy() -> None:
+    market = Market()
+    market.machine._book.matches_limit = 1_000
+    market.do(*[PlaceOrder(order(None, Side.ASK, 100, 300, "alice", display=1))] * 92)
+    market.buy(1, 1_000 + BUSY_MATCHES_PER_SECOND, at=300)
+    while market.machine.next_deadline() is not None:
+        market.tick(0)
+    assert not is_limited_at(market, 0, "alice")
+    assert [is_limited_at(market, elapsed_ms) for elapsed_ms in (999, 1_000)] == [True, False]
 
 
 def test_a_trader_may_have_individual_limits() -> None:

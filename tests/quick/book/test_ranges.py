@@ -122,8 +122,8 @@ def test_an_amended_quantity_is_above_the_filled_one_and_grows_only_up_to_the_li
     assert [reason(market.buy(3, quantity, at=100)) for quantity in (21, 20)] == [above, None]
 
 
-@pytest.mark.parametrize(("room", "orders"), [(12_000, 10), (12_001, 11)])
-def test_the_share_of_a_trader_ends_at_a_quarter_of_the_memory(room, orders):
+@pytest.mark.parametrize(("room", "orders"), [(8_546, 10), (8_547, 11)])
+def test_the_share_of_a_trader_ends_at_what_is_free_outside_of_the_last_quarter(room, orders):
     market = Market()
     market.context.machine_bytes = room
     assert [reason(market.buy(None, 1, at=100)) for _ in range(12)].index("share_of_book_full") == orders
@@ -132,7 +132,7 @@ def test_the_share_of_a_trader_ends_at_a_quarter_of_the_memory(room, orders):
 @pytest.mark.parametrize(("room", "why"), [(850, "book_full"), (851, None)])
 def test_an_order_with_its_expiry_level_and_trader_counts_850_bytes(room, why):
     market = Market()
-    market.do(Configure(max_open_orders=9))
+    market.do(Configure(max_open_orders=9, trader="bob"))
     market.context.machine_bytes = room
     market.buy(1, 1, at=100, tif="gtd", expires=5)
     assert reason(market.buy(2, 1, at=100)) == why

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from orderbook.book import Configure, MemoryUsed, Order, PlaceOrder, Side
-from orderbook.book.constants import LEVEL_BYTES, ORDER_BYTES, TRADER_BYTES
-from support.book.market import PAIR, Market, restored
+from orderbook.book import AmendOrder, Configure, MemoryUsed, Order, PlaceOrder, Side
+from orderbook.book.constants import FIRST_ASSIGNED_ID, LEVEL_BYTES, ORDER_BYTES, ROOM_PER_FINISHED, TRADER_BYTES
+from support.book.market import PAIR, Market, order, restored
 
 TRADERS = ("alice", "bob", "carol", "dave", "erin")
 
@@ -23,6 +23,7 @@ def market_with_room(orders: int) -> Market:
 def test_a_full_book_rejects_new_orders_until_one_leaves() -> None:
     market = market_with_room(100)
     for trader in TRADERS:
+        market.do(Configure(max_open_orders=99, trader=trader))
         assert asks(market, trader, 20)[-1].startswith("accepted")
     assert market.buy(7, 1, at=200) == ["rejected 7 book_full"]
     assert market.machine.query(MemoryUsed()) == 1.0
@@ -34,10 +35,36 @@ def test_a_full_book_rejects_new_orders_until_one_leaves() -> None:
     assert market.cancel(7) == ["cancelled 7 1 requested"]
 
 
-def test_one_trader_may_use_a_quarter_unless_a_limit_is_configured() -> None:
+def test_only_an_individual_limit_replaces_the_share_of_a_trader() -> None:
     market = market_with_room(100)
-    reported = asks(market, "alice", 30)
+    market.do(Configure(max_open_orders=99))
+    reported = asks(market, "alice", 45)
     assert {line.split()[-1] for line in reported if line.startswith("rejected")} == {"share_of_book_full"}
     assert asks(market, "bob", 1)[0].startswith("accepted")
     market.do(Configure(max_open_orders=50, trader="alice"))
     assert asks(market, "alice", 10)[-1].startswith("accepted")
+
+
+def test_large_traders_leave_room_for_small_ones_even_if_they_move_their_orders() -> None:
+    market = market_with_room(200)
+    for number in range(12):
+        asks(market, f"large {number}", 80)
+    market.do(*(AmendOrder(FIRST_ASSIGNED_ID + number, price=400 + number) for number in range(160)))
+    assert market.buy(1, 1, at=100, trader="large 0") == ["rejected 1 share_of_book_full"]
+    assert market.buy(1, 1, at=100) == ["accepted 1 rests 1"]
+    assert market.amend(1, price=101) == ["amended 1 1@101 rests 1"]
+
+
+def test_large_traders_leave_trailing_stops_for_small_ones() -> None:
+    market = Market()
+    for number in range(12):
+        market.do(*[PlaceOrder(order(None, Side.BID, 1, 50, f"large {number}", trailing_ticks=1))] * 50)
+    assert market.buy(1, 1, at=50, trailing_ticks=1) == ["accepted 1 rests 0"]
+
+
+def test_a_trader_that_keeps_many_finished_orders_displaces_only_its_own() -> None:
+    market = Market()
+    market.context.machine_bytes = 10 * ROOM_PER_FINISHED
+    market.buy(1, 1, at=100, tif="ioc")
+    market.do(*[PlaceOrder(order(None, Side.BID, 1, 100, "mallory", tif="ioc"))] * 50)
+    assert market.find(1, "bob") is not None

@@ -106,8 +106,8 @@ def test_a_trailing_stop_rounds_its_distance_up_and_never_moves_back():
 def test_the_number_of_stops_is_limited():
     market = Market()
     trailing = PlaceOrder(order(None, Side.BID, 1, 50, "bob", trailing_ticks=1))
-    assert market.do(*[trailing] * 51).count("rejected 0 too_many_stops") == 1
-    market.do(Configure(max_stops=51, trader="bob"))
+    assert market.do(*[trailing] * 189).count("rejected 0 too_many_stops") == 1
+    market.do(Configure(max_stops=189, trader="bob"))
     assert market.buy(1, 1, at=50, trigger_price=9) == ["accepted 1 rests 0"]
     assert market.buy(2, 1, at=50, trigger_price=9) == ["rejected 2 too_many_stops"]
 

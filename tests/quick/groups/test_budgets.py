@@ -1,4 +1,4 @@
-"""Each principal may hold as much as is still free."""
+"""Each principal may hold as much as is still free, apart from a reserve for those that hold little."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ def held(budgets: Budgets, principal: str) -> int:
     return next(taken for taken in count() if not budgets.take(principal, 1))
 
 
-def test_a_single_principal_can_hold_half_of_the_total() -> None:
-    assert held(Budgets(100), "alice") == 50
+def test_a_single_principal_can_hold_three_eighths_of_the_total() -> None:
+    assert held(Budgets(80), "alice") == 30
 
 
 @pytest.mark.parametrize("others", [1, 3, 9])
@@ -26,15 +26,20 @@ def test_there_is_always_room_for_another_principal(others: int) -> None:
         for principal in has:
             budgets.give_back(principal, has[principal])
             has[principal] = held(budgets, principal)
-    share = 1000 // (others + 1)
-    assert all(share - 1 <= had <= share for had in has.values())
+    share = 750 // (others + 1)
+    assert all(share - 1 <= had <= share + 1 for had in has.values())
     assert held(budgets, "new") >= share // 2
 
 
 def test_returned_amounts_can_be_taken_again() -> None:
     budgets = Budgets(100)
-    assert budgets.take("alice", 50)
+    assert budgets.take("alice", 38)
     assert not budgets.take("alice", 1)
-    budgets.give_back("alice", 50)
+    budgets.give_back("alice", 38)
     assert budgets.held == 0
-    assert budgets.take("alice", 50)
+    assert budgets.take("alice", 38)
+
+
+def test_a_hundred_principals_that_take_all_they_can_leave_room() -> None:
+    budgets = Budgets(2048)
+    assert min(held(budgets, str(number)) for number in range(100)) == 2

@@ -31,7 +31,7 @@ OPTIONS_OF_ONE = OPTIONS._replace(
     snapshot_bytes=5_000,
     tail_entries=10**9,
     tail_bytes=1_000,
-    max_pending_bytes=2 * 10 * 1_100,  # a principal can have half of it
+    max_pending_bytes=10 * 1_100,
 )
 
 

@@ -127,12 +127,13 @@ def test_proposal_numbers_are_not_reused_even_after_a_restart():
 
 
 def test_a_principal_over_its_budget_is_rejected_until_there_is_room():
-    scene = ProposingMember(max_pending_bytes=2 * (2 * REQUEST_BYTES + 100))
+    scene = ProposingMember(max_pending_bytes=(2 * REQUEST_BYTES + 100) * 8 // 3)
     first = scene.accept(size=60, leader=LEADER)
-    assert scene.how(scene.accept(size=40)) is None
-    assert scene.how(scene.accept()) == (Unavailable, "over_budget")
+    assert scene.how(scene.accept(size=40, type=EntryType.COMMANDS)) is None
+    assert scene.how(scene.accept(type=EntryType.COMMANDS)) == (Unavailable, "over_budget")
     scene.apply(first)
-    assert scene.how(scene.accept(size=60)) is None
+    assert scene.how(scene.accept(size=60, type=EntryType.COMMANDS)) is None
+    assert scene.how(scene.accept()) is None, "a small request without a session may use the reserve"
 
 
 @pytest.mark.parametrize(
@@ -172,12 +173,12 @@ ACTIONS = st.tuples(
 
 @given(histories(ACTIONS, 60))
 def test_every_request_ends_once_and_returns_its_budget(actions):
-    scene = ProposingMember(max_pending_bytes=2 * (8 * REQUEST_BYTES + 100))
+    scene = ProposingMember(max_pending_bytes=(8 * REQUEST_BYTES + 100) * 8 // 3)
     proposals, waiting = scene.proposals, {}
     for what, which, number in actions:
         if what == "accept":
             scene.now += 1
-            request, size = scene.accept(size=10 * number), REQUEST_BYTES + 10 * number
+            request, size = scene.accept(size=10 * number, type=EntryType.COMMANDS), REQUEST_BYTES + 10 * number
             assert (request in scene.ended) == (sum(waiting.values()) + size > 8 * REQUEST_BYTES + 100)
             waiting[request] = size
         elif what == "hand":

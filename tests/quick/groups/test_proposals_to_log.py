@@ -32,7 +32,7 @@ def encoded(principal: str, sender: int, number: int, size: int = 0, type: Entry
 @pytest.fixture
 def scene() -> ProposingMember:
     """A member with at most one proposal in progress."""
-    return ProposingMember(most_ahead=1e-6, max_pending_bytes=100_000)
+    return ProposingMember(most_ahead=1e-6, max_pending_bytes=120_000)
 
 
 @pytest.fixture

@@ -206,6 +206,14 @@ def test_the_number_of_sessions_of_a_principal_is_limited(log):
     log.open()
 
 
+def test_principals_with_many_sessions_leave_room_for_others(state, log):
+    log.configure(max_sessions=40)
+    for log.principal in "abcdef":
+        for _ in range(20):
+            log.write(EntryType.OPEN_SESSION, msgpack.packb([1000, False]))
+    assert [len(owner.sessions) for owner in state.sessions.owners.values()] == [15, 8, 4, 2, 2, 2]
+
+
 def test_expired_sessions_make_room(state, log):
     log.configure(max_sessions_of_one=1)
     log.open(timeout_ms=1_000)

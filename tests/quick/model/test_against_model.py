@@ -68,8 +68,13 @@ def test_the_numbers_of_pairs_and_assets_are_bounded() -> None:
 
 
 def test_the_number_of_trailing_stops_is_bounded() -> None:
-    stops = [Order(None, PAIR, Side.ASK, None, 1, f"t{n}", OrderType.MARKET, trailing_ticks=1) for n in range(11)]
-    seen = run_batches([DefinePair(PairSpec(PAIR))], *([PlaceOrder(stop)] * 51 for stop in stops))
+    stops = [Order(None, PAIR, Side.ASK, None, 1, f"t{n}", OrderType.MARKET, trailing_ticks=1) for n in range(99)]
+    seen = run_batches(
+        [DefinePair(PairSpec(PAIR))],
+        [PlaceOrder(stops[0])] * 189,
+        *([PlaceOrder(stop)] * 100 for stop in stops[1:3]),
+        [PlaceOrder(stop) for stop in stops] * 3,
+    )
     assert seen["accepted"] == 500
 
 

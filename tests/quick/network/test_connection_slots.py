@@ -32,6 +32,21 @@ def test_if_all_slots_are_taken_the_oldest_of_all_is_evicted() -> None:
     assert admitted(slots, "10.0.1.1", 8, 9) == [0, 1]
 
 
+def test_if_all_slots_are_taken_the_address_with_the_most_loses_one() -> None:
+    slots: ConnectionSlots[int] = ConnectionSlots(EACH, EACH)
+    for number in range(8):
+        slots.admit(number, f"10.0.0.{min(number, 5)}")
+    assert admitted(slots, "10.0.1.1", 8) == [5]
+
+
+def test_principals_with_many_connections_leave_slots_for_others() -> None:
+    slots: ConnectionSlots[int] = ConnectionSlots(999, 64)
+    for number in range(101):
+        slots.admit(number, "10.0.0.1")
+        is_protected = slots.authenticate(number, str(number // 20))
+    assert is_protected
+
+
 def test_all_addresses_of_a_hosts_network_count_as_one() -> None:
     slots: ConnectionSlots[int] = ConnectionSlots(EACH, EACH)
     for number in range(4):

@@ -34,12 +34,18 @@ class Tokens:
 
 
 @pytest.mark.parametrize(
-    ("names", "refused", "reason"), [("a", "a", "too_many_streams_per_principal"), ("abcd", "e", "too_many_streams")]
+    ("names", "refused", "reason"),
+    [
+        ("a" * 250, "a", "too_many_streams_per_principal"),
+        ("a" * 250 + "b" * 250 + "c" * 125, "c", "too_many_streams_per_principal"),
+        (list(map(str, range(1000))), "e", "too_many_streams"),
+    ],
+    ids=["limit", "share", "all"],
 )
 def test_a_node_has_1000_streams_and_250_of_one_principal(names, refused, reason):
     sockets = ClientSockets(VirtualRuntime(), Tokens())
     early = sockets.grant(refused)
-    *accepted, late = (LocalConnection(name, Role.WRITER) for name in names * 250 + refused)
+    *accepted, late = (LocalConnection(name, Role.WRITER) for name in (*names, refused))
     with ExitStack() as stack:
         for connection in accepted:
             stack.enter_context(sockets.opened(connection, sockets.grant(connection.principal)))
@@ -90,9 +96,9 @@ def test_an_invalid_value_is_quoted_if_it_has_less_than_50_characters():
     assert ["xxx" in described(["x" * size]) for size in (49, 50)] == [True, False]
 
 
-def test_a_principal_has_1024_requests_in_progress():
+def test_a_principal_has_768_requests_in_progress():
     turns = RequestTurns(VirtualRuntime())
-    for _ in range(1024):
+    for _ in range(768):
         turns.enter("a")
     with pytest.raises(Unavailable, match="over_budget"):
         turns.enter("a")

@@ -20,7 +20,7 @@ class World:
     def __init__(self) -> None:
         self.now = 0.0
         self.timers: list[tuple[float, Callable[[], object]]] = []
-        self.turns = RequestTurns(cast("Runtime", self), limit=1000)
+        self.turns = RequestTurns(cast("Runtime", self), limit=2000)
         self.order: list[str] = []
         self.tasks: list[asyncio.Task[None]] = []
 
@@ -93,11 +93,11 @@ async def test_long_requests_use_half_of_the_time_at_most(world: World) -> None:
 
 
 async def test_the_requests_of_a_principal_are_limited(world: World) -> None:
-    world.ask("mallory", 0.0, 501)
+    world.ask("mallory", 0.0, 751)
     world.ask("alice", 0.0)
-    await world.answered(501)
+    await world.answered(751)
     ends = Counter(type(task.exception()) for task in world.tasks if task.done())
-    assert ends == {type(None): 501, Unavailable: 1}
+    assert ends == {type(None): 751, Unavailable: 1}
     assert world.order.count("alice") == 1
 
 

@@ -24,7 +24,7 @@ class Venue:
 
     def __init__(self):
         market = Market(PairSpec(PAIR, maker_fee=1000, taker_fee=2000), assets={"ETH": 3, "USDC": 3})
-        for trader in ("alice", "bob", *"0123456789"):
+        for trader in ("alice", "bob", *map(str, range(250))):
             market.deposit(trader, "ETH", 10**16)
             market.deposit(trader, "USDC", 10**16)
         self.machine, self.context = market.machine, market.context
@@ -58,12 +58,14 @@ class Venue:
 
 
 @pytest.mark.parametrize(("name", "step"), [("each stop triggers the next", 1), ("one fill triggers all stops", -1)])
-def test_a_cascade_through_100_000_stops(name, step):
+def test_a_cascade_through_90_000_stops(name, step):
     venue = Venue()
-    venue.place(order(None, Side.ASK, 1, 200_000 + n, "alice") for n in range(100_001))
-    venue.place(order(None, Side.BID, 1, 400_000, "bob", trigger_price=200_000 + step * n) for n in range(100_000))
+    venue.place(order(None, Side.ASK, 1, 200_000 + n, "alice") for n in range(90_001))
+    venue.place(
+        order(None, Side.BID, 1, 400_000, str(n % 250), trigger_price=200_000 + step * n) for n in range(90_000)
+    )
     after = venue.run(name, PlaceOrder(order(None, Side.BID, 1, 200_000, "bob")))
-    assert (after.orders, after.pairs[0].triggered) == (0, 100_000)
+    assert (after.orders, after.pairs[0].triggered) == (0, 90_000)
 
 
 def test_a_sweep_through_1000_icebergs_with_the_most_parts():
@@ -75,7 +77,7 @@ def test_a_sweep_through_1000_icebergs_with_the_most_parts():
 def test_a_sweep_that_moves_the_most_trailing_stops_with_each_fill():
     venue = Venue()
     venue.place(order(None, Side.ASK, 1, 1000 + n, "alice") for n in range(10_000))
-    venue.place(order(None, Side.ASK, 1, 1, str(n % 10), trailing_bps=100) for n in range(c.MAX_TRAILING_STOPS))
+    venue.place(order(None, Side.ASK, 1, 1, str(n % 250), trailing_bps=100) for n in range(c.MAX_TRAILING_STOPS))
     assert venue.run("trailing stops", PlaceOrder(order(None, Side.BID, 10_000, 20_000, "bob"))).orders == 0
 
 

@@ -41,6 +41,6 @@ def with_small_bounds(options: ReplicaOptions, random: Random) -> ReplicaOptions
         snapshot_bytes=random.choice((3_000, 30_000)),
         tail_bytes=random.choice((0, 2_000)),
         max_inflight_bytes=random.choice((300, 3_000)),
-        max_pending_bytes=random.choice((10_000, 40_000)),
+        max_pending_bytes=random.choice((14_000, 54_000)),
         most_ahead=0.001,
     )

@@ -182,13 +182,15 @@ async def _preflight(_request: web.Request) -> web.Response:
 def _dispatch(route: Route, group: GroupMember, node: NodeParts, body_seconds: float) -> Handler:
     bodies = _BodyParser(route)
     access, turns = node.access, node.turns
+    lane = "\ncancels" if route.method == "DELETE" else ""  # a share of their own; no name contains a line break
     has_path, has_query = route.path_model is not NoParameters, route.query_model is not NoParameters
 
     async def serve(request: web.Request) -> JsonResponse:
         grant = access.grant(request)
         if grant.role < route.role:
             raise access.forbidden(f"this requires the role {ROLE_NAMES[route.role]}, not {ROLE_NAMES[grant.role]}")
-        turns.enter(grant.name)
+        holder = grant.name + lane
+        turns.enter(holder)
         try:
             data = await _read_body(request, body_seconds)
             url = request.raw_path
@@ -207,7 +209,7 @@ def _dispatch(route: Route, group: GroupMember, node: NodeParts, body_seconds: f
             )
             response = await route.handler(call)
         finally:
-            turns.leave(grant.name)
+            turns.leave(holder)
         encoded = JsonResponse(msgspec.json.encode(response.document), response.status, response.headers)
         if turns.in_progress:  # creating all responses of a turn and then sending all is faster than alternating
             await asyncio.sleep(0)

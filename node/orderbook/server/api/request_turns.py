@@ -9,7 +9,7 @@ Waiting for a turn takes longer than starting a single order. So while no reques
 for ``SLICE_SECONDS`` in each turn of the loop. They are not charged: the next reading of the clock may come after the
 work of other principals.
 
-The number of requests in progress is limited to ``MAX_REQUESTS``. A principal can have as many as are still free.
+The number of requests in progress is limited to ``MAX_REQUESTS``, and divided by the rule of ``raftgroup.shares``.
 """
 
 from __future__ import annotations
@@ -35,7 +35,8 @@ class _Start(NamedTuple):
 
 
 class RequestTurns:
-    def __init__(self, runtime: Runtime, limit: int = MAX_REQUESTS) -> None:
+    def __init__(self, runtime: Runtime, limit: int = MAX_REQUESTS, slice_seconds: float = SLICE_SECONDS) -> None:
+        self._slice = slice_seconds
         self._runtime = runtime
         self._budgets = Budgets(limit)
         self._queue: FairQueue[asyncio.Future[_Start]] = FairQueue(FIRST_PACE)
@@ -66,7 +67,7 @@ class RequestTurns:
             return False
         now = self._runtime.monotonic()
         if not self._at_once_until:
-            self._at_once_until = now + SLICE_SECONDS
+            self._at_once_until = now + self._slice
             self._runtime.call_soon(self._renew_at_once)
         return now < self._at_once_until
 
@@ -79,7 +80,7 @@ class RequestTurns:
             turn: asyncio.Future[_Start] = asyncio.get_running_loop().create_future()
             is_alone = not self._queue
             self._queue.put(principal, turn)
-            is_short = self._queue.next().pace <= SLICE_SECONDS
+            is_short = self._queue.next().pace <= self._slice
             if is_alone and is_short and self._runtime.monotonic() < self._slice_end:
                 self._start_next()
             else:
@@ -87,7 +88,7 @@ class RequestTurns:
             start = await turn
             self._finish()
             if self._slice_end == 0.0:
-                self._slice_end = self._began + SLICE_SECONDS
+                self._slice_end = self._began + self._slice
             if self._began < self._slice_end:
                 self._running = start
                 return
@@ -103,8 +104,8 @@ class RequestTurns:
         self._is_scheduled = False
         self._finish()
         self._slice_end = seconds = 0.0
-        while self._queue and seconds < SLICE_SECONDS:
-            if self._queue.next().pace > SLICE_SECONDS and self._began < self._no_long_until:
+        while self._queue and seconds < self._slice:
+            if self._queue.next().pace > self._slice and self._began < self._no_long_until:
                 if self._timer is None:
                     self._timer = self._runtime.call_later(self._no_long_until - self._began, self._resume)
                 break
@@ -132,7 +133,7 @@ class RequestTurns:
         seconds = self._began - began
         account.used += seconds - expected
         account.pace += _WEIGHT * (seconds - account.pace)
-        if seconds > SLICE_SECONDS:
+        if seconds > self._slice:
             self._no_long_until = self._began + seconds
 
     def _resume(self) -> None:

@@ -30,6 +30,7 @@ from raftgroup.network.sockets import write_now
 from raftgroup.roles import Role
 from raftgroup.runtime import Runtime, Timer
 from raftgroup.sessions.errors import Unavailable
+from raftgroup.shares import exceeds_share
 
 MAX_STREAMS = 1000
 MAX_STREAMS_PER_PRINCIPAL = 250
@@ -162,7 +163,7 @@ class WebSocketConnection:
 
 
 class ClientSockets:
-    """The WebSockets of all routes of an application, at most ``limit`` and ``limit_per_principal``."""
+    """The WebSockets of all routes of an application, at most ``limit``, ``limit_per_principal`` and a share."""
 
     def __init__(
         self,
@@ -173,7 +174,7 @@ class ClientSockets:
     ) -> None:
         self.access = access
         self._limit = limit
-        self._limit_per_principal = limit_per_principal if access.mode == "tokens" else limit
+        self._limit_per_principal = limit_per_principal
         self._per_principal: dict[str, int] = {}
         self._runtime = runtime
         self._open: dict[WebSocketConnection, Grant] = {}
@@ -196,7 +197,10 @@ class ClientSockets:
     def _exceeded_limit(self, count: int, count_of_principal: int) -> str:
         if count > self._limit:
             return TOO_MANY_STREAMS
-        return TOO_MANY_STREAMS_PER_PRINCIPAL if count_of_principal > self._limit_per_principal else ""
+        is_over = count_of_principal > self._limit_per_principal or exceeds_share(
+            count_of_principal - 1, count - 1, self._limit
+        )
+        return TOO_MANY_STREAMS_PER_PRINCIPAL if is_over and self.access.mode == "tokens" else ""
 
     @contextmanager
     def opened(self, connection: WebSocketConnection, grant: Grant) -> Iterator[None]:

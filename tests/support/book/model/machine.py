@@ -88,7 +88,7 @@ class Model:
         for order in sorted(due, key=lambda order: order.expires):
             if not order.is_finished:
                 matching.end(state, order, None)
-        state.windows = {trader: window for trader, window in state.windows.items() if window[0] > state.elapsed}
+        state.pass_windows()
         state.reserved = {order: end for order, end in state.reserved.items() if end > state.elapsed}
         for _, trader in sorted((end, trader) for trader, end in state.timers.items() if end <= state.elapsed):
             del state.timers[trader]
@@ -98,6 +98,8 @@ class Model:
         state = self.state
         id, pair, trader = fields.get("id"), fields.get("pair") or "", fields.get("trader", "")
         acts_for_trader = state.role == "admin" and name in trading.COMMANDS and 1 <= len(trader) <= 256
+        if "pair_busy" not in rejection.args:
+            state.count_without_debt(trader if acts_for_trader else state.principal)
         state.emit(
             "rejected",
             id if isinstance(id, int) and within(id) else 0,

@@ -60,7 +60,8 @@ def _finish(state: State, order: Order, status: str, reason: str | None = None) 
     for _ in range(2):
         if sum(map(len, state.kept.values())) > state.room // 4096:
             trader = next(iter(state.kept))
-            if rest := state.kept.pop(trader)[1:]:
+            del max(state.kept[trader], state.kept.get(order.trader, []), key=len)[0]
+            if rest := state.kept.pop(trader):
                 state.kept[trader] = rest
 
 
@@ -127,7 +128,7 @@ def execute(state: State, taker: Order) -> int:
             arrive(state, taker, "unfinished")
             _continued(state, taker, 0)
             return 0
-        state.matches -= 1
+        state.use_match(taker.trader)
         if not remove_if_cancelled(state, makers[0]):
             _meet(state, taker, makers[0])
     if taker.is_finished:
@@ -164,6 +165,7 @@ def _fill(state: State, taker: Order, maker: Order) -> None:
     pair, price, quantity = maker.pair, maker.price, min(maker.part, taker.wanted_at(maker.price))
     pair.last_trade_id = max(pair.last_trade_id, state.trade_floor) + 1
     pair.last_price = price
+    state.count(taker.trader)
     maker.part -= quantity
     fees = {
         order: _receive(state, order, other, Fill(price, quantity, order is maker))
@@ -209,7 +211,7 @@ def _receive(state: State, order: Order, other: Order, fill: Fill) -> int:
 
 def start_stops(state: State, pair: Pair) -> None:
     while state.matches and (stop := next((each for each in state.triggered if each.pair is pair), None)):
-        state.matches -= 1
+        state.use_match(stop.trader)
         if remove_if_cancelled(state, stop):
             continue
         _cancel_partner(state, stop)

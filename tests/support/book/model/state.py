@@ -30,6 +30,15 @@ def within(value: int | None, lowest: int = 1, highest: int = MAX_INTEGER) -> bo
     return value is None or lowest <= value <= highest
 
 
+def uses_little(own: int, total: int) -> bool:
+    return own < total // 4096 + 2
+
+
+def has_share(own: int, used: int, total: int) -> bool:
+    """Return whether a trader may take more of a shared bound."""
+    return used < total and (uses_little(own, total) or own < total - total // 4 - used)
+
+
 @dataclass(eq=False)
 class Pair:
     name: str
@@ -260,7 +269,7 @@ class State:
         self.finished_kept = 100
         self.reserved: dict[Order, int] = {}  # until this elapsed time
         self.limits = {"": {"max_open_orders": 0, "rate_commands": 0, "rate_window_ms": 1000, "max_stops": 0}}
-        self.windows: dict[str, tuple[int, int]] = {}  # end, commands
+        self.windows: dict[str, tuple[int, int]] = {}  # end, count
         self.timers: dict[str, int] = {}
         self.suspended: set[str] = set()
         self.has_accounts = False
@@ -328,6 +337,40 @@ class State:
 
     def limit_of(self, trader: str, name: str) -> int:
         return self.limits.get(trader, {}).get(name, self.limits[""][name])
+
+    def has_own_order_limit(self, trader: str) -> bool:
+        return self.limits.get(trader, {}).get("max_open_orders", 0) > 0
+
+    def rate_of(self, trader: str) -> tuple[int, int]:
+        """Return what a window allows, and its length."""
+        limit = self.limit_of(trader, "rate_commands")
+        return (limit, self.limit_of(trader, "rate_window_ms")) if limit else (8192, 1000)
+
+    def is_over_rate(self, trader: str) -> bool:
+        return self.windows.get(trader, (0, 0))[1] >= self.rate_of(trader)[0]
+
+    def count(self, trader: str, cost: int = 1, *, if_limited: bool = True) -> None:
+        if bool(self.limit_of(trader, "rate_commands")) == if_limited:
+            end, count = self.windows.get(trader, (self.elapsed + self.rate_of(trader)[1], 0))
+            self.windows[trader] = (end, count + cost)
+
+    def count_without_debt(self, trader: str) -> None:
+        if not self.is_over_rate(trader):
+            self.count(trader)
+
+    def use_match(self, trader: str) -> None:
+        self.matches -= 1
+        if self.offset < 0:  # before the commands
+            self.count(trader, if_limited=False)
+
+    def pass_windows(self) -> None:
+        for trader, (end, count) in list(self.windows.items()):
+            limit, length = self.rate_of(trader)
+            while count > 0 and end <= self.elapsed:
+                end, count = end + length, count - limit
+            self.windows[trader] = (end, count)
+            if count <= 0:
+                del self.windows[trader]
 
     def requests_of(self, trader: str) -> list[Leg]:
         return [leg for request in self.requests for leg in request.legs if leg.trader == trader]

@@ -17,7 +17,9 @@ from support.book.model.state import (
     Order,
     Rejected,
     State,
+    has_share,
     require,
+    uses_little,
     within,
 )
 
@@ -62,7 +64,7 @@ def _place(state: State, *orders: Order) -> None:
         _check_capacity(state, order, earlier)
         require(not state.has_accounts or order.need <= state.free(order.trader, order.gives), "insufficient_funds")
     _check_liquidity(state, orders[0])
-    _count_command(state, orders[0].trader)
+    _count_command(state, orders[0], orders[0].quantity)
     for order in orders:
         while order.id is None:
             order.id = None if any(each.id == state.next_id for each in state.orders) else state.next_id
@@ -184,14 +186,11 @@ def _check_value(order: Order, price: int) -> None:
 
 
 def _check_rate(state: State, trader: str) -> None:
-    _, commands = state.windows.get(trader, (0, 0))
-    require(not 0 < state.limit_of(trader, "rate_commands") <= commands, "rate_limited")
+    require(not state.is_over_rate(trader), "rate_limited")
 
 
-def _count_command(state: State, trader: str) -> None:
-    if state.limit_of(trader, "rate_commands"):
-        end, commands = state.windows.get(trader, (state.elapsed + state.limit_of(trader, "rate_window_ms"), 0))
-        state.windows[trader] = (end, commands + 1)
+def _count_command(state: State, order: Order, added: int) -> None:
+    state.count(order.trader, max(1, len(range(0, added, order.display))) if order.display else 1)
 
 
 def _check_capacity(state: State, order: Order, earlier: int) -> None:
@@ -202,8 +201,8 @@ def _check_capacity(state: State, order: Order, earlier: int) -> None:
     require(state.size() < state.room, "book_full")
     if most := state.limit_of(order.trader, "max_open_orders"):
         require(len(own) + earlier < most, "too_many_open_orders")
-    else:
-        require(sum(each.size for each in own) + 300 * earlier < state.room / 4, "share_of_book_full")
+    if not state.has_own_order_limit(order.trader):
+        require(has_share(sum(each.size for each in own), state.size(), state.room), "share_of_book_full")
     if not order.is_stop:
         require(state.level_has_room(order), "level_full")
         return
@@ -211,7 +210,7 @@ def _check_capacity(state: State, order: Order, earlier: int) -> None:
     require(not 0 < state.limit_of(order.trader, "max_stops") <= stops, "too_many_stops")
     if order.is_trailing:
         owners = [each.trader for each in state.orders_in(order.pair, "waiting") if each.is_trailing]
-        require(len(owners) < 500 and owners.count(order.trader) < 50, "too_many_stops")
+        require(has_share(owners.count(order.trader), len(owners), 500), "too_many_stops")
     require(not order.is_triggered_by(order.pair.last_price), "would_trigger")
 
 
@@ -280,6 +279,9 @@ def cancel_order(state: State, id: int | str, quantity: int | None, trader: str)
     order = _own_order(state, id, trader, quantity)
     quantity = quantity or order.open
     require(quantity >= order.reported_open or (order.phase != "waiting" and not order.partner), "not_amendable")
+    if quantity < order.reported_open:
+        _check_rate(state, order.trader)
+        state.count(order.trader)
     matching.cancel_part(state, order, quantity, "requested")
 
 
@@ -292,7 +294,7 @@ def amend_order(state: State, id: int | str, price: int | None, quantity: int | 
     keeps_place = price == order.price and quantity <= order.quantity
     new = replace(order, price=price, limit=price, quantity=quantity, open=quantity - order.filled)
     _check_amend(state, order, new, keeps_place)
-    _count_command(state, order.trader)
+    _count_command(state, order, quantity - order.quantity)
     old = (order.price, order.shown_total, order.shown)
     matching.shrink(order, order.quantity - quantity)
     if not keeps_place:
@@ -316,6 +318,9 @@ def _check_amend(state: State, old: Order, new: Order, keeps_place: bool) -> Non
         require(pair.in_collar(new.price), "price_outside_collar")
         _check_value(new, new.price)
     _check_rate(state, old.trader)
+    if not keeps_place and state.size() >= state.room - state.room // 4 and not state.has_own_order_limit(old.trader):
+        own = [each.size for each in state.orders_of(old.trader)]
+        require(len(own) == 1 or uses_little(sum(own), state.room), "share_of_book_full")
     require(keeps_place or state.level_has_room(new), "level_full")
     require(not state.has_accounts or new.need - old.need <= state.free(old.trader, old.gives), "insufficient_funds")
     _check_liquidity(state, new)
@@ -324,6 +329,7 @@ def _check_amend(state: State, old: Order, new: Order, keeps_place: bool) -> Non
 def cancel_all(state: State, trader: str, pair: str | None) -> None:
     owner = _owner(state, trader)
     require(pair is None or pair in state.pairs, "unknown_pair")
+    state.count_without_debt(owner)
     matching.cancel_trader(state, owner, pair, "requested")
 
 
@@ -335,6 +341,7 @@ def cancel_all_after(state: State, timeout_ms: int, trader: str) -> None:
         state.timers[owner] = state.elapsed + timeout_ms
     else:
         state.timers.pop(owner, None)
+    state.count_without_debt(owner)
     state.emit("timer_set", owner, timeout_ms)
 
 

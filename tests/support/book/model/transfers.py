@@ -8,7 +8,7 @@ from functools import partial
 from hashlib import sha256
 from typing import Any
 
-from support.book.model.state import DAY_MS, END_OF_9999, MAX_AMOUNT, Leg, State, Transfer, require, within
+from support.book.model.state import DAY_MS, END_OF_9999, MAX_AMOUNT, Leg, State, Transfer, has_share, require, within
 
 REFERENCE = re.compile(r"[ -~]{1,128}")
 
@@ -26,7 +26,9 @@ def request(state: State, reference: str, time_ms: int, trader: str, asset: str,
     if _is_new(state, new, reason):
         require(amount <= state.free(trader, asset), "insufficient_funds")
         require(len(state.requests_of(trader)) < 100, "too_many_withdrawals")
-        require(len(state.requests) < state.room // 8192, "too_many_withdrawals")
+        require(
+            has_share(len(state.requests_of(trader)), len(state.requests), state.room // 8192), "too_many_withdrawals"
+        )
         _store(state, new)
         state.requests[new] = (state.index, state.earlier_events + len(state.events))
         _emit(state, new, new.legs[0], reason)
