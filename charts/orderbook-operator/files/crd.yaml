@@ -262,7 +262,8 @@ spec:
                           maximum: 10000
                           minimum: 1
                         referencePrice:
-                          description: Price in ticks around which the collar lies until the first trade.
+                          description: Price in ticks around which the collar lies until the first trade. It is ignored after
+                            that.
                           type: integer
                           format: int64
                           maximum: 9007199254740991

@@ -62,7 +62,10 @@ def need(order: LiveOrder) -> i64:
     """Return what an order must hold. A linked stop holds only what it needs beyond its limit order."""
     if order.is_finished():
         return 0
-    amount = _cost(order, order.price, order.unfilled())
+    price, details = order.price, order.details
+    if details is not None and details.trigger is not None and details.worst_price:
+        price = details.worst_price  # also while a tighter limit applies, because the stop can wait again
+    amount = _cost(order, price, order.unfilled())
     if order.status == c.STATUS_WAITING:
         partner = order.partner()
         if partner is not None:

@@ -161,6 +161,8 @@ def _set_limits(book: Book, pair: Pair, command: CommandReader, first: i64) -> i
         return c.NO_ACCOUNTS
     pair.max_quantity, pair.min_price, pair.max_price = max_quantity, min_price, max_price
     pair.set_controls(controls)
+    if command.field(first + at.LIMITS_REFERENCE_PRICE) != ABSENT:
+        pair.stops.centre = pair.centre()  # for stops that are triggered already
     return c.OK
 
 

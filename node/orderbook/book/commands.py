@@ -16,7 +16,7 @@ from orderbook.book.enums import CodedEnum, OrderType, SelfTrade, Side, TimeInFo
 
 Row = tuple[Any, ...]
 
-_NO_DETAILS = (None,) * 8
+_NO_DETAILS = (None,) * 9
 _ENUM_FIELDS: tuple[tuple[str, type[CodedEnum]], ...] = (
     ("side", Side), ("type", OrderType), ("time_in_force", TimeInForce), ("self_trade", SelfTrade),
 )  # fmt: skip
@@ -39,8 +39,8 @@ class Order:
 
     ``display`` makes a limit order an iceberg. A market order may name a ``worst_price``. A market bid may name
     ``funds``, in units of the quote asset, with a quantity of 0. One of ``trigger_price``, ``trailing_ticks`` and
-    ``trailing_bps`` makes an order a stop, and ``take_profit`` reverses the direction of ``trigger_price``.
-    docs/orders.md has the rules.
+    ``trailing_bps`` makes an order a stop. A trailing stop may have an ``activation_price``. ``take_profit`` reverses
+    the direction of that and of ``trigger_price``. docs/orders.md has the rules.
 
     An enum may be given as its string, such as ``"bid"``. An unknown string raises ValueError.
     """
@@ -64,6 +64,7 @@ class Order:
     take_profit: bool = False
     trailing_ticks: int | None = None
     trailing_bps: int | None = None
+    activation_price: int | None = None
 
     def __post_init__(self) -> None:
         for field, enum in _ENUM_FIELDS:
@@ -100,6 +101,7 @@ class PlaceOrder:
             order.take_profit or None,
             order.trailing_ticks,
             order.trailing_bps,
+            order.activation_price,
         )
         return row + _trimmed(terms if details == _NO_DETAILS else terms + details)
 
@@ -181,7 +183,7 @@ class PairSpec:
     """The definition of a pair. ``tick`` and ``lot`` are decimals.
 
     The fields from ``max_quantity`` on can change later. ``max_value`` is in units of the quote asset. The collar is
-    ``collar_bps`` basis points around the last trade, or around ``reference_price`` before the first. Fees are in
+    ``collar_bps`` basis points around the last trade, or around ``reference_price`` until the next. Fees are in
     millionths, and need accounts. For these five, 0 means none.
     """
 

@@ -94,6 +94,7 @@ class Execution(CodedEnum):
     AMENDED = "amended", c.EXECUTION_AMENDED
     ENDED = "ended", c.EXECUTION_ENDED
     DUPLICATE = "duplicate", c.EXECUTION_DUPLICATE
+    WAITING = "waiting", c.EXECUTION_WAITING  # the rest of a market stop waits again
 
 
 class CancelReason(CodedEnum):

@@ -24,9 +24,9 @@ from raftgroup.packing import PackedEvents
 
 NO_COMMAND: Final = -1
 _MAX_EVENT_BYTES: Final = 200  # on average; the limits for stored events count a fixed size for each
-_REPORT_FIELDS: Final = 36
+_REPORT_FIELDS: Final = 37
 _NO_TRADE: Final = bytes([0, 0, 0, 0, c.FALSE])  # the fields of a report from ``trade_id`` to ``is_maker``
-_NO_TRIGGER: Final = bytes([0, c.FALSE, 0, 0])  # and from ``trigger_price`` to ``trailing_bps``
+_NO_TRIGGER: Final = bytes([0, c.FALSE, 0, 0, 0])  # and from ``trigger_price`` to ``activation_price``
 _NO_DETAILS: Final = bytes(3) + _NO_TRIGGER + bytes(1)  # and from ``display`` on
 _shared: Final = lru_cache(maxsize=4096)(str)
 
@@ -194,9 +194,10 @@ class EventWriter:
             self._out.write(_NO_TRIGGER)
         else:
             self._integer(trigger.price)
-            self._boolean(trigger.on_rise != order.side.is_bid)
+            self._boolean(trigger.take_profit)
             self._integer(trigger.ticks)
             self._integer(trigger.points)
+            self._integer(trigger.activation)
         self._integer(details.linked_id)
 
     def _terms(self, order: LiveOrder) -> None:

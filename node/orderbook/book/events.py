@@ -49,7 +49,7 @@ _RULES = {
     RejectReason.INVALID_DISPLAY: "only a limit order that can rest has it, from a hundredth of its quantity to all",
     RejectReason.INVALID_FUNDS: "they must be above 0, in a market bid without fok or the self-trade mode decrement",
     RejectReason.INVALID_TRIGGER: "a stop has one of trigger_price, trailing_ticks and trailing_bps, and is neither "
-    "fok nor post-only; take_profit requires trigger_price",
+    "fok nor post-only; take_profit requires a stop, and activation_price a trailing stop",
     RejectReason.WORST_PRICE_REQUIRED: "with accounts, a market bid needs worst_price or funds",
     RejectReason.NOT_AMENDABLE: "waiting stops and linked orders can only be cancelled completely",
     RejectReason.NO_ACCOUNTS: "this group was created with accounts = none",
@@ -326,6 +326,7 @@ class Report(BaseEvent, Generic[Number]):
     take_profit: bool
     trailing_ticks: int
     trailing_bps: int
+    activation_price: Number
     linked_order_id: int
 
 

@@ -15,6 +15,7 @@ from orderbook.book.matching import match
 from orderbook.book.orders import LiveOrder
 from orderbook.book.pairs import Pair
 from orderbook.book.state import Book
+from orderbook.book.stops import trigger_of
 
 
 def accept(book: Book, order: LiveOrder) -> None:
@@ -33,6 +34,8 @@ def accept(book: Book, order: LiveOrder) -> None:
         book.add_waiting(order)
         book.events.reduce_resting(0)
         return
+    if pair.stops.count:
+        pair.stops.begin(pair.centre())
     quantity = order.quantity
     resting = execute(book, order)
     if resting < quantity:
@@ -43,7 +46,7 @@ def accept(book: Book, order: LiveOrder) -> None:
 def execute(book: Book, order: LiveOrder) -> i64:
     """Match an order, and return the displayed quantity that rests.
 
-    The remainder rests, is cancelled, or continues in the next entries.
+    The remainder rests, waits again, is cancelled, or continues in the next entries.
     """
     if order.side.opposite().is_reached(order.price):
         if not match(book, order):
@@ -55,8 +58,26 @@ def execute(book: Book, order: LiveOrder) -> i64:
     if order.can_rest():
         book.add(order)
         return order.open
-    cancel_order(book, order, c.MARKET_REMAINDER if order.kind == c.MARKET else c.IOC_REMAINDER)
+    if order.kind != c.MARKET:
+        cancel_order(book, order, c.IOC_REMAINDER)
+    elif not _wait_again(book, order):
+        cancel_order(book, order, c.MARKET_REMAINDER)
     return 0
+
+
+def _wait_again(book: Book, order: LiveOrder) -> bool:
+    """Let the rest of a market stop wait if it has traded all within the collar and the band, and may go further."""
+    details, side = order.details, order.side
+    if details is None or details.trigger is None or order.time_in_force == c.IOC:
+        return False
+    worst = details.worst_price or side.no_limit()
+    if order.price == worst or side.opposite().is_reached(order.price):
+        return False
+    order.price, order.status, order.updated = worst, c.STATUS_WAITING, book.now
+    side.pair.stops.exhaust(side.code)
+    book.add_waiting(order)
+    book.events.report(order, c.EXECUTION_WAITING)
+    return True
 
 
 def start_stops(book: Book, pair: Pair) -> None:
@@ -77,16 +98,17 @@ def _start(book: Book, order: LiveOrder) -> None:
     side, pair = order.side, order.side.pair
     cancel_partner(book, order)
     book.remove(order)
+    trigger = trigger_of(order)
+    trigger.has_started, trigger.fired_by = True, 0
     order.status, order.updated = c.STATUS_OPEN, book.now
+    order.price = side.limit_within(order.price, pair.stops.centre)
+    update_hold(book, order)
     pair.triggered += 1
     book.events.report(order, c.EXECUTION_TRIGGERED)
-    if order.kind == c.MARKET:
-        order.price = side.market_limit(order.price)
-        update_hold(book, order)
-    elif not (pair.in_band(order.price) and pair.in_collar(order.price) and side.has_room(order.price, order.open, 0)):
+    if order.kind == c.MARKET or (pair.in_band(order.price) and side.has_room(order.price, order.open, 0)):
+        _continue(book, order)
+    else:
         cancel_order(book, order, c.PRICE_LIMIT)
-        return
-    _continue(book, order)
 
 
 def _continue(book: Book, order: LiveOrder) -> None:

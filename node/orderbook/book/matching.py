@@ -220,8 +220,8 @@ def _record_fill(book: Book, taker: LiveOrder, maker: LiveOrder, quantity: i64) 
     pair.count_trade(quantity)
     pair.last_trade_id += 1
     trade.number = pair.last_trade_id
-    if pair.stops.count and trade.price != pair.last_price:
+    if pair.stops.count:
         pair.stops.observe(trade.number, trade.price)
-    pair.last_price = trade.price
+    pair.last_price, pair.reference_price = trade.price, 0
     book.events.fill(trade, bid, ask)
     return trade

@@ -77,7 +77,7 @@ def _check_limit_order(book: Book, order: LiveOrder, price: i64, quantity: i64) 
 
 
 def _outside_collar(book: Book, pair: Pair) -> i64:
-    low, high = pair.collar()
+    low, high = pair.collar(pair.centre())
     return book.explain(c.PRICE_OUTSIDE_COLLAR, f"the collar allows prices from {low} to {high} ticks")
 
 
@@ -93,7 +93,7 @@ def _check_market_order(book: Book, order: LiveOrder) -> i64:
     elif trigger is not None and not trigger.is_trailing():
         price = trigger.price
     else:
-        price = pair.last_price or pair.reference_price
+        price = pair.centre()
     return _check_value(book, pair, pair.value_of(price, order.quantity))
 
 
@@ -127,7 +127,7 @@ def _check_stop(book: Book, order: LiveOrder, trigger: Trigger) -> i64:
         reason = _check_share_of_stops(book, own, of_all, c.MAX_TRAILING_STOPS, "trailing")
     if reason != c.OK:
         return reason
-    if pair.last_price and trigger.is_reached(pair.last_price, pair.last_price):
+    if pair.last_price and (trigger.is_reached(pair.last_price, pair.last_price) or trigger.wakes_at(pair.last_price)):
         return c.WOULD_TRIGGER
     return c.OK
 

@@ -62,9 +62,13 @@ def read_linked_stop(book: Book, stop: LiveOrder, limit: LiveOrder, command: Com
     client_order_id = command.field(at.STOP_CLIENT_ORDER_ID)  # equal strings have equal values
     if client_order_id != ABSENT and client_order_id == command.field(at.PLACE_CLIENT_ORDER_ID):
         return c.INVALID_CLIENT_ORDER_ID
-    if command.field(at.STOP_TRIGGER_PRICE) < 1:
+    price = command.field(at.STOP_TRIGGER_PRICE)
+    if price < 1:
         return c.INVALID_TRIGGER
-    book.details_of(stop).trigger = Trigger(stop.side.is_bid, command.field(at.STOP_TRIGGER_PRICE), 0, 0)
+    if stop.side.sign * price <= stop.side.sign * limit.price:
+        where = "above" if stop.side.is_bid else "below"
+        return book.explain(c.INVALID_TRIGGER, f"the trigger price must be {where} the price of the limit order")
+    book.details_of(stop).trigger = Trigger(stop.side.is_bid, False, price, 0, 0, 0)
     return c.OK
 
 
@@ -111,13 +115,13 @@ def _read_price(book: Book, order: LiveOrder, price: i64, worst: i64) -> bool:
     if order.kind == c.LIMIT:
         order.price = price
         return price > 0 and worst == ABSENT
-    order.price = c.MAX_INTEGER if order.side.is_bid else 1
+    order.price = order.side.no_limit()
     if worst != ABSENT:
         order.price = book.details_of(order).worst_price = worst
     if price != ABSENT or order.price < 1:
         return False
     if order.status != c.STATUS_WAITING:
-        order.price = order.side.market_limit(order.price)
+        order.price = order.side.limit_within(order.price, order.side.pair.centre())
     return True
 
 
@@ -152,17 +156,21 @@ def _read_client_order_id(book: Book, order: LiveOrder, command: CommandReader, 
 
 def _read_trigger(book: Book, order: LiveOrder, command: CommandReader) -> bool:
     take_profit = command.field_or(at.PLACE_TAKE_PROFIT, NO)
+    activation = command.field_or(at.PLACE_ACTIVATION_PRICE, 0)
+    if command.field(at.PLACE_ACTIVATION_PRICE) != ABSENT and activation < 1:
+        return False
     if order.status != c.STATUS_WAITING:
-        return take_profit == NO
+        return take_profit == NO and activation == 0
     price = command.field_or(at.PLACE_TRIGGER_PRICE, 0)
     ticks = command.field_or(at.PLACE_TRAILING_TICKS, 0)
     points = command.field_or(at.PLACE_TRAILING_BPS, 0)
     if _count_triggers(command) > 1 or price + ticks + points < 1 or points >= c.BASIS_POINTS:
         return False
-    if take_profit != NO and (take_profit != YES or price == 0):
+    if take_profit not in (NO, YES) or (activation and price):
         return False
-    trigger = book.details_of(order).trigger = Trigger(order.side.is_bid == (take_profit == NO), price, ticks, points)
-    if trigger.is_trailing() and order.side.pair.last_price:
+    trigger = Trigger(order.side.is_bid, take_profit == YES, price, ticks, points, activation)
+    book.details_of(order).trigger = trigger
+    if trigger.is_trailing() and not activation and order.side.pair.last_price:
         trigger.follow(order.side.pair.last_price)
     return not order.post_only and order.time_in_force != c.FOK
 

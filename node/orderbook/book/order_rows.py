@@ -8,7 +8,7 @@ A row is::
     terms     the self-trade mode, plus 8 for a post-only order
     details   nil, or [client order id, display, funds, worst price, linked id, hidden, fee, maker carry, taker carry,
               has partner, trigger]
-    trigger   nil, or [on rise, price, ticks, basis points, fired by]
+    trigger   nil, or [take profit, price, ticks, basis points, activation price, is dormant, fired by, has started]
 """
 
 from __future__ import annotations
@@ -43,7 +43,8 @@ def _details_row(details: Details) -> tuple[Any, ...]:
     trigger = details.trigger
     if trigger is None:
         return (*terms, *state, None)
-    return (*terms, *state, (trigger.on_rise, trigger.price, trigger.ticks, trigger.points, trigger.fired_by))
+    condition = (trigger.take_profit, trigger.price, trigger.ticks, trigger.points, trigger.activation)
+    return (*terms, *state, (*condition, trigger.is_dormant, trigger.fired_by, trigger.has_started))
 
 
 def has_partner(row: tuple[Any, ...]) -> bool:
@@ -62,19 +63,19 @@ def from_row(row: tuple[Any, ...], pairs: list[Pair], traders: list[Trader]) -> 
     order.kind, order.time_in_force, order.status, order.reason, *rest = rest
     order.created, order.updated, order.value, order.fee_rates, details = rest
     if details is not None:
-        order.details = _load_details(details, order.trader)
+        order.details = _load_details(details, order.trader, order.side.is_bid)
         order.seal()
     return order
 
 
-def _load_details(row: tuple[Any, ...], trader: Trader) -> Details:
+def _load_details(row: tuple[Any, ...], trader: Trader, is_bid: bool) -> Details:
     details = Details()
     details.client_order_id, details.display, details.funds, details.worst_price, details.linked_id, *state = row
     details.hidden, details.fee, details.maker_carry, details.taker_carry, _, trigger = state
     if details.client_order_id:
         details.digest = trader.digest_of(details.client_order_id)
     if trigger is not None:
-        on_rise, price, ticks, points, fired_by = trigger
-        details.trigger = Trigger(on_rise, price, ticks, points)
-        details.trigger.fired_by = fired_by
+        take_profit, price, ticks, points, activation, *progress = trigger
+        loaded = details.trigger = Trigger(is_bid, take_profit, price, ticks, points, activation)
+        loaded.is_dormant, loaded.fired_by, loaded.has_started = progress
     return details

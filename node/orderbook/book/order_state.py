@@ -48,13 +48,14 @@ class OrderState(Generic[Number]):
     take_profit: bool
     trailing_ticks: int | None
     trailing_bps: int | None
+    activation_price: Number | None
     linked_order_id: int | None
     arrival: int = 0
 
 
 def state_of(order: LiveOrder) -> OrderState[int]:
     details = order.details or Details()
-    trigger = details.trigger or Trigger(order.side.is_bid, 0, 0, 0)
+    trigger = details.trigger or Trigger(False, False, 0, 0, 0, 0)
     quantity, open = order.reported()
     filled = order.filled()
     return OrderState(
@@ -84,8 +85,9 @@ def state_of(order: LiveOrder) -> OrderState[int]:
         funds=details.funds or None,
         worst_price=details.worst_price or None,
         trigger_price=trigger.price or None,
-        take_profit=trigger.on_rise != order.side.is_bid,
+        take_profit=trigger.take_profit,
         trailing_ticks=trigger.ticks or None,
         trailing_bps=trigger.points or None,
+        activation_price=trigger.activation or None,
         linked_order_id=details.linked_id or None,
     )

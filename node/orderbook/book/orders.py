@@ -245,10 +245,17 @@ class Level:
 class Trigger:
     """The condition of a stop. A trailing one has a distance in ``ticks`` or basis ``points``."""
 
-    __slots__ = ("fired_by", "on_rise", "points", "price", "slot", "ticks")
+    __slots__ = (
+        "activation", "fired_by", "has_started", "is_dormant", "on_rise", "points", "price", "slot", "take_profit",
+        "ticks",
+    )  # fmt: skip
 
-    def __init__(self, on_rise: bool, price: i64, ticks: i64, points: i64) -> None:
-        self.on_rise = on_rise
+    def __init__(self, is_bid: bool, take_profit: bool, price: i64, ticks: i64, points: i64, activation: i64) -> None:
+        self.on_rise = is_bid if ticks or points else is_bid != take_profit
+        self.take_profit = take_profit
+        self.is_dormant = activation != 0  # until a fill reaches that price
+        self.has_started = False  # it can still wait again
+        self.activation = activation
         self.price = price  # 0 while a trailing stop has none
         self.ticks = ticks
         self.points = points
@@ -257,6 +264,15 @@ class Trigger:
 
     def is_trailing(self) -> bool:
         return self.ticks != 0 or self.points != 0
+
+    def moves(self) -> bool:
+        return self.is_trailing() and not self.has_started
+
+    def wakes_at(self, price: i64) -> bool:
+        """Return whether a fill at this price activates a dormant trailing stop."""
+        if not self.is_dormant:
+            return False
+        return price >= self.activation if self.on_rise != self.take_profit else price <= self.activation
 
     def is_reached(self, lowest: i64, highest: i64) -> bool:
         """Return whether fills in this range of prices trigger the stop."""
@@ -308,7 +324,7 @@ class Details:
         terms: list[int] = [self.display, self.funds, self.worst_price, self.linked_id]
         trigger = self.trigger
         if trigger is not None:  # ``Stops`` hashes prices that move
-            terms += [int(trigger.on_rise), trigger.ticks, trigger.points]
+            terms += [int(trigger.take_profit), trigger.ticks, trigger.points, trigger.activation]
             terms.append(0 if trigger.is_trailing() else int(trigger.price))
         if self.client_order_id or any(terms):
             high, _ = self.digest
@@ -316,7 +332,10 @@ class Details:
 
     def mixed(self) -> i64:
         carries = self.maker_carry * c.MILLIONTHS + self.taker_carry
-        return stir(stir(stir(self.terms_hash, self.hidden), self.fee), carries)
+        terms, trigger = self.terms_hash, self.trigger
+        if trigger is not None and trigger.has_started:
+            terms = stir(terms, trigger.price)
+        return stir(stir(stir(terms, self.hidden), self.fee), carries)
 
 
 @final

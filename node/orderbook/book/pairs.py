@@ -77,9 +77,13 @@ class BookSide:
         best = self.best
         return best is not None and self.sign * best.price >= self.sign * price
 
-    def market_limit(self, worst: i64) -> i64:
-        """Return the price up to which a market order of this side trades now."""
-        low, high = self.pair.collar()
+    def no_limit(self) -> i64:
+        """Return the price of a market order that nothing limits."""
+        return MAX_INTEGER if self.is_bid else 1
+
+    def limit_within(self, worst: i64, centre: i64) -> i64:
+        """Return the tightest of a price of this side, the band, and the collar around ``centre``."""
+        low, high = self.pair.collar(centre)
         if self.is_bid:
             return min(worst, high, self.pair.max_price)
         return max(worst, low, self.pair.min_price)
@@ -141,7 +145,7 @@ class Pair:
         self.is_halted = False
         self.max_value: i64 = 0  # 0 means none, here and in the next four
         self.collar_bps: i64 = 0
-        self.reference_price: i64 = 0
+        self.reference_price: i64 = 0  # until the next fill
         self.fee_rates: i64 = 0
         self.last_price: i64 = 0
         self.last_trade_id: i64 = 0  # or the book's ``trade_floor``
@@ -161,21 +165,24 @@ class Pair:
     def in_band(self, price: i64) -> bool:
         return self.min_price <= price <= self.max_price
 
-    def has_collar(self) -> bool:
-        return self.collar_bps != 0 and (self.last_price != 0 or self.reference_price != 0)
+    def centre(self) -> i64:
+        """Return the present centre of the collar, or 0."""
+        return self.reference_price or self.last_price
 
-    def collar(self) -> tuple[i64, i64]:
-        """Return the lowest and the highest price that the collar allows."""
-        if not self.has_collar():
+    def has_collar(self) -> bool:
+        return self.collar_bps != 0 and self.centre() != 0
+
+    def collar(self, centre: i64) -> tuple[i64, i64]:
+        """Return the lowest and the highest price that the collar allows around a centre."""
+        if self.collar_bps == 0 or centre == 0:
             return 1, MAX_INTEGER
-        middle = self.last_price or self.reference_price
-        width = points_down(middle, self.collar_bps)
-        return middle - width, middle + width
+        width = points_down(centre, self.collar_bps) or 1
+        return centre - width, centre + width
 
     def in_collar(self, price: i64) -> bool:
         if self.collar_bps == 0:
             return True
-        low, high = self.collar()
+        low, high = self.collar(self.centre())
         return low <= price <= high
 
     def controls(self) -> list[int]:

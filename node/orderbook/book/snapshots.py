@@ -6,8 +6,8 @@ Each chunk is a msgpack array of a letter and rows. Chunks without rows are omit
 b    once, without rows: format, arrivals, next id, is halted, max open orders, rate commands, rate window, max
      stops, finished kept, hash of finished orders, has accounts, trade floor, awaits resume, reference days, horizon
 a    assets: name, decimals, supply
-p    pairs: name, tick, lot, fills kept, max quantity, min price, max price, is halted, fills, chain, last price,
-     last trade id, controls
+p    pairs: name, tick, lot, fills kept, max quantity, min price, max price, is halted, the centre and the
+     exhausted sides of its stops, fills, chain, last price, last trade id, controls
 f    the place of a pair, and its fills, oldest first: log index, ordinal, event
 u    busy pairs, in turn: pair, id of the unfinished order, lowest and highest price that triggered stops
 q    the place of a pair, and the fills that triggered its stops: trade id, price
@@ -231,13 +231,20 @@ def _load_settings(book: Book, format: Any, *settings: Any) -> None:
 
 
 def _pair_row(pair: Pair) -> tuple[Any, ...]:
-    limits = (pair.max_quantity, pair.min_price, pair.max_price, pair.is_halted)
+    limits = (
+        pair.max_quantity,
+        pair.min_price,
+        pair.max_price,
+        pair.is_halted,
+        pair.stops.centre,
+        pair.stops.exhausted,
+    )
     trading = (pair.fills.count, pair.fills.chain, pair.last_price, pair.last_trade_id, *pair.controls())
     return (pair.name, pair.tick, pair.lot, pair.fills.capacity, *limits, *trading)
 
 
 def _load_pair(book: Book, row: Any) -> Pair:
-    name, tick, lot, capacity, max_quantity, min_price, max_price, is_halted, *trading = row
+    name, tick, lot, capacity, max_quantity, min_price, max_price, is_halted, centre, exhausted, *trading = row
     if name in book.pairs:
         raise _contradiction(f"it contains pair {name} twice")
     pair = Pair(name, len(book.pairs), tick, lot, capacity)
@@ -245,6 +252,7 @@ def _load_pair(book: Book, row: Any) -> Pair:
     pair.min_price = min_price
     pair.max_price = max_price
     pair.is_halted = is_halted
+    pair.stops.centre, pair.stops.exhausted = centre, exhausted
     pair.fills.count, pair.fills.chain, pair.last_price, pair.last_trade_id, *controls = trading
     pair.set_controls(controls)
     if book.has_accounts and connect_assets(book, pair) != OK:

@@ -92,7 +92,7 @@ def _do_due_work(book: Book, commands: i64) -> None:
 
 def _run(book: Book, operation: i64, command: CommandReader) -> i64:
     if operation == c.PLACE:
-        return place(book, command, at.PLACE_QUANTITY, at.PLACE_TRAILING_BPS)
+        return place(book, command, at.PLACE_QUANTITY, at.PLACE_ACTIVATION_PRICE)
     if operation == c.CANCEL:
         return cancel(book, command)
     if operation == c.AMEND:
@@ -294,6 +294,7 @@ def _change(book: Book, order: LiveOrder, price: i64, quantity: i64) -> None:
     book.events.amended(order, old_price, old_quantity, old_open, keeps_place)
     book.events.report(order, c.EXECUTION_AMENDED)
     if not keeps_place:
+        order.side.pair.stops.begin(order.side.pair.centre())
         book.events.reduce_resting(execute(book, order))
         start_stops(book, order.side.pair)
 

@@ -148,6 +148,7 @@ def pairs(
 
     The tick and lot of a pair can't be changed later. --set accepts max_quantity, min_price, max_price, max_value and
     reference_price as decimals, collar_bps in basis points, and maker_fee and taker_fee as fractions (0.001).
+    reference_price moves the centre of the collar until the next trade.
 
     Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 

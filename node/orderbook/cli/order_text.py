@@ -97,7 +97,7 @@ def _report(report: Report[Decimal], pairs: Pairs) -> str:
     name = f"order {report.order_id}"
     if report.execution == Execution.TRADE:
         return f"{name} paid a fee of {_fee(report, report.last_fee)}"
-    verb = {"new": "accepted", "ended": report.status}.get(report.execution, report.execution)
+    verb = {"new": "accepted", "waiting": "paused", "ended": report.status}.get(report.execution, report.execution)
     what = f"{report.quantity:f} {report.pair}" if report.quantity else report.pair
     order = f"{verb} {name}: {report.side} {what} at {_price(report.price)}"
     if report.filled:
@@ -107,13 +107,16 @@ def _report(report: Report[Decimal], pairs: Pairs) -> str:
 
 def _terms(order: AnyOrder, pairs: Pairs) -> list[str]:
     """Return the terms that a plain order doesn't have."""
+    is_trailing = order.trailing_ticks or order.trailing_bps
     terms = [
         order.funds and f"for {plain(order.funds)} {order.pair.partition('/')[2]}",
         order.worst_price and f"worst price {order.worst_price:f}",
         order.display and f"displays {order.display:f}",
-        order.trigger_price and f"{'take profit' if order.take_profit else 'stop'} {order.trigger_price:f}",
+        order.trigger_price
+        and f"{'take profit' if order.take_profit and not is_trailing else 'stop'} {order.trigger_price:f}",
         order.trailing_ticks and f"trailing by {pairs[order.pair].tick.times(order.trailing_ticks):f}",
         order.trailing_bps and f"trailing by {order.trailing_bps} bps",
+        order.activation_price and f"activation price {order.activation_price:f}",
         order.linked_order_id and f"linked to {order.linked_order_id}",
         order.client_order_id and f"client id {order.client_order_id}",
         order.status == OrderStatus.WAITING and "waiting",

@@ -54,25 +54,27 @@ def place(
 ) -> None:
     """Place an order.
 
+    With --trail or --trail-bps, the price of --stop or --take-profit is the one at which the stop begins to trail.
+
     Exit codes: 0 accepted, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
     Example: orderbook place bid ETH/USDC 1.5 3005.00 --trader bob
     """
     if (tif == "gtd") != (expires is not None):
         raise typer.BadParameter("--tif gtd requires --expires, and --expires requires --tif gtd")
-    triggers = sum(value is not None for value in (stop, take_profit, trail, trail_bps))
-    if triggers > 1:
-        raise typer.BadParameter("give only one of --stop, --take-profit, --trail and --trail-bps")
+    if None not in (stop, take_profit) or None not in (trail, trail_bps):
+        raise typer.BadParameter("give only one of --stop and --take-profit, and one of --trail and --trail-bps")
+    level, trails = stop if take_profit is None else take_profit, (trail, trail_bps) != (None, None)
     until = None if expires is None else _milliseconds(expires)
 
     async def job(client: AsyncClient) -> tuple[Pair, Result]:
         found = await client.pair(pair, consistency="weak")
         return found, await client.place(
             side, pair, None if funds else quantity, price,
-            time_in_force="ioc" if price == MARKET and tif == "gtc" and not triggers else tif, expires=until,
+            time_in_force="ioc" if price == MARKET and tif == "gtc" and not (level or trails) else tif, expires=until,
             post_only=post_only, self_trade=self_trade, display=display, funds=quantity if funds else None,
-            worst_price=worst_price, trigger_price=stop if take_profit is None else take_profit,
-            take_profit=take_profit is not None, trailing_bps=trail_bps,
+            worst_price=worst_price, trigger_price=None if trails else level,
+            activation_price=level if trails else None, take_profit=take_profit is not None, trailing_bps=trail_bps,
             trailing_ticks=None if trail is None else found.tick.count(trail, "--trail"),
             client_order_id=client_id or "", id=id, trader=trader or "", key=key or new_key(),
         )  # fmt: skip

@@ -173,7 +173,7 @@ def steps_of(pair: str, tick: Amount, lot: Amount) -> tuple[Step, Step]:
 
 # The unit of each field that the records of the book declare as ``Number``
 _UNITS = {
-    **dict.fromkeys(("price", "old_price", "last_price", "worst_price", "trigger_price"), "tick"),
+    **dict.fromkeys(("price", "old_price", "last_price", "worst_price", "trigger_price", "activation_price"), "tick"),
     **dict.fromkeys(("min_price", "max_price", "reference_price"), "tick"),
     **dict.fromkeys(("quantity", "old_quantity", "last_quantity", "max_quantity", "display", "filled"), "lot"),
     **dict.fromkeys(("open", "old_open", "bid_open", "ask_open", "resting"), "lot"),

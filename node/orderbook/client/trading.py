@@ -93,6 +93,7 @@ class AsyncTrading(AsyncTransfers):
         take_profit: bool = False,
         trailing_ticks: int | None = None,
         trailing_bps: int | None = None,
+        activation_price: Amount | None = None,
         client_order_id: str = "",
         id: int | None = None,
         trader: str = "",
@@ -105,7 +106,8 @@ class AsyncTrading(AsyncTransfers):
         funds: the amount of the quote asset that a market bid spends, instead of ``quantity``.
         worst_price: the limit of a market order.
         trigger_price, trailing_ticks, trailing_bps: one of them makes the order a stop.
-        take_profit: reverses the direction of ``trigger_price``.
+        activation_price: a trailing stop begins to trail when a trade reaches it.
+        take_profit: reverses the direction of ``trigger_price`` and ``activation_price``.
         client_order_id: your name for the order. A second order with it is rejected.
         id: the number of the order; by default the book assigns one.
         key: an idempotency key. A repeat with it, even by another process, returns the first result. A command with a
@@ -139,6 +141,7 @@ class AsyncTrading(AsyncTransfers):
                 take_profit=take_profit,
                 trailing_ticks=trailing_ticks,
                 trailing_bps=trailing_bps,
+                activation_price=_count(found.tick, activation_price, "activation_price"),
             )
             return PlaceOrder(order)
 

@@ -79,6 +79,7 @@ _DESCRIPTIONS = {
     "value": "of its fills, in units of the quote asset",
     "fee": "in units of the asset that it receives",
     "trigger_price": "ticks; that of a trailing stop moves",
+    "activation_price": "ticks",
     "linked_order_id": "the other order, if one cancels the other",
     "first_order_id": "the order that has the repeated client order id",
     "bid_trader": _OWNER,

@@ -81,7 +81,7 @@ class PairLimits(Model):
     """Largest distance of an order's price from the last trade, in basis points: 500 is 5 %."""
 
     reference_price: BookInteger | None = None
-    """Price in ticks around which the collar lies until the first trade."""
+    """Price in ticks around which the collar lies until the first trade. It is ignored after that."""
 
     rules = (
         Rule(

@@ -144,6 +144,7 @@ class PairDefinition(NamedTuple):
     lot: str
     limits: tuple[tuple[str, int], ...] = ()
     halted: bool = False
+    has_traded: bool = False
 
 
 class ArchiveProblem(NamedTuple):

@@ -67,6 +67,8 @@ def _limits(pair: Pair) -> dict[str, int]:
 def _pair(pair: Pair, known: PairDefinition | None) -> Plan:
     """Define or change a pair."""
     limits = _limits(pair)
+    if known is not None and known.has_traded:
+        del limits["reference_price"]  # each trade clears it, and setting it again would move the collar back
     terms = (("fills_kept", pair.fills_kept), *limits.items())
     target = PairDefinition(pair.base, pair.quote, str(pair.tick_size), str(pair.lot_size), terms)
     if known is None:

@@ -83,6 +83,15 @@ def test_a_market_bid_needs_a_worst_price_and_a_stop_its_own():
     assert market.buy(1, 1, at=None, kind="market", trigger_price=105) == ["rejected 1 worst_price_required"]
 
 
+def test_a_stop_bid_holds_at_its_own_price_while_it_can_wait_again_and_at_the_edge_when_it_rests():
+    market = funded(collar_bps=1000, reference_price=100)
+    market.buy(1, 2, at=None, kind="market", trigger_price=100, worst_price=150)
+    market.buy(2, 1, at=200, trigger_price=100)
+    market.sell(3, 2, at=100)
+    market.buy(4, 1, at=100)
+    assert market.balances("bob")["USDC"] == (540, 150 + 110)
+
+
 def test_linked_orders_hold_the_larger_need_once():
     market = funded()
     market.do(PlaceOco(order(1, Side.BID, 5, 100, "bob"), 150, stop_limit_price=200))

@@ -115,6 +115,7 @@ def test_the_hash_functions_are_the_same_in_every_form_and_version() -> None:
 
 def test_every_term_of_an_order_is_in_the_hash() -> None:
     variants = [{}, {"client_order_id": "a"}, {"client_order_id": "b"}, {"trigger_price": 5, "take_profit": True}]
+    variants += [{"trailing_bps": 5, "activation_price": n} for n in (5, 6)]
     variants += [{name: n} for name in ("display", "trigger_price", "trailing_ticks", "trailing_bps") for n in (5, 6)]
     hashes = set()
     for terms in variants:

@@ -5,12 +5,14 @@ import pytest
 from orderbook.book import (
     CancelAll,
     CancelReason,
+    ChangePair,
     Configure,
     Execution,
     HaltPair,
     OrderCount,
     Orders,
     OrderStatus,
+    PairSpec,
     PlaceOco,
     PlaceOrder,
     ResumePair,
@@ -103,6 +105,64 @@ def test_a_trailing_stop_rounds_its_distance_up_and_never_moves_back():
     assert started(market) == [1]
 
 
+@pytest.mark.parametrize(("take_profit", "activation", "miss"), [(True, 110, 109), (False, 90, 91)])
+def test_a_trailing_stop_begins_at_its_activation_price(take_profit, activation, miss):
+    market = RestartingMarket()
+    terms = {"trailing_ticks": 5, "activation_price": activation, "take_profit": take_profit}
+    market.trade(at=100)
+    market.sell(1, 1, at=500, **terms)
+    for price, trigger in [(miss, None), (100, None), (activation, activation - 5)]:
+        assert market.trade(at=price) == []
+        assert market.find(1).trigger_price == trigger
+    assert market.sell(2, 1, at=500, **terms) == ["rejected 2 would_trigger"]
+    assert market.trade(at=120) == []
+    market.trade(at=115)
+    assert started(market) == [1]
+
+
+@pytest.mark.parametrize("limits", [{"collar_bps": 500}, {"min_price": 95}])
+def test_a_generous_limit_stop_trades_up_to_the_edge_and_rests_there(limits):
+    market = RestartingMarket()
+    market.trade(at=100)
+    market.sell(1, 3, at=50, trigger_price=99)
+    market.buy(2, 1, at=95)
+    market.buy(3, 1, at=94)
+    market.do(ChangePair(PAIR, **limits))
+    assert fills(market.trade(at=99)) == ["fill 2x1 1@95"]
+    assert (market.asks, market.reports[0].price) == ([(95, 2, 1)], 95)
+
+
+@pytest.mark.parametrize("matches", [1, 100])
+def test_a_cascade_shares_one_collar_and_the_rest_of_a_market_stop_waits_for_the_next_command(matches):
+    market = RestartingMarket()
+    market.trade(at=100)
+    for price in (99, 96, 93, 90):
+        market.buy(price, 1, at=price)
+    market.sell(1, 1, at=None, kind="market", trigger_price=99)
+    market.sell(2, 3, at=None, kind="market", trigger_price=96)
+    market.sell(3, 1, at=None, kind="market", trigger_price=96, tif="ioc")
+    market.do(ChangePair(PAIR, collar_bps=500))
+    market.machine._book.matches_limit = matches
+    reported = market.sell(4, 1, at=99)
+    while market.machine.next_deadline() is not None:
+        reported += market.tick(0)
+    assert fills(reported) == ["fill 99x4 1@99", "fill 96x1 1@96"]
+    assert (market.find(2).status, market.find(3).reason) == (OrderStatus.WAITING, CancelReason.MARKET_REMAINDER)
+    market.machine._book.matches_limit = 100
+    assert fills(market.trade(at=96)) == ["fill 93x2 1@93"]
+    assert (market.reports[-1].execution, market.reports[-1].open) == (Execution.WAITING, 2)
+
+
+def test_a_command_starts_only_one_stop_in_vain_however_many_wait_again():
+    market = RestartingMarket(PairSpec(PAIR, collar_bps=500))
+    market.trade(at=100)
+    for id in (1, 2, 3):
+        market.sell(id, 1, at=None, kind="market", trailing_ticks=1)
+    for expected in ([1, 2, 3], [1], [2]):
+        market.trade(at=99)
+        assert started(market) == expected
+
+
 def test_the_number_of_stops_is_limited():
     market = Market()
     trailing = PlaceOrder(order(None, Side.BID, 1, 50, "bob", trailing_ticks=1))
@@ -120,6 +180,11 @@ def linked():
         "accepted 1 rests 5",
     ]
     return market
+
+
+@pytest.mark.parametrize(("side", "trigger"), [(Side.ASK, 100), (Side.ASK, 101), (Side.BID, 100), (Side.BID, 99)])
+def test_linked_prices_cannot_be_inverted(side, trigger):
+    assert Market().do(PlaceOco(order(1, side, 5, 100, "alice"), trigger)) == ["rejected 1 invalid_trigger"]
 
 
 def test_the_first_fill_or_trigger_or_cancel_of_a_linked_order_cancels_the_other():

@@ -7,8 +7,10 @@ from orderbook.book import (
     CancelReason,
     ChangePair,
     DefineAsset,
+    DefinePair,
     Deposit,
     EnableAccounts,
+    Pairs,
     PairSpec,
     Reinstate,
     RequestWithdrawal,
@@ -33,13 +35,26 @@ def test_a_sweep_does_not_push_the_collar_along():
     market = Market()
     market.sell(1, 1, at=110)
     market.sell(2, 1, at=111)
-    market.buy(4, 1, at=200, trigger_price=110)
     market.do(ChangePair(PAIR, collar_bps=1000, reference_price=100))
-    assert market.buy(3, 2, at=None, kind="market")[1:] == [
-        "fill 3x1 1@110",
-        "cancelled 3 1 market_remainder",
-        "cancelled 4 1 price_limit",
-    ]
+    assert market.buy(3, 2, at=None, kind="market")[1:] == ["fill 3x1 1@110", "cancelled 3 1 market_remainder"]
+
+
+def test_the_collar_has_at_least_a_tick_on_each_side():
+    market = Market(PairSpec(PAIR, collar_bps=500, reference_price=19))
+    assert market.buy(1, 1, at=21) == ["rejected 1 price_outside_collar"]
+    assert "from 18 to 20" in market.events[0].message
+
+
+def test_a_reference_price_moves_the_collar_until_the_next_trade_and_triggers_nothing():
+    spec = PairSpec(PAIR, collar_bps=500, reference_price=100)
+    market = RestartingMarket(spec)
+    market.trade(at=100)
+    market.buy(1, 1, at=50, trigger_price=150)
+    assert len(market.do(ChangePair(PAIR, reference_price=200))) == 1
+    assert [(pair.reference_price, pair.last_price) for pair in market.machine.query(Pairs())] == [(200, 100)]
+    market.trade(at=210)
+    market.do(DefinePair(spec), ChangePair(PAIR, max_quantity=9))
+    assert market.buy(2, 1, at=220) == ["accepted 2 rests 1"]
 
 
 @pytest.mark.parametrize(("max_value", "price", "quantity"), [(1000, 100, 10), (None, 2**31 + 1, 2**31 - 1)])

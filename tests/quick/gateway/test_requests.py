@@ -46,6 +46,10 @@ def translated(query: str, form: str = "") -> Order:
         ("type=MARKET&quoteOrderQty=1.5", {"type": "market", "funds": 1_500_000}),
         ("type=STOP_LOSS&quantity=1&trailingDelta=30", {"type": "market", "quantity": 1000, "trailing_bps": 30}),
         (
+            "type=TAKE_PROFIT&quantity=1&trailingDelta=30&stopPrice=2",
+            {"type": "market", "quantity": 1000, "trailing_bps": 30, "activation_price": 40, "take_profit": True},
+        ),
+        (
             "type=TAKE_PROFIT_LIMIT&quantity=1&price=1&stopPrice=2&timeInForce=IOC",
             {"quantity": 1000, "price": 20, "trigger_price": 40, "take_profit": True, "time_in_force": "ioc"},
         ),
@@ -77,7 +81,6 @@ def test_orders_are_translated_exactly(query: str, terms: dict[str, Any]) -> Non
         ("type=PEGGED", -1116, "LIMIT_MAKER"),
         ("side=buy", -1117, "BUY, SELL"),
         ("type=MARKET&quoteOrderQty=1", -1104, "quantity"),
-        ("type=STOP_LOSS_LIMIT&stopPrice=1&trailingDelta=1", -1014, "stopPrice"),
     ],
 )
 def test_invalid_orders_get_the_code_that_clients_expect(change: str, code: int, text: str) -> None:
@@ -98,6 +101,11 @@ def test_filters_come_from_the_settings_of_the_pair() -> None:
     assert filters["LOT_SIZE"] == {"minQty": "0.001", "maxQty": "1000.000", "stepSize": "0.001"}
     assert filters["PERCENT_PRICE"] == {"multiplierUp": "1.0250", "multiplierDown": "0.9750", "avgPriceMins": 0}
     assert filters["NOTIONAL"]["maxNotional"] == "100000.000000"
+
+
+def test_the_collar_is_no_filter_while_it_does_not_follow_the_last_trade() -> None:
+    moved = Symbols([PAIR._replace(reference_price=7)], {"ETH": 8, "USDC": 6}).named("ETHUSDC")
+    assert "PERCENT_PRICE" not in [one["filterType"] for one in moved.document()["filters"]]
 
 
 def test_numbers_are_exact_and_have_no_exponent_in_any_decimal_context() -> None:

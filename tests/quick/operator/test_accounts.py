@@ -42,6 +42,13 @@ def test_a_fee_or_limit_that_the_spec_no_longer_has_is_removed() -> None:
     assert isinstance(change, ChangePair) and {("max_value", 0), ("taker_fee", 0)} <= set(change.pair.limits)
 
 
+@pytest.mark.parametrize(("last_price", "sent"), [(0, 5), (9, None)])
+def test_the_reference_price_is_left_alone_after_the_first_trade(last_price: int, sent: int | None) -> None:
+    known, _ = parse_market(node_servers.market(node_servers.pair(last_price=last_price)))
+    [change] = planned({"pairs": [{**ETH, "limits": {"referencePrice": 5}}]}, pairs=known).actions
+    assert isinstance(change, ChangePair) and dict(change.pair.limits).get("reference_price") == sent
+
+
 def test_other_decimals_in_the_book_are_reported() -> None:
     [wait] = planned(SPOT, decimals={"USDC": 8}).waits
     assert wait.message == "USDC has 8 decimals, which cannot be changed"

@@ -195,7 +195,9 @@ async def test_a_market_bid_can_spend_the_whole_balance(spot: Spot) -> None:
     check(await spot.alice("POST order", side="BUY", type="MARKET", quantity=10.1), code=-2010)
     check(await spot.alice("POST order", side="BUY", type="MARKET", quantity=10), status="FILLED")
     trailing = await spot.bob("POST order", side="BUY", type="STOP_LOSS", quantity=1, trailingDelta=100)
-    check(trailing, status="NEW", isWorking=False, stopPrice="1010.00", trailingDelta=100)
+    check(trailing, status="NEW", isWorking=False, stopPrice="0.00", trailingDelta=100)
+    terms = {"type": "TAKE_PROFIT", "trailingDelta": 100, "stopPrice": "900.00"}
+    check(await spot.bob("POST order", side="BUY", quantity=1, **terms), **terms)
 
 
 async def test_a_market_ask_by_amount_receives_at_most_that_amount(spot: Spot) -> None:

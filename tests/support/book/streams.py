@@ -257,7 +257,9 @@ class Stream:
             order = replace(order, trigger_price=trigger, take_profit=take_profit)
         elif self._uses("trailing") and self._chance(0.4):
             distances = {"trailing_ticks": self._pick(1, 2, 5)}, {"trailing_bps": self._pick(1, 100, 250, 9_999)}
-            order = replace(order, **self._pick(*distances))
+            take_profit = self._chance(0.3)
+            activation = self._pick(None, self._trigger(order.pair, (order.side is Side.BID) != take_profit))
+            order = replace(order, take_profit=take_profit, activation_price=activation, **self._pick(*distances))
         return book.PlaceOrder(order)
 
     def _place_oco(self) -> Command:
@@ -266,7 +268,10 @@ class Stream:
         ids = (self._pick(None, self._any_id()), self._pick("", self._client_id()))
         if self._chance(0.04):
             ids = (order.id, order.client_order_id)
-        return book.PlaceOco(order, self._trigger(order.pair, order.side is Side.BID), *prices, *ids)
+        trigger = self._trigger(order.pair, order.side is Side.BID)
+        if order.price and self._chance(0.9):
+            trigger = max(trigger, order.price + 1) if order.side is Side.BID else min(trigger, order.price - 1)
+        return book.PlaceOco(order, trigger, *prices, *ids)
 
     def _cancel(self) -> Command:
         id, trader = self._target()
@@ -298,7 +303,7 @@ class Stream:
     def _change_controls(self) -> Command:
         pair = self._pair()
         value = min(self._centre * self._most // 2 * self._state.pairs[pair].quote_units, MAX_AMOUNT)
-        collar, reference = self._pick(0, 0, 0, 250, 500, 10_000), self._pick(0, self._price())
+        collar, reference = self._pick(0, 0, 0, 1, 250, 500, 10_000), self._pick(0, self._price())
         return book.ChangePair(pair, None, None, None, self._pick(0, 0, 0, 0, value), collar, reference)
 
     def _change_fees(self) -> Command:
@@ -351,6 +356,7 @@ HARD_STATES: dict[str, Callable[[State], object]] = {  # counted after each entr
     "reference at the horizon": lambda state: any(each.time_ms == state.horizon for each in state.references.values()),
     "share exceeded": lambda state: len(state.references) > state.room // 128,
     "busy pair after a takeover": lambda state: state.awaits_resume and any(map(state.is_busy, state.busy)),
+    "busy pair with an exhausted side": lambda state: any(pair.exhausted for pair in filter(state.is_busy, state.busy)),
     "triggered stop after a takeover": lambda state: state.awaits_resume and state.triggered,
 }
 VENUES = ({"accounts": False}, {"accounts": True}, {"accounts": True, "wallet": True})

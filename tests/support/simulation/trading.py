@@ -192,19 +192,22 @@ class Trading:
     def _place_a_stop(self, earlier: int) -> Command:
         random, order = self._random, self._order(earlier + 3)
         if random.random() < 0.4:
-            order = replace(order, type=OrderType.MARKET, price=None, display=None, worst_price=self._price())
+            worst = random.choice((None, self._price()))
+            order = replace(order, type=OrderType.MARKET, price=None, display=None, worst_price=worst)
         terms: tuple[dict[str, Any], ...] = (
             {"trigger_price": self._trigger(order.side is Side.BID)},
             {"trigger_price": self._trigger(order.side is Side.ASK), "take_profit": True},
             {"trailing_ticks": random.randrange(1, 6)},
             {"trailing_bps": random.randrange(1, 600)},
+            {"trailing_ticks": 2, "activation_price": self._trigger(order.side is Side.BID)},
         )
         return PlaceOrder(replace(order, **random.choice(terms)))
 
     def _place_linked_orders(self, earlier: int) -> Command:
         order = self._order(earlier)
         prices = self._random.choice(((self._price(), None), (None, self._price())))
-        return PlaceOco(order, self._trigger(order.side is Side.BID), *prices)
+        trigger = self._trigger(order.side is Side.BID) + (2 if order.side is Side.BID else -2)  # rarely inverted
+        return PlaceOco(order, trigger, *prices)
 
     def _set_a_timer(self, earlier: int) -> Command:
         return CancelAllAfter(self._random.choice((-1, 0, 300, 1_000, 4_000)), self._trader())

@@ -112,6 +112,7 @@ DUPLICATE_ORDER = "Duplicate order sent."
 _REJECTIONS = {
     "insufficient_funds": "Account has insufficient balance for requested action.",
     "would_cross": "Order would immediately match and take.",
+    "invalid_trigger": "The relationship of the prices for the orders is not correct.",  # no other cause gets there
     "would_trigger": "Order would trigger immediately.",
     "awaits_resume": "Market is closed.",
     "halted": "Market is closed.",

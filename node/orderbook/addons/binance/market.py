@@ -20,6 +20,7 @@ from orderbook.addons.binance.symbols import Symbol, Symbols
 from orderbook.addons.binance.venue import UnsuitableGroup, Venue
 from orderbook.book import EventKind, Fill, Side
 from orderbook.book.levels import level_changes
+from orderbook.book.raw_events import position_of
 from orderbook.client.backend import Document
 from orderbook.client.errors import ApiRejected
 from orderbook.client.feed import Feed
@@ -32,6 +33,7 @@ PARTIAL_DEPTHS = (5, 10, 20)
 STREAMS = {"trade", "aggTrade", "bookTicker"} | {f"depth{n}{speed}" for n in ("", *PARTIAL_DEPTHS) for speed in SPEEDS}
 _IDLE_SECONDS = 0.05
 _RETRY_SECONDS = 1.0
+_FILL_PAIR = position_of(Fill, "pair")
 _SYMBOL_EVENTS = {
     EventKind.PAIR_DEFINED,
     EventKind.PAIR_CHANGED,
@@ -229,10 +231,16 @@ class Market:
 
     async def _apply(self, entry: list[LoggedEvent]) -> None:
         """Apply a complete entry, and empty the list."""
-        if any(event.fields[0] in _SYMBOL_EVENTS for event in entry):
+        if any(_changes_symbols(event, self._venue.symbols) for event in entry):
             await self._venue.load_symbols()
         self._books.apply(entry, self._venue.symbols)
         entry.clear()
+
+
+def _changes_symbols(event: LoggedEvent, symbols: Symbols) -> bool:
+    if event.fields[0] == EventKind.FILL:  # it clears the reference price
+        return symbols.has_reference_price(event.fields[_FILL_PAIR])
+    return event.fields[0] in _SYMBOL_EVENTS
 
 
 async def _next_or_none(feed: Feed[Any]) -> Any:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from orderbook.addons.binance.errors import Code, SpotError, filter_failure
+from orderbook.addons.binance.errors import Code, filter_failure
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.symbols import (
     BASIS_POINTS,
@@ -58,9 +58,6 @@ def new_order_list(parameters: Parameters, symbol: Symbol, trader: str, default_
     order["post_only"] = True
     order |= _limit_terms(parameters, symbol, order["quantity"], f"{limit}Price", f"{limit}IcebergQty")
     trigger = symbol.read_price(parameters, f"{stop}StopPrice")
-    prices = {limit: order["price"], stop: trigger}
-    if prices["above"] <= prices["below"]:
-        raise SpotError(Code.ORDER_REJECTED, f"{limit}Price must be {limit} {stop}StopPrice")
     stop_id = parameters.client_id(f"{stop}ClientOrderId") or default_ids[1]
     stop_limit = stop_worst = None
     if kind == "STOP_LOSS_LIMIT":
@@ -123,9 +120,8 @@ def _limit_terms(parameters: Parameters, symbol: Symbol, quantity: int, price: s
 def _trigger(parameters: Parameters, symbol: Symbol, kind: str) -> Document:
     if "trailingDelta" not in parameters:
         return {"trigger_price": symbol.read_price(parameters, "stopPrice"), "take_profit": "TAKE_PROFIT" in kind}
-    if "stopPrice" in parameters:
-        raise SpotError(Code.INVALID_COMBINATION, "a trailing stop has no activation price; leave out stopPrice")
+    activation = symbol.read_price(parameters, "stopPrice") if "stopPrice" in parameters else None
     distance = parameters.integer("trailingDelta")
     if not 1 <= distance < BASIS_POINTS:
         raise filter_failure("TRAILING_DELTA", f"trailingDelta must be 1 to {BASIS_POINTS - 1}")
-    return {"trailing_bps": distance}
+    return {"trailing_bps": distance, "activation_price": activation, "take_profit": "TAKE_PROFIT" in kind}

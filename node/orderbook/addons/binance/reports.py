@@ -23,7 +23,7 @@ _STATUS_BY_REASON = {
     "self_trade": "EXPIRED_IN_MATCH",
     "self_trade_taker": "EXPIRED_IN_MATCH",
 }
-_EXECUTIONS = {"new": "NEW", "triggered": "NEW", "trade": "TRADE", "amended": "REPLACED"}
+_EXECUTIONS = {"new": "NEW", "triggered": "NEW", "waiting": "NEW", "trade": "TRADE", "amended": "REPLACED"}
 _SHORT_NAMES = {
     "s": "symbol",
     "c": "clientOrderId",
@@ -104,7 +104,7 @@ def order_document(symbol: Symbol, order: OrderState[int]) -> Document:
         "timeInForce": order.time_in_force.upper() if is_immediate else "GTC",
         "type": _type_of(order),
         "side": "BUY" if order.side == "bid" else "SELL",
-        "stopPrice": symbol.tick.text(order.trigger_price or 0),
+        "stopPrice": symbol.tick.text((order.activation_price if order.trailing_bps else order.trigger_price) or 0),
         "icebergQty": symbol.lot.text(order.display or 0),
         "time": order.created_ms,
         "updateTime": order.updated_ms,

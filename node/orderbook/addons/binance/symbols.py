@@ -139,7 +139,7 @@ class Symbol:
                 "avgPriceMins": 0,  # the last price
             },
         }
-        if collar := settings.collar_bps:
+        if (collar := settings.collar_bps) and not settings.reference_price:  # the filter refers to the last trade
             filters["PERCENT_PRICE"] = {
                 "multiplierUp": _BASIS_POINT.text(BASIS_POINTS + collar),
                 "multiplierDown": _BASIS_POINT.text(BASIS_POINTS - collar),
@@ -164,6 +164,9 @@ class Symbols:
         if name not in self.by_name:
             raise SpotError(Code.UNKNOWN_SYMBOL, f"unknown symbol {name!a:.70}; exchangeInfo lists the symbols")
         return self.by_name[name]
+
+    def has_reference_price(self, pair: str) -> bool:
+        return pair in self.by_pair and self.by_pair[pair].settings.reference_price != 0
 
     def includes(self, pair: str | None, asset: str | None) -> bool:
         """Whether the pair and the asset, if given, existed when these symbols were read."""

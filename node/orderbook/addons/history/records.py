@@ -25,7 +25,7 @@ _OF_ONE_ORDER = {c.ACCEPTED, c.CANCELLED, c.AMENDED, c.EXPIRED, c.REPORT}  # the
 _REPORTED = ("quantity", "open", "filled", "value", "fee", "client_order_id", "post_only", "take_profit")
 _REPORTED_UNLESS_ZERO = (
     "price", "expires", "display", "funds", "worst_price", "trigger_price", "trailing_ticks", "trailing_bps",
-    "linked_order_id",
+    "activation_price", "linked_order_id",
 )  # fmt: skip
 
 
@@ -132,6 +132,7 @@ class Order(Struct):
     take_profit: bool = False
     trailing_ticks: int | None = None
     trailing_bps: int | None = None
+    activation_price: int | None = None
     linked_order_id: int | None = None
     updated_ms: int = 0
     complete: bool = True

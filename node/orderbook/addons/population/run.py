@@ -23,7 +23,7 @@ MAX_DEPOSIT = 1 << 52  # units; a thousand accounts stay below the limit of an a
 def terms_of(pair: PairView) -> Terms:
     """Choose a price and an order size that suit a pair."""
     tick, lot = Decimal(pair.tick), Decimal(pair.lot)
-    price = pair.last_price or pair.reference_price or min(max(int(FIRST_PRICE / tick), MIN_TICKS), MAX_TICKS)
+    price = pair.reference_price or pair.last_price or min(max(int(FIRST_PRICE / tick), MIN_TICKS), MAX_TICKS)
     price = min(max(price, pair.min_price), pair.max_price)
     largest = pair.max_quantity
     if pair.max_value:

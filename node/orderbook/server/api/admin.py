@@ -39,7 +39,9 @@ class _PairSettings(f.Document):
     max_price: f.Price | None = None
     max_value: Annotated[f.Amount | None, Field(description="of an order, in the quote asset; 0 means none")] = None
     collar_bps: f.Collar | None = None
-    reference_price: Annotated[f.PriceOrZero | None, Field(description="for the collar, until the first trade")] = None
+    reference_price: Annotated[f.PriceOrZero | None, Field(description="the collar's centre until the next trade")] = (
+        None
+    )
     maker_fee: f.Fee | None = None
     taker_fee: f.Fee | None = None
 

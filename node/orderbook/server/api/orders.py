@@ -75,9 +75,10 @@ class NewOrder(f.Document):
     display: Annotated[f.Quantity | None, Field(description="the displayed part of an iceberg")] = None
     worst_price: Annotated[f.Price | None, Field(description="a market order doesn't trade beyond it")] = None
     trigger_price: Annotated[f.Price | None, Field(description="bids trigger at or above it, asks at or below")] = None
-    take_profit: Annotated[bool, Field(description="reverses the direction of `trigger_price`")] = False
+    take_profit: Annotated[bool, Field(description="reverses `trigger_price` and `activation_price`")] = False
     trailing_ticks: Annotated[f.Price | None, Field(description="distance of the trigger from the best trade")] = None
     trailing_bps: Annotated[int, Field(ge=1, lt=BASIS_POINTS, description="the same in basis points")] | None = None
+    activation_price: Annotated[f.Price | None, Field(description="starts the trailing, like a trigger price")] = None
 
     @field_validator("quantity")
     @classmethod
@@ -96,7 +97,7 @@ class NewOrder(f.Document):
             self.id, self.pair, _MEMBERS[self.side], self.price, self.quantity or 0, self.trader or "",
             _MEMBERS[self.type], _MEMBERS[self.time_in_force], self.expires, self.post_only, _MEMBERS[self.self_trade],
             self.client_order_id or "", self.display, None if self.funds is None else int(self.funds), self.worst_price,
-            self.trigger_price, self.take_profit, self.trailing_ticks, self.trailing_bps,
+            self.trigger_price, self.take_profit, self.trailing_ticks, self.trailing_bps, self.activation_price,
         )  # fmt: skip
 
 

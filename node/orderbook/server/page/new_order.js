@@ -33,8 +33,8 @@ export const TYPES = {
     help: "Becomes a limit order when the price {improves} to the trigger.",
   },
   trailing: {
-    name: "Trailing stop", fields: ["trailing_bps", "worst_price", "quantity"], times: RESTING,
-    help: "Becomes a market order when the price {worsens} by this distance from its best value.",
+    name: "Trailing stop", fields: ["trailing_bps", "activation_price", "worst_price", "quantity"], times: RESTING,
+    help: "Becomes a market order when the price {worsens} by this distance from its best value. With an activation price, it begins to follow there.",
   },
   oco: {
     name: "OCO", fields: ["price", "trigger_price", "stop_limit_price", "quantity"], times: RESTING,
@@ -69,6 +69,7 @@ export function readOrder(type, texts, market, hasAccounts) {
   const errors = {};
   const needsWorst = hasAccounts && order.side === "bid" && type !== "funds"; // it sets the amount that the order holds
   for (const name of fields) {
+    if (name === "activation_price" && texts[name].trim() === "") continue;
     if (name === "worst_price" && texts[name].trim() === "") {
       if (needsWorst) order[name] = suggestedWorstPrice(type, order, market);
       if (!needsWorst || order[name] !== undefined) continue;
@@ -85,6 +86,10 @@ export function readOrder(type, texts, market, hasAccounts) {
   if (order.time_in_force === "gtd" && !(order.expires > market.now)) errors.expires = "Choose a date and time in the future.";
   if (texts.post_only && allowsPostOnly(type, order.time_in_force)) order.post_only = true;
   if (type.startsWith("take_profit")) order.take_profit = true;
+  if (order.activation_price) { // it must lie ahead of the last trade
+    const { last } = market.trades;
+    order.take_profit = !last || (order.side === "bid" ? order.activation_price < last : order.activation_price > last);
+  }
   return { order: { ...order, self_trade: texts.self_trade }, errors };
 }
 
@@ -109,7 +114,7 @@ function readField(name, text, { quantity }, { pair, tick, lot }) {
 /** Return a price a little above the one at which a market bid begins to trade, or undefined if that is unknown. */
 function suggestedWorstPrice(type, order, { book, trades, pair }) {
   const above = (price, bps) => price + Math.ceil((price * bps) / WHOLE_BPS);
-  const start = type === "market" ? book.asks.best : type === "trailing" ? above(trades.last, order.trailing_bps) : order.trigger_price;
+  const start = type === "market" ? book.asks.best : type === "trailing" ? above(order.activation_price ?? trades.last, order.trailing_bps) : order.trigger_price;
   return start ? Math.min(above(start, SLIPPAGE_BPS), pair.max_price) : undefined;
 }
 
@@ -132,9 +137,10 @@ export const waits = (order) => Boolean(order.trigger_price || order.trailing_bp
 
 /** Return [lowest, highest] of the prices that a pair's collar allows after a trade at `last`, or null if there is none. */
 export function collarOf(pair, last) {
-  const middle = last || pair.reference_price;
+  const hasTraded = last && last !== pair.last_price; // since the pair was read; that clears its reference price
+  const middle = hasTraded ? last : pair.reference_price || last;
   if (!pair.collar_bps || !middle) return null;
-  const reach = Number((BigInt(middle) * BigInt(pair.collar_bps)) / 10_000n);
+  const reach = Number((BigInt(middle) * BigInt(pair.collar_bps)) / 10_000n) || 1;
   return [middle - reach, middle + reach];
 }
 

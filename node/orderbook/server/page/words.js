@@ -43,10 +43,12 @@ export const fundsOf = ({ funds }, { pair, tick, lot, quote }) => `${tick.worth(
 const triggersAbove = (order) => (order.side === "bid") !== Boolean(order.take_profit);
 
 function triggerOf(order, { tick }) {
+  const rises = order.trailing_bps || order.trailing_ticks ? order.side === "bid" : triggersAbove(order);
   return [
-    order.trigger_price && `trigger ${triggersAbove(order) ? "≥" : "≤"} ${tick.show(order.trigger_price)}`,
+    order.trigger_price && `trigger ${rises ? "≥" : "≤"} ${tick.show(order.trigger_price)}`,
     order.trailing_bps && `trailing ${order.trailing_bps / 100} %`,
     order.trailing_ticks && `trailing ${tick.show(order.trailing_ticks)}`,
+    order.activation_price && `activation ${triggersAbove(order) ? "≥" : "≤"} ${tick.show(order.activation_price)}`,
     order.stop_limit_price && `stop limit ${tick.show(order.stop_limit_price)}`,
   ].filter(Boolean);
 }
@@ -74,10 +76,10 @@ export const describeOpen = (order, units) => describe({ ...order, quantity: ord
 
 /** Return the present state of an order: "4.000 filled at 30.00, 6.000 open". */
 export function standing({ status, filled, open, reason, average_price: price }, { tick, lot }) {
-  if (status === "waiting") return "waiting for its trigger";
   const parts = filled > 0 ? [`${lot.show(filled)} filled${price ? ` at ${tick.show(Math.round(price))}` : ""}`] : [];
   const why = status === "cancelled" && reason in CANCEL_REASONS ? ` (${CANCEL_REASONS[reason]})` : "";
-  if (status === "open") parts.push(`${lot.show(open)} open`);
+  if (status === "waiting") parts.push("waiting for its trigger");
+  else if (status === "open") parts.push(`${lot.show(open)} open`);
   else if (status !== "filled") parts.push(`${filled > 0 ? "the rest " : ""}${status}${why}`);
   return parts.join(", ");
 }
@@ -144,7 +146,8 @@ const REASONS = {
   would_cross: "A post-only order must not trade at once, and at this price it would.",
   would_not_fill: "A fill-or-kill order must be filled whole at once, and this one can't be.",
   would_trigger: (order, { pair, tick }) =>
-    `It would trigger at once. The trigger must be ${triggersAbove(order) ? "above" : "below"} the last price, ${tick.show(pair.last_price)}.`,
+    `It would trigger at once. The ${order.activation_price ? "activation price" : "trigger"} must be ${triggersAbove(order) ? "above" : "below"} the last price, ${tick.show(pair.last_price)}.`,
+  invalid_trigger: ({ side }) => `The trigger must be ${side === "bid" ? "above" : "below"} the price of the limit order.`,
   price_out_of_band: (order, { pair, tick }) =>
     [order.price, order.stop_limit_price, order.worst_price].some((price) => price < pair.min_price)
       ? `The lowest price that this pair allows is ${tick.show(pair.min_price)}.`

@@ -60,6 +60,8 @@ def change_pair(state: State, pair: str, **limits: int | None) -> None:
     changed = _pair(state, pair)
     _check_pair_limits(state, replace(changed, **_given(limits)))
     vars(changed).update(_given(limits))
+    if limits["reference_price"] is not None:
+        changed.command_centre = changed.centre
     state.emit("pair_changed", pair, *_band(changed), *_controls(changed))
 
 

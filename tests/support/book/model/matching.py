@@ -23,7 +23,8 @@ def report(state: State, order: Order, execution: str, trade: tuple[Any, ...] = 
             order.filled, min(order.value, MAX_AMOUNT), min(order.fee, MAX_AMOUNT), order.created_ms, order.updated_ms,
             *trade, order.expires or 0, order.post_only, order.self_trade,
             order.display or 0, order.funds or 0, order.worst_price or 0, order.trigger_price or 0, order.take_profit,
-            order.trailing_ticks or 0, order.trailing_bps or 0, order.linked.id if order.linked else 0,
+            order.trailing_ticks or 0, order.trailing_bps or 0, order.activation_price or 0,
+            order.linked.id if order.linked else 0,
         )  # fmt: skip
 
 
@@ -135,9 +136,20 @@ def execute(state: State, taker: Order) -> int:
         return 0
     if taker.can_rest:
         arrive(state, taker, "resting")
+    elif _waits_again(state, taker):
+        arrive(state, taker, "waiting")
+        taker.pair.exhausted.add(taker.side)
+        state.triggered = [stop for stop in state.triggered if not stop.is_passed_over]
+        report(state, taker, "waiting")
+        return 0
     else:
         end(state, taker, "market_remainder" if taker.type == "market" else "ioc_remainder")
     return taker.shown
+
+
+def _waits_again(state: State, order: Order) -> bool:
+    is_market_stop = order.is_stop and order.type == "market" and order.time_in_force != "ioc"
+    return is_market_stop and order.limit != order.own_limit and not state.makers_for(order)
 
 
 def _continued(state: State, order: Order, resting: int) -> None:
@@ -164,7 +176,7 @@ def _meet(state: State, taker: Order, maker: Order) -> None:
 def _fill(state: State, taker: Order, maker: Order) -> None:
     pair, price, quantity = maker.pair, maker.price, min(maker.part, taker.wanted_at(maker.price))
     pair.last_trade_id = max(pair.last_trade_id, state.trade_floor) + 1
-    pair.last_price = price
+    pair.last_price, pair.reference_price, pair.command_centre = price, 0, pair.command_centre or price
     state.count(taker.trader)
     maker.part -= quantity
     fees = {
@@ -186,7 +198,7 @@ def _fill(state: State, taker: Order, maker: Order) -> None:
         arrive(state, maker, "resting")
         _continued(state, maker, maker.part)
     for stop in state.orders_in(pair, "waiting"):
-        if stop in state.triggered:
+        if stop in state.triggered or stop.is_passed_over:
             continue
         if stop.is_triggered_by(price):
             state.triggered.append(stop)
@@ -216,9 +228,10 @@ def start_stops(state: State, pair: Pair) -> None:
             continue
         _cancel_partner(state, stop)
         take_out(state, stop)
-        stop.limit = stop.limit_now()
+        stop.limit, stop.has_started = stop.limit_now(), True
+        stop.price = stop.price and stop.limit
         report(state, stop, "triggered")
-        if stop.price and not (pair.in_band(stop.price) and pair.in_collar(stop.price) and state.level_has_room(stop)):
+        if stop.price and not (pair.in_band(stop.price) and state.level_has_room(stop)):
             end(state, stop, "price_limit")
         elif execute(state, stop):
             _continued(state, stop, stop.part)

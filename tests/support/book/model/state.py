@@ -58,15 +58,24 @@ class Pair:
     halted: bool = False
     last_price: int = 0
     last_trade_id: int = 0
+    command_centre: int = 0  # of the collar of the last command that matched
+    exhausted: set[str] = field(default_factory=set)  # the sides of which a stop waits again since that command
 
     @property
     def assets(self) -> list[str]:
         return self.name.split("/")
 
-    def collar(self) -> tuple[int, int] | None:
-        centre = self.last_price or self.reference_price
-        width = Fraction(centre * self.collar_bps, 10_000)
-        return (ceil(centre - width), floor(centre + width)) if width else None
+    @property
+    def centre(self) -> int:
+        return self.reference_price or self.last_price
+
+    def collar(self, centre: int = 0) -> tuple[int, int] | None:
+        centre = centre or self.centre
+        width = max(1, Fraction(centre * self.collar_bps, 10_000))
+        return (ceil(centre - width), floor(centre + width)) if centre and self.collar_bps else None
+
+    def begin_command(self) -> None:
+        self.command_centre, self.exhausted = self.centre, set()
 
     def in_band(self, price: int) -> bool:
         return self.min_price <= price <= self.max_price
@@ -102,6 +111,7 @@ class Order:
     take_profit: bool = False
     trailing_ticks: int | None = None
     trailing_bps: int | None = None
+    activation_price: int | None = None
     # The fields above are those of the command.
     phase: str = "matching"  # or waiting, resting, unfinished; at its end filled, cancelled or expired
     reason: str | None = None
@@ -115,6 +125,8 @@ class Order:
     maker_fee: int = 0
     taker_fee: int = 0
     has_reports: bool = False
+    is_activated: bool = False
+    has_started: bool = False
     created_ms: int | None = None
     updated_ms: int | None = None
 
@@ -181,7 +193,8 @@ class Order:
     def need(self) -> int:
         if self.funds:
             return self.funds - self.value
-        return self.open * (self.limit * self.pair.quote_units if self.is_bid else self.pair.base_units)
+        price = (self.is_stop and self.worst_price) or self.limit
+        return self.open * (price * self.pair.quote_units if self.is_bid else self.pair.base_units)
 
     @property
     def size(self) -> int:
@@ -193,21 +206,38 @@ class Order:
     def wanted_at(self, price: int) -> int:
         return min(self.open, self.need // (price * self.pair.quote_units)) if self.funds else self.open
 
+    @property
+    def own_limit(self) -> int:
+        return self.price or self.worst_price or (MAX_INTEGER if self.is_bid else 1)
+
     def limit_now(self) -> int:
         """Return the price up to which the order would trade if it began to match now."""
-        if self.type == "limit":
+        if self.type == "limit" and not self.is_stop:
             return self.price
-        low, high = self.pair.collar() or (1, MAX_INTEGER)
+        low, high = self.pair.collar(self.pair.command_centre if self.is_stop else 0) or (1, MAX_INTEGER)
         if self.is_bid:
-            return min(self.pair.max_price, high, self.worst_price or high)
-        return max(self.pair.min_price, low, self.worst_price or low)
+            return min(self.pair.max_price, high, self.own_limit)
+        return max(self.pair.min_price, low, self.own_limit)
+
+    @property
+    def is_passed_over(self) -> bool:
+        return self.has_started and self.side in self.pair.exhausted
 
     def is_triggered_by(self, price: int) -> bool:
         if not self.trigger_price or not price:
             return False
-        return price >= self.trigger_price if self.is_bid != self.take_profit else price <= self.trigger_price
+        rises = self.is_bid if self.is_trailing else self.is_bid != self.take_profit
+        return price >= self.trigger_price if rises else price <= self.trigger_price
+
+    def is_activated_by(self, price: int) -> bool:
+        if not self.activation_price or not price:
+            return False
+        return price >= self.activation_price if self.is_bid != self.take_profit else price <= self.activation_price
 
     def trail(self, price: int) -> None:
+        self.is_activated = self.is_activated or not self.activation_price or self.is_activated_by(price)
+        if self.has_started or not self.is_activated:
+            return
         distance = self.trailing_ticks or ceil(Fraction(price * (self.trailing_bps or 0), 10_000))
         if self.is_bid:
             self.trigger_price = min(self.trigger_price or 2**53, price + distance)

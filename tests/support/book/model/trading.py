@@ -52,6 +52,7 @@ def place_oco(state: State, order: dict[str, Any], trigger_price: int, **terms: 
     _check_prices(stop)
     require(not stop.client_order_id or stop.client_order_id != limit.client_order_id, "invalid_client_order_id")
     _check_details(stop)
+    require(trigger_price > limit.price if limit.is_bid else trigger_price < limit.price, "invalid_trigger")
     _place(state, limit, stop)
 
 
@@ -69,6 +70,7 @@ def _place(state: State, *orders: Order) -> None:
         while order.id is None:
             order.id = None if any(each.id == state.next_id for each in state.orders) else state.next_id
             state.next_id += 1
+    orders[0].pair.begin_command()
     for order in reversed(orders):
         _accept(state, order)
     matching.start_stops(state, orders[0].pair)
@@ -141,7 +143,8 @@ def _check_details(order: Order) -> None:
         require(triggers.count(None) == 2 and all(map(within, triggers)), "invalid_trigger")
         require(within(order.trailing_bps, 1, 9_999), "invalid_trigger")
         require(order.time_in_force != "fok" and not order.post_only, "invalid_trigger")
-    require(order.trigger_price or not order.take_profit, "invalid_trigger")
+    require(order.is_stop or not order.take_profit, "invalid_trigger")
+    require(order.activation_price is None or (order.is_trailing and within(order.activation_price)), "invalid_trigger")
 
 
 def _check_client_order_id(state: State, order: Order) -> None:
@@ -175,7 +178,7 @@ def _check_limits(state: State, order: Order) -> None:
     elif order.is_bid and not order.funds:
         price = order.limit if order.worst_price or pair.collar() else 0
         require(price or not state.has_accounts, "worst_price_required")
-    _check_value(order, price or order.trigger_price or pair.last_price or pair.reference_price)
+    _check_value(order, price or order.trigger_price or pair.centre)
     require(order.expires is None or order.expires > state.now, "expiry_passed")
     _check_rate(state, order.trader)
 
@@ -209,9 +212,11 @@ def _check_capacity(state: State, order: Order, earlier: int) -> None:
     stops = sum(each.phase == "waiting" for each in own)
     require(not 0 < state.limit_of(order.trader, "max_stops") <= stops, "too_many_stops")
     if order.is_trailing:
-        owners = [each.trader for each in state.orders_in(order.pair, "waiting") if each.is_trailing]
+        waiting = state.orders_in(order.pair, "waiting")
+        owners = [each.trader for each in waiting if each.is_trailing and not each.has_started]
         require(has_share(owners.count(order.trader), len(owners), 500), "too_many_stops")
-    require(not order.is_triggered_by(order.pair.last_price), "would_trigger")
+    last = order.pair.last_price
+    require(not order.is_triggered_by(last) and not order.is_activated_by(last), "would_trigger")
 
 
 def _check_liquidity(state: State, order: Order) -> None:
@@ -295,6 +300,7 @@ def amend_order(state: State, id: int | str, price: int | None, quantity: int | 
     new = replace(order, price=price, limit=price, quantity=quantity, open=quantity - order.filled)
     _check_amend(state, order, new, keeps_place)
     _count_command(state, order, quantity - order.quantity)
+    order.pair.begin_command()
     old = (order.price, order.shown_total, order.shown)
     matching.shrink(order, order.quantity - quantity)
     if not keeps_place:
