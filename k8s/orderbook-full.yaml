@@ -26,6 +26,9 @@ spec:
       minPrice: 1
       maxPrice: 10000000
       maxValue: 1000000000000     # in units of the quote asset: 1,000,000 USDC
+      minValue: 1000000           # 1 USDC
+      minQuantity: 1              # in lots
+      preventSelfTrade: true      # an order cancels its trader's resting orders instead of trading with them
       collarBps: 500              # prices within 5 % of the last trade
       referencePrice: 300000      # stands for the last trade until there is one
     fees: {maker: 1000, taker: 2000}   # in millionths; default: none

@@ -225,6 +225,7 @@ spec:
                         maxQuantity: 9007199254740991
                         minPrice: 1
                         maxPrice: 9007199254740991
+                        preventSelfTrade: false
                       properties:
                         maxQuantity:
                           description: Largest quantity of an order, in lots.
@@ -268,10 +269,33 @@ spec:
                           format: int64
                           maximum: 9007199254740991
                           minimum: 1
+                        minQuantity:
+                          description: Least quantity of an order, in lots.
+                          type: integer
+                          format: int64
+                          maximum: 9007199254740991
+                          minimum: 1
+                        minValue:
+                          description: Least value of an order, in the unit of maxValue.
+                          type: integer
+                          format: int64
+                          maximum: 4000000000000000000
+                          minimum: 1
+                        preventSelfTrade:
+                          description: 'No trader trades with itself: an order without a self-trade mode cancels its trader''s
+                            resting order.'
+                          type: boolean
+                          default: false
                       x-kubernetes-validations:
                       - fieldPath: .minPrice
                         message: minPrice must not be above maxPrice
                         rule: self.minPrice <= self.maxPrice
+                      - fieldPath: .minQuantity
+                        message: minQuantity must not be above maxQuantity
+                        rule: '!has(self.minQuantity) || self.minQuantity <= self.maxQuantity'
+                      - fieldPath: .minValue
+                        message: minValue must not be above maxValue
+                        rule: '!has(self.minValue) || !has(self.maxValue) || self.minValue <= self.maxValue'
                     fees:
                       description: 'Fees in millionths of what an order receives: 1000 is 0.1 %. They require accounts: spot.'
                       type: object

@@ -1,7 +1,8 @@
 """Hold the funds of orders, settle their fills, and check the laws of accounts.
 
-An order holds what it gives, and pays its fee from what it receives. Therefore a fill cannot fail. No balance can
-overflow, because the supply of each asset is bounded.
+An order holds what it gives, and pays its fee from what it receives. If its cost is unknown, it holds nothing, and
+``matching`` limits each fill to the free balance. Therefore a fill cannot fail. No balance can overflow, because the
+supply of each asset is bounded.
 """
 
 from __future__ import annotations
@@ -20,8 +21,8 @@ def change_balance(book: Book, trader: Trader, asset: i64, free: i64, held: i64)
     """Add to both parts of a trader's balance of the asset with this place."""
     if asset >= trader.count_assets():
         _extend_account(book, trader, asset)
-    trader.balances[2 * asset] += free
-    trader.balances[2 * asset + 1] += held
+    trader.balances[3 * asset] += free
+    trader.balances[3 * asset + 1] += held
     if not trader.is_dirty:
         book.touch(trader)
 
@@ -29,27 +30,34 @@ def change_balance(book: Book, trader: Trader, asset: i64, free: i64, held: i64)
 def _extend_account(book: Book, trader: Trader, asset: i64) -> None:
     book.register(trader)
     while trader.count_assets() <= asset:
-        trader.balances = append(append(trader.balances, 0), 0)
+        trader.balances = append(append(append(trader.balances, 0), 0), 0)
         book.size += c.BALANCE_BYTES
 
 
 def close_if_empty(book: Book, trader: Trader) -> None:
-    """Free the memory of an account whose balances are all 0. It has no open orders, because those hold something."""
-    for units in trader.balances:
-        if units:
+    """Free the memory of an account whose balances are all 0. This drops its carries, each of less than a unit."""
+    for asset in range(trader.count_assets()):
+        free, held = trader.balance(asset)
+        if free or held:
             return
     book.size -= trader.count_assets() * c.BALANCE_BYTES
     trader.balances = vec[i64]()
     book.forget_idle(trader)
 
 
+def free_for(order: LiveOrder) -> i64:
+    """Return the trader's free units of the asset that the order gives."""
+    free, _held = order.trader.balance(order.side.gives)
+    return free
+
+
 def can_hold(order: LiveOrder, price: i64, quantity: i64) -> bool:
     """Return whether the trader could pay for the order with this price and open quantity."""
-    free, _held = order.trader.balance(order.side.gives)
-    return _cost(order, price, quantity) - order.held <= free
+    return cost(order, price, quantity) - order.held <= free_for(order)
 
 
-def _cost(order: LiveOrder, price: i64, quantity: i64) -> i64:
+def cost(order: LiveOrder, price: i64, quantity: i64) -> i64:
+    """Return what an order gives for this quantity. A bid by amount gives the rest of its funds."""
     pair = order.side.pair
     if not order.side.is_bid:
         return product(quantity, pair.base_units)
@@ -60,12 +68,9 @@ def _cost(order: LiveOrder, price: i64, quantity: i64) -> i64:
 
 def need(order: LiveOrder) -> i64:
     """Return what an order must hold. A linked stop holds only what it needs beyond its limit order."""
-    if order.is_finished():
+    if order.is_finished() or order.pays_per_fill():
         return 0
-    price, details = order.price, order.details
-    if details is not None and details.trigger is not None and details.worst_price:
-        price = details.worst_price  # also while a tighter limit applies, because the stop can wait again
-    amount = _cost(order, price, order.unfilled())
+    amount = cost(order, order.price, order.unfilled())
     if order.status == c.STATUS_WAITING:
         partner = order.partner()
         if partner is not None:
@@ -75,7 +80,7 @@ def need(order: LiveOrder) -> i64:
 
 def update_hold(book: Book, order: LiveOrder) -> None:
     """Make an order hold what it needs now. If that is more than before, ``can_hold`` must be true."""
-    if book.has_accounts:
+    if book.has_accounts and not order.pays_per_fill():
         _pay(book, order, 0)
 
 
@@ -93,17 +98,16 @@ def settle(book: Book, order: LiveOrder, quantity: i64, value: i64, is_maker: bo
     received = base if side.is_bid else value
     _pay(book, order, value if side.is_bid else base)
     details = book.details_of(order)
-    if is_maker:
-        fee, details.maker_carry = fee_of(received, maker_rate(order.fee_rates), details.maker_carry)
-    else:
-        fee, details.taker_carry = fee_of(received, taker_rate(order.fee_rates), details.taker_carry)
-    asset = side.opposite().gives
-    change_balance(book, order.trader, asset, received - fee, 0)
+    trader, asset = order.trader, side.opposite().gives
+    rate = maker_rate(order.fee_rates) if is_maker else taker_rate(order.fee_rates)
+    fee, carry = fee_of(received, rate, trader.carry(asset))
+    change_balance(book, trader, asset, received - fee, 0)
+    trader.set_carry(asset, carry)
     if fee:
         details.fee = capped_sum(details.fee, fee)
         change_balance(book, book.trader_of(book.fee_account), asset, fee, 0)
         if fee == received:
-            close_if_empty(book, order.trader)
+            close_if_empty(book, trader)
     return fee
 
 

@@ -1,7 +1,7 @@
 """Commands that need the admin role: pairs, limits, halts and suspensions. See also ``assets`` and ``transfers``.
 
 Pairs and limits are replicated state, because nothing outside the log may affect the engine. In CHANGE_PAIR, nil leaves
-a limit unchanged. The *controls* of a pair are max value, collar, reference price, maker fee and taker fee.
+a limit unchanged. The *controls* of a pair are its settings from ``max_value`` on.
 
 Both the leader and the operator may propose the configured pairs. Therefore a repeated definition with the same tick
 and lot changes nothing, not even the limits. A different tick or lot is rejected with ``pair_exists``.
@@ -107,7 +107,7 @@ def increment(value: Any) -> str | None:
 
 
 def _define_pair(book: Book, command: CommandReader) -> i64:
-    if not command.ends_between(at.PAIR, at.DEFINE_PAIR_LIMITS + at.LIMITS_TAKER_FEE):
+    if not command.ends_between(at.PAIR, at.DEFINE_PAIR_LIMITS + at.LIMITS_PREVENT_SELF_TRADE):
         return c.MALFORMED
     name = command.text(at.PAIR)
     if name is None or not is_pair_name(name) or (book.has_accounts and len(set(name.split("/"))) == 1):
@@ -152,21 +152,26 @@ def _set_limits(book: Book, pair: Pair, command: CommandReader, first: i64) -> i
     maker = command.field_or(first + at.LIMITS_MAKER_FEE, maker_rate(pair.fee_rates))
     taker = command.field_or(first + at.LIMITS_TAKER_FEE, taker_rate(pair.fee_rates))
     max_value = command.amount_or(first + at.LIMITS_MAX_VALUE, pair.max_value)
-    controls: list[int] = [max_value, collar, reference, maker, taker]
-    if max_quantity < 1 or not 1 <= min_price <= max_price:
+    min_quantity = command.field_or(first + at.LIMITS_MIN_QUANTITY, pair.min_quantity)
+    min_value = command.amount_or(first + at.LIMITS_MIN_VALUE, pair.min_value)
+    prevents = command.field_or(first + at.LIMITS_PREVENT_SELF_TRADE, YES if pair.prevent_self_trade else NO)
+    controls: list[int] = [max_value, collar, reference, maker, taker, min_quantity, min_value]
+    if max_quantity < 1 or not 1 <= min_price <= max_price or prevents not in (NO, YES):
         return c.INVALID_LIMIT
+    if min_quantity > max_quantity or 0 < max_value < min_value:
+        return book.explain(c.INVALID_LIMIT, "min_quantity and min_value can be at most max_quantity and max_value")
     if min(controls) < 0 or collar > c.BASIS_POINTS or max(maker, taker) > c.MILLIONTHS:
         return c.INVALID_LIMIT
     if (maker or taker) and not book.has_accounts:
         return c.NO_ACCOUNTS
     pair.max_quantity, pair.min_price, pair.max_price = max_quantity, min_price, max_price
-    pair.set_controls(controls)
+    pair.set_controls([*controls, prevents == YES])
     if command.field(first + at.LIMITS_REFERENCE_PRICE) != ABSENT:
         pair.stops.centre = pair.centre()  # for stops that are triggered already
     return c.OK
 
 
-def _controls_in_event(pair: Pair) -> list[int]:
+def _controls_in_event(pair: Pair) -> list[Any]:
     return pair.controls() if any(pair.controls()) else []
 
 
@@ -175,7 +180,7 @@ def _known_pair(book: Book, name: str | None) -> Pair | None:
 
 
 def _change_pair(book: Book, command: CommandReader) -> i64:
-    if not command.ends_between(at.PAIR, at.CHANGE_PAIR_LIMITS + at.LIMITS_TAKER_FEE):
+    if not command.ends_between(at.PAIR, at.CHANGE_PAIR_LIMITS + at.LIMITS_PREVENT_SELF_TRADE):
         return c.MALFORMED
     pair = _known_pair(book, command.text(at.PAIR))
     if pair is None:

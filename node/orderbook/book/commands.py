@@ -37,7 +37,7 @@ class Order:
     has no price. ``trader`` defaults to the principal. ``expires`` is log time in milliseconds, up to the year 9999.
     GTD orders need it, and others must omit it.
 
-    ``display`` makes a limit order an iceberg. A market order may name a ``worst_price``. A market bid may name
+    ``display`` makes a limit order an iceberg. A market order may name a ``worst_price``. It may also name
     ``funds``, in units of the quote asset, with a quantity of 0. One of ``trigger_price``, ``trailing_ticks`` and
     ``trailing_bps`` makes an order a stop. A trailing stop may have an ``activation_price``. ``take_profit`` reverses
     the direction of that and of ``trigger_price``. docs/orders.md has the rules.
@@ -184,7 +184,8 @@ class PairSpec:
 
     The fields from ``max_quantity`` on can change later. ``max_value`` is in units of the quote asset. The collar is
     ``collar_bps`` basis points around the last trade, or around ``reference_price`` until the next. Fees are in
-    millionths, and need accounts. For these five, 0 means none.
+    millionths, and need accounts. ``min_value`` has the unit of ``max_value``. For all these, 0 means none. With
+    ``prevent_self_trade``, the self-trade mode ALLOW acts as CANCEL_OLDEST.
     """
 
     pair: str
@@ -199,6 +200,9 @@ class PairSpec:
     reference_price: int | None = None
     maker_fee: int | None = None
     taker_fee: int | None = None
+    min_quantity: int | None = None
+    min_value: int | None = None
+    prevent_self_trade: bool | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -231,6 +235,9 @@ class ChangePair:
     reference_price: int | None = None
     maker_fee: int | None = None
     taker_fee: int | None = None
+    min_quantity: int | None = None
+    min_value: int | None = None
+    prevent_self_trade: bool | None = None
 
     def encoded(self) -> Row:
         return (c.CHANGE_PAIR, self.pair, *_trimmed(_pair_limits(self)))
@@ -435,7 +442,8 @@ def _identity(transfer: Deposit | RequestWithdrawal | Move) -> Row:
 
 def _pair_limits(pair: PairSpec | ChangePair) -> Row:
     band = (pair.max_quantity, pair.min_price, pair.max_price)
-    return (*band, _amount(pair.max_value), pair.collar_bps, pair.reference_price, pair.maker_fee, pair.taker_fee)
+    controls = (_amount(pair.max_value), pair.collar_bps, pair.reference_price, pair.maker_fee, pair.taker_fee)
+    return (*band, *controls, pair.min_quantity, _amount(pair.min_value), pair.prevent_self_trade)
 
 
 def _amount(units: int | None) -> int | str | None:

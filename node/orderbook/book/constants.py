@@ -55,7 +55,7 @@ LEVEL_BYTES: Final = 180  # for a price level,
 TRADER_BYTES: Final = 230  # for a trader,
 DETAILS_BYTES: Final = 400  # for the details of an order,
 RESERVED_BYTES: Final = 56  # for a reserved client order id,
-BALANCE_BYTES: Final = 16  # and for each asset of an account
+BALANCE_BYTES: Final = 24  # and for each asset of an account
 ROOM_PER_FINISHED: Final = 4096  # bytes of the book's memory limit that allow one finished order,
 ROOM_PER_RESERVED: Final = 128  # one reserved client order id,
 ROOM_PER_REFERENCE: Final = 128  # one reference of a transfer,
@@ -186,6 +186,8 @@ SELF_TRADE_TAKER: Final = 13
 WHILE_MATCHING: Final = 14
 WHILE_WAITING: Final = 15
 PRICE_LIMIT: Final = 16
+OUT_OF_FUNDS: Final = 17
+VALUE_LIMIT: Final = 18
 
 # Reasons for a rejection
 OK: Final = 0
@@ -240,7 +242,7 @@ PRICE_OUTSIDE_COLLAR: Final = 48
 TRADER_SUSPENDED: Final = 49
 INVALID_TIMEOUT: Final = 50
 INSUFFICIENT_FUNDS: Final = 51
-WORST_PRICE_REQUIRED: Final = 52
+VALUE_BELOW_LIMIT: Final = 52
 NO_ACCOUNTS: Final = 53
 ACCOUNTS_FIXED: Final = 54
 INVALID_ASSET: Final = 55
@@ -261,7 +263,8 @@ REFERENCES_FULL: Final = 69
 UNKNOWN_REFERENCE: Final = 70
 DECISION_CONFLICT: Final = 71
 AWAITS_RESUME: Final = 72
-LAST_REASON: Final = 72
+QUANTITY_BELOW_LIMIT: Final = 73
+LAST_REASON: Final = 73
 
 # The first byte of a msgpack value, with the names of its specification
 MAX_FIXINT: Final = 0x7F  # up to here, the byte is the integer

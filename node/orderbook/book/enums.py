@@ -117,6 +117,8 @@ class CancelReason(CodedEnum):
     WHILE_MATCHING = "while_matching", c.WHILE_MATCHING
     WHILE_WAITING = "while_waiting", c.WHILE_WAITING
     PRICE_LIMIT = "price_limit", c.PRICE_LIMIT
+    OUT_OF_FUNDS = "out_of_funds", c.OUT_OF_FUNDS
+    VALUE_LIMIT = "value_limit", c.VALUE_LIMIT
 
 
 class TransferType(CodedEnum):
@@ -187,7 +189,8 @@ class RejectReason(CodedEnum):
     TRADER_SUSPENDED = "trader_suspended", c.TRADER_SUSPENDED
     INVALID_TIMEOUT = "invalid_timeout", c.INVALID_TIMEOUT
     INSUFFICIENT_FUNDS = "insufficient_funds", c.INSUFFICIENT_FUNDS
-    WORST_PRICE_REQUIRED = "worst_price_required", c.WORST_PRICE_REQUIRED
+    VALUE_BELOW_LIMIT = "value_below_limit", c.VALUE_BELOW_LIMIT
+    QUANTITY_BELOW_LIMIT = "quantity_below_limit", c.QUANTITY_BELOW_LIMIT
     NO_ACCOUNTS = "no_accounts", c.NO_ACCOUNTS
     ACCOUNTS_FIXED = "accounts_fixed", c.ACCOUNTS_FIXED
     INVALID_ASSET = "invalid_asset", c.INVALID_ASSET

@@ -47,10 +47,9 @@ _RULES = {
     RejectReason.TOO_MANY_CLIENT_ORDER_IDS: "the trader has used more than its share in the last two minutes; safe to "
     "retry",
     RejectReason.INVALID_DISPLAY: "only a limit order that can rest has it, from a hundredth of its quantity to all",
-    RejectReason.INVALID_FUNDS: "they must be above 0, in a market bid without fok or the self-trade mode decrement",
+    RejectReason.INVALID_FUNDS: "they must be above 0, in a market order without fok or the self-trade mode decrement",
     RejectReason.INVALID_TRIGGER: "a stop has one of trigger_price, trailing_ticks and trailing_bps, and is neither "
     "fok nor post-only; take_profit requires a stop, and activation_price a trailing stop",
-    RejectReason.WORST_PRICE_REQUIRED: "with accounts, a market bid needs worst_price or funds",
     RejectReason.NOT_AMENDABLE: "waiting stops and linked orders can only be cancelled completely",
     RejectReason.NO_ACCOUNTS: "this group was created with accounts = none",
     RejectReason.INVALID_REFERENCE: "a reference has 1 to 128 ASCII characters from space to ~",
@@ -206,6 +205,9 @@ class PairDefined(BaseEvent, Generic[Number]):
     reference_price: Number = _ZERO
     maker_fee: int = 0
     taker_fee: int = 0
+    min_quantity: Number = _ZERO
+    min_value: Number = _ZERO
+    prevent_self_trade: bool = False
 
 
 @dataclass(slots=True)
@@ -221,6 +223,9 @@ class PairChanged(BaseEvent, Generic[Number]):
     reference_price: Number = _ZERO
     maker_fee: int = 0
     taker_fee: int = 0
+    min_quantity: Number = _ZERO
+    min_value: Number = _ZERO
+    prevent_self_trade: bool = False
 
 
 @dataclass(slots=True)

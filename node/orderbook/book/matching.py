@@ -16,7 +16,7 @@ from __future__ import annotations
 from mypy_extensions import i64
 
 from orderbook.book import constants as c
-from orderbook.book.accounts import settle
+from orderbook.book.accounts import cost, free_for, settle
 from orderbook.book.amounts import capped_sum, product
 from orderbook.book.endings import (
     cancel_order,
@@ -130,6 +130,9 @@ def match(book: Book, taker: LiveOrder) -> bool:
                 taker.side.filled += 1
                 end(book, taker, c.STATUS_FILLED, c.OK)
             break
+        allowed = _allowed(book, taker, level.price, wanted)
+        if allowed == 0:
+            break
         if book.matches_left == 0:
             return False
         book.use_match(taker.trader)
@@ -139,10 +142,10 @@ def match(book: Book, taker: LiveOrder) -> bool:
             leave(book, maker)
         elif _is_partner_triggered(maker, stops.lowest, stops.highest):
             yield_to_partner(book, maker)
-        elif taker.self_trade != c.ALLOW and maker.trader is taker.trader:
+        elif maker.trader is taker.trader and self_trade_mode(taker) != c.ALLOW:
             _prevent_self_trade(book, taker, maker)
         else:
-            _trade(book, taker, maker, level, wanted)
+            _trade(book, taker, maker, level, wanted, allowed)
         level = side.best
     return True
 
@@ -155,8 +158,29 @@ def _wanted(taker: LiveOrder, price: i64) -> i64:
     return min(taker.open, (funds - taker.value) // product(price, taker.side.pair.quote_units))
 
 
+def _allowed(book: Book, taker: LiveOrder, price: i64, lots: i64) -> i64:
+    """Return how many of these lots ``max_value`` and the free balance allow. Cancel the taker if that is none."""
+    pair = taker.side.pair
+    if pair.max_value:
+        lots = min(lots, (pair.max_value - taker.value) // product(price, pair.quote_units))
+        if lots <= 0:
+            cancel_order(book, taker, c.VALUE_LIMIT)
+            return 0
+    if book.has_accounts and taker.pays_per_fill():
+        lots = min(lots, free_for(taker) // cost(taker, price, 1))
+        if lots == 0:
+            cancel_order(book, taker, c.OUT_OF_FUNDS)
+    return lots
+
+
+def self_trade_mode(taker: LiveOrder) -> i64:
+    if taker.self_trade == c.ALLOW and taker.side.pair.prevent_self_trade:
+        return c.CANCEL_OLDEST
+    return i64(taker.self_trade)
+
+
 def _prevent_self_trade(book: Book, taker: LiveOrder, maker: LiveOrder) -> None:
-    mode = taker.self_trade
+    mode = self_trade_mode(taker)
     if mode == c.DECREMENT:
         cancel_partner(book, maker)
         cancel_partner(book, taker)
@@ -170,12 +194,12 @@ def _prevent_self_trade(book: Book, taker: LiveOrder, maker: LiveOrder) -> None:
         cancel_order(book, taker, c.SELF_TRADE_TAKER)
 
 
-def _trade(book: Book, taker: LiveOrder, maker: LiveOrder, level: Level, wanted: i64) -> None:
+def _trade(book: Book, taker: LiveOrder, maker: LiveOrder, level: Level, wanted: i64, allowed: i64) -> None:
     """Execute one fill."""
     cancel_partner(book, maker)
     cancel_partner(book, taker)
     book.count(taker.trader, 1)
-    quantity = min(maker.open, wanted)
+    quantity = min(maker.open, allowed)
     taker.open -= quantity
     maker.open -= quantity
     level.total -= quantity
@@ -184,12 +208,21 @@ def _trade(book: Book, taker: LiveOrder, maker: LiveOrder, level: Level, wanted:
     if maker.open == 0:
         book.remove(maker)
     _credit(book, maker, trade, is_last=maker.unfilled() == 0)
-    _credit(book, taker, trade, is_last=quantity == wanted)
+    _credit(book, taker, trade, is_last=quantity == wanted and not _sells_more(taker, maker, trade))
     if maker.open > 0:
         book.rehash(maker)
     elif not maker.is_finished():  # an iceberg shows its next part
         book.add(maker)
         book.events.continued(maker, maker.open)
+
+
+def _sells_more(taker: LiveOrder, maker: LiveOrder, trade: Trade) -> bool:
+    """Return whether an ask by amount can sell a lot at the next, lower price. Its ``value`` lacks this fill."""
+    if taker.open == 0 or taker.side.is_bid or not maker.is_finished():
+        return False
+    pair, best = taker.side.pair, maker.side.best
+    left = taker.funds() - taker.value - pair.value_of(trade.price, trade.quantity)
+    return best is not None and best.price >= taker.price and pair.value_of(best.price, 1) <= left
 
 
 def _credit(book: Book, order: LiveOrder, trade: Trade, is_last: bool) -> None:

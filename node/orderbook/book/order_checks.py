@@ -9,10 +9,10 @@ from __future__ import annotations
 from mypy_extensions import i64
 
 from orderbook.book import constants as c
-from orderbook.book.accounts import can_hold
-from orderbook.book.amounts import exceeds_share
+from orderbook.book.accounts import can_hold, cost, free_for
+from orderbook.book.amounts import exceeds_share, product
 from orderbook.book.endings import unless_leaving
-from orderbook.book.matching import check_fill
+from orderbook.book.matching import check_fill, self_trade_mode
 from orderbook.book.orders import LiveOrder, Trigger
 from orderbook.book.pairs import Pair
 from orderbook.book.state import Book
@@ -40,7 +40,10 @@ def check_order(book: Book, order: LiveOrder, companions: i64) -> i64:
         return c.EXPIRY_PASSED
     if book.is_over_rate(order.trader):
         return c.RATE_LIMITED
-    return _check_room(book, order, companions) or _check_funds(book, order, order.price, order.open)
+    reason = _check_room(book, order, companions) or _check_funds(book, order, order.price, order.open)
+    if order.time_in_force == c.FOK and order.pays_per_fill():
+        _limit_to_funds(book, order)
+    return reason
 
 
 def _check_client_order_id(book: Book, order: LiveOrder) -> i64:
@@ -73,7 +76,25 @@ def _check_limit_order(book: Book, order: LiveOrder, price: i64, quantity: i64) 
         return c.PRICE_OUT_OF_BAND
     if not pair.in_collar(price) and order.status != c.STATUS_WAITING:
         return _outside_collar(book, pair)
+    reason = check_least(book, pair, price, quantity)
+    if reason != c.OK:
+        return reason
+    if pair.max_value and not order.side.is_bid:  # it trades at the prices of the bids, however low its limit is
+        price = max(price, _first_price(order))
     return _check_value(book, pair, pair.value_of(price, quantity))
+
+
+def check_least(book: Book, pair: Pair, price: i64, quantity: i64) -> i64:
+    """Check the least quantity, and the least value unless the price is 0."""
+    if quantity < pair.min_quantity:
+        return book.explain(c.QUANTITY_BELOW_LIMIT, f"the quantity must be at least {pair.min_quantity} lots")
+    if pair.min_value and price and pair.value_of(price, quantity) < pair.min_value:
+        return _below_value(book, pair)
+    return c.OK
+
+
+def _below_value(book: Book, pair: Pair) -> i64:
+    return book.explain(c.VALUE_BELOW_LIMIT, f"the value of an order must be at least {pair.min_value} units")
 
 
 def _outside_collar(book: Book, pair: Pair) -> i64:
@@ -82,19 +103,31 @@ def _outside_collar(book: Book, pair: Pair) -> i64:
 
 
 def _check_market_order(book: Book, order: LiveOrder) -> i64:
-    pair, details, trigger = order.side.pair, order.details, order.trigger()
-    if order.funds():
-        return _check_value(book, pair, order.funds())
-    has_worst_price = (details is not None and details.worst_price != 0) or (trigger is None and pair.has_collar())
-    if order.side.is_bid and has_worst_price:
-        price = order.price
-    elif order.side.is_bid and book.has_accounts:
-        return c.WORST_PRICE_REQUIRED
-    elif trigger is not None and not trigger.is_trailing():
-        price = trigger.price
-    else:
-        price = pair.centre()
-    return _check_value(book, pair, pair.value_of(price, order.quantity))
+    pair, funds = order.side.pair, order.funds()
+    if funds:
+        return _below_value(book, pair) if funds < pair.min_value else _check_value(book, pair, funds)
+    price = _first_price(order)
+    reason = check_least(book, pair, price, order.quantity)
+    return reason or _check_value(book, pair, pair.value_of(price, order.quantity))
+
+
+def _first_price(order: LiveOrder) -> i64:
+    """Return the price at which an order can expect its first fill, or 0 if there is none."""
+    trigger, best = order.trigger(), order.side.opposite().best
+    if trigger is not None and order.status == c.STATUS_WAITING:
+        return trigger.price or trigger.activation
+    if best is None:
+        return 0
+    return best.price
+
+
+def _limit_to_funds(book: Book, order: LiveOrder) -> None:
+    """Lower the limit of a fill-or-kill market bid, so that neither its balance nor ``max_value`` stops it halfway."""
+    pair = order.side.pair
+    most = pair.max_value or i64(c.MAX_AMOUNT)
+    if book.has_accounts:
+        most = min(most, free_for(order))
+    order.price = min(order.price, most // product(order.quantity, pair.quote_units))
 
 
 def _check_value(book: Book, pair: Pair, value: i64) -> i64:
@@ -141,9 +174,12 @@ def _check_share_of_stops(book: Book, own: i64, used: i64, total: i64, kind: str
 
 
 def _check_funds(book: Book, order: LiveOrder, price: i64, unfilled: i64) -> i64:
-    if book.has_accounts and not can_hold(order, price, unfilled):
-        return c.INSUFFICIENT_FUNDS
-    return c.OK
+    if not book.has_accounts:
+        return c.OK
+    if order.pays_per_fill():
+        least = cost(order, max(_first_price(order), 1), unfilled if order.time_in_force == c.FOK else 1)
+        return c.OK if least <= free_for(order) else c.INSUFFICIENT_FUNDS
+    return c.OK if can_hold(order, price, unfilled) else c.INSUFFICIENT_FUNDS
 
 
 def check_liquidity(book: Book, order: LiveOrder, price: i64, wanted: i64) -> i64:
@@ -154,7 +190,7 @@ def check_liquidity(book: Book, order: LiveOrder, price: i64, wanted: i64) -> i6
     if not side.is_reached(price):
         return c.WOULD_NOT_FILL if order.time_in_force == c.FOK else c.OK
     if not order.post_only:
-        return check_fill(book, side, price, wanted, order.trader, i64(order.self_trade))
+        return check_fill(book, side, price, wanted, order.trader, self_trade_mode(order))
     reason = check_fill(book, side, price, 1, order.trader, c.ALLOW)  # it crosses if a single lot would trade
     if reason == c.SEARCH_LIMIT_EXCEEDED:
         return reason
@@ -178,12 +214,13 @@ def check_amend(book: Book, order: LiveOrder, price: i64, quantity: i64) -> i64:
     unfilled = quantity - order.filled()
     if unfilled < 1:
         return c.QUANTITY_BELOW_FILLED
-    if quantity > order.quantity and quantity > pair.max_quantity:
+    if quantity > pair.max_quantity and (quantity > order.quantity or price != order.price):
         return c.QUANTITY_ABOVE_LIMIT
     if order.details is not None and 0 < order.details.display * c.MAX_ICEBERG_PARTS < quantity:
         return c.INVALID_DISPLAY
     if order.keeps_place(price, quantity):
-        return c.RATE_LIMITED if book.is_over_rate(order.trader) else c.OK
+        reason = check_least(book, pair, price, quantity)
+        return c.RATE_LIMITED if reason == c.OK and book.is_over_rate(order.trader) else reason
     return _check_limit_order(book, order, price, quantity) or _check_move(book, order, price, unfilled)
 
 

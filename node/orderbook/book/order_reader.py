@@ -135,8 +135,7 @@ def _read_details(book: Book, order: LiveOrder, command: CommandReader) -> i64:
         book.details_of(order).display = display
     funds = command.amount_or(at.PLACE_FUNDS, ABSENT)
     if funds != ABSENT:
-        is_market_bid = order.kind == c.MARKET and order.side.is_bid
-        if funds < 1 or not is_market_bid or order.time_in_force == c.FOK or order.self_trade == c.DECREMENT:
+        if funds < 1 or order.kind != c.MARKET or order.time_in_force == c.FOK or order.self_trade == c.DECREMENT:
             return c.INVALID_FUNDS
         book.details_of(order).funds = funds
         order.quantity = order.open = order.side.pair.max_quantity

@@ -6,8 +6,7 @@ A row is::
      created, updated, value, fee rates, details]
 
     terms     the self-trade mode, plus 8 for a post-only order
-    details   nil, or [client order id, display, funds, worst price, linked id, hidden, fee, maker carry, taker carry,
-              has partner, trigger]
+    details   nil, or [client order id, display, funds, worst price, linked id, hidden, fee, has partner, trigger]
     trigger   nil, or [take profit, price, ticks, basis points, activation price, is dormant, fired by, has started]
 """
 
@@ -21,7 +20,7 @@ from orderbook.book.pairs import Pair
 
 SESSION_AT: Final = 7
 _DETAILS_AT: Final = 19
-_HAS_PARTNER_AT: Final = 9  # in the details
+_HAS_PARTNER_AT: Final = 7  # in the details
 _POST_ONLY: Final = 8
 
 
@@ -39,7 +38,7 @@ def to_row(order: LiveOrder, traders: dict[str, int]) -> tuple[Any, ...]:
 
 def _details_row(details: Details) -> tuple[Any, ...]:
     terms = (details.client_order_id, details.display, details.funds, details.worst_price, details.linked_id)
-    state = (details.hidden, details.fee, details.maker_carry, details.taker_carry, details.partner is not None)
+    state = (details.hidden, details.fee, details.partner is not None)
     trigger = details.trigger
     if trigger is None:
         return (*terms, *state, None)
@@ -71,7 +70,7 @@ def from_row(row: tuple[Any, ...], pairs: list[Pair], traders: list[Trader]) -> 
 def _load_details(row: tuple[Any, ...], trader: Trader, is_bid: bool) -> Details:
     details = Details()
     details.client_order_id, details.display, details.funds, details.worst_price, details.linked_id, *state = row
-    details.hidden, details.fee, details.maker_carry, details.taker_carry, _, trigger = state
+    details.hidden, details.fee, _, trigger = state
     if details.client_order_id:
         details.digest = trader.digest_of(details.client_order_id)
     if trigger is not None:

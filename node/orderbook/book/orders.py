@@ -76,7 +76,7 @@ class Trader:
         self.last_row: i64 = 0  # see ``order_table``
         self.first_finished: LiveOrder | None = None  # kept orders that are not plain, linked by ``trader_next``
         self.last_finished: LiveOrder | None = None
-        self.balances = vec[i64]()  # free and held units of each asset, up to the last one that it has received
+        self.balances = vec[i64]()  # free, held and carry of each asset, up to the last one that it has received
         self.max_open_orders: i64 = -1  # individual limits; -1 selects the default
         self.rate_commands: i64 = -1
         self.rate_window_ms: i64 = -1
@@ -110,21 +110,32 @@ class Trader:
         return self.open_orders * c.ORDER_BYTES + self.detailed * c.DETAILS_BYTES
 
     def count_assets(self) -> i64:
-        return len(self.balances) >> 1
+        return len(self.balances) // 3
 
     def balance(self, asset: i64) -> tuple[i64, i64]:
         """Return the free and the held units of the asset with this place."""
         if asset >= self.count_assets():
             return 0, 0
-        return self.balances[2 * asset], self.balances[2 * asset + 1]
+        return self.balances[3 * asset], self.balances[3 * asset + 1]
+
+    def carry(self, asset: i64) -> i64:
+        """Return the millionths of a unit that the trader's fees in this asset have not charged yet."""
+        if asset >= self.count_assets():
+            return 0
+        return self.balances[3 * asset + 2]
+
+    def set_carry(self, asset: i64, carry: i64) -> None:
+        """Call this after ``accounts.change_balance``, which adds the asset and marks the hash as outdated."""
+        self.balances[3 * asset + 2] = carry
 
     def mixed(self) -> i64:
         """Return the trader's part of the state hash, without its orders."""
         total = self._mix_limits()
         for asset in range(self.count_assets()):
             free, held = self.balance(asset)
-            if free or held:
-                total = mix_chain(total, self.text, asset, free, held)
+            carry = self.carry(asset)
+            if free or held or carry:
+                total = mix_chain(total, self.text, asset * c.MILLIONTHS + carry, free, held)
         return total
 
     def _mix_limits(self) -> i64:
@@ -295,8 +306,8 @@ class Details:
     """The fields that most orders do not need. An order has execution reports if it has details. 0 means none."""
 
     __slots__ = (
-        "client_order_id", "digest", "display", "fee", "funds", "hidden", "linked_id", "maker_carry", "partner",
-        "serial", "taker_carry", "terms_hash", "trigger", "worst_price",
+        "client_order_id", "digest", "display", "fee", "funds", "hidden", "linked_id", "partner", "serial",
+        "terms_hash", "trigger", "worst_price",
     )  # fmt: skip
 
     def __init__(self) -> None:
@@ -313,8 +324,6 @@ class Details:
         self.partner: LiveOrder | None = None  # the linked order, while both are open
         self.hidden: i64 = 0  # open quantity of a resting iceberg behind its displayed part
         self.fee: i64 = 0
-        self.maker_carry: i64 = 0  # see ``amounts.fee_of``
-        self.taker_carry: i64 = 0
         self.serial: i64 = 0  # see ``finished``
 
     def has_terms(self) -> bool:
@@ -331,11 +340,10 @@ class Details:
             self.terms_hash = stir(mix_integers(terms), high)
 
     def mixed(self) -> i64:
-        carries = self.maker_carry * c.MILLIONTHS + self.taker_carry
         terms, trigger = self.terms_hash, self.trigger
         if trigger is not None and trigger.has_started:
             terms = stir(terms, trigger.price)
-        return stir(stir(stir(terms, self.hidden), self.fee), carries)
+        return stir(stir(terms, self.hidden), self.fee)
 
 
 @final
@@ -344,7 +352,7 @@ class LiveOrder:
     """An order, from its validation until the book drops it.
 
     ``quantity`` is its total. ``open`` is the part that can trade now, which for a resting iceberg is the displayed
-    part. A finished order keeps its last ``open``. The quantity of a bid by amount is only an upper bound.
+    part. A finished order keeps its last ``open``. The quantity of an order by amount is only an upper bound.
     """
 
     __slots__ = (
@@ -401,6 +409,10 @@ class LiveOrder:
 
     def can_rest(self) -> bool:
         return self.kind == c.LIMIT and (self.time_in_force == c.GTC or self.time_in_force == c.GTD)
+
+    def pays_per_fill(self) -> bool:
+        """Return whether only its fills show what the order gives: a market bid by quantity, or an ask by amount."""
+        return self.kind == c.MARKET and self.side.is_bid == (self.funds() == 0)
 
     def is_amendable(self) -> bool:
         return self.status != c.STATUS_WAITING and self.partner() is None

@@ -128,8 +128,9 @@ class Pair:
 
     __slots__ = (
         "asks", "base_units", "bids", "collar_bps", "fee_rates", "fills", "is_halted", "last_price", "last_trade_id",
-        "lot", "max_price", "max_quantity", "max_value", "min_price", "name", "packed_name", "place", "quote_units",
-        "reference_price", "stops", "text", "tick", "traded", "triggered",
+        "lot", "max_price", "max_quantity", "max_value", "min_price", "min_quantity", "min_value", "name",
+        "packed_name", "place", "prevent_self_trade", "quote_units", "reference_price", "stops", "text", "tick",
+        "traded", "triggered",
     )  # fmt: skip
 
     def __init__(self, name: str, place: i64, tick: str, lot: str, fills_kept: i64) -> None:
@@ -143,7 +144,10 @@ class Pair:
         self.min_price: i64 = 1
         self.max_price: i64 = MAX_INTEGER
         self.is_halted = False
-        self.max_value: i64 = 0  # 0 means none, here and in the next four
+        self.prevent_self_trade = False
+        self.max_value: i64 = 0  # 0 means none, here and in the next six
+        self.min_value: i64 = 0
+        self.min_quantity: i64 = 0
         self.collar_bps: i64 = 0
         self.reference_price: i64 = 0  # until the next fill
         self.fee_rates: i64 = 0
@@ -169,9 +173,6 @@ class Pair:
         """Return the present centre of the collar, or 0."""
         return self.reference_price or self.last_price
 
-    def has_collar(self) -> bool:
-        return self.collar_bps != 0 and self.centre() != 0
-
     def collar(self, centre: i64) -> tuple[i64, i64]:
         """Return the lowest and the highest price that the collar allows around a centre."""
         if self.collar_bps == 0 or centre == 0:
@@ -185,13 +186,15 @@ class Pair:
         low, high = self.collar(self.centre())
         return low <= price <= high
 
-    def controls(self) -> list[int]:
-        """Return the largest value, the collar, the reference price, and the fees of makers and takers."""
-        rates = self.fee_rates
-        return [self.max_value, self.collar_bps, self.reference_price, maker_rate(rates), taker_rate(rates)]
+    def controls(self) -> list[Any]:
+        """Return the settings from ``max_value`` on, in the order of ``PairSpec``."""
+        fees = (maker_rate(self.fee_rates), taker_rate(self.fee_rates))
+        least = (self.min_quantity, self.min_value)
+        return [self.max_value, self.collar_bps, self.reference_price, *fees, *least, self.prevent_self_trade]
 
-    def set_controls(self, controls: list[int]) -> None:
-        self.max_value, self.collar_bps, self.reference_price, maker, taker = controls
+    def set_controls(self, controls: list[Any]) -> None:
+        self.max_value, self.collar_bps, self.reference_price, maker, taker, *rest = controls
+        self.min_quantity, self.min_value, self.prevent_self_trade = rest
         self.fee_rates = fee_rates(maker, taker)
 
     def count_trade(self, quantity: int) -> None:

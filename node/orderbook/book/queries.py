@@ -188,6 +188,9 @@ class PairView(NamedTuple):
     reference_price: int = 0
     maker_fee: int = 0
     taker_fee: int = 0
+    min_quantity: int = 0
+    min_value: int = 0
+    prevent_self_trade: bool = False
     last_price: int = 0
     base_units: int = 1  # in a lot
     quote_units: int = 1  # in a tick times a lot

@@ -14,7 +14,7 @@ from dataclasses import fields
 from typing import Any, Final, get_args, get_origin, get_type_hints
 
 from orderbook.book import constants as c
-from orderbook.book.enums import CodedEnum, by_code
+from orderbook.book.enums import CancelReason, CodedEnum, by_code
 from orderbook.book.events import Accepted, BaseEvent, Cancelled, Continued, Event, Fill
 from raftgroup.state_machine import RawEvent
 
@@ -22,11 +22,9 @@ KIND: Final = 0
 OFFSET: Final = 1
 FIRST_FIELD: Final = 2
 # Fields that count units of an asset. JSON has them as strings of digits, because they can exceed 2^53.
-AMOUNT_FIELDS = frozenset(("value", "fee", "last_fee", "funds", "amount", "free", "held", "max_value"))
+AMOUNT_FIELDS = frozenset(("value", "fee", "last_fee", "funds", "amount", "free", "held", "max_value", "min_value"))
 # The reasons for the cancellation of an order that was not resting, and so was in no price level.
-NOT_RESTING_REASONS = frozenset(
-    (c.IOC_REMAINDER, c.MARKET_REMAINDER, c.SELF_TRADE_TAKER, c.WHILE_MATCHING, c.WHILE_WAITING, c.PRICE_LIMIT)
-)
+NOT_RESTING_REASONS = frozenset(reason.code for reason in CancelReason if reason.code >= c.IOC_REMAINDER)
 
 Converter = Callable[[Any], Any]
 

@@ -13,7 +13,7 @@ u    busy pairs, in turn: pair, id of the unfinished order, lowest and highest p
 q    the place of a pair, and the fills that triggered its stops: trade id, price
 t    traders: name, max open orders, rate commands, rate window, window end, window count, max stops, is suspended,
      deadline
-m    balances: trader, asset, free, held
+m    balances: trader, asset, free, held, carry
 w    open withdrawals: the fields of a ``Request``
 d    runs of records, see ``references``
 o    open orders, see ``order_rows``
@@ -148,10 +148,11 @@ class _Loader:
         elif letter == "t":
             self.traders.append(_load_trader(book, row))
         elif letter == "m":
-            trader, asset, free, held = row
+            trader, asset, free, held, carry = row
             if not 0 <= asset < len(book.ledger.assets):
                 raise _contradiction(f"a balance has asset number {asset}, of {len(book.ledger.assets)}")
             change_balance(book, self.traders[trader], asset, free, held)
+            self.traders[trader].set_carry(asset, carry)
         elif letter == "d":
             book.ledger.references.restore(row)
         elif letter == "w":
@@ -214,7 +215,7 @@ def _order_rows(orders: list[LiveOrder], places: dict[str, int]) -> Iterator[tup
 def _balance_rows(book: Book) -> Iterator[tuple[Any, ...]]:
     for place, trader in enumerate(book.traders.values()):
         for asset in range(trader.count_assets()):
-            yield (place, asset, *trader.balance(asset))
+            yield (place, asset, *trader.balance(asset), trader.carry(asset))
 
 
 def _busy_row(book: Book, pair: Pair) -> tuple[Any, ...]:

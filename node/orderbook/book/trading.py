@@ -20,7 +20,7 @@ from orderbook.book.endings import cancel_order, cancel_quantity, expire_due, un
 from orderbook.book.execution import accept, continue_busy_pairs, execute, start_stops
 from orderbook.book.finished import end_reservations
 from orderbook.book.mass_cancel import cancel_of_trader, continue_cancelling, run_timers
-from orderbook.book.order_checks import check_amend, check_liquidity, check_order
+from orderbook.book.order_checks import check_amend, check_least, check_liquidity, check_order
 from orderbook.book.order_reader import is_client_order_id, read_linked_stop, read_order
 from orderbook.book.orders import LiveOrder
 from orderbook.book.pending_cancels import EVERY_PAIR
@@ -222,13 +222,16 @@ def cancel(book: Book, command: CommandReader) -> i64:
         return c.NOT_OWNER
     if quantity >= order.unfilled() or order.funds():
         cancel_order(book, order, c.REQUESTED)
-    elif not order.is_amendable():
+        return c.OK
+    if not order.is_amendable():
         return c.NOT_AMENDABLE
-    elif book.is_over_rate(order.trader):
+    reason = check_least(book, order.side.pair, order.limit_price(), order.quantity - quantity)
+    if reason != c.OK:
+        return reason
+    if book.is_over_rate(order.trader):
         return c.RATE_LIMITED
-    else:
-        book.count(order.trader, 1)
-        cancel_quantity(book, order, quantity, c.REQUESTED)
+    book.count(order.trader, 1)
+    cancel_quantity(book, order, quantity, c.REQUESTED)
     return c.OK
 
 
@@ -281,6 +284,8 @@ def _change(book: Book, order: LiveOrder, price: i64, quantity: i64) -> None:
     old_price, old_quantity, old_open = order.price, order.shown_total(), order.open
     keeps_place = order.keeps_place(price, quantity)
     book.count(order.trader, 1 + order.further_parts(quantity - order.quantity))
+    if price != order.price or quantity > order.quantity:
+        order.fee_rates = order.side.pair.fee_rates
     if keeps_place:
         book.reduce(order, order.quantity - quantity)
     else:

@@ -18,14 +18,23 @@ from orderbook.client.errors import ApiRejected
 from orderbook.client.pairs import Pair, plain
 from orderbook.client.records import Book
 from orderbook.client.routes import joined
-from orderbook.protocol.strict import whole_number
+from orderbook.protocol.strict import true_or_false, whole_number
 
 HISTORY_ROWS = 1000  # in an answer
 _FILL_FIELDS = (  # those that the history and the nodes both have
     "sequence", "time_ms", "pair", "trade_id", "taker_side", "bid_order_id", "ask_order_id", "bid_trader", "ask_trader",
 )  # fmt: skip
-_OPTIONAL_SETTINGS = ("max_value", "reference_price", "collar_bps", "maker_fee", "taker_fee")
-_SETTINGS = ("max_quantity", "min_price", "max_price", *_OPTIONAL_SETTINGS)
+_OPTIONAL_SETTINGS = (
+    "min_quantity",
+    "min_value",
+    "max_value",
+    "reference_price",
+    "collar_bps",
+    "maker_fee",
+    "taker_fee",
+)
+_SETTINGS = ("max_quantity", "min_price", "max_price", *_OPTIONAL_SETTINGS, "prevent_self_trade")
+_READERS: dict[str, Any] = {"collar_bps": whole_number, "prevent_self_trade": true_or_false}
 
 Weak = Annotated[bool, typer.Option("--weak", help="Read the node's own state, which may be stale.")]
 
@@ -146,8 +155,9 @@ def pairs(
 ) -> None:
     """List the trading pairs, define one, or change one.
 
-    The tick and lot of a pair can't be changed later. --set accepts max_quantity, min_price, max_price, max_value and
-    reference_price as decimals, collar_bps in basis points, and maker_fee and taker_fee as fractions (0.001).
+    The tick and lot of a pair can't be changed later. --set accepts min_quantity, max_quantity, min_price, max_price,
+    min_value, max_value and reference_price as decimals, collar_bps in basis points, maker_fee and taker_fee as
+    fractions (0.001), and prevent_self_trade as true or false.
     reference_price moves the centre of the collar until the next trade.
 
     Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
@@ -182,7 +192,7 @@ def _setting(text: str) -> tuple[str, Any]:
     if name not in _SETTINGS:
         raise typer.BadParameter(f"unknown setting {name!r}; expected {', '.join(_SETTINGS)}")
     try:
-        return name, whole_number(value) if name == "collar_bps" else value
+        return name, _READERS.get(name, str)(value)
     except ValueError as error:
         raise typer.BadParameter(f"{name}: {error}") from error
 
@@ -191,7 +201,8 @@ def _pairs_table(pairs: Iterable[Pair]) -> PlainTable:
     table = PlainTable("pair", "tick", "lot", "prices", "max quantity", "state", "settings")
     for pair in pairs:
         values = {name: getattr(pair, name) for name in _OPTIONAL_SETTINGS}
-        settings = " ".join(f"{name}={plain(Decimal(value))}" for name, value in values.items() if value)
+        named = [f"{name}={plain(Decimal(value))}" for name, value in values.items() if value]
+        settings = " ".join(named + ["prevent_self_trade=true"] * pair.prevent_self_trade)
         steps = (f"{pair.tick.size:f}", f"{pair.lot.size:f}")
         limits = (f"{pair.min_price:f} .. {pair.max_price:f}", f"{pair.max_quantity:f}")
         table.add_row(pair.name, *steps, *limits, "halted" if pair.halted else "trading", settings)

@@ -41,7 +41,7 @@ def place(
     post_only: Annotated[bool, typer.Option("--post-only", help="Reject the order if it would trade at once.")] = False,
     self_trade: OnSelfTrade = "allow",
     display: Annotated[str | None, typer.Option(metavar="QUANTITY", help="Show only this much (iceberg).")] = None,
-    funds: Annotated[bool, typer.Option("--funds", help="Market bid: QUANTITY is in the quote asset.")] = False,
+    funds: Annotated[bool, typer.Option("--funds", help="Market: QUANTITY is in the quote asset.")] = False,
     worst_price: WorstPrice = None,
     stop: Annotated[str | None, _STOP] = None,
     take_profit: Annotated[str | None, typer.Option(metavar="PRICE", help="As --stop, in the other direction.")] = None,

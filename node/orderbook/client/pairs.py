@@ -128,6 +128,9 @@ class Pair:
     reference_price: Decimal | None
     maker_fee: Decimal
     taker_fee: Decimal
+    min_quantity: Decimal | None
+    min_value: Decimal | None
+    prevent_self_trade: bool
 
     @classmethod
     def of(cls, view: PairView, all_halted: bool = False) -> Pair:
@@ -151,6 +154,9 @@ class Pair:
             reference_price=tick.times(view.reference_price) or None,
             maker_fee=MILLIONTH.times(view.maker_fee),
             taker_fee=MILLIONTH.times(view.taker_fee),
+            min_quantity=lot.times(view.min_quantity) or None,
+            min_value=quote_unit.times(view.min_value) or None,
+            prevent_self_trade=view.prevent_self_trade,
         )
 
     @property
@@ -176,14 +182,20 @@ _UNITS = {
     **dict.fromkeys(("price", "old_price", "last_price", "worst_price", "trigger_price", "activation_price"), "tick"),
     **dict.fromkeys(("min_price", "max_price", "reference_price"), "tick"),
     **dict.fromkeys(("quantity", "old_quantity", "last_quantity", "max_quantity", "display", "filled"), "lot"),
-    **dict.fromkeys(("open", "old_open", "bid_open", "ask_open", "resting"), "lot"),
-    **dict.fromkeys(("value", "max_value", "funds", "ask_fee"), "quote_unit"),
+    **dict.fromkeys(("open", "old_open", "bid_open", "ask_open", "resting", "min_quantity"), "lot"),
+    **dict.fromkeys(("value", "max_value", "min_value", "funds", "ask_fee"), "quote_unit"),
     "bid_fee": "base_unit",
     **dict.fromkeys(("fee", "last_fee"), "received"),
     **dict.fromkeys(("amount", "free", "held"), "asset"),
     "average_price": "average",
 }
-_TICKS_OR_UNITS = re.compile(r"\d+| ticks| units")
+_UNITS_OF_MESSAGES = {
+    RejectReason.PRICE_OUTSIDE_COLLAR: "tick",
+    RejectReason.QUANTITY_BELOW_LIMIT: "lot",
+    RejectReason.VALUE_ABOVE_LIMIT: "quote_unit",
+    RejectReason.VALUE_BELOW_LIMIT: "quote_unit",
+}
+_NUMBER_OR_UNIT = re.compile(r"\d+| ticks| lots| units")
 
 
 class Listing:
@@ -224,15 +236,16 @@ class Listing:
         return True
 
     def _convert_message(self, rejected: Rejected) -> bool:
-        """Two messages of the book name a limit of the pair."""
-        if rejected.reason not in (RejectReason.PRICE_OUTSIDE_COLLAR, RejectReason.VALUE_ABOVE_LIMIT):
+        """Some messages of the book name a limit of the pair."""
+        if rejected.reason not in _UNITS_OF_MESSAGES:
             return True
         pair = self.pairs.get(rejected.pair)
         if pair is None:
             return False
-        step = pair.tick if rejected.reason == RejectReason.PRICE_OUTSIDE_COLLAR else pair.quote_unit
-        rejected.message = _TICKS_OR_UNITS.sub(
-            lambda found: plain(step.times(int(found[0]))) if found[0].isdigit() else f" {pair.quote}", rejected.message
+        unit = _UNITS_OF_MESSAGES[rejected.reason]
+        step, asset = getattr(pair, unit), pair.base if unit == "lot" else pair.quote
+        rejected.message = _NUMBER_OR_UNIT.sub(
+            lambda found: plain(step.times(int(found[0]))) if found[0].isdigit() else f" {asset}", rejected.message
         )
         return True
 

@@ -103,7 +103,7 @@ class AsyncTrading(AsyncTransfers):
 
         expires: the time at which an order with the time in force "gtd" ends.
         display: the visible quantity of an iceberg.
-        funds: the amount of the quote asset that a market bid spends, instead of ``quantity``.
+        funds: the amount of the quote asset that a market order spends or receives at most, instead of ``quantity``.
         worst_price: the limit of a market order.
         trigger_price, trailing_ticks, trailing_bps: one of them makes the order a stop.
         activation_price: a trailing stop begins to trail when a trade reaches it.
@@ -492,6 +492,9 @@ class AsyncTrading(AsyncTransfers):
         reference_price: Amount | None = None,
         maker_fee: Amount | None = None,
         taker_fee: Amount | None = None,
+        min_quantity: Amount | None = None,
+        min_value: Amount | None = None,
+        prevent_self_trade: bool | None = None,
     ) -> Result:
         """Change limits and fees of a pair; see ``Pair``. From ``max_value`` on, 0 means none."""
         async with self._turn:
@@ -506,6 +509,9 @@ class AsyncTrading(AsyncTransfers):
                 reference_price=_count(found.tick, reference_price, "reference_price", may_be_zero=True),
                 maker_fee=_count(MILLIONTH, maker_fee, "maker_fee", may_be_zero=True),
                 taker_fee=_count(MILLIONTH, taker_fee, "taker_fee", may_be_zero=True),
+                min_quantity=_count(found.lot, min_quantity, "min_quantity", may_be_zero=True),
+                min_value=_count(found.quote_unit, min_value, "min_value", may_be_zero=True),
+                prevent_self_trade=prevent_self_trade,
             )
             if command == ChangePair(pair):
                 raise ValueError("change_pair needs at least one limit or fee")

@@ -74,7 +74,7 @@ _OWNER = "visible to this trader and to admins; empty for others"
 _DESCRIPTIONS = {
     "client_order_id": "empty if it has none",
     "price": "ticks; null for a market order",
-    "quantity": "lots; 0 for a market bid with `funds`",
+    "quantity": "lots; 0 for a market order with `funds`",
     "open": "lots that can still be filled",
     "value": "of its fills, in units of the quote asset",
     "fee": "in units of the asset that it receives",
@@ -352,6 +352,9 @@ class Pair(f.Document):
     reference_price: f.PriceOrZero
     maker_fee: f.Fee
     taker_fee: f.Fee
+    min_quantity: int
+    min_value: f.Amount
+    prevent_self_trade: bool
     last_price: f.PriceOrZero
     base_units: Annotated[f.Amount, Field(description="units of the base asset in a lot")]
     quote_units: Annotated[f.Amount, Field(description="units of the quote asset in a tick times a lot")]

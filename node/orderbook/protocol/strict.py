@@ -53,6 +53,13 @@ def whole_number(text: str) -> int:
     raise ValueError(f"expected a whole number without a sign, not {text!r:.50}")
 
 
+def true_or_false(text: str) -> bool:
+    """Parse a flag. Raises ValueError."""
+    if text not in ("true", "false"):
+        raise ValueError(f"expected true or false, not {text!r:.50}")
+    return text == "true"
+
+
 def path(text: str) -> Path:
     """Parse a path, in which ~ is the home directory. Raises ValueError for "", which Path would accept."""
     if not text:

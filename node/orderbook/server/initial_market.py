@@ -12,11 +12,12 @@ from orderbook.book.assets import supply_limit
 from orderbook.book.constants import MAX_DECIMALS, MAX_UNCONFIRMED_DECIMALS
 from orderbook.book.events import Rejected
 from orderbook.protocol import patterns
-from orderbook.protocol.strict import whole_number
+from orderbook.protocol.strict import true_or_false, whole_number
 from raftgroup.groups.settings import Settings, shares
 from raftgroup.state_machine import ApplyContext
 
 _SETTINGS = [field.name for field in fields(PairSpec)][1:]
+_READERS: dict[str, Any] = {"tick": str, "lot": str, "prevent_self_trade": true_or_false}
 
 
 def parse_pair(text: str) -> PairSpec:
@@ -30,7 +31,7 @@ def parse_pair(text: str) -> PairSpec:
         if key not in _SETTINGS or key in settings:
             raise ValueError(f"unknown or repeated setting {key!r} of {name}; expected {', '.join(_SETTINGS)}")
         try:
-            settings[key] = value if key in ("tick", "lot") else whole_number(value)
+            settings[key] = _READERS.get(key, whole_number)(value)
         except ValueError as error:
             raise ValueError(f"{key} of {name}: {error}") from error
     return PairSpec(name, **settings)

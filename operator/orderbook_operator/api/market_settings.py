@@ -83,12 +83,33 @@ class PairLimits(Model):
     reference_price: BookInteger | None = None
     """Price in ticks around which the collar lies until the first trade. It is ignored after that."""
 
+    min_quantity: BookInteger | None = None
+    """Least quantity of an order, in lots."""
+
+    min_value: Annotated[int, Field(ge=1, le=MAX_VALUE)] | None = None
+    """Least value of an order, in the unit of maxValue."""
+
+    prevent_self_trade: bool = False
+    """No trader trades with itself: an order without a self-trade mode cancels its trader's resting order."""
+
     rules = (
         Rule(
             "self.minPrice <= self.maxPrice",
             "minPrice must not be above maxPrice",
             lambda limits: limits.min_price <= limits.max_price,
             ".minPrice",
+        ),
+        Rule(
+            "!has(self.minQuantity) || self.minQuantity <= self.maxQuantity",
+            "minQuantity must not be above maxQuantity",
+            lambda limits: (limits.min_quantity or 0) <= limits.max_quantity,
+            ".minQuantity",
+        ),
+        Rule(
+            "!has(self.minValue) || !has(self.maxValue) || self.minValue <= self.maxValue",
+            "minValue must not be above maxValue",
+            lambda limits: (limits.min_value or 0) <= (limits.max_value or MAX_VALUE),
+            ".minValue",
         ),
     )
 

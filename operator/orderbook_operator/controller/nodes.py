@@ -312,7 +312,7 @@ async def open_node_clients(runtime: Runtime) -> AsyncIterator[NodeClients]:
 
 
 def _limits(pair: PairDefinition) -> Json:
-    return {name: str(value) if name == "max_value" else value for name, value in pair.limits}  # amounts are strings
+    return {name: str(value) if name in ("max_value", "min_value") else value for name, value in pair.limits}
 
 
 def _identity(member: Member) -> Json:

@@ -21,6 +21,7 @@ from orderbook_operator.api.resource import OrderBookGroup
 # The settings of a pair that can change, as the API names them. From max_value on, 0 means none.
 LIMITS = (
     "max_quantity", "min_price", "max_price", "max_value", "collar_bps", "reference_price", "maker_fee", "taker_fee",
+    "min_quantity", "min_value", "prevent_self_trade",
 )  # fmt: skip
 
 

@@ -61,6 +61,9 @@ def _limits(pair: Pair) -> dict[str, int]:
         "reference_price": limits.reference_price or 0,
         "maker_fee": fees.maker,
         "taker_fee": fees.taker,
+        "min_quantity": limits.min_quantity or 0,
+        "min_value": limits.min_value or 0,
+        "prevent_self_trade": limits.prevent_self_trade,
     }
 
 

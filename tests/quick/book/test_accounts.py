@@ -14,6 +14,8 @@ from orderbook.book import (
     EnableAccounts,
     PairSpec,
     PlaceOco,
+    PlaceOrder,
+    RequestWithdrawal,
     Side,
 )
 from orderbook.book import constants as c
@@ -41,7 +43,7 @@ def test_an_order_holds_what_it_gives_and_a_better_price_frees_the_difference():
     assert market.balances("bob")["USDC"] == (640, 0)
 
 
-def test_a_fee_is_rounded_down_once_at_the_rate_of_the_acceptance():
+def test_an_order_keeps_the_fee_rates_of_its_acceptance():
     market = funded(maker_fee=400_000)
     market.buy(1, 5, at=10)
     market.do(ChangePair(PAIR, maker_fee=0, taker_fee=100_000))
@@ -52,6 +54,24 @@ def test_a_fee_is_rounded_down_once_at_the_rate_of_the_acceptance():
     assert fees == [[0, 1], [0, 1], [1, 1], [0, 1], [1, 1]]
     assert market.balances(FEE_ACCOUNT) == {"ETH": (2, 0), "USDC": (5, 0)}
     assert market.find(1).fee == 2
+
+
+def test_small_orders_pay_the_same_fees_as_a_large_one():
+    market = funded(eth=4990, usdc=4990, taker_fee=2000)
+    market.sell(1, 4990, at=1)
+    for _ in range(10):
+        market.buy(2, 499, at=1)
+    assert market.balances(FEE_ACCOUNT) == {"ETH": (9, 0)}
+
+
+@pytest.mark.parametrize(("change", "fee"), [({"quantity": 20}, 100), ({"price": 50}, 50), ({"quantity": 10}, 0)])
+def test_an_amend_gets_the_present_fee_rates_unless_it_only_reduces_the_order(change, fee):
+    market = funded()
+    market.sell(1, 11, at=100)
+    market.do(ChangePair(PAIR, maker_fee=100_000))
+    market.amend(1, **change)
+    market.buy(2, 10, at=100)
+    assert market.find(1).fee == fee
 
 
 def test_the_largest_amounts_are_exact():
@@ -75,21 +95,68 @@ def test_a_bid_by_amount_buys_whole_lots_and_never_spends_more(funds, spent, sta
     assert market.balances("bob")["USDC"] == (1000 - spent, 0)
 
 
-def test_a_market_bid_needs_a_worst_price_and_a_stop_its_own():
-    assert funded().buy(1, 1, at=None, kind="market") == ["rejected 1 worst_price_required"]
-    market = funded(collar_bps=1000, reference_price=100)
-    assert market.buy(1, 10, at=None, kind="market") == ["rejected 1 insufficient_funds"]
-    assert market.buy(1, 9, at=None, kind="market")[0] == "accepted 1 rests 0"
-    assert market.buy(1, 1, at=None, kind="market", trigger_price=105) == ["rejected 1 worst_price_required"]
+@pytest.mark.parametrize(
+    ("funds", "eth", "received", "status", "reason"),
+    [
+        (299, 9, 0, "cancelled", "market_remainder"),
+        (400, 9, 300, "filled", None),
+        (1099, 9, 900, "filled", None),
+        (1100, 9, 1100, "filled", None),
+        (1100, 3, 900, "cancelled", "out_of_funds"),
+        (2000, 9, 1300, "cancelled", "market_remainder"),
+    ],
+)
+def test_an_ask_by_amount_receives_at_most_the_amount(funds, eth, received, status, reason):
+    market = funded(eth, 2000)
+    market.buy(1, 3, at=300, display=1)
+    market.buy(2, 2, at=200)
+    market.sell(3, 0, at=None, kind="market", funds=funds)
+    assert (market.find(3).value, market.find(3).status, market.find(3).reason) == (received, status, reason)
 
 
-def test_a_stop_bid_holds_at_its_own_price_while_it_can_wait_again_and_at_the_edge_when_it_rests():
+def test_a_market_bid_spends_at_most_the_free_balance():
+    market = funded()
+    market.sell(1, 9, at=10)
+    market.sell(2, 9, at=400)
+    assert market.buy(3, 10, at=None, kind="market")[1:] == ["fill 3x1 9@10", "fill 3x2 1@400"]
+    assert market.buy(4, 2, at=None, kind="market", tif="fok") == ["rejected 4 insufficient_funds"]
+    assert market.buy(4, 5, at=None, kind="market")[1:] == ["fill 4x2 1@400", "cancelled 4 4 out_of_funds"]
+    assert market.buy(5, 1, at=None, kind="market") == ["rejected 5 insufficient_funds"]
+    assert market.sell(5, 0, None, "carol", kind="market", funds=5) == ["rejected 5 insufficient_funds"]
+
+
+def test_a_fill_or_kill_market_bid_does_not_run_out_of_funds():
+    market = funded()
+    market.sell(1, 1, at=10)
+    market.sell(2, 1, at=991)
+    assert market.buy(3, 2, at=None, kind="market", tif="fok") == ["rejected 3 would_not_fill"]
+
+
+def test_a_linked_market_stop_spends_what_its_limit_order_held():
+    market = funded()
+    market.deposit("carol", "USDC", 150)
+    market.do(PlaceOco(order(1, Side.BID, 10, 100, "bob"), 150, stop_id=2))
+    market.sell(3, 20, at=150)
+    assert market.buy(4, 1, 150, "carol")[-2:] == ["fill 2x3 6@150", "cancelled 2 4 out_of_funds"]
+
+
+def test_an_unfinished_market_bid_continues_with_the_balance_that_is_left():
+    market = funded()
+    market.sell(1, 2, at=100)
+    market.sell(2, 2, at=100)
+    market.machine._book.matches_limit = 1
+    bid = order(3, Side.BID, 4, None, "bob", kind="market")
+    market.do(PlaceOrder(bid), RequestWithdrawal("out", 1, "bob", "USDC", 700))
+    assert market.tick(1) == ["fill 3x2 1@100", "cancelled 3 1 out_of_funds"]
+
+
+def test_a_stop_bid_holds_nothing_if_it_waits_again_and_holds_at_the_edge_if_it_rests():
     market = funded(collar_bps=1000, reference_price=100)
     market.buy(1, 2, at=None, kind="market", trigger_price=100, worst_price=150)
     market.buy(2, 1, at=200, trigger_price=100)
     market.sell(3, 2, at=100)
     market.buy(4, 1, at=100)
-    assert market.balances("bob")["USDC"] == (540, 150 + 110)
+    assert market.balances("bob")["USDC"] == (690, 110)
 
 
 def test_linked_orders_hold_the_larger_need_once():

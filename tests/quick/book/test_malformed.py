@@ -59,7 +59,7 @@ def test_the_unmodified_command_is_valid() -> None:
         [2], [2, 7, 1, "bob", None],
         [3], [3, 7, 300, 10, "bob", None],
         [4, "bob", PAIR, None],
-        [10], [10, PAIR, "1", "1", 5, 5, 5, 5, *[None] * 6], [11], [11, PAIR, 5, 5, 5, *[None] * 6],
+        [10], [10, PAIR, "1", "1", 5, 5, 5, 5, *[None] * 9], [11], [11, PAIR, 5, 5, 5, *[None] * 9],
         [12], [12, PAIR, 1], [12, PAIR, True, None], [13], [13, PAIR, None],
         [14], [14, None, *[5] * 7], [15, 1], [15, True, None], [16, None],
     ],

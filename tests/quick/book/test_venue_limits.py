@@ -66,6 +66,49 @@ def test_the_value_of_an_order_is_limited(max_value, price, quantity):
     assert str(price * quantity) in market.events[0].message
 
 
+@pytest.mark.parametrize("terms", [{"at": None, "kind": "market"}, {"at": 1}])
+def test_an_ask_is_valued_at_the_best_bid(terms):
+    market = Market(PairSpec(PAIR, max_value=1000))
+    market.buy(1, 10, at=100)
+    assert market.sell(2, 11, **terms) == ["rejected 2 value_above_limit"]
+
+
+def test_a_taker_stops_at_the_largest_value():
+    market = Market(PairSpec(PAIR, max_value=1000))
+    for id in (1, 2):
+        market.buy(id, 9, at=100)
+    market.sell(3, 500, at=1, trigger_price=2, take_profit=True)
+    assert market.sell(4, 1, at=100)[2:] == ["fill 1x3 8@100", "fill 2x3 2@100", "cancelled 3 490 value_limit"]
+
+
+def test_no_command_makes_an_order_smaller_than_the_pair_allows():
+    market = RestartingMarket(PairSpec(PAIR, min_quantity=5, min_value=600))
+    assert market.buy(1, 4, at=200) == ["rejected 1 quantity_below_limit"]
+    market.buy(1, 6, at=100)
+    assert market.cancel(1, 2) == market.amend(1, quantity=4) == ["rejected 1 quantity_below_limit"]
+    assert market.cancel(1, 1) == market.amend(1, price=99) == ["rejected 1 value_below_limit"]
+    for quantity, funds in ((5, None), (0, 599)):
+        assert market.sell(2, quantity, None, kind="market", funds=funds) == ["rejected 2 value_below_limit"]
+    assert market.do(ChangePair(PAIR, max_value=599)) == ["rejected 0 invalid_limit"]
+
+
+def test_a_new_price_needs_a_quantity_within_the_present_limit():
+    market = Market()
+    market.buy(1, 9, at=100)
+    market.do(ChangePair(PAIR, max_quantity=5))
+    assert market.amend(1, price=101) == ["rejected 1 quantity_above_limit"]
+
+
+def test_a_pair_can_prevent_self_trades_also_of_earlier_orders():
+    market = RestartingMarket()
+    market.buy(1, 1, at=90)
+    market.sell(2, 1, 100, "bob")
+    market.sell(3, 1, None, kind="market", trigger_price=90)
+    market.do(ChangePair(PAIR, prevent_self_trade=True))
+    assert market.sell(4, 1, 90, "bob", tif="fok") == ["rejected 4 would_not_fill"]
+    assert market.amend(2, price=90) == ["amended 2 1@90 rests 1", "cancelled 1 1 self_trade"]
+
+
 def test_a_suspended_trader_can_only_cancel():
     market = RestartingMarket()
     market.buy(1, 5, at=100)

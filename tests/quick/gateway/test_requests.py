@@ -89,10 +89,20 @@ def test_invalid_orders_get_the_code_that_clients_expect(change: str, code: int,
     assert raised.value.code == code
 
 
-@pytest.mark.parametrize(("affordable", "worst"), [(5000, 2100), (2040, 2040), (1999, 2000)])
-def test_slippage_of_a_market_bid_is_limited_by_the_balance(affordable: int, worst: int) -> None:
-    expected = new_orders.sweep_price(SYMBOL, [(1990, 4), (2000, 6), (3000, 1)], 10)
-    assert new_orders.worst_price(SYMBOL, expected, 10, affordable * 10 * 50) == worst
+def test_the_least_size_and_required_self_trade_prevention_are_listed_and_checked() -> None:
+    strict = PAIR._replace(min_quantity=20, min_value=5_000_000, prevent_self_trade=True)
+    symbol = Symbols([strict], {"ETH": 8, "USDC": 6}).named("ETHUSDC")
+    filters = {one["filterType"]: one for one in symbol.document()["filters"]}
+    assert (filters["LOT_SIZE"]["minQty"], filters["NOTIONAL"]["minNotional"]) == ("0.020", "5.000000")
+    assert "NONE" not in symbol.document()["allowedSelfTradePreventionModes"]
+    for terms, text in (
+        ("type=MARKET&quantity=0.019", "LOT_SIZE"),
+        ("type=MARKET&quoteOrderQty=4.9", "NOTIONAL"),
+        ("type=LIMIT_MAKER&quantity=1&price=4.95", "NOTIONAL"),
+        ("type=MARKET&quantity=1&selfTradePreventionMode=NONE", "self-trade prevention mode"),
+    ):
+        with pytest.raises(SpotError, match=text):
+            new_orders.new_order(Parameters.parse(f"side=SELL&{terms}", ""), symbol, "alice", "id")
 
 
 def test_filters_come_from_the_settings_of_the_pair() -> None:

@@ -43,7 +43,7 @@ async def test_each_type_of_order_is_placed_with_its_terms(browser: Browser, exc
     pair = await funded(exchange, "A/B")
     await exchange.trade(pair, 3000)
     cases = [
-        ("buy", "stop", {"trigger_price": "35"}, "Stop market Market 1.000 0.000 Trigger ≥ 35.00, worst 35.70"),
+        ("buy", "stop", {"trigger_price": "35"}, "Stop market Market 1.000 0.000 Trigger ≥ 35.00"),
         ("sell", "stop_limit", {"trigger_price": "29", "price": "28.9"}, "limit 28.90 1.000 0.000 Trigger ≤ 29.00"),
         ("sell", "take_profit", {"trigger_price": "36"}, "Take profit Market 1.000 0.000 Trigger ≥ 36.00"),
         ("buy", "take_profit_limit", {"trigger_price": "25", "price": "25"}, "25.00 1.000 0.000 Trigger ≤ 25.00"),
@@ -88,7 +88,7 @@ async def test_balances_follow_holds_fills_and_fees(browser: Browser, exchange: 
         await choose_type(page, "market")
         await page.click("#entry-shares [value='100']")
         await send(page, "buy", "market")
-        await has_text(page, "#entry-outcome", "19.607 filled at 30.00.")  # 600 at the worst price, 30.60
+        await has_text(page, "#entry-outcome", "20.000 filled at 30.00.")
 
 
 @needs_charts
@@ -147,5 +147,5 @@ async def test_a_question_describes_the_order_that_would_be_sent(browser: Browse
         await page.fill("#entry-quantity", "2")
         await page.click("#entry-send")
         await has_text(page, "#question-why", "Only 1.000")
-        await exchange.place(pair, "ask", 3000, 1000)  # a new order would get a worst price near this one
+        await exchange.place(pair, "ask", 3000, 1000)
         await has_text(page, "#question-why", "The worst price of this order, 60.00")

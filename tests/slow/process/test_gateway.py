@@ -192,8 +192,9 @@ async def test_an_order_that_the_group_has_dropped_comes_from_the_history(spot: 
 async def test_a_market_bid_can_spend_the_whole_balance(spot: Spot) -> None:
     check(await spot.alice("POST order", side="BUY", type="MARKET", quantity=1), status="EXPIRED")
     await spot.bob.limit("SELL", 20, 1000)
-    check(await spot.alice("POST order", side="BUY", type="MARKET", quantity=10.1), code=-2010)
-    check(await spot.alice("POST order", side="BUY", type="MARKET", quantity=10), status="FILLED")
+    check(await spot.alice("POST order", side="BUY", type="MARKET", quantity=9), status="FILLED")
+    check(await spot.alice("POST order", side="BUY", type="MARKET", quantity=2), status="EXPIRED", executedQty="1.0")
+    check(await spot.alice("POST order", side="BUY", type="MARKET", quantity=1), code=-2010)
     trailing = await spot.bob("POST order", side="BUY", type="STOP_LOSS", quantity=1, trailingDelta=100)
     check(trailing, status="NEW", isWorking=False, stopPrice="0.00", trailingDelta=100)
     terms = {"type": "TAKE_PROFIT", "trailingDelta": 100, "stopPrice": "900.00"}

@@ -87,4 +87,6 @@ def _places() -> set[str]:
 
 def _events() -> set[str]:
     after_takeovers = {"taken_over", "rejected awaits_resume"}  # these need other shapes
-    return EVENT_NAMES - after_takeovers - {f"rejected {reason.name.lower()}" for reason in BEYOND_SMALL_WORLDS}
+    rare = {"cancelled out_of_funds", "cancelled value_limit"}  # too rare; see BEYOND_SMALL_WORLDS
+    unseen = after_takeovers | rare
+    return EVENT_NAMES - unseen - {f"rejected {reason.name.lower()}" for reason in BEYOND_SMALL_WORLDS}

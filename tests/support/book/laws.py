@@ -125,10 +125,10 @@ class Audit:
             for balance in machine.query(Balances(trader)).balances:
                 assert min(balance.free, balance.held) >= 0, f"{trader} has {balance}"
                 owned[trader, balance.asset], held[balance.asset] = balance.free + balance.held, balance.held
-            needed, is_exact = _needed(machine.query(Orders(trader)), pairs)
+            needed = _needed(machine.query(Orders(trader)), pairs)
             for owner, asset, amount in self._requests.values():
                 needed[asset] += amount * (owner == trader)
-            assert held == needed if is_exact else held > needed, f"{trader} holds {held}, and needs {needed}"
+            assert held == needed, f"{trader} holds {held}, and needs {needed}"
         assert owned == self._owned, "the balances differ from the sum of their events"
         for asset, supply in self._supply.items():
             assert supply == sum(units for (_, each), units in owned.items() if each == asset), (
@@ -136,23 +136,20 @@ class Audit:
             )
 
 
-def _needed(orders: list[Any], pairs: dict[str, Any]) -> tuple[Counter[str], bool]:
-    """Return the needs by asset, and whether they are complete. No query has the limit of an unfinished market bid."""
+def _needed(orders: list[Any], pairs: dict[str, Any]) -> Counter[str]:
+    """Return the needs by asset."""
     needs: Counter[str] = Counter()
     by_ids: dict[tuple[int, int | None], int] = {}
-    is_exact = True
     for order in orders:
         pair = pairs[order.pair]
         if order.side == Side.ASK:
             need = order.open * pair.base_units
         elif order.funds:
             need = order.funds - order.value
-        elif order.price or order.status == OrderStatus.WAITING:
-            need = order.open * (order.price or order.worst_price) * pair.quote_units
         else:
-            need, is_exact = 0, False
+            need = order.open * (order.price or 0) * pair.quote_units
         shared = by_ids.get((order.linked_order_id, order.id), 0)
         needs[order.pair.split("/")[order.side == Side.BID]] += max(0, need - shared)
         if order.status == OrderStatus.WAITING:  # a stop arrives before its limit order
             by_ids[order.id, order.linked_order_id] = need
-    return needs, is_exact
+    return needs

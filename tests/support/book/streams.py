@@ -168,7 +168,8 @@ class Stream:
         if name in ("side", "type", "time_in_force", "self_trade"):
             terms = {field.name: getattr(command, field.name) for field in fields(command)}
             return UncheckedOrder(**terms | {name: UnknownCode(self._pick(0, 6))})
-        values = (not old,) if isinstance(old, bool) else TEXTS if isinstance(old, str) or name == "pair" else EDGES
+        is_flag = isinstance(old, bool) or name == "prevent_self_trade"
+        values = (not old,) if is_flag else TEXTS if isinstance(old, str) or name == "pair" else EDGES
         return replace(command, **{name: self._pick(*values)})
 
     # --- values -------------------------------------------------------------------------------------------------------
@@ -240,7 +241,7 @@ class Stream:
             )
         if not order.price and self._chance(0.6):
             order = replace(order, worst_price=self._price(2 if order.side is Side.BID else -2))
-        if not order.price and order.side is Side.BID and (self._uses("funds") or self._chance(0.2)):
+        if not order.price and (self._uses("funds") or self._chance(0.2)):
             value = order.quantity * self._price() * self._state.pairs[order.pair].quote_units
             order = replace(order, quantity=0, funds=min(value, 2**62) + self._pick(-1, 0, 1))
         return order
@@ -306,6 +307,12 @@ class Stream:
         collar, reference = self._pick(0, 0, 0, 1, 250, 500, 10_000), self._pick(0, self._price())
         return book.ChangePair(pair, None, None, None, self._pick(0, 0, 0, 0, value), collar, reference)
 
+    def _change_least(self) -> Command:
+        pair, lots = self._pair(), self._most // 6
+        value = min(self._centre * lots * self._state.pairs[pair].quote_units, MAX_AMOUNT)
+        least = {"min_quantity": self._pick(0, 0, 0, lots), "min_value": self._pick(0, 0, 0, value)}
+        return book.ChangePair(pair, **least, prevent_self_trade=self._chance(0.3))
+
     def _change_fees(self) -> Command:
         return book.ChangePair(self._pair(), maker_fee=self._pick(*FEE_RATES), taker_fee=self._pick(*FEE_RATES))
 
@@ -345,6 +352,7 @@ KINDS = {
     Stream._set_timer: 1,
     Stream._suspend: 0.4,
     Stream._change_controls: 1,
+    Stream._change_least: 0.7,
     Stream._change_fees: 0.7,
     Stream._configure_stops_and_history: 1,
     Stream._define_asset: 0.4,

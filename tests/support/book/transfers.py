@@ -54,6 +54,7 @@ class Transfers:
         return trader, GUESTS.get(trader, asset) if self._random.random() < 0.9 else asset
 
     def _part_of(self, most: int, trader: str) -> int:
+        most = max(most, -1)  # without accounts, the model computes holds that nothing covers
         return self._pick(*[most if trader in GUESTS else most // 8] * 6, 1, most, most + 1)
 
     def _deposit(self) -> Command:
@@ -73,7 +74,7 @@ class Transfers:
         movements = []
         sender, asset = self._account(funded=True)
         for left in reversed(range(self._pick(*[1, 1, 2, 3] * 5, 0, 16, 16, 17))):
-            free = self._state.free(sender, asset) + changes[sender, asset]
+            free = max(-1, self._state.free(sender, asset) + changes[sender, asset])
             amount = min(self._part_of(free, sender), free) if left else self._pick(free // 8 + 1, free, free + 1)
             receiver = self._pick(*(each for each in self._traders if each != sender or self._random.random() < 0.05))
             movements.append(Movement(sender, receiver, asset, min(amount or 1, 2**62)))

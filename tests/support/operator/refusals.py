@@ -176,6 +176,9 @@ def _pairs() -> Iterator[Refusal]:
         _pair(limits={"minPrice": 11, "maxPrice": 10}),
         "minPrice must not be above maxPrice",
     )
+    for name in ("Quantity", "Value"):
+        says = f"min{name} must not be above max{name}"
+        yield Refusal(f"min{name} above max{name}", _pair(limits={f"min{name}": 11, f"max{name}": 10}), says)
 
 
 def _scalars() -> Iterator[Refusal]:

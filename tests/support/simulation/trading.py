@@ -158,7 +158,7 @@ class Trading:
         order = replace(order, client_order_id=f"c{id}", self_trade=random.choice(list(SelfTrade)))
         if order.price is not None:
             return replace(order, display=random.choice((None, None, 1 + order.quantity // 3)))
-        if order.side is Side.BID and random.random() < 0.6:
+        if random.random() < 0.5:
             return replace(order, quantity=0, funds=random.randrange(50, 5_000))
         return replace(order, worst_price=self._price())
 
@@ -220,7 +220,11 @@ class Trading:
 
     def _change_controls(self, earlier: int) -> Command:
         value, collar = self._random.choice((0, 0, 1_500, 15_000)), self._random.choice((0, 300, 800))
-        return ChangePair(self._pair(), max_value=value, collar_bps=collar, reference_price=100)
+        lots, least, prevents = self._random.choice(((0, 0, False), (0, 0, False), (2, 300, True)))
+        return ChangePair(
+            self._pair(), max_value=value, collar_bps=collar, reference_price=100,
+            min_quantity=lots, min_value=least, prevent_self_trade=prevents,
+        )  # fmt: skip
 
     def _change_fees(self, earlier: int) -> Command:
         return ChangePair(PAIR, maker_fee=self._random.randrange(50_000), taker_fee=self._random.randrange(90_000))

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-
-from orderbook.addons.binance.errors import Code, filter_failure
+from orderbook.addons.binance.errors import Code, SpotError, filter_failure
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.symbols import (
     BASIS_POINTS,
@@ -18,17 +16,17 @@ from orderbook.book import Order, PlaceOco
 from orderbook.book.constants import MAX_ICEBERG_PARTS
 from orderbook.client.backend import Document
 
-SLIPPAGE_BPS = 500
 _SIDES = {"BUY": "bid", "SELL": "ask"}
 
 
 def new_order(parameters: Parameters, symbol: Symbol, trader: str, default_id: str) -> Order:
-    """Return an order. A market bid by quantity still needs its worst price, and an ask by amount its quantity."""
+    """Return an order. Raises SpotError."""
     kind = parameters.choice("type", ORDER_TYPES, code=Code.INVALID_TYPE)
     order = _shared_terms(parameters, symbol, trader)
     order["client_order_id"] = parameters.client_id("newClientOrderId") or default_id
     if kind == "MARKET" and "quoteOrderQty" in parameters:
-        order["funds"] = read_steps(symbol.quote_unit, parameters, "quoteOrderQty", "NOTIONAL", 1, symbol.max_value)
+        least, most = symbol.settings.min_value or 1, symbol.max_value
+        order["funds"] = read_steps(symbol.quote_unit, parameters, "quoteOrderQty", "NOTIONAL", least, most)
     else:
         order["quantity"] = symbol.read_quantity(parameters, "quantity")
     if "LIMIT" in kind:
@@ -59,58 +57,27 @@ def new_order_list(parameters: Parameters, symbol: Symbol, trader: str, default_
     order |= _limit_terms(parameters, symbol, order["quantity"], f"{limit}Price", f"{limit}IcebergQty")
     trigger = symbol.read_price(parameters, f"{stop}StopPrice")
     stop_id = parameters.client_id(f"{stop}ClientOrderId") or default_ids[1]
-    stop_limit = stop_worst = None
+    stop_limit = None
     if kind == "STOP_LOSS_LIMIT":
         stop_limit = symbol.read_price(parameters, f"{stop}Price")
         parameters.choice(f"{stop}TimeInForce", ("GTC",), "GTC", Code.INVALID_TIME_IN_FORCE)
-    elif order["side"] == "bid":
-        stop_worst = raised(symbol, trigger, SLIPPAGE_BPS)
-    return PlaceOco(Order(**order), trigger, stop_limit, stop_worst, stop_client_order_id=stop_id)
-
-
-def sweep_price(symbol: Symbol, asks: Iterable[Sequence[int]], quantity: int) -> int:
-    """Return the last price at which a bid would trade with these levels, or the lowest price if there are none."""
-    price = symbol.settings.min_price
-    for level in asks:
-        price, quantity = level[0], quantity - level[1]
-        if quantity <= 0:
-            break
-    return price
-
-
-def quantity_to_sell(symbol: Symbol, bids: Iterable[Sequence[int]], amount: int) -> int:
-    """Return the most lots for which these levels pay no more than ``amount`` quote units."""
-    quantity = 0
-    for price, available, *_ in bids:
-        lots = min(available, amount // (price * symbol.quote_units))
-        quantity, amount = quantity + lots, amount - lots * price * symbol.quote_units
-        if lots < available:
-            break
-    return quantity
-
-
-def worst_price(symbol: Symbol, expected: int, quantity: int, free: int) -> int:
-    """Return the expected price plus as much of the slippage as the free quote units and the pair's limit allow."""
-    affordable = min(free, symbol.max_value) // (quantity * symbol.quote_units)
-    return max(expected, min(affordable, raised(symbol, expected, SLIPPAGE_BPS)))
-
-
-def raised(symbol: Symbol, price: int, basis_points: int) -> int:
-    return min(price + price * basis_points // BASIS_POINTS, symbol.settings.max_price)
+    return PlaceOco(Order(**order), trigger, stop_limit, stop_client_order_id=stop_id)
 
 
 def _shared_terms(parameters: Parameters, symbol: Symbol, trader: str) -> Document:
     side = parameters.choice("side", _SIDES, code=Code.INVALID_SIDE)
     mode = parameters.choice("selfTradePreventionMode", SELF_TRADE_MODES, DEFAULT_SELF_TRADE_MODE)
+    if mode not in symbol.self_trade_modes:
+        raise SpotError(Code.FILTER_FAILURE, "This symbol does not allow the specified self-trade prevention mode.")
     unset = {"id": None, "price": None, "quantity": 0}
     return unset | {"pair": symbol.pair, "trader": trader, "side": _SIDES[side], "self_trade": SELF_TRADE_MODES[mode]}
 
 
 def _limit_terms(parameters: Parameters, symbol: Symbol, quantity: int, price: str, display: str) -> Document:
     terms = {"price": symbol.read_price(parameters, price)}
-    if terms["price"] * quantity * symbol.quote_units > symbol.max_value:
-        most = symbol.quote_unit.text(symbol.max_value)
-        raise filter_failure("NOTIONAL", f"{price} times quantity must be at most {most}")
+    if not symbol.settings.min_value <= terms["price"] * quantity * symbol.quote_units <= symbol.max_value:
+        low, high = map(symbol.quote_unit.text, (symbol.settings.min_value, symbol.max_value))
+        raise filter_failure("NOTIONAL", f"{price} times quantity must be from {low} to {high}")
     if display in parameters and parameters.decimal(display):
         least = -(-quantity // MAX_ICEBERG_PARTS)
         terms["display"] = read_steps(symbol.lot, parameters, display, "ICEBERG_PARTS", least, quantity)

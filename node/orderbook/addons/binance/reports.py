@@ -19,6 +19,8 @@ _STATUS_BY_REASON = {
     "ioc_remainder": "EXPIRED",
     "market_remainder": "EXPIRED",
     "price_limit": "EXPIRED",
+    "out_of_funds": "EXPIRED",
+    "value_limit": "EXPIRED",
     "linked_order": "EXPIRED",
     "self_trade": "EXPIRED_IN_MATCH",
     "self_trade_taker": "EXPIRED_IN_MATCH",
@@ -96,7 +98,7 @@ def order_document(symbol: Symbol, order: OrderState[int]) -> Document:
         "orderListId": list_id_of(order),
         "clientOrderId": client_id_of(order),
         "price": symbol.tick.text(order.price or 0),
-        "origQty": symbol.lot.text(order.quantity or order.filled),  # a bid by amount has no quantity
+        "origQty": symbol.lot.text(order.quantity or order.filled),  # an order by amount has none
         "executedQty": symbol.lot.text(order.filled),
         "origQuoteOrderQty": symbol.quote_unit.text(order.funds or 0),
         "cummulativeQuoteQty": symbol.quote_unit.text(order.value),

@@ -57,6 +57,8 @@ class Symbol:
         self.base_unit, self.quote_unit = listing.assets[self.base], listing.assets[self.quote]
         self.maker_rate, self.taker_rate = MILLIONTH.text(settings.maker_fee), MILLIONTH.text(settings.taker_fee)
         self.max_value = settings.max_value or MAX_AMOUNT
+        self.min_quantity = settings.min_quantity or 1
+        self.self_trade_modes = [mode for mode in SELF_TRADE_MODES if mode != "NONE" or not settings.prevent_self_trade]
         self.quote_units = settings.quote_units  # in a tick times a lot
         self.status = "HALT" if pair.halted else "TRADING"
         self._average_step = Step(Decimal(f"1E-{max(_places(self.tick), 8)}"), "the step of an average price")
@@ -69,7 +71,7 @@ class Symbol:
         return read_steps(self.tick, parameters, name, "PRICE_FILTER", self.settings.min_price, self.settings.max_price)
 
     def read_quantity(self, parameters: Parameters, name: str) -> int:
-        return read_steps(self.lot, parameters, name, "LOT_SIZE", 1, self.settings.max_quantity)
+        return read_steps(self.lot, parameters, name, "LOT_SIZE", self.min_quantity, self.settings.max_quantity)
 
     def value(self, ticks_times_lots: int) -> str:
         return self.quote_unit.text(ticks_times_lots * self.quote_units)
@@ -110,12 +112,13 @@ class Symbol:
             "permissions": [],
             "permissionSets": [["SPOT"]],
             "defaultSelfTradePreventionMode": DEFAULT_SELF_TRADE_MODE,
-            "allowedSelfTradePreventionModes": list(SELF_TRADE_MODES),
+            "allowedSelfTradePreventionModes": self.self_trade_modes,
         }
 
     def _filters(self) -> dict[str, Document]:
         tick, lot, settings = self.tick, self.lot, self.settings
-        sizes = {"minQty": lot.text(1), "maxQty": _advertised(lot, settings.max_quantity), "stepSize": lot.text(1)}
+        largest = _advertised(lot, settings.max_quantity)
+        sizes = {"minQty": lot.text(self.min_quantity), "maxQty": largest, "stepSize": lot.text(1)}
         filters: dict[str, Document] = {
             "PRICE_FILTER": {
                 "minPrice": tick.text(settings.min_price),
@@ -132,7 +135,7 @@ class Symbol:
                 "maxTrailingBelowDelta": BASIS_POINTS - 1,
             },
             "NOTIONAL": {
-                "minNotional": self.value(settings.min_price),
+                "minNotional": self.quote_unit.text(settings.min_value or settings.min_price * self.quote_units),
                 "applyMinToMarket": True,
                 "maxNotional": _advertised(self.quote_unit, self.max_value),
                 "applyMaxToMarket": True,

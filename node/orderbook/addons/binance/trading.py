@@ -23,13 +23,11 @@ from orderbook.book import FindOrder, OrderState
 from orderbook.book.commands import CancelAll, CancelOrder, Order, PlaceOco, PlaceOrder
 from orderbook.book.enums import CancelReason, OrderStatus, RejectReason
 from orderbook.book.events import Cancelled
-from orderbook.book.queries import Balances, TopOfBook
 from orderbook.book.results import CommandResult
 from orderbook.client.backend import Document
 from orderbook.client.errors import CommandRejected
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown
 
-SWEPT_LEVELS = 1000
 logger = logging.getLogger("orderbook.gateway")
 
 
@@ -141,34 +139,7 @@ def _end_of_parameters(call: Call) -> None:
 
 
 async def _place(call: Call, symbol: Symbol, order: Order) -> Document:
-    if order.side == "bid" and not order.price and not order.funds:  # the group needs a price to compute the hold
-        order = replace(order, worst_price=await _worst_price(call, symbol, order))
-    elif order.side == "ask" and order.funds:  # the group only buys by amount
-        book = await call.venue.read(TopOfBook(symbol.pair, SWEPT_LEVELS), order.trader)
-        order = replace(order, funds=None, quantity=new_orders.quantity_to_sell(symbol, book.bids, order.funds))
-        if not order.quantity:
-            # There are no bids, or the amount is below the value of one lot. The gateway can't answer "expired" itself:
-            # the request may repeat an order that has traded, and only the group knows that. The group accepts no
-            # quantity of 0, so the nearest order is one lot at the highest price of the pair.
-            order = replace(order, quantity=1, worst_price=symbol.settings.max_price)
     return reports.placed_document(symbol, (await _submit(call, PlaceOrder(order))).reports)
-
-
-async def _worst_price(call: Call, symbol: Symbol, order: Order) -> int:
-    """Return the worst price of a market bid, from the price that it can expect and from the balance."""
-    if order.trigger_price:
-        expected = order.trigger_price
-    elif order.trailing_bps:
-        expected = (await call.venue.last_prices())[symbol.pair]
-        if not expected:
-            raise SpotError(Code.ORDER_REJECTED, "before the first trade, a trailing stop to buy needs a limit price")
-        expected = new_orders.raised(symbol, expected, order.trailing_bps)
-    else:
-        book = await call.venue.read(TopOfBook(symbol.pair, SWEPT_LEVELS), order.trader)
-        expected = new_orders.sweep_price(symbol, book.asks, order.quantity)
-    balances = (await call.venue.read(Balances(order.trader), order.trader)).balances
-    free = sum(balance.free for balance in balances if balance.asset == symbol.quote)
-    return new_orders.worst_price(symbol, expected, order.quantity, free)
 
 
 async def _submit(call: Call, command: PlaceOrder | PlaceOco) -> CommandResult[int]:

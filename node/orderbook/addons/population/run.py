@@ -28,8 +28,9 @@ def terms_of(pair: PairView) -> Terms:
     largest = pair.max_quantity
     if pair.max_value:
         largest = min(largest, max(1, pair.max_value // (2 * price * pair.quote_units)))
-    quantity = min(max(int(TYPICAL_VALUE / (price * tick * lot)), MIN_LOTS), largest)
-    return Terms(pair.pair, price, quantity, pair.min_price, pair.max_price, largest)
+    least = max(pair.min_quantity, 2 * pair.min_value // (price * pair.quote_units) + 1)
+    quantity = min(max(int(TYPICAL_VALUE / (price * tick * lot)), MIN_LOTS, least), largest)
+    return Terms(pair.pair, price, quantity, pair.min_price, pair.max_price, largest, least)
 
 
 class PopulationRun:

@@ -40,6 +40,7 @@ class Terms(NamedTuple):
     min_price: int
     max_price: int
     max_quantity: int
+    min_quantity: int = 1
 
 
 class Quote(NamedTuple):
@@ -76,7 +77,8 @@ class Market:
         terms, distance = self._terms, points * self.point
         price = floor(self.fair - distance) if side is Side.BID else ceil(self.fair + distance)
         price = min(max(price, terms.min_price), terms.max_price)
-        quantity = min(ceil(terms.quantity * size * self.random.lognormvariate(0, 0.8)), terms.max_quantity)
+        quantity = ceil(terms.quantity * size * self.random.lognormvariate(0, 0.8))
+        quantity = min(max(quantity, terms.min_quantity), terms.max_quantity)
         mode = SelfTrade.CANCEL_OLDEST
         return PlaceOrder(
             Order(None, terms.pair, side, price, quantity, trader, time_in_force=time_in_force, self_trade=mode)

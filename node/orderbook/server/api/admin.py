@@ -21,7 +21,7 @@ from orderbook.book import (
     ResumePair,
     Suspend,
 )
-from orderbook.book.constants import MAX_FILLS_KEPT, MAX_FINISHED_KEPT, MAX_REFERENCE_DAYS
+from orderbook.book.constants import MAX_FILLS_KEPT, MAX_FINISHED_KEPT, MAX_INTEGER, MAX_REFERENCE_DAYS
 from orderbook.protocol import fields as f
 from orderbook.protocol.fields import NoParameters, PairPath, Reading
 from orderbook.server.api.calls import INDEX_HEADER, Call, Response, read_at
@@ -44,9 +44,13 @@ class _PairSettings(f.Document):
     )
     maker_fee: f.Fee | None = None
     taker_fee: f.Fee | None = None
+    min_quantity: Annotated[int, Field(ge=0, le=MAX_INTEGER, description="in lots; 0 means none")] | None = None
+    min_value: Annotated[f.Amount | None, Field(description="of an order, in the quote asset; 0 means none")] = None
+    prevent_self_trade: Annotated[bool | None, Field(description="the mode `allow` acts as `cancel_oldest`")] = None
 
     def arguments(self) -> dict[str, Any]:
-        return self.model_dump() | {"max_value": None if self.max_value is None else int(self.max_value)}
+        amounts = self.model_dump(include={"max_value", "min_value"}, exclude_none=True)
+        return self.model_dump() | {name: int(amount) for name, amount in amounts.items()}
 
 
 class NewPair(_PairSettings):

@@ -63,7 +63,7 @@ class NewOrder(f.Document):
     pair: f.PairName
     side: f.SideName
     price: f.Price | None = None
-    funds: Annotated[f.Amount | None, Field(description="what a market bid spends, instead of `quantity`")] = None
+    funds: Annotated[f.Amount | None, Field(description="most that a market order trades; replaces `quantity`")] = None
     quantity: Annotated[f.Quantity | None, Field(validate_default=True)] = None
     trader: f.Name | None = None
     type: f.TypeName = "limit"

@@ -5,7 +5,6 @@ import { Increment, OffIncrement } from "./decimals.js";
 
 const PERCENT = new Increment("0.01"); // its unit is a basis point
 const WHOLE_BPS = 10_000;
-const SLIPPAGE_BPS = 200;
 const MOST_PARTS = 100; // of an iceberg
 const RESTING = ["gtc", "gtd"];
 const WORSE_PERCENT = 5; // worse than the best price; exchanges limit market orders in a similar way
@@ -15,7 +14,7 @@ const AWAY_PERCENT = 50; // from the best price, on the passive side; probably a
 export const TYPES = {
   limit: { name: "Limit", fields: ["price", "quantity"], times: [...RESTING, "ioc", "fok"] },
   market: { name: "Market", fields: ["worst_price", "quantity"], times: [] },
-  funds: { name: "Market by amount", fields: ["worst_price", "funds"], times: [], help: "Buys as much as the amount pays for." },
+  funds: { name: "Market by amount", fields: ["worst_price", "funds"], times: [], help: "Trades as many lots as are worth at most the amount." },
   stop: {
     name: "Stop market", fields: ["trigger_price", "worst_price", "quantity"], times: RESTING,
     help: "Becomes a market order when the price {worsens} to the trigger.",
@@ -63,17 +62,12 @@ export function typeOf(order) {
 }
 
 /** Return {order, errors} for the texts of the form. `errors` maps the names of invalid fields to sentences. */
-export function readOrder(type, texts, market, hasAccounts) {
+export function readOrder(type, texts, market) {
   const { fields, times } = TYPES[type];
   const order = { pair: market.pair.pair, side: texts.side, type: fields.includes("price") ? "limit" : "market" };
   const errors = {};
-  const needsWorst = hasAccounts && order.side === "bid" && type !== "funds"; // it sets the amount that the order holds
   for (const name of fields) {
-    if (name === "activation_price" && texts[name].trim() === "") continue;
-    if (name === "worst_price" && texts[name].trim() === "") {
-      if (needsWorst) order[name] = suggestedWorstPrice(type, order, market);
-      if (!needsWorst || order[name] !== undefined) continue;
-    }
+    if (["activation_price", "worst_price"].includes(name) && texts[name].trim() === "") continue;
     try {
       order[name] = readField(name, texts[name], order, market);
     } catch (error) {
@@ -111,13 +105,6 @@ function readField(name, text, { quantity }, { pair, tick, lot }) {
   return tick.parse(text, name.replaceAll("_", " "));
 }
 
-/** Return a price a little above the one at which a market bid begins to trade, or undefined if that is unknown. */
-function suggestedWorstPrice(type, order, { book, trades, pair }) {
-  const above = (price, bps) => price + Math.ceil((price * bps) / WHOLE_BPS);
-  const start = type === "market" ? book.asks.best : type === "trailing" ? above(order.activation_price ?? trades.last, order.trailing_bps) : order.trigger_price;
-  return start ? Math.min(above(start, SLIPPAGE_BPS), pair.max_price) : undefined;
-}
-
 /** Return [path, body] of the request that places an order. */
 export function requestOf(order) {
   if (typeOf(order) !== "oco") return ["/v1/orders", order];
@@ -125,10 +112,11 @@ export function requestOf(order) {
   return ["/v1/oco_orders", { order: limit, trigger_price, stop_limit_price }];
 }
 
-/** Return how many lots of an order can be held with `units` of the asset that it gives, or null for a bid without a price. */
-export function affordable(order, units, pair) {
+/** Return how many lots of an order `units` of the asset that it gives pay for, or null for a bid without a price.
+ *  A market bid is valued at its trigger, or else at `best`. */
+export function affordable(order, units, pair, best) {
   if (order.side === "ask") return units / BigInt(pair.base_units);
-  const price = Math.max(order.price ?? 0, order.worst_price ?? 0, order.stop_limit_price ?? 0);
+  const price = order.type === "market" ? (order.trigger_price ?? best ?? 0) : Math.max(order.price ?? 0, order.stop_limit_price ?? 0);
   return price === 0 ? null : units / (BigInt(price) * BigInt(pair.quote_units));
 }
 
@@ -146,7 +134,7 @@ export function collarOf(pair, last) {
 
 /** Return {filled, value, worst, left, fate} of an order as /v1/orders takes it: the quantity that trades at once, its
  *  value and its worst price; then the quantity that doesn't, and whether that is "open", "cancelled" or "rejected". For an
- *  order by amount, `left` is the value that finds no sellers. */
+ *  order by amount, `left` is the value that finds no orders. */
 export function estimate(order, book, pair, last) {
   const buys = order.side === "bid";
   const side = buys ? book.asks : book.bids;
@@ -163,7 +151,7 @@ export function estimate(order, book, pair, last) {
     filled += taken;
     value += taken * BigInt(price);
     if (taken > 0n) worst = price;
-    if (left < each && filled > 0n) left = 0n;
+    if (left < each && filled > 0n && (buys || taken < resting || price === side.prices.at(-1))) left = 0n;
   }
   const rejected = order.post_only ? filled > 0n : order.time_in_force === "fok" && left > 0n;
   if (rejected) return { filled: 0n, value: 0n, worst: null, left: whole, fate: "rejected" };

@@ -81,13 +81,17 @@ export class OrderForm {
 
   /** Enter the quantity or amount that uses a share of the free balance. */
   useShare(percent) {
-    const { pair, tick, lot } = this.market;
+    const { book, pair, tick, lot } = this.market;
     const { order, errors } = this.read();
     const units = ((freeOf(this.account, this.given) ?? 0n) * percent) / 100n;
-    if (this.type === "funds") return this.enter(this.inputs.funds, tick.times(lot).format(units / BigInt(pair.quote_units)));
-    const lots = affordable(order, units, pair);
-    if (lots === null) this.showErrors(Object.entries(errors).slice(0, 1));
-    else this.enter(this.inputs.quantity, lot.format(lots));
+    const { best } = order.side === "bid" ? book.asks : book.bids;
+    const lots = affordable(order, units, pair, best);
+    if (this.type === "funds") {
+      const value = order.side === "bid" ? units / BigInt(pair.quote_units) : lots * BigInt(best ?? 0);
+      this.enter(this.inputs.funds, tick.times(lot).format(value));
+    } else if (lots !== null) this.enter(this.inputs.quantity, lot.format(lots));
+    else if (order.type === "market") this.showErrors([["quantity", "There is no price to compute it from."]]);
+    else this.showErrors(Object.entries(errors).slice(0, 1));
   }
 
   /** Return the asset that the order gives. */
@@ -116,8 +120,6 @@ export class OrderForm {
   arrange() {
     const { side, time_in_force: time, post_only: post } = this.inputs;
     const more = byId("entry-more");
-    more.querySelector("[value=funds]").disabled = side.value === "ask";
-    if (side.value === "ask" && this.type === "funds") this.type = "market";
     const { fields, times, help } = TYPES[this.type];
     more.value = help ? this.type : "";
     mark(more, "chosen", String(Boolean(help)));
@@ -141,7 +143,7 @@ export class OrderForm {
   read() {
     const texts = Object.fromEntries([...this.inputs].map(({ name, value }) => [name, value]));
     Object.assign(texts, { side: this.inputs.side.value, post_only: this.inputs.post_only.checked });
-    return readOrder(this.type, texts, this.market, this.pairs.hasAccounts);
+    return readOrder(this.type, texts, this.market);
   }
 
   /** Show the balance, the estimated effect of the order in the form, and the state of the order that was sent. */
@@ -155,7 +157,6 @@ export class OrderForm {
     for (const name of ["value", "price", "slippage", "left"]) write(byId(`estimate-${name}`), texts[name] ?? "–");
     this.warning = complete ? warning(order, seen, farFromMarket(order, seen?.worst, book, trades.last), market) : null;
     if (this.asking) write(byId("question-why"), this.warning ?? "The price is near the market now.");
-    this.inputs.worst_price.placeholder = order.worst_price ? market.tick.format(order.worst_price) : "none";
     const free = market === NO_MARKET ? null : freeOf(account, this.given);
     write(byId("entry-free"), free === null ? "–" : this.pairs.money(free, this.given));
     write(byId("entry-fees"), market === NO_MARKET ? "–" : `${pair.maker_fee / 10_000} % / ${pair.taker_fee / 10_000} %`);

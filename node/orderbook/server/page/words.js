@@ -27,6 +27,8 @@ export const CANCEL_REASONS = {
   ioc_remainder: "unfilled",
   market_remainder: "unfilled",
   price_limit: "price limit",
+  out_of_funds: "balance used up",
+  value_limit: "largest order value",
 };
 
 export const capitalised = (text) => text.charAt(0).toUpperCase() + text.slice(1);
@@ -159,6 +161,11 @@ const REASONS = {
   quantity_above_limit: (_order, { pair, lot }) => `The largest quantity that this pair allows is ${lot.show(pair.max_quantity)}.`,
   value_above_limit: (_order, units) =>
     `The largest order value that this pair allows is ${fundsOf({ funds: BigInt(units.pair.max_value) || 2n ** 62n - 1n }, units)}.`,
+  quantity_below_limit: (_order, { pair, lot }) => `The least quantity that this pair allows is ${lot.show(pair.min_quantity)}.`,
+  value_below_limit: (_order, units) => {
+    const step = BigInt(units.pair.quote_units); // fundsOf rounds down to it
+    return `The least order value that this pair allows is ${fundsOf({ funds: BigInt(units.pair.min_value) + step - 1n }, units)}.`;
+  },
   quantity_below_filled: "The quantity includes what is already filled, so it must be larger than that.",
   insufficient_funds: ({ side }, { base, quote }) => `It needs more ${side === "bid" ? quote : base} than you have available.`,
   trader_suspended: "An administrator has suspended your trading. Cancels still work.",

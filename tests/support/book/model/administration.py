@@ -15,7 +15,10 @@ ASSET = re.compile(r"[A-Za-z0-9._-]{1,32}")
 PAIR = re.compile(f"{ASSET.pattern}/{ASSET.pattern}")
 
 _band = attrgetter("max_quantity", "min_price", "max_price")
-_controls = attrgetter("max_value", "collar_bps", "reference_price", "maker_fee", "taker_fee")
+_controls = attrgetter(
+    "max_value", "collar_bps", "reference_price", "maker_fee", "taker_fee", "min_quantity", "min_value",
+    "prevent_self_trade",
+)  # fmt: skip
 
 
 def _given(fields: dict[str, Any]) -> dict[str, Any]:
@@ -32,6 +35,8 @@ def _check_pair_limits(state: State, pair: Pair) -> None:
     require(within(pair.fills_kept, 0, 100_000) and within(pair.max_value, 0, MAX_AMOUNT), "invalid_limit")
     require(within(pair.collar_bps, 0, 10_000) and within(pair.reference_price, 0), "invalid_limit")
     require(within(pair.maker_fee, 0, 10**6) and within(pair.taker_fee, 0, 10**6), "invalid_limit")
+    require(within(pair.min_quantity, 0, pair.max_quantity), "invalid_limit")
+    require(within(pair.min_value, 0, pair.max_value or MAX_AMOUNT), "invalid_limit")
     require(state.has_accounts or not (pair.maker_fee or pair.taker_fee), "no_accounts")
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from fractions import Fraction
 from typing import Any
 
 from support.book.model.state import FEES, MAX_AMOUNT, Fill, Order, Pair, Scan, State
@@ -125,6 +126,9 @@ def execute(state: State, taker: Order) -> int:
                 _finish(state, taker, "filled")
                 report(state, taker, "ended")
             break
+        if reasons := [reason for reason, lots in _bounds(state, taker, makers[0].price).items() if not lots]:
+            end(state, taker, reasons[0])
+            break
         if not state.matches:
             arrive(state, taker, "unfinished")
             _continued(state, taker, 0)
@@ -152,12 +156,20 @@ def _waits_again(state: State, order: Order) -> bool:
     return is_market_stop and order.limit != order.own_limit and not state.makers_for(order)
 
 
+def _bounds(state: State, taker: Order, price: int) -> dict[str, int]:
+    """Return the most lots that a taker may trade at this price, by the reason for which it is cancelled at 0."""
+    bounds = {"value_limit": taker.lots_within(taker.pair.max_value, price)}
+    if state.has_accounts and not taker.holds:
+        bounds["out_of_funds"] = state.free(taker.trader, taker.gives) // taker.cost_of_lot(price)
+    return bounds
+
+
 def _continued(state: State, order: Order, resting: int) -> None:
     emit(state, "continued", order, order.shown_total, order.shown, resting, order.trader)
 
 
 def _meet(state: State, taker: Order, maker: Order) -> None:
-    mode = taker.self_trade if maker.trader == taker.trader else "allow"
+    mode = taker.mode if maker.trader == taker.trader else "allow"
     if mode in ("allow", "decrement"):
         _cancel_partner(state, maker)
         _cancel_partner(state, taker)
@@ -174,13 +186,14 @@ def _meet(state: State, taker: Order, maker: Order) -> None:
 
 
 def _fill(state: State, taker: Order, maker: Order) -> None:
-    pair, price, quantity = maker.pair, maker.price, min(maker.part, taker.wanted_at(maker.price))
+    pair, price = maker.pair, maker.price
+    quantity = min(maker.part, taker.wanted_at(price), *_bounds(state, taker, price).values())
     pair.last_trade_id = max(pair.last_trade_id, state.trade_floor) + 1
     pair.last_price, pair.reference_price, pair.command_centre = price, 0, pair.command_centre or price
     state.count(taker.trader)
     maker.part -= quantity
     fees = {
-        order: _receive(state, order, other, Fill(price, quantity, order is maker))
+        order: _receive(state, order, other, Fill(price, quantity), order is maker)
         for order, other in ((maker, taker), (taker, maker))
     }
     state.drop_empty_accounts()
@@ -190,7 +203,8 @@ def _fill(state: State, taker: Order, maker: Order) -> None:
         bid.trader, ask.trader, pair.last_trade_id,
     )  # fmt: skip
     for order, fee in fees.items():
-        if not order.wanted_at(price):
+        following = [each.price for each in state.makers_for(order)[:1] if order.funds]
+        if not any(map(order.wanted_at, (price, *following))):
             _finish(state, order, "filled")
         report(state, order, "trade", (pair.last_trade_id, price, quantity, fee, order is maker))
     if maker.open and not maker.part:
@@ -206,16 +220,18 @@ def _fill(state: State, taker: Order, maker: Order) -> None:
             stop.trail(price)
 
 
-def _receive(state: State, order: Order, other: Order, fill: Fill) -> int:
+def _receive(state: State, order: Order, other: Order, fill: Fill, is_maker: bool) -> int:
     """Move what ``order`` receives from ``other``, and return the fee."""
-    charged = order.fee
-    order.fills.append(fill)
+    account, rate = (order.trader, other.gives), order.maker_fee if is_maker else order.taker_fee
+    owed = state.unpaid.get(account, 0) + Fraction(order.received(fill) * rate, 10**6)
+    fee = int(owed)
+    order.fills.append(fill._replace(fee=fee))
     order.open -= fill.quantity
-    fee = order.fee - charged
     if state.has_accounts:
         order.has_reports = True
+        state.unpaid[account] = owed - fee
         state.owned[other.trader, other.gives] -= order.received(fill)
-        state.owned[order.trader, other.gives] += order.received(fill) - fee
+        state.owned[account] += order.received(fill) - fee
         if fee:
             state.owned[FEES, other.gives] += fee
     return fee

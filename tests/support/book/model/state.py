@@ -53,6 +53,9 @@ class Pair:
     reference_price: int = 0
     maker_fee: int = 0
     taker_fee: int = 0
+    min_quantity: int = 0
+    min_value: int = 0
+    prevent_self_trade: bool = False
     base_units: int = 1
     quote_units: int = 1
     halted: bool = False
@@ -87,7 +90,7 @@ class Pair:
 class Fill(NamedTuple):
     price: int
     quantity: int
-    is_maker: bool
+    fee: int = 0
 
 
 @dataclass(eq=False)
@@ -115,7 +118,7 @@ class Order:
     # The fields above are those of the command.
     phase: str = "matching"  # or waiting, resting, unfinished; at its end filled, cancelled or expired
     reason: str | None = None
-    open: int = 0  # of a bid by amount: the lots that it may still buy
+    open: int = 0  # of an order by amount: the lots that it may still trade
     part: int = 0  # the displayed quantity while it rests
     limit: int = 0  # the price up to which it trades
     arrival: int = 0
@@ -181,20 +184,25 @@ class Order:
 
     @property
     def fee(self) -> int:
-        as_maker = sum(self.received(fill) for fill in self.fills if fill.is_maker)
-        as_taker = sum(self.received(fill) for fill in self.fills if not fill.is_maker)
-        return as_maker * self.maker_fee // 10**6 + as_taker * self.taker_fee // 10**6
+        return sum(fill.fee for fill in self.fills)
 
     @property
     def gives(self) -> str:
         return self.pair.assets[self.is_bid]
 
     @property
+    def mode(self) -> str:
+        return "cancel_oldest" if self.pair.prevent_self_trade and self.self_trade == "allow" else self.self_trade
+
+    @property
+    def holds(self) -> bool:
+        return self.type == "limit" or bool(self.funds if self.is_bid else self.quantity)
+
+    @property
     def need(self) -> int:
-        if self.funds:
-            return self.funds - self.value
-        price = (self.is_stop and self.worst_price) or self.limit
-        return self.open * (price * self.pair.quote_units if self.is_bid else self.pair.base_units)
+        if not self.holds:
+            return 0
+        return self.funds - self.value if self.funds else self.open * self.cost_of_lot(self.limit)
 
     @property
     def size(self) -> int:
@@ -203,8 +211,15 @@ class Order:
     def received(self, fill: Fill) -> int:
         return fill.quantity * (self.pair.base_units if self.is_bid else fill.price * self.pair.quote_units)
 
+    def cost_of_lot(self, price: int) -> int:
+        return price * self.pair.quote_units if self.is_bid else self.pair.base_units
+
+    def lots_within(self, value: int | None, price: int) -> int:
+        """Return the open lots that can trade at this price before the order's value exceeds ``value``."""
+        return max(0, min(self.open, (value - self.value) // (price * self.pair.quote_units))) if value else self.open
+
     def wanted_at(self, price: int) -> int:
-        return min(self.open, self.need // (price * self.pair.quote_units)) if self.funds else self.open
+        return self.lots_within(self.funds, price)
 
     @property
     def own_limit(self) -> int:
@@ -305,6 +320,7 @@ class State:
         self.has_accounts = False
         self.decimals: dict[str, int] = {}
         self.owned: Counter[tuple[str, str]] = Counter()  # free and held units, by trader and asset
+        self.unpaid: dict[tuple[str, str], Fraction] = {}  # of fees, by trader and asset
         self.references: dict[str, Transfer] = {}
         self.requests: dict[Transfer, tuple[int, int]] = {}  # the open ones, with their sequence
         self.reference_days = 35
@@ -423,6 +439,7 @@ class State:
         owners = {trader for (trader, _), units in self.owned.items() if units}
         for account in [each for each in self.owned if each[0] not in owners]:
             del self.owned[account]
+            self.unpaid.pop(account, None)
 
     def slots(self) -> set[tuple[str, int]]:
         """Return the assets that the accounts count, each as its trader and its place among the definitions."""
@@ -442,5 +459,5 @@ class State:
             + 140 * sum(order.expires is not None for order in self.orders)
             + 180 * (len(levels) + sum(order.phase == "unfinished" for order in self.orders))
             + 230 * len(self.traders())
-            + 16 * len(self.slots())
+            + 24 * len(self.slots())
         )

@@ -60,10 +60,12 @@ def _place(state: State, *orders: Order) -> None:
     for earlier, order in enumerate(orders):
         order.open = order.pair.max_quantity if order.funds else order.quantity
         order.limit = (order.price or order.worst_price or 0) if order.is_stop else order.limit_now()
+        if order.is_trailing and order.pair.last_price:
+            order.trail(order.pair.last_price)
         _check_client_order_id(state, order)
         _check_limits(state, order)
         _check_capacity(state, order, earlier)
-        require(not state.has_accounts or order.need <= state.free(order.trader, order.gives), "insufficient_funds")
+        _check_funds(state, order)
     _check_liquidity(state, orders[0])
     _count_command(state, orders[0], orders[0].quantity)
     for order in orders:
@@ -76,6 +78,16 @@ def _place(state: State, *orders: Order) -> None:
     matching.start_stops(state, orders[0].pair)
 
 
+def _check_funds(state: State, order: Order) -> None:
+    """Step 9."""
+    free = state.free(order.trader, order.gives) if state.has_accounts else MAX_AMOUNT
+    lots = order.quantity if order.time_in_force == "fok" else 1
+    least = order.need if order.holds else lots * order.cost_of_lot(_first_price(state, order) or 1)
+    require(not state.has_accounts or least <= free, "insufficient_funds")
+    if order.time_in_force == "fok" and not order.holds:
+        order.limit = min(order.limit, min(free, order.pair.max_value or free) // (lots * order.pair.quote_units))
+
+
 def _accept(state: State, order: Order) -> None:
     pair = order.pair
     order.session, order.maker_fee, order.taker_fee = state.session, pair.maker_fee, pair.taker_fee
@@ -86,8 +98,6 @@ def _accept(state: State, order: Order) -> None:
     event = matching.emit(state, "accepted", order, order.shown_total)
     if order.is_stop:
         matching.arrive(state, order, "waiting")
-    if order.is_trailing and pair.last_price:
-        order.trail(pair.last_price)
     matching.report(state, order, "new")
     resting = 0 if order.is_stop else matching.execute(state, order)
     event += (resting, order.trader, order.type, order.time_in_force, *terms)
@@ -136,7 +146,7 @@ def _check_details(order: Order) -> None:
     if order.display is not None:
         require(order.can_rest and 1 <= order.display <= order.quantity <= 100 * order.display, "invalid_display")
     if order.funds is not None:
-        require(order.type == "market" and order.is_bid and within(order.funds, 1, MAX_AMOUNT), "invalid_funds")
+        require(order.type == "market" and within(order.funds, 1, MAX_AMOUNT), "invalid_funds")
         require(order.time_in_force != "fok" and order.self_trade != "decrement", "invalid_funds")
     if order.is_stop:
         triggers = (order.trigger_price, order.trailing_ticks, order.trailing_bps)
@@ -175,17 +185,31 @@ def _check_limits(state: State, order: Order) -> None:
     if price:
         require(pair.in_band(price), "price_out_of_band")
         require(order.is_stop or pair.in_collar(price), "price_outside_collar")
-    elif order.is_bid and not order.funds:
-        price = order.limit if order.worst_price or pair.collar() else 0
-        require(price or not state.has_accounts, "worst_price_required")
-    _check_value(order, price or order.trigger_price or pair.centre)
+    first = _first_price(state, order)
+    _check_least(order, price or first)
+    _check_value(order, first)
     require(order.expires is None or order.expires > state.now, "expiry_passed")
     _check_rate(state, order.trader)
 
 
-def _check_value(order: Order, price: int) -> None:
-    value = order.funds or price * order.quantity * order.pair.quote_units
-    require(value <= (order.pair.max_value or MAX_AMOUNT), "value_above_limit")
+def _first_price(state: State, order: Order) -> int:
+    if order.is_stop and not order.arrival:
+        return order.trigger_price or order.activation_price or 0
+    return next((each.price for each in state.queue(order.pair, "ask" if order.is_bid else "bid")), 0)
+
+
+def _check_least(order: Order, price: int) -> None:
+    pair = order.pair
+    require(order.funds or order.quantity >= pair.min_quantity, "quantity_below_limit")
+    value = order.funds or price * order.quantity * pair.quote_units
+    require(not value or value >= pair.min_value, "value_below_limit")
+
+
+def _check_value(order: Order, first_price: int) -> None:
+    pair = order.pair
+    price = max(order.price or 0, first_price) if pair.max_value and not order.is_bid else order.price or first_price
+    value = order.funds or price * order.quantity * pair.quote_units
+    require(value <= (pair.max_value or MAX_AMOUNT), "value_above_limit")
 
 
 def _check_rate(state: State, trader: str) -> None:
@@ -222,7 +246,7 @@ def _check_capacity(state: State, order: Order, earlier: int) -> None:
 def _check_liquidity(state: State, order: Order) -> None:
     """Step 10."""
     if order.post_only:
-        crosses, matches = _search(state, replace(order, open=1, self_trade="allow"))
+        crosses, matches = _search(state, replace(order, open=1, trader=""))
         reasons = ["would_cross"] if crosses else []
     elif order.time_in_force == "fok":
         fills, matches = _search(state, order)
@@ -245,11 +269,11 @@ def _search(state: State, taker: Order) -> tuple[bool, int]:
             matches += 1
             if state.pending_cancel(maker) or (maker.partner and any(map(maker.partner.is_triggered_by, prices))):
                 continue
-            if maker.trader != taker.trader or taker.self_trade == "allow":
+            if maker.trader != taker.trader or taker.mode == "allow":
                 missing -= maker.part
                 met.append(maker)
                 prices.append(price)
-            elif taker.self_trade != "cancel_oldest":
+            elif taker.mode != "cancel_oldest":
                 return False, matches
             if missing <= 0:
                 return True, matches
@@ -285,6 +309,7 @@ def cancel_order(state: State, id: int | str, quantity: int | None, trader: str)
     quantity = quantity or order.open
     require(quantity >= order.reported_open or (order.phase != "waiting" and not order.partner), "not_amendable")
     if quantity < order.reported_open:
+        _check_least(replace(order, quantity=order.quantity - quantity), order.price or 0)
         _check_rate(state, order.trader)
         state.count(order.trader)
     matching.cancel_part(state, order, quantity, "requested")
@@ -302,6 +327,8 @@ def amend_order(state: State, id: int | str, price: int | None, quantity: int | 
     _count_command(state, order, quantity - order.quantity)
     order.pair.begin_command()
     old = (order.price, order.shown_total, order.shown)
+    if price != order.price or quantity > order.quantity:
+        order.maker_fee, order.taker_fee = order.pair.maker_fee, order.pair.taker_fee
     matching.shrink(order, order.quantity - quantity)
     if not keeps_place:
         matching.take_out(state, order)
@@ -317,12 +344,14 @@ def _check_amend(state: State, old: Order, new: Order, keeps_place: bool) -> Non
     _check_halts(state, old)
     require(not state.is_busy(pair), "pair_busy")
     require(new.open > 0, "quantity_below_filled")
-    require(new.quantity <= max(old.quantity, pair.max_quantity), "quantity_above_limit")
+    require(new.quantity <= max(old.quantity * (new.price == old.price), pair.max_quantity), "quantity_above_limit")
     require(not old.display or new.quantity <= 100 * old.display, "invalid_display")
     if not keeps_place:
         require(pair.in_band(new.price), "price_out_of_band")
         require(pair.in_collar(new.price), "price_outside_collar")
-        _check_value(new, new.price)
+    _check_least(new, new.price)
+    if not keeps_place:
+        _check_value(new, _first_price(state, new))
     _check_rate(state, old.trader)
     if not keeps_place and state.size() >= state.room - state.room // 4 and not state.has_own_order_limit(old.trader):
         own = [each.size for each in state.orders_of(old.trader)]
