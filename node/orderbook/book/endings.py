@@ -38,13 +38,6 @@ def cancel_partner(book: Book, order: LiveOrder) -> None:
         update_hold(book, order)
 
 
-def yield_to_partner(book: Book, order: LiveOrder) -> None:
-    """Cancel a linked order, but leave the other one open."""
-    partner = order.partner()
-    assert partner is not None
-    cancel_partner(book, partner)
-
-
 def cancel_order(book: Book, order: LiveOrder, reason: i64) -> None:
     """Cancel the whole open quantity of an order, whether it rests, waits or is matching."""
     book.events.cancelled(order, order.shown(), 0, _reason_in_event(book, order, reason))

@@ -136,8 +136,8 @@ class EventWriter:
     def continued(self, order: LiveOrder, resting: i64) -> None:
         self._begin(c.CONTINUED, 10)
         self._order(order)
-        self._integer(order.shown_total())
-        self._integer(order.shown())
+        self._integer(max(order.shown_total(), resting))  # a part can exceed ``display``; see ``matching``
+        self._integer(max(order.shown(), resting))
         self._integer(resting)
         self._out.write(order.trader.packed_name)
 

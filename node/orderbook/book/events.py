@@ -43,7 +43,8 @@ Number = TypeVar("Number", int, Decimal)
 _ZERO: Any = 0  # a default for both kinds of Number
 _RULES = {
     RejectReason.INVALID_EXPIRY: "gtd requires expires, in milliseconds since 1970; other orders must not have it",
-    RejectReason.INVALID_ID: "ids of 15 digits that begin with 9 are reserved, and linked orders need different ids",
+    RejectReason.INVALID_ID: "ids of 15 digits that begin with 9 are reserved, linked orders need different ids, and "
+    "only administrators may choose the id of a stop; name it with client_order_id",
     RejectReason.TOO_MANY_CLIENT_ORDER_IDS: "the trader has used more than its share in the last two minutes; safe to "
     "retry",
     RejectReason.INVALID_DISPLAY: "only a limit order that can rest has it, from a hundredth of its quantity to all",

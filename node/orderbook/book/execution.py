@@ -56,7 +56,7 @@ def execute(book: Book, order: LiveOrder) -> i64:
         if order.is_finished():
             return 0
     if order.can_rest():
-        book.add(order)
+        book.add(order, 0)
         return order.open
     if order.kind != c.MARKET:
         cancel_order(book, order, c.IOC_REMAINDER)

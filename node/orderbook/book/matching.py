@@ -5,10 +5,10 @@ filled, reaches its limit price, or is stopped by its self-trade mode. A resting
 cancel is removed instead of traded.
 
 Each resting order that a taker meets uses one of the matches of the batch (see ``execution``). A fill-or-kill order
-that would need more is rejected.
+is rejected if the displayed orders need more. Once it is accepted, it ends in its batch (see ``_show_next_part``).
 
 Fill-or-kill and post-only orders search the book before they trade. A rejected order can be repeated at no cost, so the
-searches of a batch are limited to ``SEARCH_STEPS_PER_BATCH``.
+searches of a batch are limited to ``SEARCH_STEPS_PER_BATCH``, and they read only what is displayed.
 """
 
 from __future__ import annotations
@@ -26,7 +26,6 @@ from orderbook.book.endings import (
     finish,
     leave,
     must_leave,
-    yield_to_partner,
 )
 from orderbook.book.orders import Level, LiveOrder, Trader
 from orderbook.book.pairs import BookSide, Trade
@@ -34,61 +33,34 @@ from orderbook.book.state import Book
 
 
 def check_fill(book: Book, side: BookSide, price: i64, wanted: i64, trader: Trader, mode: i64) -> i64:
-    """Return OK if a taker at ``price`` could trade all of ``wanted`` with ``side``, and otherwise WOULD_NOT_FILL.
+    """Return OK if a taker at ``price`` could trade ``wanted`` with what ``side`` displays, or else WOULD_NOT_FILL.
 
     Return SEARCH_LIMIT_EXCEEDED if the answer needs more matches or search steps than the batch has left.
     """
-    if not book.overdue and side.irregular == 0 and (mode == c.ALLOW or trader.open_orders == trader.stops):
+    if not book.overdue and (mode == c.ALLOW or trader.open_orders == trader.stops):
         return _check_fill_by_levels(book, side, price, wanted)
     found: i64 = 0
     meets: i64 = 0
-    lowest: i64 = c.NEVER  # of the fills so far, which can trigger the stops of linked orders
-    highest: i64 = 0
     for level in side.levels.best_first():
         if side.sign * level.price < side.sign * price:
             break
         book.search_steps_left -= c.SEARCH_STEPS_PER_LEVEL
-        hidden: i64 = 0  # trades after all displayed quantity of the level
-        parts: i64 = 0
         order = level.first
         while order is not None:
             if book.search_steps_left <= 0 or meets >= book.matches_left:
                 return c.SEARCH_LIMIT_EXCEEDED
             book.search_steps_left -= 1
             meets += 1
-            if (book.overdue and must_leave(book, order)) or _is_partner_triggered(order, lowest, highest):
+            if book.overdue and must_leave(book, order):
                 pass
             elif mode == c.ALLOW or order.trader is not trader:
                 found += order.open
                 if found >= wanted:
                     return c.OK
-                lowest, highest = min(lowest, level.price), max(highest, level.price)
-                hidden = capped_sum(hidden, order.unfilled() - order.open)
-                parts += _hidden_parts(order)
             elif mode != c.CANCEL_OLDEST:
                 return c.WOULD_NOT_FILL
             order = order.next
-        found += hidden
-        meets += parts
-        if meets > book.matches_left:
-            return c.SEARCH_LIMIT_EXCEEDED
-        if found >= wanted:
-            return c.OK
     return c.WOULD_NOT_FILL
-
-
-def _hidden_parts(order: LiveOrder) -> i64:
-    details = order.details
-    if details is None or details.hidden == 0:
-        return 0
-    return (details.hidden - 1) // details.display + 1
-
-
-def _is_partner_triggered(order: LiveOrder, lowest: i64, highest: i64) -> bool:
-    """Return whether fills in this range of prices trigger a stop that is linked to a resting order."""
-    partner = order.partner()
-    trigger = None if partner is None else partner.trigger()
-    return trigger is not None and trigger.is_reached(lowest, highest)
 
 
 def _check_fill_by_levels(book: Book, side: BookSide, price: i64, wanted: i64) -> i64:
@@ -120,7 +92,6 @@ def _check_fill_by_levels(book: Book, side: BookSide, price: i64, wanted: i64) -
 def match(book: Book, taker: LiveOrder) -> bool:
     """Trade ``taker`` until it is finished or nothing is in its reach. Return False if it needs more matches."""
     side = taker.side.opposite()
-    stops = side.pair.stops
     reach: i64 = side.sign * taker.price
     level = side.best
     while level is not None and not taker.is_finished() and side.sign * level.price >= reach:
@@ -133,15 +104,14 @@ def match(book: Book, taker: LiveOrder) -> bool:
         allowed = _allowed(book, taker, level.price, wanted)
         if allowed == 0:
             break
-        if book.matches_left == 0:
+        if book.matches_left > 0:
+            book.use_match(taker.trader)
+        elif taker.time_in_force != c.FOK:
             return False
-        book.use_match(taker.trader)
         maker = level.first
         assert maker is not None
         if book.overdue and must_leave(book, maker):
             leave(book, maker)
-        elif _is_partner_triggered(maker, stops.lowest, stops.highest):
-            yield_to_partner(book, maker)
         elif maker.trader is taker.trader and self_trade_mode(taker) != c.ALLOW:
             _prevent_self_trade(book, taker, maker)
         else:
@@ -211,9 +181,19 @@ def _trade(book: Book, taker: LiveOrder, maker: LiveOrder, level: Level, wanted:
     _credit(book, taker, trade, is_last=quantity == wanted and not _sells_more(taker, maker, trade))
     if maker.open > 0:
         book.rehash(maker)
-    elif not maker.is_finished():  # an iceberg shows its next part
-        book.add(maker)
-        book.events.continued(maker, maker.open)
+    elif not maker.is_finished():
+        _show_next_part(book, maker, taker, level)
+
+
+def _show_next_part(book: Book, iceberg: LiveOrder, taker: LiveOrder, level: Level) -> None:
+    """Put the next part of an iceberg at the back of its level.
+
+    A fill-or-kill order cannot continue in a later entry. When the matches are used up, the part is therefore as large
+    as the taker needs beyond the rest of the level, so that the taker meets each order at most three more times.
+    """
+    is_urgent = book.matches_left == 0 and taker.time_in_force == c.FOK
+    book.add(iceberg, taker.open - level.total if is_urgent else 0)
+    book.events.continued(iceberg, iceberg.open)
 
 
 def _sells_more(taker: LiveOrder, maker: LiveOrder, trade: Trade) -> bool:

@@ -218,7 +218,7 @@ def check_amend(book: Book, order: LiveOrder, price: i64, quantity: i64) -> i64:
         return c.QUANTITY_ABOVE_LIMIT
     if order.details is not None and 0 < order.details.display * c.MAX_ICEBERG_PARTS < quantity:
         return c.INVALID_DISPLAY
-    if order.keeps_place(price, quantity):
+    if order.only_shrinks(price, quantity):
         reason = check_least(book, pair, price, quantity)
         return c.RATE_LIMITED if reason == c.OK and book.is_over_rate(order.trader) else reason
     return _check_limit_order(book, order, price, quantity) or _check_move(book, order, price, unfilled)

@@ -53,7 +53,11 @@ def read_linked_stop(book: Book, stop: LiveOrder, limit: LiveOrder, command: Com
     stop.kind = c.MARKET if command.field(at.STOP_LIMIT_PRICE) == ABSENT else c.LIMIT
     stop.quantity = stop.open = limit.quantity
     stop.time_in_force, stop.expiry, stop.self_trade = limit.time_in_force, limit.expiry, limit.self_trade
-    if not _read_id(stop, command.field(at.STOP_ORDER_ID)) or 0 < stop.number == limit.number:
+    if (
+        not _read_id(stop, command.field(at.STOP_ORDER_ID))
+        or 0 < stop.number == limit.number
+        or _is_exposed(book, stop)
+    ):
         return c.INVALID_ID
     if not _read_price(book, stop, command.field(at.STOP_LIMIT_PRICE), command.field(at.STOP_WORST_PRICE)):
         return c.INVALID_PRICE
@@ -79,6 +83,11 @@ def _read_id(order: LiveOrder, number: i64) -> bool:
     if c.FIRST_ASSIGNED_ID <= number <= c.LAST_ASSIGNED_ID:
         return False
     return 1 <= number <= c.MAX_CHOSEN_ID
+
+
+def _is_exposed(book: Book, order: LiveOrder) -> bool:
+    """Return whether a trader has chosen the id of a stop. Other traders could find it through DUPLICATE_ORDER_ID."""
+    return order.status == c.STATUS_WAITING and order.number != 0 and book.role != c.ADMIN
 
 
 def _read_terms(order: LiveOrder, command: CommandReader) -> i64:
@@ -139,7 +148,9 @@ def _read_details(book: Book, order: LiveOrder, command: CommandReader) -> i64:
             return c.INVALID_FUNDS
         book.details_of(order).funds = funds
         order.quantity = order.open = order.side.pair.max_quantity
-    return c.OK if _read_trigger(book, order, command) else c.INVALID_TRIGGER
+    if not _read_trigger(book, order, command):
+        return c.INVALID_TRIGGER
+    return c.INVALID_ID if _is_exposed(book, order) else c.OK
 
 
 def _read_client_order_id(book: Book, order: LiveOrder, command: CommandReader, position: i64) -> bool:

@@ -417,9 +417,14 @@ class LiveOrder:
     def is_amendable(self) -> bool:
         return self.status != c.STATUS_WAITING and self.partner() is None
 
-    def keeps_place(self, price: i64, quantity: i64) -> bool:
-        """Return whether an amend to this price and total quantity keeps the priority."""
+    def only_shrinks(self, price: i64, quantity: i64) -> bool:
+        """Return whether an amend to this price and total quantity asks for nothing new."""
         return price == self.price and quantity <= self.quantity
+
+    def keeps_place(self, price: i64, quantity: i64) -> bool:
+        """Return whether such an amend keeps the priority. More quantity of an iceberg changes only its hidden part."""
+        is_iceberg = self.details is not None and self.details.display != 0
+        return price == self.price and (quantity <= self.quantity or is_iceberg)
 
     def trigger(self) -> Trigger | None:
         return None if self.details is None else self.details.trigger
@@ -471,12 +476,12 @@ class LiveOrder:
             return 0
         return (quantity - 1) // details.display
 
-    def hide(self) -> None:
+    def hide(self, least: i64) -> None:
         """Divide the open quantity of an iceberg into its next displayed part and the hidden part."""
         details = self.details
         if details is not None and details.display:
             unfilled = self.unfilled()
-            self.open = min(unfilled, details.display)
+            self.open = min(unfilled, max(details.display, least))
             details.hidden = unfilled - self.open
 
     def limit_price(self) -> i64:

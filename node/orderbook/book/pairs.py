@@ -45,7 +45,7 @@ class BookSide:
     """One side of a pair. The counters from ``accepted`` on are for metrics, and are not replicated."""
 
     __slots__ = (
-        "accepted", "amended", "best", "cancelled", "code", "expired", "filled", "gives", "irregular", "is_bid",
+        "accepted", "amended", "best", "cancelled", "code", "expired", "filled", "gives", "is_bid",
         "levels", "open_orders", "packed_name", "pair", "rejected", "sign", "text", "volume",
     )  # fmt: skip
 
@@ -61,7 +61,6 @@ class BookSide:
         self.open_orders: i64 = 0
         self.volume = 0  # open quantity of all levels; may exceed 64 bits
         self.gives: i64 = 0  # with accounts, the place of the asset that its orders hold
-        self.irregular: i64 = 0  # icebergs and linked orders, for which the total of a level is not what can trade
         self.accepted: i64 = 0
         self.filled: i64 = 0
         self.cancelled: i64 = 0
@@ -93,14 +92,13 @@ class BookSide:
         self.volume += change
 
     def has_room(self, price: i64, quantity: i64, standing: i64) -> bool:
-        """Return whether the total of a level fits into 63 bits after ``quantity`` replaces ``standing``."""
+        """Return whether the total of a level is within its limit after ``quantity`` replaces ``standing``."""
         if self.volume < MAX_INTEGER:  # far from the limit
             return True
         level = self.levels.get(price)
         if level is None:
             return True
-        reserve: i64 = MAX_INTEGER if self.irregular else 0  # an iceberg's next part can exceed its present one
-        return level.total - standing <= MAX_LEVEL_TOTAL - quantity - reserve
+        return level.total - standing <= MAX_LEVEL_TOTAL - quantity
 
     def level_at(self, price: i64) -> Level:
         """Return the level at a price. Add an empty one if there is none."""

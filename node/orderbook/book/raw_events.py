@@ -15,7 +15,7 @@ from typing import Any, Final, get_args, get_origin, get_type_hints
 
 from orderbook.book import constants as c
 from orderbook.book.enums import CancelReason, CodedEnum, by_code
-from orderbook.book.events import Accepted, BaseEvent, Cancelled, Continued, Event, Fill
+from orderbook.book.events import BaseEvent, Event, Fill
 from raftgroup.state_machine import RawEvent
 
 KIND: Final = 0
@@ -128,12 +128,6 @@ def from_json(document: Mapping[str, Any]) -> Event[int]:
 BID_TRADER: Final = position_of(Fill, "bid_trader")
 ASK_TRADER: Final = position_of(Fill, "ask_trader")
 _TRADER = {kind: layout.positions["trader"] for kind, layout in LAYOUTS.items() if "trader" in layout.positions}
-_ACCEPTED_RESTING = position_of(Accepted, "resting")
-_ACCEPTED_TERMS = position_of(Accepted, "expires")  # the fields from here on are private
-_CONTINUED_RESTING = position_of(Continued, "resting")
-_CANCELLED_QUANTITY = position_of(Cancelled, "quantity")
-_CANCELLED_REASON = position_of(Cancelled, "reason")
-_PRIVATE_REASONS = {c.LINKED_ORDER, c.TIMER, c.SUSPENSION}  # they would reveal a stop, or the trader's state
 _PRIVATE = {
     c.REJECTED, c.CANCELLED_ALL, c.REPORT, c.TIMER_SET, c.SUSPENDED, c.REINSTATED, c.TRANSFERRED, c.TRANSFER_REPEATED,
 }  # fmt: skip
@@ -150,23 +144,42 @@ def traders_of(event: RawEvent) -> tuple[str, ...]:
 
 
 def public(event: RawEvent) -> RawEvent | None:
-    """Return the event without the names of traders, or None if the whole event is private."""
+    """Return what an event says about the displayed book or the venue, or None.
+
+    The result must be the same for a plain order, an iceberg and a linked order. So it has no names, no offset, no
+    total quantity after the acceptance, and no reason for a removal other than a halt.
+    """
     kind = event[KIND]
-    if kind == c.FILL:
-        return (*event[:BID_TRADER], "", "", *event[ASK_TRADER + 1 :])
-    trader = _TRADER.get(kind)
-    if trader is None:
-        return event
-    if kind in _PRIVATE or (kind == c.CONFIGURED and event[trader]):
-        return None
     if kind == c.ACCEPTED:  # only the fills of an order that never rests are public
-        return (*event[:trader], "", *event[trader + 1 : _ACCEPTED_TERMS]) if event[_ACCEPTED_RESTING] else None
-    if kind == c.CONTINUED and event[_CONTINUED_RESTING] == 0:
-        return None
+        _, _, id, pair, side, price, quantity, resting, _, type, time_in_force = event[:11]
+        return (kind, 0, id, pair, side, price, quantity, resting, "", type, time_in_force) if resting else None
+    if kind == c.FILL:
+        return (kind, 0, *event[FIRST_FIELD:BID_TRADER], "", "", *event[ASK_TRADER + 1 :])
     if kind == c.CANCELLED:
-        reason = event[_CANCELLED_REASON]
-        if reason in NOT_RESTING_REASONS or event[_CANCELLED_QUANTITY] == 0:
+        _, _, id, pair, side, price, quantity, open, _, reason = event
+        if reason in NOT_RESTING_REASONS or quantity == 0:
             return None
-        if reason in _PRIVATE_REASONS:
-            return (*event[:trader], "", c.REQUESTED)
-    return (*event[:trader], "", *event[trader + 1 :])
+        return (
+            kind,
+            0,
+            id,
+            pair,
+            side,
+            price,
+            quantity,
+            open,
+            "",
+            reason if reason == c.TRADING_HALTED else c.REQUESTED,
+        )
+    if kind == c.EXPIRED:
+        _, _, id, pair, side, price, quantity, _ = event
+        return (c.CANCELLED, 0, id, pair, side, price, quantity, 0, "", c.REQUESTED)
+    if kind == c.AMENDED:
+        _, _, id, pair, side, price, _, open, resting, _, old_price, _, old_open, kept_place = event
+        if kept_place and open == old_open:
+            return None
+        return (kind, 0, id, pair, side, price, open, open, resting, "", old_price, old_open, old_open, kept_place)
+    if kind == c.CONTINUED:
+        _, _, id, pair, side, price, _, open, resting, _ = event
+        return (kind, 0, id, pair, side, price, open, open, resting, "") if resting else None
+    return None if kind in _PRIVATE or traders_of(event) else event

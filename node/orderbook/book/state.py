@@ -207,11 +207,11 @@ class Book:
                 order.trader.detailed += 1
         return details
 
-    def add(self, order: LiveOrder) -> None:
-        """Add an order to the end of its price level."""
+    def add(self, order: LiveOrder, least: i64) -> None:
+        """Add an order to the end of its price level. An iceberg displays ``least`` lots if its parts are smaller."""
         self.arrivals += 1
         order.arrival = self.arrivals
-        order.hide()
+        order.hide(least)
         self.link(order, order.side.level_at(order.price))
 
     def add_waiting(self, order: LiveOrder) -> None:
@@ -316,15 +316,16 @@ class Book:
         if details is not None:
             self.size += change * c.DETAILS_BYTES
             order.trader.detailed += change
-            if details.display or details.linked_id:
-                order.side.irregular += change
 
     def _update_busy(self, pair: Pair) -> None:
         if self.is_busy(pair) and pair.name not in self.unfinished and not pair.stops.has_triggered():
             del self.busy[pair.name]
 
     def reduce(self, order: LiveOrder, quantity: i64) -> None:
-        """Take a part of the open quantity from an order, hidden quantity first, without changing its priority."""
+        """Take a part of the open quantity from an order, hidden quantity first, without changing its priority.
+
+        A negative quantity adds to the hidden part of an iceberg.
+        """
         order.quantity -= quantity
         order.updated = self.now
         details = order.details

@@ -218,8 +218,6 @@ def cancel(book: Book, command: CommandReader) -> i64:
     order = _named_order(book, command, name)
     if order is None:
         return c.UNKNOWN_ORDER
-    if not _owns(book, order, name):
-        return c.NOT_OWNER
     if quantity >= order.unfilled() or order.funds():
         cancel_order(book, order, c.REQUESTED)
         return c.OK
@@ -241,10 +239,11 @@ def _names_order(book: Book, command: CommandReader) -> bool:
 
 
 def _named_order(book: Book, command: CommandReader, trader: Name | None) -> LiveOrder | None:
-    """Return the open order that a cancel or an amend refers to."""
+    """Return the open order that a cancel or an amend refers to. That of another trader may be hidden: None."""
     number = command.field(at.ID)
     if number > 0:
-        return unless_leaving(book, book.orders.get(number))
+        order = book.orders.get(number)
+        return unless_leaving(book, order) if order is not None and _owns(book, order, trader) else None
     order = book.trader_of(trader or book.principal).by_client_id.get(command.text(at.ID) or "")
     return None if order is None or order.is_finished() else unless_leaving(book, order)
 
@@ -257,7 +256,7 @@ def _owns(book: Book, order: LiveOrder, trader: Name | None) -> bool:
 
 
 def amend(book: Book, command: CommandReader) -> i64:
-    """Change the price or the total quantity. A new price or a larger quantity loses the priority."""
+    """Change the price or the total quantity. A new price or a larger displayed quantity loses the priority."""
     if not command.ends_between(at.ID, at.AMEND_TRADER):
         return c.MALFORMED
     name = command.name(at.AMEND_TRADER)
@@ -269,8 +268,6 @@ def amend(book: Book, command: CommandReader) -> i64:
     order = _named_order(book, command, name)
     if order is None:
         return c.UNKNOWN_ORDER
-    if not _owns(book, order, name):
-        return c.NOT_OWNER
     price = command.field_or(at.AMEND_PRICE, order.limit_price())
     quantity = command.field_or(at.AMEND_QUANTITY, order.quantity)
     reason = check_amend(book, order, price, quantity)
@@ -284,7 +281,7 @@ def _change(book: Book, order: LiveOrder, price: i64, quantity: i64) -> None:
     old_price, old_quantity, old_open = order.price, order.shown_total(), order.open
     keeps_place = order.keeps_place(price, quantity)
     book.count(order.trader, 1 + order.further_parts(quantity - order.quantity))
-    if price != order.price or quantity > order.quantity:
+    if not order.only_shrinks(price, quantity):
         order.fee_rates = order.side.pair.fee_rates
     if keeps_place:
         book.reduce(order, order.quantity - quantity)

@@ -17,7 +17,8 @@ RESET       incarnation, index: the group was recovered, and has another incarna
 ==========  ======================================================================================================
 
 A *sequence* is (log index, ordinal of the event in its entry). It is the same on every node. To resume a feed, a client
-sends the incarnation and the first sequence that it has not received.
+sends the incarnation and the first sequence that it has not received. An observer's feed of events counts only
+public events, so its ordinals are not those of other feeds and of answers.
 
 Compatibility: a later version may append fields and add kinds. Receivers ignore both.
 

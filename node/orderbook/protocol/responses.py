@@ -468,7 +468,7 @@ class VersionRaise(f.Document):
 
 
 class GroupResponse(f.Document):
-    """The status of this member. `state_hash` is the hash of the state at `index`, in hexadecimal."""
+    """The status of this member. `state_hash` is that of the state at `index` in hexadecimal; only admins get it."""
 
     index: f.Index
     name: str

@@ -7,8 +7,8 @@ from orderbook.book.enums import CancelReason
 from orderbook.book.levels import level_changes
 from orderbook.book.raw_events import public
 
-SHOWN = {"requested", "self_trade", "session_closed", "trading_halted"}
-DISGUISED = {"linked_order", "timer", "suspension"}
+SHOWN = {"requested", "trading_halted"}
+DISGUISED = {"self_trade", "session_closed", "linked_order", "timer", "suspension"}
 
 
 def seen(code: int) -> tuple[int | None, int]:
@@ -25,4 +25,4 @@ def test_only_the_cancellation_of_a_resting_order_is_public(reason: CancelReason
 
 
 def test_the_size_of_a_code_has_no_meaning() -> None:
-    assert seen(99) == (99, 1)
+    assert seen(99) == (c.REQUESTED, 1)

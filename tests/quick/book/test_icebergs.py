@@ -2,16 +2,9 @@
 
 import pytest
 
-from orderbook.book import (
-    CancelAll,
-    PlaceOrder,
-    Role,
-    SelfTrade,
-    Side,
-)
+from orderbook.book import SelfTrade
 from orderbook.book.raw_events import public
-from orderbook.book.visibility import private
-from support.book.market import Market, RestartingMarket, fills, order
+from support.book.market import RestartingMarket, fills
 
 
 @pytest.fixture
@@ -44,31 +37,27 @@ def test_a_smaller_quantity_takes_from_the_hidden_part_first(market):
     assert market.amend(1, quantity=1001) == ["rejected 1 invalid_display"]
 
 
-def test_fill_or_kill_counts_hidden_quantity_and_its_matches(market):
-    assert market.buy(2, 26, at=100, tif="fok") == ["rejected 2 would_not_fill"]
-    market.machine._book.matches_limit = 2
-    assert market.buy(2, 25, at=100, tif="fok") == ["rejected 2 search_limit_exceeded"]
+def test_a_larger_quantity_adds_to_the_hidden_part_and_keeps_the_priority(market):
+    assert market.amend(1, quantity=40) == ["amended 1 10@100 rests 10, keeps its place"]
+    assert [public(event) for event in market.raw_events] == [None, None]
+    assert market.find(1).open == 40
+
+
+def test_fill_or_kill_counts_only_displayed_quantity_but_takes_hidden_quantity_first(market):
+    assert market.buy(2, 11, at=101, tif="fok") == ["rejected 2 would_not_fill"]
+    market.sell(3, 1, at=101)
+    assert fills(market.buy(2, 11, at=101, tif="fok")) == ["fill 2x1 10@100", "fill 2x1 1@100"]
+
+
+def test_fill_or_kill_ends_in_its_batch_although_hidden_parts_use_up_the_matches(market):
+    market.sell(2, 100, at=100, display=1)
+    market.sell(3, 200, at=101)
     market.machine._book.matches_limit = 3
-    assert len(fills(market.buy(2, 25, at=100, tif="fok"))) == 3
+    quantities = [line.split()[-1] for line in fills(market.buy(4, 120, at=101, tif="fok"))]
+    assert quantities == ["10@100", "1@100", "10@100", "1@100", "5@100", "93@100"]
+    assert market.asks == [(100, 1, 1), (101, 200, 1)]
 
 
 def test_a_decrement_acts_on_the_whole_order(market):
     reported = market.buy(2, 30, at=100, trader="alice", self_trade=SelfTrade.DECREMENT)
     assert reported == ["accepted 2 rests 5", "cancelled 1 10 self_trade", "cancelled 2 25 self_trade_taker leaves 5"]
-
-
-def test_the_market_and_the_counterparty_see_the_same_whatever_is_hidden():
-    def seen(quantity, **terms):
-        market = Market()
-        commands = [
-            PlaceOrder(order(1, Side.BID, 3, 100, "bob", client_order_id="own")),
-            PlaceOrder(order(2, Side.ASK, quantity, 100, "alice", display=10, **terms)),
-            PlaceOrder(order(3, Side.BID, 15, 100, "bob")),
-            CancelAll("alice"),
-        ]
-        events = market.machine.apply(market.context, market.machine.encode(commands), len(commands))
-        of_bob = [private(event, "bob") for event in events]
-        assert list(market.machine.visible(events, 2, "bob", Role.WRITER)) == of_bob[2:]
-        return of_bob, [public(event) for event in events]
-
-    assert seen(50) == seen(900, client_order_id="secret", self_trade=SelfTrade.CANCEL_BOTH)

@@ -83,8 +83,8 @@ def test_a_trader_cannot_change_the_order_of_another() -> None:
     market = Market()
     market.buy(1, 10, at=300, trader="alice")
     market.as_trader("bob")
-    assert market.cancel(1) == ["rejected 1 not_owner"]
-    assert market.amend(1, quantity=1) == ["rejected 1 not_owner"]
+    assert market.cancel(1) == ["rejected 1 unknown_order"]
+    assert market.amend(1, quantity=1) == ["rejected 1 unknown_order"]
     assert market.do(CancelAll()) == ["cancelled_all bob 0"]
 
 
@@ -92,7 +92,7 @@ def test_an_admin_that_names_no_trader_acts_for_the_owner() -> None:
     market = Market()
     market.buy(1, 10, at=300, trader="alice")
     assert market.amend(1, quantity=9) == ["amended 1 9@300 rests 9, keeps its place"]
-    assert market.cancel(1, trader="bob") == ["rejected 1 not_owner"]
+    assert market.cancel(1, trader="bob") == ["rejected 1 unknown_order"]
     assert market.cancel(1, trader="alice") == ["cancelled 1 9 requested"]
 
 

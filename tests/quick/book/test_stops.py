@@ -194,8 +194,13 @@ def test_the_first_fill_or_trigger_or_cancel_of_a_linked_order_cancels_the_other
     assert linked().do(CancelAll("alice"))[1:] == ["cancelled 1 5 linked_order", "cancelled_all alice 2"]
 
 
-def test_a_sweep_that_triggers_the_stop_cannot_fill_its_limit_order():
+def test_a_linked_order_trades_until_its_stop_starts():
     market = linked()
     market.sell(3, 1, at=90, trader="carol")
-    assert market.buy(4, 2, at=110, tif="fok") == ["rejected 4 would_not_fill"]
-    assert fills(market.buy(4, 2, at=110, tif="ioc")) == ["fill 4x3 1@90"]
+    assert market.buy(4, 2, at=110, tif="fok")[1:] == ["fill 4x3 1@90", "cancelled 2 5 while_waiting", "fill 4x1 1@110"]
+
+
+def test_a_trader_cannot_choose_the_id_of_a_stop():
+    market = Market().as_trader("alice")
+    assert market.sell(1, 5, at=110, trigger_price=90) == ["rejected 1 invalid_id"]
+    assert market.do(PlaceOco(order(1, Side.ASK, 5, 110, "alice"), 90, stop_id=2)) == ["rejected 1 invalid_id"]

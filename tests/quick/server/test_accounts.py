@@ -150,10 +150,8 @@ async def test_the_json_stream_accepts_linked_orders_timers_and_client_order_ids
         "alice", oco, {"op": "cancel", "id": "stop"}, {"op": "cancel_all_after", "timeout_ms": 0}
     )
     assert list(map(kinds, results)) == [["accepted", "report"] * 2, ["cancelled", "report"] * 2, ["timer_set"]]
-    placed = await venue.call(
-        "alice", "POST oco_orders", {"order": {**ASK, "id": 4}, "trigger_price": 9, "stop_id": 5}, 201
-    )
-    assert (placed["order_id"], placed["stop_order_id"]) == (4, 5)
+    placed = await venue.call("alice", "POST oco_orders", {"order": {**ASK, "id": 4}, "trigger_price": 9}, 201)
+    assert (placed["order_id"], placed["stop_order_id"]) == (4, placed["events"][0]["order_id"])
 
 
 async def test_status_fails_if_a_law_is_broken(venue: Venue) -> None:

@@ -304,7 +304,8 @@ async def test_a_trader_can_access_only_its_own_orders(guarded: CheckedClient) -
     assert placed.document["events"][0]["trader"] == "alice"
     refused = await guarded.call("POST", "/v1/orders", order(2, trader="alice"), 422, headers=BOB)
     assert refused.error["reason"] == "not_owner"
-    assert (await guarded.call("DELETE", "/v1/orders/1", expect=422, headers=BOB)).error["reason"] == "not_owner"
+    assert (await guarded.call("GET", "/v1/group", headers=BOB)).document["state_hash"] == ""
+    assert (await guarded.call("DELETE", "/v1/orders/1", expect=422, headers=BOB)).error["reason"] == "unknown_order"
     await guarded.call("GET", "/v1/orders/1", expect=404, headers=BOB)
     await guarded.call("GET", "/v1/orders?trader=alice", expect=403, headers=BOB)
     await guarded.call("GET", "/v1/orders?trader=alice", headers=ADMIN)

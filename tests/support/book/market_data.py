@@ -8,7 +8,7 @@ from orderbook.book import CancelReason, EventKind, OrderStatus, SelfTrade, Side
 from orderbook.book.raw_events import public
 from raftgroup.state_machine import RawEvent
 
-OF_ORDERS = {EventKind[name] for name in ("ACCEPTED", "AMENDED", "CONTINUED", "CANCELLED", "EXPIRED")}
+OF_ORDERS = {EventKind[name] for name in ("ACCEPTED", "AMENDED", "CONTINUED", "CANCELLED")}
 OF_THE_VENUE = {
     EventKind[name]
     for name in (
@@ -16,7 +16,7 @@ OF_THE_VENUE = {
         "ASSET_DEFINED", "TAKEN_OVER", "TAKEOVER_RESUMED",
     )
 }  # fmt: skip
-PUBLIC_REASONS = {CancelReason[name] for name in ("REQUESTED", "SELF_TRADE", "SESSION_CLOSED", "TRADING_HALTED")}
+PUBLIC_REASONS = {CancelReason[name] for name in ("REQUESTED", "TRADING_HALTED")}
 QUANTITIES = ("quantity", "open", "resting", "old_quantity", "old_open")
 
 
@@ -49,7 +49,8 @@ class MarketData:
             assert event.kind != EventKind.CANCELLED or (event.reason in PUBLIC_REASONS and event.quantity), event
             if event.kind == EventKind.ACCEPTED:
                 assert (event.expires, event.post_only, event.self_trade) == (0, False, SelfTrade.ALLOW), event
-            self._check_order(event.order_id, max(getattr(event, name, 0) for name in QUANTITIES))
+            if event.kind != EventKind.CONTINUED:  # a fill-or-kill order can make the next part larger
+                self._check_order(event.order_id, max(getattr(event, name, 0) for name in QUANTITIES))
 
     def _check_order(self, id: int, quantity: int) -> None:
         if report := self._reports.get(id):
@@ -59,7 +60,7 @@ class MarketData:
     def _apply(self, event: Any) -> None:
         if event.kind == EventKind.FILL:
             self._reduce(event.ask_order_id if event.taker_side == Side.BID else event.bid_order_id, event.quantity)
-        elif event.kind in (EventKind.CANCELLED, EventKind.EXPIRED):
+        elif event.kind == EventKind.CANCELLED:
             self._reduce(event.order_id, event.quantity)
         elif event.kind in OF_ORDERS:
             if event.kind == EventKind.AMENDED and not event.kept_place:

@@ -115,7 +115,7 @@ class Stream:
         context.session = self._pick(0, 0, 1 + context.index // 40, 2 + context.index // 40)
         if self._chance(0.15 if self._wallet else 0.05):
             context.machine_bytes = self._pick(*self._rooms)
-        if self._chance(0.03 if self._wallet or self._state.busy else 0.003):
+        if self._chance(0.08 if self._state.busy else 0.03 if self._wallet else 0.003):
             self._take_over()
         elif self._chance(0.5 if self.comparison.model.next_deadline() == self._state.now else 0.03):
             self.comparison.tick()

@@ -190,7 +190,7 @@ class Trading:
         return PlaceOrder(self._order(earlier))
 
     def _place_a_stop(self, earlier: int) -> Command:
-        random, order = self._random, self._order(earlier + 3)
+        random, order = self._random, self._order(None if self._is_trader else earlier + 3)
         if random.random() < 0.4:
             worst = random.choice((None, self._price()))
             order = replace(order, type=OrderType.MARKET, price=None, display=None, worst_price=worst)

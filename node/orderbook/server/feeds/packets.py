@@ -12,6 +12,7 @@ from typing import Protocol
 
 from sortedcontainers import SortedList
 
+from orderbook.book.raw_events import public
 from orderbook.protocol.market_data import EventSequence
 from orderbook.server.feeds.recent_events import EVENT_BYTES, AppliedEvents, RecentEvents
 from orderbook.server.feeds.view import Excerpt, Frame, ViewKey
@@ -67,13 +68,16 @@ class _Cached:
 class PacketCache:
     """Encodes the events of ``recent`` as packets, and keeps the latest ones.
 
-    A packet has at most ``packet_bytes``, unless a single frame is larger.
+    A packet has at most ``packet_bytes``, unless a single frame is larger. With ``is_public``, private events are
+    removed before the events of an entry are numbered.
     """
 
-    def __init__(self, recent: RecentEvents, packet_bytes: int, is_book: bool) -> None:
+    def __init__(self, recent: RecentEvents, packet_bytes: int, is_book: bool, is_public: bool = False) -> None:
         self._recent = recent
         self._packet_bytes = packet_bytes
         self._is_book = is_book
+        self._is_public = is_public
+        self._filtered: AppliedEvents | None = None  # the last result of ``_shown``; a large entry is needed repeatedly
         self._cached: dict[EventSequence, _Cached] = {}  # by first sequence, in the order of creation
         self._starts = SortedList()  # the same keys
         self._size = 0
@@ -103,6 +107,7 @@ class PacketCache:
     def clear(self) -> None:
         self._cached.clear()
         self._starts.clear()
+        self._filtered = None
         self._size = 0
 
     def _add(self, start: EventSequence, last: int) -> _Cached:
@@ -119,17 +124,23 @@ class PacketCache:
         if following is not None:
             last = min(last, following[0] - 1)
         entries, events = [], 0
-        for entry in self._recent.after(start[0]):
-            if entry.log_index > last:
+        for whole in self._recent.after(start[0]):
+            if whole.log_index > last:
                 break
+            entry = self._shown(whole) if self._is_public else whole
             entries.append(entry)
             part = start[1] // PART_EVENTS if entry.log_index == start[0] else 0
             if len(entry.events) > (part + 1) * PART_EVENTS:
                 return entries, (entry.log_index, (part + 1) * PART_EVENTS)
-            events += len(entry.events)
+            events += len(whole.events)
             if events >= EXCERPT_EVENTS:
                 last = entry.log_index
         return entries, (last + 1, 0)
+
+    def _shown(self, entry: AppliedEvents) -> AppliedEvents:
+        if self._filtered is None or self._filtered.log_index != entry.log_index:
+            self._filtered = AppliedEvents(entry.log_index, entry.time_ms, [*filter(None, map(public, entry.events))])
+        return self._filtered
 
     def _grow(self, cached: _Cached, size: int) -> None:
         cached.size += size

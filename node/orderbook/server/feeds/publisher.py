@@ -116,6 +116,7 @@ class Feeds:
         self._runtime = runtime
         self._group = group
         self._packets = PacketCache(self.recent, self.options.ahead_bytes, self.is_book)
+        self._public_packets = PacketCache(self.recent, self.options.ahead_bytes, self.is_book, is_public=True)
         self._drafts = BookDrafts(self.recent, self._packets)
         self._state: ReplicatedState | None = None
         self._live_at = 0  # the last log index of the last round
@@ -196,8 +197,7 @@ class Feeds:
         if not self._live and not self._behind and self._marking is not None:
             self._marking.cancel()
             self._marking = None
-            self._packets.clear()
-            self._drafts.clear()
+            self._clear_caches()
             for timer in (self._room_check, self._pause):
                 if timer is not None:
                     timer.cancel()
@@ -270,8 +270,7 @@ class Feeds:
         if replica.state.index == self.recent.last:
             return  # no events are missing
         self.recent.restart(replica.state.index + 1)
-        self._packets.clear()
-        self._drafts.clear()
+        self._clear_caches()
         for subscription in self._subscriptions():
             self._fall_behind(subscription)
             if isinstance(subscription.draft, ChangesDraft):
@@ -279,6 +278,10 @@ class Feeds:
             if subscription.position < (self.recent.first, 0):
                 self._end_with_gap(subscription)
         self._live_at = self.recent.last
+
+    def _clear_caches(self) -> None:
+        for cache in (self._packets, self._public_packets, self._drafts):
+            cache.clear()
 
     # --- sending ------------------------------------------------------------------------------------------------------
 
@@ -348,8 +351,9 @@ class Feeds:
                 return
 
     def _send_events(self, subscription: Subscription, until: float) -> None:
+        cache = self._public_packets if subscription.view.is_public else self._packets
         while subscription.position[0] <= self._live_at and self._has_room(subscription):
-            packets = self._packets.packets(subscription.view, subscription.position, self._live_at)
+            packets = cache.packets(subscription.view, subscription.position, self._live_at)
             for number, packet in enumerate(packets):
                 if (number and not self._has_room(subscription)) or not self._send(subscription, packet):
                     return

@@ -8,6 +8,8 @@ EVENTS  all               its own, and those for everyone              public on
 BOOK    all               all                                          all
 ======  ================  ===========================================  ==========================
 
+An observer's feed of events numbers only the public events of an entry, because gaps would show where private ones are.
+
 A state machine other than the order book has only EVENTS, and only for admins, because no rule says which events are
 public.
 """
@@ -47,6 +49,11 @@ class ViewKey(NamedTuple):
     principal: str
     role: Role
     text: bool
+
+    @property
+    def is_public(self) -> bool:
+        """Whether the excerpts for this view contain only public events."""
+        return self.kind is FeedKind.EVENTS and self.role == Role.OBSERVER
 
     def shared(self) -> ViewKey:
         """Return the same key for all subscribers that get the same frames."""
@@ -149,8 +156,6 @@ class Excerpt:
                 rows = _filtered(rows, lambda fill: (private(fill, principal) if principal else None) or public(fill))
         elif role == Role.WRITER:
             rows = _filtered(rows, lambda event: private(event, principal))
-        elif role != Role.ADMIN:
-            rows = _filtered(rows, public)
         if pair is None or not self._is_book:
             return rows
         return [row for row in rows if concerns(row[1], pair)]

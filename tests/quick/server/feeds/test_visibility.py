@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 import msgpack
 import pytest
 from hypothesis import given, settings
@@ -13,6 +15,7 @@ from orderbook.book.raw_events import public, traders_of
 from orderbook.book.visibility import MOST_NAMED, private, visible
 from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind
 from orderbook.protocol.market_data import BookDelta, BookSnapshot, Depth
+from orderbook.server.feeds.packets import PART_EVENTS
 from orderbook.server.feeds.publisher import FeedOptions
 from raftgroup.packing import PackedEvents
 from raftgroup.roles import Role
@@ -98,6 +101,14 @@ def test_an_observer_sees_no_names(node):
     assert [event[0] for event in events_of(observer)] == [c.ACCEPTED, c.FILL, c.CANCELLED]
 
 
+def test_an_observer_resumes_inside_a_large_entry_by_the_numbers_of_public_events(node):
+    orders = PART_EVENTS + 2
+    index = node.do(*(command for id in range(1, orders + 1) for command in (ask(id, 300), ask(id, 300))))
+    for first in (1, PART_EVENTS + 1):
+        rows = node.listen(principal="eve", role=Role.OBSERVER, start=(index, first)).rows()
+        assert [(sequence, event[2]) for sequence, event in rows] == [((index, n), n + 1) for n in range(first, orders)]
+
+
 def test_all_roles_see_all_fills_and_a_trader_its_own_name(node):
     roles = {"root": Role.ADMIN, "alice": Role.WRITER, "carol": Role.WRITER, "eve": Role.OBSERVER}
     readers = {name: node.listen(FeedKind.FILLS, principal=name, role=role) for name, role in roles.items()}
@@ -106,7 +117,7 @@ def test_all_roles_see_all_fills_and_a_trader_its_own_name(node):
     assert names["root"] == [("bob", "alice"), ("alice", "alice")]
     assert names["alice"] == [("", "alice"), ("alice", "alice")]
     assert names["carol"] == names["eve"] == [("", ""), ("", "")]
-    public_parts = {name: [event[:11] for event in events_of(reader)] for name, reader in readers.items()}
+    public_parts = {name: [event[2:11] for event in events_of(reader)] for name, reader in readers.items()}
     assert all(part == public_parts["root"] for part in public_parts.values())
 
 
@@ -142,8 +153,11 @@ _audiences = st.tuples(
 
 def expected(log: list, kind: FeedKind, role: Role, name: str, pair: str | None) -> list:
     """Return the events that a subscriber should receive, according to the table in ``feeds.view``."""
-    seen = []
-    for sequence, event in log:
+    seen, counts = [], Counter()
+    for (index, ordinal), event in log:
+        is_renumbered = role is Role.OBSERVER and kind is FeedKind.EVENTS
+        sequence = (index, counts[index] if is_renumbered else ordinal)
+        counts[index] += public(event) is not None
         if pair is not None and OTHER in event:
             continue
         if role is Role.ADMIN:

@@ -111,7 +111,7 @@ def remove_if_cancelled(state: State, order: Order) -> bool:
     """Carry out the pending cancel of an order, and return whether it had one."""
     reason = state.pending_cancel(order)
     if reason:
-        (end_alone if reason == "linked_order" else end)(state, order, reason)
+        end(state, order, reason)
     return bool(reason)
 
 
@@ -129,11 +129,12 @@ def execute(state: State, taker: Order) -> int:
         if reasons := [reason for reason, lots in _bounds(state, taker, makers[0].price).items() if not lots]:
             end(state, taker, reasons[0])
             break
-        if not state.matches:
+        if not state.matches and taker.time_in_force != "fok":
             arrive(state, taker, "unfinished")
             _continued(state, taker, 0)
             return 0
-        state.use_match(taker.trader)
+        if state.matches:
+            state.use_match(taker.trader)
         if not remove_if_cancelled(state, makers[0]):
             _meet(state, taker, makers[0])
     if taker.is_finished:
@@ -209,7 +210,10 @@ def _fill(state: State, taker: Order, maker: Order) -> None:
         report(state, order, "trade", (pair.last_trade_id, price, quantity, fee, order is maker))
     if maker.open and not maker.part:
         take_out(state, maker)
+        displayed = sum(each.part for each in state.queue(pair, maker.side) if each.price == price)
         arrive(state, maker, "resting")
+        if not state.matches and taker.time_in_force == "fok":
+            maker.part = max(maker.part, min(maker.open, taker.open - displayed))
         _continued(state, maker, maker.part)
     for stop in state.orders_in(pair, "waiting"):
         if stop in state.triggered or stop.is_passed_over:

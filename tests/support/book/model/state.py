@@ -373,13 +373,12 @@ class State:
             return "session_closed"
         if order.trader in self.scans and (reason := self.scans[order.trader].reason_for(order)):
             return reason
-        return "linked_order" if order.linked in self.triggered else None
+        return None
 
     def level_has_room(self, order: Order) -> bool:
         side = [each for each in self.orders if each.pair is order.pair and each.side == order.side]
         level = [each for each in side if each.price == order.price and each.phase == "resting" and each.id != order.id]
-        reserve = MAX_INTEGER if any(each.display or each.linked for each in side) else 0
-        return sum(each.part for each in level) + order.open + reserve < 2**63
+        return sum(each.part for each in level) + order.open <= 2**63 - 2**53
 
     def limit_of(self, trader: str, name: str) -> int:
         return self.limits.get(trader, {}).get(name, self.limits[""][name])

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections import Counter
 from dataclasses import replace
-from itertools import groupby
 from typing import Any
 
 from support.book.model import matching
@@ -48,7 +47,7 @@ def place_oco(state: State, order: dict[str, Any], trigger_price: int, **terms: 
         trigger_price=trigger_price, linked=limit,
     )  # fmt: skip
     limit.linked = stop
-    require(stop.id is None or (_may_choose(stop.id) and stop.id != limit.id), "invalid_id")
+    require(stop.id is None or (_may_choose(stop.id) and stop.id != limit.id and state.role == "admin"), "invalid_id")
     _check_prices(stop)
     require(not stop.client_order_id or stop.client_order_id != limit.client_order_id, "invalid_client_order_id")
     _check_details(stop)
@@ -131,6 +130,7 @@ def _read(state: State, fields: dict[str, Any]) -> Order:
     require(order.can_rest or not order.post_only, "invalid_post_only")
     _check_prices(order)
     _check_details(order)
+    require(order.id is None or not order.is_stop or state.role == "admin", "invalid_id")
     return order
 
 
@@ -262,33 +262,22 @@ def _check_liquidity(state: State, order: Order) -> None:
 def _search(state: State, taker: Order) -> tuple[bool, int]:
     """Return whether the order would be filled, and the matches that count towards the bound."""
     missing, matches = taker.open, 0
-    prices: list[int] = []  # of the fills so far
-    for price, level in groupby(state.makers_for(taker), lambda order: order.price):
-        met = []
-        for maker in level:
-            matches += 1
-            if state.pending_cancel(maker) or (maker.partner and any(map(maker.partner.is_triggered_by, prices))):
-                continue
-            if maker.trader != taker.trader or taker.mode == "allow":
-                missing -= maker.part
-                met.append(maker)
-                prices.append(price)
-            elif taker.mode != "cancel_oldest":
-                return False, matches
-            if missing <= 0:
-                return True, matches
-        missing -= sum(maker.open - maker.part for maker in met)
-        matches += sum(len(range(maker.part, maker.open, maker.display)) for maker in met if maker.display)
+    for maker in state.makers_for(taker):
+        matches += 1
+        if state.pending_cancel(maker):
+            continue
+        if maker.trader != taker.trader or taker.mode == "allow":
+            missing -= maker.part
+        elif taker.mode != "cancel_oldest":
+            break
         if missing <= 0:
             return True, matches
     return False, matches
 
 
-def _open_order(state: State, id: int | str | None, trader: str) -> Order | None:
-    for order in state.orders:
+def _open_order(state: State, id: int | str | None, trader: str, *, of_any: bool = True) -> Order | None:
+    for order in state.orders if of_any else state.orders_of(trader):
         if order.id == id or (order.client_order_id == id and order.trader == trader):
-            if state.pending_cancel(order) == "linked_order":
-                return order
             return None if matching.remove_if_cancelled(state, order) else order
     return None
 
@@ -297,10 +286,9 @@ def _own_order(state: State, id: int | str, trader: str, quantity: int | None = 
     owner = _owner(state, trader)
     require(CLIENT_ORDER_ID.fullmatch(id) if isinstance(id, str) else within(id), "invalid_id")
     require(within(quantity), "invalid_quantity")
-    order = _open_order(state, id, owner)
+    order = _open_order(state, id, owner, of_any=state.role == "admin" and not trader)
     if order is None:
         raise Rejected("unknown_order")
-    require(order.trader == owner or (state.role == "admin" and not trader), "not_owner")
     return order
 
 
@@ -321,13 +309,14 @@ def amend_order(state: State, id: int | str, price: int | None, quantity: int | 
     require(within((order.price or 0) if price is None else price), "invalid_price")
     require(within(quantity), "invalid_quantity")
     price, quantity = price or order.price, quantity or order.quantity
-    keeps_place = price == order.price and quantity <= order.quantity
+    only_shrinks = price == order.price and quantity <= order.quantity
+    keeps_place = only_shrinks or (price == order.price and order.display is not None)
     new = replace(order, price=price, limit=price, quantity=quantity, open=quantity - order.filled)
-    _check_amend(state, order, new, keeps_place)
+    _check_amend(state, order, new, only_shrinks)
     _count_command(state, order, quantity - order.quantity)
     order.pair.begin_command()
     old = (order.price, order.shown_total, order.shown)
-    if price != order.price or quantity > order.quantity:
+    if not only_shrinks:
         order.maker_fee, order.taker_fee = order.pair.maker_fee, order.pair.taker_fee
     matching.shrink(order, order.quantity - quantity)
     if not keeps_place:
@@ -339,24 +328,24 @@ def amend_order(state: State, id: int | str, price: int | None, quantity: int | 
     matching.start_stops(state, order.pair)
 
 
-def _check_amend(state: State, old: Order, new: Order, keeps_place: bool) -> None:
+def _check_amend(state: State, old: Order, new: Order, only_shrinks: bool) -> None:
     pair = old.pair
     _check_halts(state, old)
     require(not state.is_busy(pair), "pair_busy")
     require(new.open > 0, "quantity_below_filled")
     require(new.quantity <= max(old.quantity * (new.price == old.price), pair.max_quantity), "quantity_above_limit")
     require(not old.display or new.quantity <= 100 * old.display, "invalid_display")
-    if not keeps_place:
+    if not only_shrinks:
         require(pair.in_band(new.price), "price_out_of_band")
         require(pair.in_collar(new.price), "price_outside_collar")
     _check_least(new, new.price)
-    if not keeps_place:
+    if not only_shrinks:
         _check_value(new, _first_price(state, new))
     _check_rate(state, old.trader)
-    if not keeps_place and state.size() >= state.room - state.room // 4 and not state.has_own_order_limit(old.trader):
+    if not only_shrinks and state.size() >= state.room - state.room // 4 and not state.has_own_order_limit(old.trader):
         own = [each.size for each in state.orders_of(old.trader)]
         require(len(own) == 1 or uses_little(sum(own), state.room), "share_of_book_full")
-    require(keeps_place or state.level_has_room(new), "level_full")
+    require(only_shrinks or state.level_has_room(new), "level_full")
     require(not state.has_accounts or new.need - old.need <= state.free(old.trader, old.gives), "insufficient_funds")
     _check_liquidity(state, new)
 
