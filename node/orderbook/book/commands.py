@@ -145,15 +145,19 @@ class CancelOrder:
 
 @dataclass(frozen=True, slots=True)
 class AmendOrder:
-    """Change the price or the total quantity (filled plus open) of an order. None leaves a value unchanged."""
+    """Change the price or the total quantity (filled plus open) of an order. None leaves a value unchanged.
+
+    With ``only_reduce``, the amend is rejected unless the quantity decreases and the price stays.
+    """
 
     id: int | str
     price: int | None = None
     quantity: int | None = None
     trader: str = ""
+    only_reduce: bool = False
 
     def encoded(self) -> Row:
-        return (c.AMEND, self.id, *_trimmed((self.price, self.quantity, self.trader or None)))
+        return (c.AMEND, self.id, *_trimmed((self.price, self.quantity, self.trader or None, self.only_reduce or None)))
 
 
 @dataclass(frozen=True, slots=True)

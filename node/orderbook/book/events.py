@@ -51,7 +51,8 @@ _RULES = {
     RejectReason.INVALID_FUNDS: "they must be above 0, in a market order without fok or the self-trade mode decrement",
     RejectReason.INVALID_TRIGGER: "a stop has one of trigger_price, trailing_ticks and trailing_bps, and is neither "
     "fok nor post-only; take_profit requires a stop, and activation_price a trailing stop",
-    RejectReason.NOT_AMENDABLE: "waiting stops and linked orders can only be cancelled completely",
+    RejectReason.NOT_AMENDABLE: "waiting stops and linked orders can only be cancelled completely; with "
+    "only_reduce, the quantity must decrease and the price must stay",
     RejectReason.NO_ACCOUNTS: "this group was created with accounts = none",
     RejectReason.INVALID_REFERENCE: "a reference has 1 to 128 ASCII characters from space to ~",
     RejectReason.INVALID_TIME: "time_ms is in milliseconds since 1970, and at most a day after log time",

@@ -197,7 +197,7 @@ def check_liquidity(book: Book, order: LiveOrder, price: i64, wanted: i64) -> i6
     return c.WOULD_CROSS if reason == c.OK else c.OK
 
 
-def check_amend(book: Book, order: LiveOrder, price: i64, quantity: i64) -> i64:
+def check_amend(book: Book, order: LiveOrder, price: i64, quantity: i64, only_reduce: bool) -> i64:
     """Check a new price and total quantity."""
     pair = order.side.pair
     if not order.is_amendable():
@@ -206,6 +206,8 @@ def check_amend(book: Book, order: LiveOrder, price: i64, quantity: i64) -> i64:
         return c.INVALID_PRICE
     if quantity < 1:
         return c.INVALID_QUANTITY
+    if only_reduce and (price != order.limit_price() or quantity >= order.quantity):
+        return c.NOT_AMENDABLE
     reason = _check_halts(book, order)
     if reason != c.OK:
         return reason

@@ -15,7 +15,7 @@ from orderbook.book import command_fields as at
 from orderbook.book import constants as c
 from orderbook.book.accounts import update_hold
 from orderbook.book.administration import administer, is_pair_name
-from orderbook.book.command_reader import ABSENT, IS_COMPILED, CommandReader, Name
+from orderbook.book.command_reader import ABSENT, IS_COMPILED, NO, YES, CommandReader, Name
 from orderbook.book.endings import cancel_order, cancel_quantity, expire_due, unless_leaving
 from orderbook.book.execution import accept, continue_busy_pairs, execute, start_stops
 from orderbook.book.finished import end_reservations
@@ -257,7 +257,8 @@ def _owns(book: Book, order: LiveOrder, trader: Name | None) -> bool:
 
 def amend(book: Book, command: CommandReader) -> i64:
     """Change the price or the total quantity. A new price or a larger displayed quantity loses the priority."""
-    if not command.ends_between(at.ID, at.AMEND_TRADER):
+    only_reduce = command.field_or(at.AMEND_ONLY_REDUCE, NO)
+    if not command.ends_between(at.ID, at.AMEND_ONLY_REDUCE) or only_reduce not in (NO, YES):
         return c.MALFORMED
     name = command.name(at.AMEND_TRADER)
     reason = _may_trade(book, name, command.field(at.AMEND_TRADER))
@@ -270,7 +271,7 @@ def amend(book: Book, command: CommandReader) -> i64:
         return c.UNKNOWN_ORDER
     price = command.field_or(at.AMEND_PRICE, order.limit_price())
     quantity = command.field_or(at.AMEND_QUANTITY, order.quantity)
-    reason = check_amend(book, order, price, quantity)
+    reason = check_amend(book, order, price, quantity, only_reduce == YES)
     if reason == c.OK:
         _change(book, order, price, quantity)
     return reason

@@ -89,6 +89,7 @@ def amend(
     client_id: ClientId = None,
     price: Annotated[str | None, typer.Option(help="New limit price.")] = None,
     quantity: Annotated[str | None, typer.Option(help="New total quantity, including what is already filled.")] = None,
+    only_reduce: Annotated[bool, typer.Option("--only-reduce", help="Reject all but a smaller quantity.")] = False,
     trader: Annotated[str | None, typer.Option(metavar="NAME", help="Owner of the order; checked if given.")] = None,
     pair: Annotated[
         str | None,
@@ -121,7 +122,13 @@ def amend(
         if key is not None and pair is None:
             await _require_known(client, order, trader)
         result = await client.amend(
-            order, price=price, quantity=quantity, pair=pair, trader=trader or "", key=key or new_key()
+            order,
+            price=price,
+            quantity=quantity,
+            only_reduce=only_reduce,
+            pair=pair,
+            trader=trader or "",
+            key=key or new_key(),
         )
         return result, pairs
 

@@ -231,6 +231,7 @@ class AsyncTrading(AsyncTransfers):
         *,
         price: Amount | None = None,
         quantity: Amount | None = None,
+        only_reduce: bool = False,
         pair: str | None = None,
         trader: str = "",
         key: str | None = None,
@@ -247,7 +248,7 @@ class AsyncTrading(AsyncTransfers):
         async def command() -> Command:
             found = await self._pair_of(id, trader, pair)
             changes = _count(found.tick, price, "price"), _count(found.lot, quantity, "quantity")
-            return AmendOrder(id, *changes, trader or self._trader)
+            return AmendOrder(id, *changes, trader or self._trader, only_reduce)
 
         return await self._run(command, key)
 

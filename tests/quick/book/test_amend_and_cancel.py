@@ -2,7 +2,7 @@
 
 import pytest
 
-from orderbook.book import CancelAll
+from orderbook.book import AmendOrder, CancelAll
 from support.book.market import PAIR, Market, fills
 
 
@@ -28,6 +28,14 @@ def test_an_amend_without_changes_keeps_priority() -> None:
     market = queue(10, 10)
     assert market.amend(1, price=300, quantity=10) == ["amended 1 10@300 rests 10, keeps its place"]
     assert market.amend(1) == ["amended 1 10@300 rests 10, keeps its place"]
+    assert next_fill(market) == "fill 1x99 1@300"
+
+
+def test_an_amend_that_may_only_reduce_cannot_undo_a_later_one() -> None:
+    market = queue(10, 10)
+    assert market.do(AmendOrder(1, 300, 5, only_reduce=True)) == ["amended 1 5@300 rests 5, keeps its place"]
+    for price, quantity in ((None, 8), (None, 5), (299, 4)):
+        assert "not_amendable" in market.do(AmendOrder(1, price, quantity, only_reduce=True))[0]
     assert next_fill(market) == "fill 1x99 1@300"
 
 

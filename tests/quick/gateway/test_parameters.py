@@ -21,13 +21,16 @@ from orderbook.addons.binance.streams import Streams
 from orderbook.addons.binance.time_units import in_microseconds
 from orderbook.addons.binance.venue import PATIENCE_SECONDS
 from orderbook.addons.binance.websocket_api import ApiConnection
+from orderbook.book import Command, CommandResult, FindOrder
 from orderbook.book.constants import RESERVED_MS
 from orderbook.protocol.candles import DAY, HOUR
 from raftgroup.sessions.errors import Unavailable
-from support.gateway.spot_client import key_entry, key_of, signature
+from support.book.market import Market
+from support.gateway.spot_client import check, key_entry, key_of, signature
 from support.gateway.symbols import SYMBOLS
 
 NOW = 20_000 * DAY + HOUR
+FORMS = ("ACK", "RESULT", "FULL")
 ORDER = "symbol=ETHUSDC&side=BUY&type=LIMIT&timeInForce=GTC&quantity=1&price=100"
 
 
@@ -43,6 +46,17 @@ class Api:
         self.dispatcher = Dispatcher(self.venue, market, 1000, 100, CollectorRegistry())
         self.dispatcher.keys = Keys.parse(key_entry("alice"))
         self.http = TestClient(TestServer(rest.application(self.dispatcher)))
+
+    def use_book(self) -> Market:
+        """Let a book without accounts execute the commands and answer the queries."""
+        market = Market()
+
+        async def execute(command: Command, key: str) -> CommandResult[int]:
+            market.do(command)
+            return CommandResult(market.events)
+
+        self.venue.client.return_value = Mock(execute=execute, query=AsyncMock(side_effect=market.machine.query))
+        return market
 
     async def __call__(self, route: str, query: str = "", form: str = "", **headers: str) -> Any:
         method, path = route.split()
@@ -130,6 +144,29 @@ async def test_headers_are_followed_or_rejected(api: Api) -> None:
     assert api.headers["X-MBX-USED-WEIGHT"] == api.headers["X-MBX-USED-WEIGHT-1M"] == "1"
     assert (await api("GET time", TIME_UNIT="SECOND"))["code"] == -1194
     assert "X-MBX-SBE" in (await api("GET time", SBE="3:1"))["msg"]
+
+
+async def test_an_order_has_the_requested_form_and_is_counted(api: Api) -> None:
+    api.use_book()
+    ack, result, full = [await api("POST order", signed(f"{ORDER}&newOrderRespType={form}")) for form in FORMS]
+    assert list(ack) == ["symbol", "orderId", "orderListId", "clientOrderId", "transactTime"]
+    assert full.keys() - result.keys() == {"fills"}
+    assert [limit["count"] for limit in await api("GET rateLimit/order", signed("recvWindow=1"))] == [3]
+
+
+async def test_an_amend_only_reduces_also_if_another_one_overtakes_it(api: Api) -> None:
+    market = api.use_book()
+    id = (await api("POST order", signed(f"{ORDER}&newClientOrderId=mine")))["orderId"]
+
+    async def amend(terms: str) -> Any:
+        return await api("PUT order/amend/keepPriority", signed(f"symbol=ETHUSDC&orderId={id}&{terms}"))
+
+    check((await amend("newQty=0.8&newClientOrderId=mine"))["amendedOrder"], qty="0.800", origClientOrderId="mine")
+    for terms in ("newQty=0.8", "newQty=0.9", "newQty=0.7&newClientOrderId=other"):
+        check(await amend(terms), code=-2038)
+    api.venue.client().query = AsyncMock(return_value=await api.venue.client().query(FindOrder(id, "alice")))
+    market.amend(id, quantity=500)
+    check(await amend("newQty=0.7"), code=-2038)
 
 
 async def test_times_can_be_given_in_microseconds(api: Api) -> None:

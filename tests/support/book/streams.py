@@ -280,7 +280,8 @@ class Stream:
 
     def _amend(self) -> Command:
         id, trader = self._target()
-        return book.AmendOrder(id, self._pick(None, self._price()), self._pick(None, self._quantity()), trader)
+        price, quantity = self._pick(None, self._price()), self._pick(None, self._quantity())
+        return book.AmendOrder(id, price, quantity, trader, only_reduce=self._pick(False, False, False, True))
 
     def _cancel_all(self) -> Command:
         return book.CancelAll(self._trader(), self._pick(None, self._pair()))

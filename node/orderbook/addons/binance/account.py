@@ -92,6 +92,8 @@ async def status(call: Call) -> Document:
         "canTrade": "trade" in call.key.rights,
         "canWithdraw": False,
         "canDeposit": False,
+        "brokered": False,
+        "preventSor": True,
         "updateTime": call.venue.runtime.wall_ms(),
         "accountType": "SPOT",
         "balances": [{"asset": asset, "free": free, "locked": held} for asset, (free, held) in balances.items()],
@@ -108,6 +110,15 @@ async def commission(call: Call) -> Document:
         "taxCommission": _NO_RATES,
         "discount": {"enabledForAccount": False, "enabledForSymbol": False, "discountAsset": None, "discount": "0"},
     }
+
+
+async def order_count(call: Call) -> list[Document]:
+    _, limit = call.rate_limits
+    return [limit.document | {"count": limit.used(f"trader {call.key.trader}", call.venue.runtime.wall_ms())}]
+
+
+async def filters(call: Call) -> Document:
+    return {"exchangeFilters": [], "symbolFilters": call.symbol().document()["filters"], "assetFilters": []}
 
 
 async def trade_fees(call: Call) -> list[Document]:

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from orderbook.addons.binance.keys import ApiKey
 from orderbook.addons.binance.market import Market
 from orderbook.addons.binance.parameters import Parameters
+from orderbook.addons.binance.rate_limits import RateLimit
 from orderbook.addons.binance.symbols import Symbol
 from orderbook.addons.binance.venue import Venue
 from orderbook.book import Command, CommandResult
@@ -26,7 +27,7 @@ class Call(NamedTuple):
     caller: ApiKey | None
     venue: Venue
     market: Market
-    rate_limits: list[Document]
+    rate_limits: tuple[RateLimit, RateLimit]  # of the weight, and of orders
     default_id: str
 
     @property

@@ -10,7 +10,7 @@ from typing import Any, Literal, NamedTuple
 from aiohttp import web
 from prometheus_client import CollectorRegistry, Counter, Histogram
 
-from orderbook.addons.binance import account, market_data, trading
+from orderbook.addons.binance import account, amends, market_data, reports, trading
 from orderbook.addons.binance.calls import Call
 from orderbook.addons.binance.errors import Code, SpotError, translate
 from orderbook.addons.binance.keys import ApiKey, Keys, check_timestamp
@@ -61,6 +61,7 @@ ENDPOINTS = (
     Endpoint("POST /api/v3/order/test", "order.test", trading.check, 1, "trade"),
     Endpoint("POST /api/v3/order/cancelReplace", "order.cancelReplace", trading.cancel_replace, 1, "trade", 1),
     Endpoint("POST /api/v3/orderList/oco", "orderList.place.oco", trading.place_list, 1, "trade", 2),
+    Endpoint("PUT /api/v3/order/amend/keepPriority", "order.amend.keepPriority", amends.amend, 4, "trade"),
     Endpoint("DELETE /api/v3/order", "order.cancel", trading.cancel, 1, "trade"),
     Endpoint("DELETE /api/v3/orderList", "orderList.cancel", trading.cancel_list, 1, "trade"),
     Endpoint("DELETE /api/v3/openOrders", "openOrders.cancelAll", trading.cancel_all, 1, "trade"),
@@ -73,6 +74,8 @@ ENDPOINTS = (
     Endpoint("GET /api/v3/account", "account.status", account.status, 20, "read"),
     Endpoint("GET /api/v3/account/commission", "account.commission", account.commission, 20, "read"),
     Endpoint("GET /sapi/v1/asset/assetDetail", "", account.asset_details, 1, "read"),
+    Endpoint("GET /api/v3/rateLimit/order", "account.rateLimits.orders", account.order_count, 40, "read"),
+    Endpoint("GET /api/v3/myFilters", "myFilters", account.filters, 40, "read"),
     Endpoint("GET /sapi/v1/asset/tradeFee", "", account.trade_fees, 1, "read"),
     Endpoint("POST /api/v3/userDataStream", "userDataStream.start", account.listen_key, 2, "key"),
     Endpoint("PUT /api/v3/userDataStream", "userDataStream.ping", account.check_listen_key, 2, "key"),
@@ -146,7 +149,7 @@ class Dispatcher:
         return error
 
     async def _handle(self, endpoint: Endpoint, parameters: Parameters, key: ApiKey | None, default_id: str) -> Any:
-        limits = [self._weight.document, self._orders.document]
+        limits = self._weight, self._orders
         try:
             result = await endpoint.handler(Call(parameters, key, self._venue, self._market, limits, default_id))
         except GroupError as error:
@@ -155,7 +158,7 @@ class Dispatcher:
                 logger.warning("%s failed: %s", endpoint.method or endpoint.route, error)
             raise translated from error
         parameters.reject_unread()  # for a query; ``Call.execute`` does it before a command
-        return result
+        return reports.in_form(result, parameters.text("newOrderRespType", "FULL")) if endpoint.orders else result
 
     def _authenticate(self, endpoint: Endpoint, request: Request, now_ms: int) -> tuple[ApiKey | None, str]:
         """Return the caller and ``Call.default_id``. A signature and a timestamp are checked even if not required."""

@@ -64,6 +64,7 @@ class Code(IntEnum):
     REPLACE_FAILED = -2022
     ORDER_ARCHIVED = -2026
     UNKNOWN_SUBSCRIPTION = -2036
+    AMEND_REJECTED = -2038
 
 
 # Clients search a message for Binance's wording, so it comes before the details.

@@ -44,7 +44,7 @@ async def exchange_info(call: Call) -> Document:
     return {
         "timezone": "UTC",
         "serverTime": call.venue.runtime.wall_ms(),
-        "rateLimits": call.rate_limits,
+        "rateLimits": [limit.document for limit in call.rate_limits],
         "exchangeFilters": [],
         "symbols": [symbol.document() | hidden for symbol in symbols],
     }

@@ -47,6 +47,7 @@ _SHORT_NAMES = {
     "V": "selfTradePreventionMode",
     "d": "trailingDelta",
 }
+_ACKNOWLEDGEMENT = ("symbol", "orderId", "orderListId", "clientOrderId", "transactTime")
 _REPORTED = {field.name for field in fields(OrderState)} & {field.name for field in fields(Report)}
 
 
@@ -140,6 +141,17 @@ def placed_document(symbol: Symbol, reports: Sequence[Report[int]]) -> Document:
     return changed_document(symbol, order_of(reports[-1])) | {"fills": fills}
 
 
+def in_form(answer: Document, form: str) -> Document:
+    """Apply ``newOrderRespType`` to the answer to an order, a list or a cancel-replace."""
+    if form == "FULL":
+        return answer
+    if "newOrderResponse" in answer:
+        return answer | {"newOrderResponse": in_form(answer["newOrderResponse"], form)}
+    if "orderReports" in answer:
+        return answer | {"orderReports": [in_form(order, form) for order in answer["orderReports"]]}
+    return {name: answer[name] for name in (_ACKNOWLEDGEMENT if form == "ACK" else answer) if name != "fills"}
+
+
 def list_document(symbol: Symbol, orders: Iterable[OrderState[int]]) -> Document:
     """Return the state of two linked orders."""
     stop, limit = sorted(orders, key=lambda order: not order.trigger_price)
@@ -169,7 +181,8 @@ def execution_report(symbol: Symbol, report: Report[int]) -> Document:
         "e": "executionReport",
         "E": report.time_ms,
         **{short: order[name] for short, name in _SHORT_NAMES.items() if name in order},
-        "C": order["clientOrderId"] if execution == "CANCELED" else "",
+        "C": order["clientOrderId"] if execution in ("CANCELED", "REPLACED") else "",
+        **({"W": order["workingTime"]} if order["isWorking"] else {}),
         "x": execution,
         "r": "NONE",
         "l": symbol.lot.text(report.last_quantity),

@@ -134,7 +134,7 @@ def _new_order(call: Call, symbol: Symbol) -> Order:
 
 
 def _end_of_parameters(call: Call) -> None:
-    call.parameters.choice("newOrderRespType", ("ACK", "RESULT", "FULL"), "FULL")  # FULL contains the other two
+    call.parameters.choice("newOrderRespType", ("ACK", "RESULT", "FULL"), "FULL")  # the dispatcher applies it
     call.parameters.reject_unread()
 
 

@@ -169,6 +169,7 @@ class Amendment(f.Document):
     price: f.Price | None = None
     quantity: f.Quantity | None = None
     trader: f.Name | None = None
+    only_reduce: bool = False
 
     @model_validator(mode="after")
     def _changes(self) -> Self:
@@ -177,7 +178,7 @@ class Amendment(f.Document):
         return self
 
     def command(self, id: int | str) -> AmendOrder:
-        return AmendOrder(id, self.price, self.quantity, self.trader or "")
+        return AmendOrder(id, self.price, self.quantity, self.trader or "", self.only_reduce)
 
 
 class OrderPath(f.Parameters):

@@ -303,7 +303,9 @@ def cancel_order(state: State, id: int | str, quantity: int | None, trader: str)
     matching.cancel_part(state, order, quantity, "requested")
 
 
-def amend_order(state: State, id: int | str, price: int | None, quantity: int | None, trader: str) -> None:
+def amend_order(
+    state: State, id: int | str, price: int | None, quantity: int | None, trader: str, only_reduce: bool
+) -> None:
     order = _own_order(state, id, trader)
     require(order.phase != "waiting" and not order.partner, "not_amendable")
     require(within((order.price or 0) if price is None else price), "invalid_price")
@@ -311,6 +313,7 @@ def amend_order(state: State, id: int | str, price: int | None, quantity: int | 
     price, quantity = price or order.price, quantity or order.quantity
     only_shrinks = price == order.price and quantity <= order.quantity
     keeps_place = only_shrinks or (price == order.price and order.display is not None)
+    require(not only_reduce or (price == order.price and quantity < order.quantity), "not_amendable")
     new = replace(order, price=price, limit=price, quantity=quantity, open=quantity - order.filled)
     _check_amend(state, order, new, only_shrinks)
     _count_command(state, order, quantity - order.quantity)

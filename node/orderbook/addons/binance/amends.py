@@ -1,0 +1,49 @@
+"""The handler that reduces an order, which keeps its priority."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+from orderbook.addons.binance import account, reports
+from orderbook.addons.binance.calls import Call
+from orderbook.addons.binance.errors import UNKNOWN_ORDER, Code, SpotError, translate
+from orderbook.book import AmendOrder
+from orderbook.client.backend import Document
+from orderbook.client.errors import CommandRejected
+
+_RENAMED = {
+    "qty": "origQty",
+    "quoteOrderQty": "origQuoteOrderQty",
+    "cumulativeQuoteQty": "cummulativeQuoteQty",
+    "origClientOrderId": "clientOrderId",
+}
+
+
+async def amend(call: Call) -> Document:
+    """The group compares the quantities again, so an amend that arrives late cannot undo a later one."""
+    symbol, id = call.symbol(), account.order_id(call.parameters, "orderId", "origClientOrderId")
+    quantity, new_id = symbol.read_quantity(call.parameters, "newQty"), call.parameters.client_id("newClientOrderId")
+    order = await account.read_order(call, id)
+    if order is None or order.pair != symbol.pair or not reports.is_open(order):
+        raise SpotError(Code.AMEND_REJECTED, UNKNOWN_ORDER)
+    if new_id not in (None, reports.client_id_of(order)):
+        raise SpotError(Code.AMEND_REJECTED, "an order keeps its client order id; leave out newClientOrderId")
+    if quantity == order.quantity:
+        raise SpotError(Code.AMEND_REJECTED, "The requested action would change no state; rejecting")
+    if quantity > order.quantity:
+        raise SpotError(Code.AMEND_REJECTED, "Order amend (quantity increase) is not supported.")
+    try:
+        result: Any = await call.execute(AmendOrder(order.id, None, quantity, order.trader, only_reduce=True))
+    except CommandRejected as error:
+        failure = translate(error)
+        if failure.code in (Code.ORDER_REJECTED, Code.CANCEL_REJECTED):
+            failure.code = Code.AMEND_REJECTED
+        raise failure from error
+    # An order without a client order id and without fills has no reports.
+    after = reports.orders_in(result.events).get(order.id) or replace(
+        order, quantity=quantity, updated_ms=call.venue.runtime.wall_ms()
+    )
+    document = reports.order_document(symbol, after)
+    document |= {name: document[other] for name, other in _RENAMED.items()}
+    return {"transactTime": after.updated_ms, "executionId": result.events[-1].sequence[0], "amendedOrder": document}
