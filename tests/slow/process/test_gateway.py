@@ -308,6 +308,8 @@ async def test_no_parameter_causes_a_server_error(spot: Spot) -> None:
                 answer = await spot.alice(route, **dict.fromkeys(names.split(), value), interval="1M")
                 assert spot.alice.status < 500, (route, names, value, answer)
     check(await spot.alice("GET margin"), code=-1020)
+    async with spot.http.get(f"{spot.gateway.server.url}/ws", headers={"X-MBX-TIME-UNIT": "microsecond"}) as response:
+        check(await response.json(), code=-1104)
     for path in ("/ws", "/ws-api/v3"):
         socket = await spot.socket(path)
         for text in ("{", "[" * 20_000, '{"method": "x"}', '{"method": "depth", "params": {"symbol": "\\ud800"}}'):
@@ -345,12 +347,14 @@ async def test_a_listen_key_works_at_every_gateway(spot: Spot) -> None:
     await spot.alice.limit("BUY", 2, 100, newClientOrderId="mine")
     await spot.alice.limit("BUY", 2, 100, newClientOrderId="mine")  # has no report
     await spot.bob.limit("SELL", 0.5, 100)
+    await spot.alice("PUT order/amend/keepPriority", origClientOrderId="mine", newQty=1.5)
     await spot.alice("DELETE order", origClientOrderId="mine")
     await spot.admin.request_withdrawal(spot.traders["alice"], "USD", 50 * 10**8)
 
-    new, trade, end = [await first(stream, e="executionReport") for _ in range(3)]
+    new, trade, amended, end = [await first(stream, e="executionReport") for _ in range(4)]
     check(new, x="NEW", X="NEW", c="mine", q="2.0", t=-1, w=True)
     check(trade, x="TRADE", X="PARTIALLY_FILLED", l="0.5", L="100.00", n="0.00050000", N=spot.base, m=True, t=1)
+    check(amended, x="REPLACED", X="PARTIALLY_FILLED", C="mine", q="1.5", W=new["O"])
     check(end, x="CANCELED", X="CANCELED", C="mine", z="0.5", Z="50.00000000", w=False)
     check(await first(stream, e="balanceUpdate"), a="USD", d="-50.00000000")
     while {"a": "USD", "f": "9900.00000000", "l": "50.00000000"} not in (await first(stream))["B"]:

@@ -34,12 +34,18 @@ async def _serve(dispatcher: Dispatcher, endpoint: Endpoint, request: web.Reques
     if not (query + form).isascii():
         raise SpotError(Code.MALFORMED_PARAMETER, "characters outside of ASCII must be percent-encoded")
     payload = (_unsigned(query) + _unsigned(form)).encode()
-    named = ((name.upper(), value) for name, value in request.headers.items())
-    headers = Parameters(unique(header for header in named if header[0].startswith("X-MBX-")))
-    key_name, is_micro = headers.text(KEY_HEADER, "") or None, wants_microseconds(headers, UNIT_HEADER)
+    key_name, headers = read_headers(request)
+    is_micro = wants_microseconds(headers, UNIT_HEADER)
     headers.reject_unread()
     answer = await dispatcher.answer(endpoint, Request(request, Parameters.parse(query, form), key_name, [payload]))
     return _response(answer, is_micro=is_micro)
+
+
+def read_headers(request: web.Request) -> tuple[str | None, Parameters]:
+    """Return the API key, which clients send with every request, and the other headers of the spot API."""
+    named = ((name.upper(), value) for name, value in request.headers.items())
+    headers = Parameters(unique(header for header in named if header[0].startswith("X-MBX-")))
+    return headers.text(KEY_HEADER, "") or None, headers
 
 
 async def _form(request: web.Request) -> str:
@@ -62,7 +68,7 @@ def _response(answer: Answer, *, is_micro: bool = False) -> web.StreamResponse:
     if isinstance(body, SpotError):
         if body.retry_ms:
             headers[hdrs.RETRY_AFTER] = str(math.ceil(body.retry_ms / 1000))
-        body, status = body.document(), body.status
+        status, body = body.status, body.document()
     return JsonResponse(encode(in_microseconds(body) if is_micro else body), status, headers)
 
 

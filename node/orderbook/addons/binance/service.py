@@ -139,6 +139,7 @@ class Gateway:
 
     async def _serve_socket(self, request: web.Request) -> web.StreamResponse:
         self._dispatcher.charge(request)
+        rest.read_headers(request)[1].reject_unread()  # a WebSocket has its options in the URL
         socket = ClientSocket(request, self._queued)
         self._sockets.add(socket)
         try:
