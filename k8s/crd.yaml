@@ -648,6 +648,14 @@ spec:
                     default: 1
                     maximum: 64
                     minimum: 1
+                  retentionDays:
+                    description: Number of days after which trades and finished orders are deleted; 0 keeps them. Transfers,
+                      candles and the daily totals of each trader are never deleted.
+                    type: integer
+                    format: int32
+                    default: 0
+                    maximum: 36500
+                    minimum: 0
                   skipArchives:
                     description: URLs of archives that are gone for good. The history records a gap instead of waiting for
                       them.

@@ -66,6 +66,7 @@ spec:
     databaseSecret: postgres-app  # Secret with a postgresql:// URL in uri; it needs the label orderbook.dev/mountable=true
     size: 4Gi                     # default; only for SQLite
     replicas: 2                   # default 1; more need PostgreSQL
+    retentionDays: 90             # default 0: trades and finished orders are never deleted
     skipArchives: [s3://lost/eth] # default: none; archives that are gone, for which the history records a gap
     resources: {requests: {cpu: 100m, memory: 256Mi}}   # default
 

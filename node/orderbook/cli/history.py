@@ -13,6 +13,7 @@ import uvloop
 
 from orderbook.cli.connection import DEFAULT_NODES, EXIT_REJECTED, Nodes, parse_nodes, used_credentials
 from orderbook.protocol import patterns
+from orderbook.protocol.candles import DAY
 from orderbook.server.credentials import CredentialError, CredentialFiles
 from raftgroup.archive.bucket import Bucket
 
@@ -37,6 +38,12 @@ SkipArchive = Annotated[
         envvar="ORDERBOOK_SKIP_ARCHIVE", metavar="URL", help="Accept a gap instead of waiting for this archive."
     ),
 ]
+RetentionDays = Annotated[
+    int,
+    typer.Option(
+        envvar="ORDERBOOK_RETENTION_DAYS", min=0, max=36_500, help="Delete older trades and finished orders; 0: never."
+    ),
+]
 
 
 def history(
@@ -44,6 +51,7 @@ def history(
     key_file: KeyFile = None,
     archive_credentials: ArchiveCredentials = None,
     skip_archive: SkipArchive = None,
+    retention_days: RetentionDays = 0,
     host: Annotated[str, typer.Option(help="Address to listen on; * for all.")] = "127.0.0.1",
     port: Annotated[int, typer.Option(help="Port for the queries of nodes.", min=0, max=65535)] = 7480,
     probe_port: Annotated[int, typer.Option(help="Port for probes and metrics.", min=0, max=65535)] = 9465,
@@ -75,7 +83,8 @@ def history(
     stores = [partial(_bucket, directory) for directory in archive_credentials or (None,)]
     archives = Archives(stores, [_archive_url(url) for url in skip_archive or ()])
     try:
-        setup = HistorySetup(nodes, used_credentials(), Database(database), archives, key, tls, host, port, probe_port)
+        parts = nodes, used_credentials(), Database(database), archives, key, tls
+        setup = HistorySetup(*parts, host, port, probe_port, retention_days * DAY)
         succeeded = uvloop.run(run(setup))
     except (CredentialError, DatabaseError) as error:
         raise typer.BadParameter(str(error)) from error

@@ -134,6 +134,8 @@ async def _from_history(client: AsyncClient, query: Document) -> Document | None
         cursor = {"since": joined(found[-1]["sequence"])} if is_forwards else {"before": joined(found[0]["sequence"])}
     if page["gaps"]:
         typer.echo("Warning: the history has gaps; GET /v1/history lists them", err=True)
+    if page["kept_from_ms"] and not (is_forwards or page["more"]):
+        typer.echo("Warning: the retention of the history has deleted older fills", err=True)
     return {"index": page["index"], "fills": found, "more": page["more"], "gap": page["gaps"] > 0}
 
 

@@ -151,6 +151,7 @@ class Candle(Generic[Number]):
     """The trades from ``start_ms`` through ``end_ms``. Without trades, all four prices are the last one before.
 
     ``value`` is in the quote asset. The fields that begin with ``taker_bid`` count the trades that a buyer started.
+    ``complete`` is False if a gap of the history may hide trades or the last price.
     """
 
     start_ms: int
@@ -164,6 +165,7 @@ class Candle(Generic[Number]):
     taker_bid_quantity: Number
     taker_bid_value: Number
     trades: int
+    complete: bool = True
 
     @staticmethod
     def of(pair: Pair, period: Mapping[str, Any]) -> Candle[Decimal]:
@@ -175,4 +177,5 @@ class Candle(Generic[Number]):
             **{name: pair.lot.times(period[name]) for name in ("quantity", "taker_bid_quantity")},
             **{name: pair.value(period[name]) for name in ("value", "taker_bid_value")},
             trades=period["trades"],
+            complete=period.get("complete", True),  # an Exchange has no gaps
         )

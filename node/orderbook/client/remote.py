@@ -130,15 +130,20 @@ class Remote:
 
     async def history(self, table: str, parameters: Mapping[str, Any], limit: int | None) -> list[Document]:
         """Read pages: forwards from ``start_ms``, or else backwards from the end."""
-        is_forwards = parameters["start_ms"] is not None
-        query = {**parameters, "consistency": "strong"}
+        query = dict(parameters)
+        if limit is None and query["start_ms"] is None:
+            query["start_ms"] = 0  # fails if retention has deleted some of the rows
+        is_forwards = query["start_ms"] is not None
         rows: list[Document] = []
         while True:
             size = HISTORY_ROWS if limit is None else min(HISTORY_ROWS, limit - len(rows))
-            page = (await self.connection.call("GET", f"/v1/history/{table}", query=query | {"limit": size}))[table]
+            answer = await self.connection.call("GET", f"/v1/history/{table}", query=query | {"limit": size})
+            page = answer[table]
             wanted = [row for row in page if table == "candles" or _is_within(row, parameters)]
             rows = rows + wanted if is_forwards else wanted + rows
             if len(wanted) < size or len(rows) == limit:
+                if answer["gaps"] and table != "candles":
+                    logger.warning("the history has gaps, so %s may be missing; GET /v1/history lists them", table)
                 return rows
             query |= _next_page(table, page, is_forwards)
 

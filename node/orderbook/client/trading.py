@@ -398,6 +398,7 @@ class AsyncTrading(AsyncTransfers):
 
         Both times are inclusive. ``limit`` selects the last rows, or with ``start_ms`` the first ones. Like the three
         methods below, it needs a history (docs/history.md), and otherwise raises ApiRejected with code "no_history".
+        The code is "not_retained" if the period begins before the retention of trades and orders.
         """
         of_trader = {"own": "true", "trader": trader or self._trader or None} if own or trader else {}
         rows = await self._history("fills", await self._known(pair), start_ms, end_ms, limit, of_trader)

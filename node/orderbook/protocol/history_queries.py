@@ -81,13 +81,25 @@ class Transfers(Struct, frozen=True, tag=True):
 Query = Status | Fills | Aggregates | Candles | Statistics | Orders | Transfers
 
 
+class NodePosition(Struct, frozen=True):
+    """A node has applied the log through ``index`` and ``time_ms``. No entry after ``last_event_index`` has events."""
+
+    index: int = 0
+    time_ms: int = 0
+    last_event_index: int = 0
+
+
 class Request(Struct, frozen=True):
-    """The answer must be from the history of ``incarnation``, and include the entry at ``min_index``."""
+    """The answer must be from the history of ``incarnation``, and include the entry at ``min_index``.
+
+    A history that has all events of ``node`` answers for that position. ``client`` is charged for the query.
+    """
 
     query: Query
     incarnation: str
-    now_ms: int
+    node: NodePosition = NodePosition()
     min_index: int = 0
+    client: str = ""
 
 
 def authorization(group_key: str) -> str:

@@ -88,6 +88,7 @@ class ReplicatedState:
     def __init__(self, machine: ByteStateMachine) -> None:
         self.machine = machine
         self.index = 0  # last applied entry
+        self.last_event_index = 0  # no later entry has events; not replicated
         self.now_ms = 0  # log time
         self.elapsed_ms = 0  # elapsed time
         self.machine_version = 1
@@ -210,6 +211,8 @@ class ReplicatedState:
         """Complete the entry after its last proposal."""
         entry = self._entry
         entry.now_ms, entry.events = self.now_ms, concatenated(self._events, self._event_count)
+        if self._event_count:
+            self.last_event_index = entry.log_index
         self._events, self._event_count = [], 0
         self.index = entry.log_index
         self.is_within_entry = False
@@ -512,6 +515,7 @@ class ReplicatedState:
         if version > self.machine.version:
             raise UnknownFormat(f"state machine version {version}; this node supports up to {self.machine.version}")
         self.index, self.now_ms, self.elapsed_ms, self.machine_version = index, now_ms, elapsed_ms, version
+        self.last_event_index = index
         self._use(restored(settings))
         self.marks = dict(marks)
         self.recovery_number = recovery_number

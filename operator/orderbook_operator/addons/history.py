@@ -36,6 +36,8 @@ def workload(group: OrderBookGroup, history: History) -> Workload:
     if stores := {name: {**secret_volume(place.secret), "optional": True} for name, place in places.items() if place}:
         secrets |= stores
         variables["ARCHIVE__CREDENTIALS"] = ":".join(f"{SECRETS}/{name}" for name in stores)
+    if history.retention_days:
+        variables["RETENTION_DAYS"] = str(history.retention_days)
     if history.skip_archives:
         variables["SKIP_ARCHIVE"] = " ".join(history.skip_archives)
     database: dict[str, Any] = {"value": f"{DATA}/history.sqlite"}

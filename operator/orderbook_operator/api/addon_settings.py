@@ -64,6 +64,10 @@ class History(Model):
     replicas: Replicas = 1
     """Number of pods. More than one need PostgreSQL."""
 
+    retention_days: Annotated[int, Field(ge=0, le=36_500)] = 0
+    """Number of days after which trades and finished orders are deleted; 0 keeps them. Transfers, candles and the daily
+    totals of each trader are never deleted."""
+
     skip_archives: Annotated[tuple[ArchiveUrl, ...], Field(max_length=16, json_schema_extra=ATOMIC_LIST)] = ()
     """URLs of archives that are gone for good. The history records a gap instead of waiting for them."""
 

@@ -41,6 +41,9 @@ class Api:
         self.execute = AsyncMock(side_effect=Unavailable("no_leader"))
         self.venue = Mock(runtime=Mock(wall_ms=lambda: NOW, monotonic=lambda: 0), symbols=SYMBOLS)
         self.venue.history = AsyncMock(return_value=[])
+        self.venue.log_time_ms = AsyncMock(return_value=NOW)
+        no_trades = {"start_ms": 0, "time_ms": NOW, "gaps": 0, "statistics": []}
+        self.venue.ask_history = AsyncMock(side_effect=lambda _table, window, _reader: no_trades | window)
         self.venue.client.return_value = AsyncMock(execute=self.execute, query=AsyncMock(return_value=[Mock(id=1)]))
         market = Mock(live_books=AsyncMock(return_value=Mock(best=lambda _symbol: "0000")))
         self.dispatcher = Dispatcher(self.venue, market, 1000, 100, CollectorRegistry())

@@ -48,11 +48,11 @@ def test_depth_updates_continue_a_snapshot_from_any_index() -> None:
             order = (0, price, SYMBOL.pair, Side.BID.code, price, 5)
             fields = (EventKind.EXPIRED, *order, "") if price in prices else (EventKind.ACCEPTED, *order, 5, "", 1, 1)
             prices ^= {price}
-            books.apply([LoggedEvent((index, 0), fields)], SYMBOLS)
+            books.apply([LoggedEvent((index, 0), fields, 1000 + index)], SYMBOLS)
         books.publish_depth(SYMBOLS, index * 20)
         snapshots[index] = dict(SYMBOL.levels((price, 5) for price in prices))
 
-    assert len(updates) > 30
+    assert len(updates) > 30 and all(update["E"] == 1000 + update["u"] for update in updates)
     assert [update["U"] for update in updates] == [1] + [update["u"] + 1 for update in updates[:-1]]
     for update in updates:
         for index in range(max(update["U"] - 1, 1), update["u"]):
@@ -133,7 +133,7 @@ async def test_invalid_messages_count_towards_the_rate_limit() -> None:
     assert codes == [-1135, -1020, -1003] * 2
 
 
-@pytest.mark.parametrize("lost", ["feed", "leader"])
+@pytest.mark.parametrize("lost", ["feed", "leader", "events"])
 async def test_a_gateway_that_is_cut_off_serves_no_old_book(lost: str) -> None:
     clock, sent, closed = asyncio.get_running_loop().time, asyncio.Event(), asyncio.Event()
     feed = MagicMock(live=True, token=ResumeToken(bytes(16), (1, 0)))
@@ -141,6 +141,7 @@ async def test_a_gateway_that_is_cut_off_serves_no_old_book(lost: str) -> None:
     runtime = Mock(monotonic=clock, wall_ms=lambda: int(clock() * 1000))
     venue = AsyncMock(runtime=runtime, symbols=SYMBOLS, patience=0.2)
     venue.client = Mock(return_value=AsyncMock(open_feed=Mock(return_value=feed)))
+    status = venue.client().request.return_value = {"index": 0}
     market = Market(venue)
     dispatcher = Dispatcher(venue, market, 100, 1, CollectorRegistry())
     (ticker,) = (endpoint for endpoint in ENDPOINTS if endpoint.route.endswith("bookTicker"))
@@ -155,12 +156,14 @@ async def test_a_gateway_that_is_cut_off_serves_no_old_book(lost: str) -> None:
 
         feed.live = lost != "feed"
         venue.client().request.side_effect = Unavailable("no_leader") if lost == "leader" else None
+        status["index"] = int(lost == "events")  # another node has an entry that the feed lacks
         await closed.wait()
         sent.clear()
         assert (await dispatcher.answer(ticker, request)).result.status == 503
         assert not sent.is_set()
 
         feed.live, venue.client().request.side_effect, venue.patience = True, None, 30
+        feed.token = ResumeToken(bytes(16), (2, 0))
         assert (await dispatcher.answer(ticker, request)).result[0]["symbol"] == "ETHUSDC"
         for job in jobs:
             job.cancel()

@@ -14,8 +14,10 @@ def test_variables_can_name_several_credentials_and_archives(monkeypatch: pytest
     """The operator writes them in this form."""
     monkeypatch.setenv("ORDERBOOK_ARCHIVE__CREDENTIALS", "/secrets/archive:/secrets/bootstrap")
     monkeypatch.setenv("ORDERBOOK_SKIP_ARCHIVE", "s3://a/b s3://c/d")
+    monkeypatch.setenv("ORDERBOOK_RETENTION_DAYS", "30")
     application = typer.Typer()
     application.command()(history)
     options: dict[str, Any] = typer.main.get_command(application).make_context("history", []).params
     assert [*map(str, options["archive_credentials"])] == ["/secrets/archive", "/secrets/bootstrap"]
     assert [*options["skip_archive"]] == ["s3://a/b", "s3://c/d"]
+    assert options["retention_days"] == 30

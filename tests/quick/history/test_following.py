@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import threading
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, closing
 from pathlib import Path
@@ -13,12 +14,14 @@ from aiohttp.test_utils import TestServer
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from orderbook import AsyncClient
+from orderbook.addons.history import reader
 from orderbook.addons.history.archives import Archives
 from orderbook.addons.history.database import LOST_TRADES, Database
 from orderbook.addons.history.follower import Follower
 from orderbook.addons.history.process import probe_application, query_application
 from orderbook.addons.history.source import Source
 from orderbook.client.credentials import ClientCredentials
+from orderbook.client.errors import ApiRejected
 from orderbook.server.api.application import client_application
 from orderbook.server.api.history import HISTORY_ROUTES
 from orderbook.server.api.history_link import HistoryLink
@@ -71,7 +74,7 @@ class Venue(Members):
         parts = self.runtime, group, self.feeds[name], MINTER.access()
         self.http = await CheckedClient.open(client_application(*parts, archiver=self.archiver, history=link))
         self._stack.push_async_callback(self.http.close)
-        self.api = ApiClient(self.runtime, *self._connection("admin"), patience=SECONDS, attempt_timeout=SECONDS)
+        self.api = ApiClient(self.runtime, *self.connection("admin"), patience=SECONDS, attempt_timeout=SECONDS)
         self.history = HistoryClient(self.api)
 
     async def move(self, bucket: FaultyBucket) -> None:
@@ -92,7 +95,7 @@ class Venue(Members):
         await new.api.call("POST", "/v1/takeover/resume")
         return new
 
-    def _connection(self, role: str) -> tuple[Any, list[str], ClientCredentials]:
+    def connection(self, role: str) -> tuple[Any, list[str], ClientCredentials]:
         client = self.http.client
         return client.session, [str(client.make_url(""))], ClientCredentials(MINTER.token(role, "a"))
 
@@ -104,12 +107,13 @@ class Venue(Members):
         skipped: Sequence[str] = (),
         role: str = "admin",
         key: str = KEY,
+        retention_ms: int = 0,
     ) -> AsyncIterator[Follower]:
-        http, nodes, credentials = self._connection(role)
+        http, nodes, credentials = self.connection(role)
         client = AsyncClient(nodes, credentials=credentials, http=http)
         archives = Archives([store.at for store in stores], skipped)
-        follower = Follower(self.runtime, Source(self.runtime, client, archives), database)
-        async with TestServer(query_application(follower, database, key), port=self._port):
+        follower = Follower(self.runtime, Source(self.runtime, client, archives), database, retention_ms)
+        async with TestServer(query_application(self.runtime, follower, database, key), port=self._port):
             task = self.runtime.spawn(follower.run(), "follow")
             try:
                 yield follower
@@ -244,9 +248,90 @@ async def test_a_client_reads_its_own_writes(
     venue = await alone(tmp_path, stack)
     async with venue.following(database):
         for price in range(1, 6):
-            assert (await venue.history.fills(min_index=await venue.trade(price)))["fills"][-1]["price"] == price
+            answer = await venue.history.fills(consistency="weak", min_index=await venue.trade(price))
+            assert answer["fills"][-1]["price"] == price
         await venue.api.place([order for price in range(6, 600) for order in crossing(price)])
         assert await venue.prices() == list(range(1, 600))
+
+
+async def test_a_history_that_cannot_write_fails_instead_of_showing_a_quiet_market(
+    tmp_path: Path, stack: AsyncExitStack, database: Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    venue, is_writable = await alone(tmp_path, stack), threading.Event()
+    stack.callback(is_writable.set)
+    async with venue.following(database):
+        await venue.history.status(min_index=await venue.trade(30))
+        blocked = asyncio.ensure_future(database.write(lambda _connection: is_writable.wait()))
+        await asyncio.sleep(0)
+        monkeypatch.setattr("orderbook.protocol.history_queries.WAIT_SECONDS", 0)
+        [written] = (await venue.history.fills())["fills"]
+        assert (await venue.history.candles(PAIR, "1s"))["candles"]  # its tick has no events, so it need not be written
+        await venue.trade(28)
+        for query in "statistics?", "fills?", "aggregates?", "orders?", "candles?interval=1s&":
+            await venue.http.call(
+                "GET", f"/v1/history/{query}pair={PAIR}", None, 503, headers=MINTER.header("admin", "a")
+            )
+        weak = await venue.history.candles(PAIR, "1s", consistency="weak")
+        assert (weak["time_ms"], len(weak["candles"])) == (written["time_ms"], 1)
+        is_writable.set()
+        await blocked
+
+
+async def test_candles_close_in_an_idle_group(tmp_path: Path, stack: AsyncExitStack, database: Database) -> None:
+    venue = await alone(tmp_path, stack)
+    async with venue.following(database):
+        index, queries = await venue.trade(30), 0
+        while len((answer := await venue.history.candles(PAIR, "1s"))["candles"]) < 2 or queries < 20:
+            queries += 1
+    state = venue.groups["a"].state
+    assert answer["candles"][0]["end_ms"] < answer["time_ms"] <= state.now_ms
+    assert state.index - index <= 3 * len(answer["candles"])  # most queries share a tick
+
+
+async def test_retention_runs_and_a_client_learns_of_it(
+    tmp_path: Path, stack: AsyncExitStack, database: Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("orderbook.addons.history.writer.DAY", 1)
+    monkeypatch.setattr("orderbook.addons.history.follower.EXPIRY_CHECK_SECONDS", 0)
+    venue = await alone(tmp_path, stack)
+    http, nodes, credentials = venue.connection("admin")
+    async with (
+        venue.following(database, retention_ms=1),
+        AsyncClient(nodes, credentials=credentials, http=http) as client,
+    ):
+        await venue.trade(1)
+        while 1 in await venue.prices():
+            await venue.trade(2)
+        assert [trade.price for trade in await client.trades(PAIR, limit=1)] == [
+            (await client.pair(PAIR)).tick.times(2)
+        ]
+        with pytest.raises(ApiRejected) as raised:
+            await client.trades(PAIR)
+    assert raised.value.code == "not_retained"
+
+
+async def test_the_queries_of_a_stranger_leave_room_for_a_trader(
+    tmp_path: Path, stack: AsyncExitStack, database: Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("orderbook.server.api.history_link.MAX_QUERIES", 12)
+    venue, is_released, answer = await alone(tmp_path, stack), threading.Event(), reader.answer
+    stack.callback(is_released.set)
+
+    def slow_for_the_stranger(connection: Any, request: Any) -> Any:
+        assert request.client != "stranger" or is_released.wait()
+        return answer(connection, request)
+
+    async def status_for(role: str, name: str) -> int:
+        return (await venue.http.client.get("/v1/history/fills", headers=MINTER.header(role, name))).status
+
+    monkeypatch.setattr(reader, "answer", slow_for_the_stranger)
+    async with venue.following(database):
+        await venue.history.status(min_index=await venue.trade(1))
+        flood = [asyncio.ensure_future(status_for("observer", "stranger")) for _ in range(20)]
+        await until(lambda: sum(each.done() for each in flood) >= 14, "the rejections")
+        assert await status_for("trader", "alice") == 200
+        is_released.set()
+        assert set(await asyncio.gather(*flood)) == {200, 429}
 
 
 async def test_the_token_of_a_trader_is_reported(tmp_path: Path, stack: AsyncExitStack, database: Database) -> None:
@@ -376,8 +461,9 @@ async def test_it_follows_a_group_through_the_archives_of_its_predecessors(
 
 @pytest.mark.parametrize("reason", ["damaged", "not_archived"])
 async def test_it_continues_after_a_hole(
-    tmp_path: Path, stack: AsyncExitStack, database: Database, reason: str
+    tmp_path: Path, stack: AsyncExitStack, database: Database, reason: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr("raftgroup.archive.writer.HOLE_INTERVALS", 10**9)  # the regular check must not find it first
     bucket = FaultyBucket()
     venue = await alone(tmp_path, stack, bucket=bucket)
     await venue.archived(await venue.trade(1))

@@ -145,7 +145,7 @@ def test_the_history_can_read_the_archive_of_the_predecessor() -> None:
     restored = {
         "archive": new,
         "bootstrap": {"restore": {**old, "unverified": True}},
-        "history": {"skipArchives": ["s3://a/b", "s3://c/d"]},
+        "history": {"skipArchives": ["s3://a/b", "s3://c/d"], "retentionDays": 30},
     }
     pod = addons.deployment(resources.group(merged(EXCHANGE, restored)), "history", "image")["spec"]["template"]["spec"]
     variables = {one["name"]: one.get("value") for one in pod["containers"][0]["env"]}
@@ -153,6 +153,7 @@ def test_the_history_can_read_the_archive_of_the_predecessor() -> None:
     mounted = {one["mountPath"]: secrets.get(one["name"]) for one in pod["containers"][0]["volumeMounts"]}
     assert [mounted[path] for path in variables["ORDERBOOK_ARCHIVE__CREDENTIALS"].split(":")] == ["new", "old"]
     assert variables["ORDERBOOK_SKIP_ARCHIVE"] == "s3://a/b s3://c/d"
+    assert variables["ORDERBOOK_RETENTION_DAYS"] == "30"
 
 
 def test_the_gateway_can_act_for_traders_but_not_as_an_administrator() -> None:

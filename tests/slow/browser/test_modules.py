@@ -217,6 +217,9 @@ async def test_candles_count_each_fill_once_wherever_the_history_ends(page: Page
     code = "return new m.Candles('1s', ...a).list.map((candle) => Object.values(candle).map(Number))"
     for stored in (None, {"index": 2, "candles": [first]}, {"index": 2, "candles": [first, empty]}):
         assert await run(page, "trades.js", code, [stored, known]) == expected
+    in_gap = {"index": 2, "candles": [first, {**empty, "complete": False}]}
+    blank = "return new m.Candles('1s', ...a).list.map((candle) => Boolean(candle.inGap))"
+    assert await run(page, "trades.js", blank, [in_gap, [known[-1] | {"time_ms": 4000}]]) == [False, True, True, False]
     years_apart = fills((5, 1, 0), (6, 1, 10**11))
     assert await run(page, "trades.js", "return new m.Candles('1s', null, a).list.length", years_apart) <= 10_000
 

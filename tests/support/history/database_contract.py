@@ -11,23 +11,27 @@ from typing import Any
 import pytest
 from sqlalchemy import Connection
 
-from orderbook.addons.history import reader, writer
+from orderbook.addons.history import reader, records, writer
 from orderbook.addons.history.database import POSITION, TABLES, Database, DatabaseError
 from orderbook.addons.history.records import Batch
 from orderbook.book import (
+    Balances,
     CancelOrder,
     Deposit,
     Move,
     Movement,
+    Order,
+    Pairs,
+    PlaceOrder,
     RequestWithdrawal,
     SettleWithdrawal,
     Side,
     VoidWithdrawal,
 )
 from orderbook.protocol import history_queries as queries
-from orderbook.protocol.candles import DAY, INTERVALS
+from orderbook.protocol.candles import DAY, INTERVALS, MINUTE
 from orderbook.protocol.history_queries import Aggregates, Candles, Fills, Orders, Page, Statistics, Transfers
-from support.history.logs import PAIRS, START_MS, Log, check_candles, figures, period_start, random_log
+from support.history.logs import PAIRS, START_MS, TRADERS, Log, check_candles, figures, period_start, random_log
 
 PAIR = PAIRS[0]
 
@@ -45,7 +49,7 @@ async def write(database: Database, *batches: Batch, incarnation: str = "one") -
 
 
 async def ask(database: Database, query: queries.Query, now_ms: int = START_MS) -> dict[str, Any]:
-    return await database.read(reader.answer, queries.Request(query, "one", now_ms))
+    return await database.read(reader.answer, queries.Request(query, "one", queries.NodePosition(0, now_ms)))
 
 
 def content(connection: Connection) -> dict[str, set[tuple[Any, ...]]]:
@@ -221,7 +225,120 @@ async def test_orders_that_were_open_in_a_gap_are_marked(database: Database) -> 
     orders = (await ask(database, Orders(Page(), "alice")))["orders"]
     assert [(order["filled"], order["complete"]) for order in orders] == [(0, False), (5, True)]
     missing = [{"first": 4, "last": 5, "reason": "no_archive"}]
-    assert await ask(database, queries.Status()) == {"index": 6, "gaps": 1, "missing": missing}
+    assert (await ask(database, queries.Status())).items() >= {"index": 6, "gaps": 1, "missing": missing}.items()
+
+
+def trade_each_minute(*prices: int | None) -> Log:
+    """Return a log with an entry for each minute, which has a trade if it has a price."""
+    log = Log()
+    for price in prices:
+        log.context.now_ms += MINUTE
+        sides = Side if price else [Side.BID]
+        log.do(*(PlaceOrder(Order(None, PAIR, side, price or 1, 1, side.value)) for side in sides))
+    return log
+
+
+async def test_candles_end_where_the_history_ends(database: Database) -> None:
+    log = trade_each_minute(30, 28)
+    await write(database, log.batch(1, 2))
+    for last_event_index, index, count in (3, 2, 1), (2, 9, 11):
+        node = queries.NodePosition(9, log.entries[1].time_ms + 10 * MINUTE, last_event_index)
+        answer = await database.read(reader.answer, queries.Request(Candles(Page(), PAIR, "1m"), "one", node))
+        assert (answer["index"], len(answer["candles"])) == (index, count)
+        assert answer["candles"][-1]["start_ms"] <= answer["time_ms"] <= answer["candles"][-1]["end_ms"]
+
+
+async def test_a_gap_is_not_shown_as_a_quiet_market(database: Database) -> None:
+    log = trade_each_minute(30, 29, 28, 27, None, None, 26, None)
+    await write(database, log.batch(1, 3), Batch(4, 5, [], "no_archive"))
+    for batch, known in (log.batch(6, 7), []), (log.batch(8), [(26, 1, None)]):
+        await database.write(writer.append, "one", batch)
+        answer = await ask(database, Statistics(PAIR, DAY))
+        assert answer["start_ms"] == log.entries[5].time_ms + 1000
+        assert [(each["close"], each["trades"], each["previous_close"]) for each in answer["statistics"]] == known
+    for first in range(8):
+        page = Page(start_ms=log.entries[first + 1].time_ms // MINUTE * MINUTE)
+        candles = (await ask(database, Candles(page, PAIR, "1m")))["candles"]
+        assert [each["close"] if each["complete"] else None for each in candles] == [30, *[None] * 5, 26, 26][first:]
+
+
+async def test_rejections_take_no_space(database: Database) -> None:
+    log = Log()
+    order = PlaceOrder(Order(None, PAIR, Side.BID, 1, 1, "mallory", client_order_id="again"))
+    log.do(*[CancelOrder(7)] * 500, order, *[order] * 499)
+    log.do(CancelOrder(7), order)
+    await write(database, log.batch())
+    *_, (index, _, events) = sorted((await database.read(content))["entries"])
+    assert index == 2 and len(events) < 500
+    assert await database.write(writer.count_shared_entries, log.entries[:2]) == 2
+
+
+async def expire(database: Database, days: int, wall_ms: int) -> int:
+    steps = 0
+    while await database.write(writer.expire, days * DAY, wall_ms):
+        steps += 1
+    return steps
+
+
+async def test_retention_keeps_what_statements_and_charts_need(
+    database: Database, log: Log, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(writer, "EXPIRY_BYTES", 10_000)
+    await write(database, log.batch())
+    before, kept_ms = await database.read(content), (log.context.now_ms // DAY - 20) * DAY
+    assert await expire(database, 20, START_MS) == 0
+    assert await expire(database, 20, 2 * START_MS) > 2
+    after, fills = await database.read(content), log.fills()
+    assert all(after[table] == before[table] for table in ("candles", "transfers"))
+    assert min(time_ms for _, time_ms, _ in after["entries"]) >= kept_ms
+    assert after["trades"] == {row for row in before["trades"] if row[4] >= kept_ms} != set()
+    orders = {row: records.Order(*row) for row in before["orders"]}
+    assert after["orders"] == {row for row, one in orders.items() if not one.finished or one.updated_ms >= kept_ms}
+
+    for trader in TRADERS:  # the balance of the quote asset follows from transfers, totals and the remaining trades
+        moved = [
+            (side, pair, value, fee)
+            for name, pair, side, _, _, value, fee, _ in after["daily_totals"]
+            if name == trader
+        ]
+        for trade in map(records.Trade._make, after["trades"]):
+            sides = ("bid", trade.bid_trader, trade.bid_fee), ("ask", trade.ask_trader, trade.ask_fee)
+            moved += [
+                (side, trade.pair, trade.price * trade.quantity, fee) for side, name, fee in sides if name == trader
+            ]
+        units = {view.pair: view.quote_units for view in log.book.query(Pairs())}
+        change = sum(
+            value * units[pair] - fee if side == "ask" else -value * units[pair] for side, pair, value, fee in moved
+        )
+        [balance] = (one for one in log.book.query(Balances(trader)).balances if one.asset == "Q")
+        assert balance.free + balance.held == 10**17 + change
+
+    for trader in None, "bob":
+        own = [
+            fill for fill in fills if fill["pair"] == PAIR and trader in (None, fill["bid_trader"], fill["ask_trader"])
+        ]
+        old = [fill for fill in own if fill["time_ms"] < kept_ms][-1]
+        for page in Page(start_ms=kept_ms - 1), Page(end_ms=0), Page(since=(1, 0)), Page(from_id=old["trade_id"]):
+            with pytest.raises(reader.NotRetained, match=str(kept_ms)):
+                await ask(database, Fills(page, None, PAIR, trader))
+        for page in Page(), Page(start_ms=kept_ms), Page(from_id=old["trade_id"] + 1):
+            answer = await ask(database, Fills(page, None, PAIR, trader))
+            assert (answer["kept_from_ms"], len(answer["fills"])) == (kept_ms, len(own) - own.index(old) - 1)
+
+
+async def test_a_rewind_says_what_retention_has_made_unknown(database: Database) -> None:
+    log = Log()
+    log.place(1, Side.ASK, 100, 5, "alice")
+    log.context.now_ms += 3 * DAY
+    log.place(2, Side.ASK, 101, 5, "alice")
+    log.place(3, Side.BID, 101, 10, "bob")
+    await write(database, log.batch())
+    await expire(database, 1, log.context.now_ms)
+    with pytest.raises(DatabaseError, match="before the rows that retention has kept"):
+        await database.write(writer.rewind, "one", "two", 2)
+    await database.write(writer.rewind, "one", "two", 3)
+    orders = (await database.read(reader.answer, queries.Request(Orders(Page(), "alice"), "two")))["orders"]
+    assert [(order["status"], order["complete"]) for order in orders] == [("open", False), ("open", True)]
 
 
 async def test_an_endless_read_is_ended(database: Database, monkeypatch: pytest.MonkeyPatch) -> None:

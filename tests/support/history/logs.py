@@ -123,5 +123,5 @@ def check_candles(candles: list[dict[str, int]], interval: str, fills: list[dict
         else:
             last = [fill for fill in fills if fill["time_ms"] < start][-1]
             expected = dict.fromkeys(candle, 0) | dict.fromkeys(("open", "high", "low", "close"), last["price"])
-        assert candle == {**expected, "start_ms": start, "end_ms": end}
+        assert candle == {**expected, "start_ms": start, "end_ms": end, "complete": True}
         start = end + 1

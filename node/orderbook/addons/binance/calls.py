@@ -50,7 +50,7 @@ class Call(NamedTuple):
     async def own_history(self, table: str, parameters: Document) -> list[Document]:
         """Return the caller's rows, including all that were acknowledged before."""
         trader = self.key.trader
-        return await self.venue.history(table, parameters | {"trader": trader, "consistency": "strong"}, trader)
+        return await self.venue.history(table, parameters | {"trader": trader}, trader)
 
     def symbol(self) -> Symbol:
         return self.venue.symbols.named(self.parameters.text("symbol"))

@@ -151,7 +151,7 @@ def translate(error: GroupError) -> SpotError:
         return _rejection(error.reason, f"rejected: {error}")
     if isinstance(error, ApiRejected) and error.status == 422:
         return _rejection(error.reason, str(error))
-    if isinstance(error, ApiRejected) and error.status == 400:
+    if isinstance(error, ApiRejected) and (error.status == 400 or error.code == "not_retained"):
         return SpotError(Code.INVALID_PARAMETER, str(error))
     if isinstance(error, ApiRejected) and error.code == NO_HISTORY:
         return SpotError(Code.UNSUPPORTED, "this request needs a history, and the group has none", 501)

@@ -17,7 +17,7 @@ from typing import Any
 
 from orderbook.addons.binance.streams import Streams
 from orderbook.addons.binance.symbols import Symbol, Symbols
-from orderbook.addons.binance.venue import UnsuitableGroup, Venue
+from orderbook.addons.binance.venue import STREAM_OBSERVER, UnsuitableGroup, Venue
 from orderbook.book import EventKind, Fill, Side
 from orderbook.book.levels import level_changes
 from orderbook.book.raw_events import position_of
@@ -59,6 +59,7 @@ class Books:
 
     def __init__(self, streams: Streams, depth: Depth, index: int) -> None:
         self.index = index
+        self._time_ms = 0  # of the last entry
         self._streams = streams
         self._depth = depth
         self._updates = {speed: _Updates(index) for speed in SPEEDS}
@@ -73,7 +74,7 @@ class Books:
         changes = [change for event in entry for change in level_changes(event.fields)]
         changed = [symbols.by_pair[pair] for pair in {change.pair for change in changes} if pair in symbols.by_pair]
         before = {symbol: self.best(symbol) for symbol in changed if symbol.stream("bookTicker") in self._streams}
-        self.index = entry[0].sequence[0]
+        self.index, self._time_ms = entry[0].sequence[0], entry[0].time_ms or 0
         self._depth.apply(BookDelta((self.index, 0), 0, changes))
         for updates in self._updates.values():
             for change in changes:
@@ -93,18 +94,18 @@ class Books:
             updates.period = now_ms // SPEEDS[speed]
             for pair, symbol in symbols.by_pair.items():
                 if pair in updates.touched:
-                    self._publish_update(symbol, speed, now_ms)
+                    self._publish_update(symbol, speed)
                 for count in PARTIAL_DEPTHS:
                     if (name := symbol.stream(f"depth{count}{speed}")) in self._streams:
                         bids, asks = (symbol.levels(self._depth.side(pair, side, count)) for side in Side)
                         self._streams.publish(name, {"lastUpdateId": self.index, "bids": bids, "asks": asks})
             updates.touched.clear()
 
-    def _publish_update(self, symbol: Symbol, speed: str, now_ms: int) -> None:
+    def _publish_update(self, symbol: Symbol, speed: str) -> None:
         updates, pair = self._updates[speed], symbol.pair
         first, updates.last_ids[pair] = updates.last_ids[pair] + 1, self.index
         if (name := symbol.stream(f"depth{speed}")) in self._streams:
-            update: Document = {"e": "depthUpdate", "E": now_ms, "s": symbol.name, "U": first, "u": self.index}
+            update: Document = {"e": "depthUpdate", "E": self._time_ms, "s": symbol.name, "U": first, "u": self.index}
             for field, side in (("b", Side.BID), ("a", Side.ASK)):
                 prices = sorted((price for at, price in updates.touched[pair] if at == side), reverse=side is Side.BID)
                 update[field] = symbol.levels((price, self._depth.quantity(pair, side, price)) for price in prices)
@@ -152,10 +153,13 @@ class Market:
         self._venue = venue
         self._events: Feed[LoggedEvent] | None = None
         self._has_leader = True
+        self._due_index = 0  # was committed ``_RETRY_SECONDS`` ago
 
     @property
     def is_live(self) -> bool:
-        return self._has_leader and self._events is not None and self._events.live
+        """Whether the books follow the group. The feed may come from a node that lags or is cut off."""
+        token = self._events.token if self._events is not None and self._events.live else None
+        return self._has_leader and token is not None and token.next[0] > self._due_index
 
     async def live_books(self) -> Books:
         """Return the books as soon as they follow the group. Raises Unavailable after the venue's patience."""
@@ -168,9 +172,10 @@ class Market:
 
     async def close_stale_streams(self) -> None:
         """Close the streams during each outage, because a client can't tell it from a quiet market."""
+        index = 0
         while True:
             try:
-                await self._confirm_leader()
+                self._due_index, index = index, await self._confirm_leader()
                 await self.live_books()
             except GroupError as error:
                 if self.streams.names():
@@ -178,14 +183,15 @@ class Market:
                 self._close_streams()
             await asyncio.sleep(_RETRY_SECONDS)
 
-    async def _confirm_leader(self) -> None:
-        """Make a strong read, because a node that is cut off from its group still lets a feed resume."""
+    async def _confirm_leader(self) -> int:
+        """Return the index of a strong read, because a node that is cut off from its group still lets a feed resume."""
         try:
-            await self._venue.client().request("GET", "/v1/group", {"consistency": "strong"})
+            status = await self._venue.client(STREAM_OBSERVER).request("GET", "/v1/group", {"consistency": "strong"})
         except GroupError:
             self._has_leader = False
             raise
         self._has_leader = True
+        return int(status["index"])
 
     async def run(self) -> None:
         """Follow the group. Raises UnsuitableGroup."""

@@ -102,11 +102,16 @@ async def klines(call: Call) -> list[list[Any]]:
     if INTERVALS[interval].floor(shifted_ms) != shifted_ms:
         raise SpotError(Code.INVALID_PARAMETER, "klines begin in UTC; leave out timeZone, or use a shorter interval")
     found = await call.venue.history("candles", {"pair": symbol.pair, "interval": interval, **call.page()})
-    return [summaries.kline(symbol, candle) for candle in found]
+    complete = [summaries.kline(symbol, candle) for candle in found if candle["complete"]]
+    if found and not complete:  # a client that reads page by page would take an empty one for the end
+        message = f"the klines through {found[-1]['end_ms']} are in a gap of the history; request another time"
+        raise SpotError(Code.INVALID_PARAMETER, message)
+    return complete
 
 
 async def average_price(call: Call) -> Document:
-    (ticker,) = await summaries.read_tickers(call.venue, call.market, [call.symbol()], AVERAGE_MINUTES * MINUTE)
+    window = {"window_ms": AVERAGE_MINUTES * MINUTE}
+    (ticker,) = await summaries.read_tickers(call.venue, call.market, [call.symbol()], window)
     return {"mins": AVERAGE_MINUTES, "price": ticker["weightedAvgPrice"], "closeTime": ticker["closeTime"]}
 
 
@@ -114,11 +119,12 @@ async def ticker(call: Call) -> Document | list[Document]:
     window_ms = _WINDOWS.get(call.parameters.text("windowSize", "1d"))
     if window_ms is None:
         raise SpotError(Code.INVALID_PARAMETER, "windowSize must be 1m to 59m, 1h to 23h, or 1d to 7d")
-    return await _tickers(call, window_ms)
+    return await _tickers(call, {"window_ms": window_ms})
 
 
 async def trading_day_ticker(call: Call) -> Document | list[Document]:
-    return await _tickers(call, (call.venue.runtime.wall_ms() + _utc_offset_ms(call)) % DAY)
+    offset_ms, now_ms = _utc_offset_ms(call), await call.venue.log_time_ms()
+    return await _tickers(call, {"start_ms": now_ms - (now_ms + offset_ms) % DAY})
 
 
 async def price_ticker(call: Call) -> Document | list[Document]:
@@ -133,9 +139,9 @@ async def book_ticker(call: Call) -> Document | list[Document]:
     return _one_or_all(call, [summaries.book_ticker(symbol, books) for symbol in symbols])
 
 
-async def _tickers(call: Call, window_ms: int) -> Document | list[Document]:
+async def _tickers(call: Call, window: Document) -> Document | list[Document]:
     is_mini = call.parameters.choice("type", ("FULL", "MINI"), "FULL", Code.INVALID_TICKER_TYPE) == "MINI"
-    found = await summaries.read_tickers(call.venue, call.market, _symbols(call), window_ms)
+    found = await summaries.read_tickers(call.venue, call.market, _symbols(call), window)
     return _one_or_all(call, [{name: one[name] for name in _MINI_FIELDS} for one in found] if is_mini else found)
 
 

@@ -1,4 +1,7 @@
-"""Klines and tickers: their documents, and their streams, which are read from the history once a second."""
+"""Klines and tickers: their documents, and their streams, which are read from the history once a second.
+
+All times are the group's. A kline is closed when the history has all trades through a later log time.
+"""
 
 from __future__ import annotations
 
@@ -10,15 +13,14 @@ from typing import Any
 
 from orderbook.addons.binance.market import Books, Market
 from orderbook.addons.binance.symbols import Symbol
-from orderbook.addons.binance.venue import Venue
+from orderbook.addons.binance.venue import STREAM_OBSERVER, Venue
 from orderbook.client.backend import Document
 from orderbook.client.pairs import Step
-from orderbook.protocol.candles import DAY, INTERVALS, NO_TRADES, SECOND
+from orderbook.protocol.candles import DAY, INTERVALS, SECOND, Candle
 from raftgroup.sessions.errors import GroupError
 
 STREAMS = {"ticker", "miniTicker", *(f"kline_{interval}" for interval in INTERVALS)}
 ALL_SYMBOL_STREAMS = {"!ticker@arr", "!miniTicker@arr"}
-SETTLE_MS = 250  # a trade gets its time before it is committed, so a kline is closed this long after its end
 _PERCENT_STEP = Step(Decimal("0.001"), "the step of a percentage")
 _KLINE_FIELDS = "tohlcvTqnVQB"
 MINI_TICKER = {
@@ -89,18 +91,19 @@ def _ticker(symbol: Symbol, figures: Document) -> Document:
     }
 
 
-async def read_tickers(venue: Venue, market: Market, symbols: list[Symbol], window_ms: int) -> list[Document]:
-    """Return the figures of the last ``window_ms``. A symbol that has never traded has zeros."""
-    books = await market.live_books()
-    now = venue.runtime.wall_ms()
+async def read_tickers(
+    venue: Venue, market: Market, symbols: list[Symbol], window: Document, reader: str | None = None
+) -> list[Document]:
+    """Return the figures from ``window_ms`` ago or from ``start_ms`` on. A symbol that has never traded has zeros."""
     pair = symbols[0].pair if len(symbols) == 1 else None
-    found = await venue.history("statistics", {"pair": pair, "start_ms": now - window_ms})
-    by_pair = {figures["pair"]: figures for figures in found}
-    times = {"openTime": now - window_ms, "closeTime": now}
-    return [
-        book_ticker(symbol, books) | _ticker(symbol, by_pair.get(symbol.pair) or NO_TRADES._asdict()) | times
-        for symbol in symbols
-    ]
+    answer = await venue.ask_history("statistics", {"pair": pair, **window}, reader)
+    by_pair = {figures["pair"]: figures for figures in answer["statistics"]}
+    if quiet := [symbol.pair for symbol in symbols if symbol.pair not in by_pair]:
+        prices = await venue.last_prices() if answer["gaps"] else {}  # their last trade may be in a gap
+        by_pair |= {pair: Candle.empty(prices.get(pair, 0))._asdict() for pair in quiet}
+    times = {"openTime": answer["start_ms"], "closeTime": answer["time_ms"]}
+    books = await market.live_books()
+    return [book_ticker(symbol, books) | _ticker(symbol, by_pair[symbol.pair]) | times for symbol in symbols]
 
 
 class Summaries:
@@ -113,38 +116,46 @@ class Summaries:
 
     async def run(self) -> None:
         while True:
-            await asyncio.sleep((SECOND - (self._venue.runtime.wall_ms() - SETTLE_MS) % SECOND) / SECOND + 0.01)
+            time_ms = 0
             try:
-                await self._publish(self._venue.runtime.wall_ms())
+                time_ms = await self.publish()
             except GroupError as error:
                 logger.warning("no klines and tickers; retrying: %s", error)
+            await asyncio.sleep((SECOND - time_ms % SECOND) / SECOND + 0.01)  # until the group's next second
 
-    async def _publish(self, now_ms: int) -> None:
-        names = self._market.streams.names()
+    async def publish(self) -> int:
+        """Publish each stream once. Return the log time of the last answer, or 0. Raises GroupError."""
+        names, time_ms = self._market.streams.names(), 0
         self._unclosed_ms = {name: self._unclosed_ms[name] for name in names if name in self._unclosed_ms}
         for name in names:
             prefix, _, interval = name.partition("@kline_")
             if interval and (symbol := self._venue.symbols.by_name.get(prefix.upper())):
-                await self._publish_klines(name, symbol, interval, now_ms)
+                time_ms = await self._publish_klines(name, symbol, interval)
         if any(name in ALL_SYMBOL_STREAMS or name.endswith(("@ticker", "@miniTicker")) for name in names):
-            await self._publish_tickers(now_ms)
+            time_ms = await self._publish_tickers()
+        return time_ms
 
-    async def _publish_klines(self, name: str, symbol: Symbol, interval: str, now_ms: int) -> None:
-        settled_ms = now_ms - SETTLE_MS
-        start_ms = self._unclosed_ms.setdefault(name, INTERVALS[interval].floor(settled_ms - SECOND))
-        wanted = {"pair": symbol.pair, "interval": interval, "start_ms": start_ms, "end_ms": settled_ms}
-        for candle in await self._venue.history("candles", wanted | {"consistency": "strong"}):
-            is_closed = candle["end_ms"] < settled_ms
+    async def _publish_klines(self, name: str, symbol: Symbol, interval: str) -> int:
+        page = {"start_ms": self._unclosed_ms[name]} if name in self._unclosed_ms else {"limit": 2}
+        wanted = {"pair": symbol.pair, "interval": interval, **page}
+        answer = await self._venue.ask_history("candles", wanted, STREAM_OBSERVER)
+        now_ms: int = answer["time_ms"]
+        start_ms = self._unclosed_ms.setdefault(name, INTERVALS[interval].floor(now_ms - SECOND))
+        for candle in answer["candles"]:
+            is_closed = candle["end_ms"] < now_ms
             if is_closed:
                 self._unclosed_ms[name] = candle["end_ms"] + 1
-            fields = dict(zip(_KLINE_FIELDS, kline(symbol, candle), strict=True))
-            fields |= {"s": symbol.name, "i": interval, "x": is_closed}
-            fields |= {"f": candle["first_id"] or -1, "L": candle["last_id"] or -1}
-            self._market.streams.publish(name, {"e": "kline", "E": now_ms, "s": symbol.name, "k": fields})
+            if candle["complete"] and candle["start_ms"] >= start_ms:
+                fields = dict(zip(_KLINE_FIELDS, kline(symbol, candle), strict=True))
+                fields |= {"s": symbol.name, "i": interval, "x": is_closed}
+                fields |= {"f": candle["first_id"] or -1, "L": candle["last_id"] or -1}
+                self._market.streams.publish(name, {"e": "kline", "E": now_ms, "s": symbol.name, "k": fields})
+        return now_ms
 
-    async def _publish_tickers(self, now_ms: int) -> None:
+    async def _publish_tickers(self) -> int:
         symbols = list(self._venue.symbols.by_name.values())
-        tickers = await read_tickers(self._venue, self._market, symbols, DAY)
+        tickers = await read_tickers(self._venue, self._market, symbols, {"window_ms": DAY}, STREAM_OBSERVER)
+        now_ms: int = tickers[0]["closeTime"] if tickers else 0
         for kind, event, fields in (("ticker", "24hrTicker", _TICKER), ("miniTicker", "24hrMiniTicker", MINI_TICKER)):
             events = [
                 {"e": event, "E": now_ms} | {short: ticker[name] for short, name in fields.items()}
@@ -153,3 +164,4 @@ class Summaries:
             self._market.streams.publish(f"!{kind}@arr", events)
             for symbol, one in zip(symbols, events, strict=True):
                 self._market.streams.publish(symbol.stream(kind), one)
+        return now_ms

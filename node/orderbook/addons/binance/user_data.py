@@ -65,6 +65,7 @@ class _Follower:
         self._trader = trader
         self._changed_assets: set[str] = set()
         self._has_changes = asyncio.Event()
+        self._time_ms = 0  # log time of the last event
         self.task = venue.runtime.spawn(self._run(), "user data")
 
     async def _run(self) -> None:
@@ -85,6 +86,7 @@ class _Follower:
             self.is_subscribed.set()
             async for event in feed:
                 if self._trader in traders_of(event.fields):  # without authentication, the feed has those of all
+                    self._time_ms = event.time_ms or 0
                     await self._publish(event.typed)
 
     async def _publish(self, event: Event[int]) -> None:
@@ -123,7 +125,7 @@ class _Follower:
                 rows = [
                     {"a": asset, "f": free, "l": held} for asset, (free, held) in balances.items() if asset in assets
                 ]
-                now = self._venue.runtime.wall_ms()
+                now = self._time_ms
                 self._streams.publish(self._trader, {"e": "outboundAccountPosition", "E": now, "u": now, "B": rows})
             await asyncio.sleep(BALANCE_SECONDS)
 

@@ -21,6 +21,7 @@ from raftgroup.runtime import Runtime
 from raftgroup.sessions.errors import GroupError
 
 OBSERVER = "@gateway"
+STREAM_OBSERVER = "@gateway-streams"  # its queries don't wait behind the requests of clients without a key
 TOKEN_SECONDS = 600
 # Together below the 10 s after which most clients give up, so that they receive the reason of a failure.
 PATIENCE_SECONDS = 6.0
@@ -48,7 +49,7 @@ class Issuer:
     def token(self, trader: str | None) -> str:
         now = self._runtime.wall_ms() / 1000
         if trader not in self._issued or not 0 <= now - self._issued[trader][1] < TOKEN_SECONDS / 2:
-            subject, role = (trader, "trader") if trader else (OBSERVER, "observer")
+            subject, role = trader or OBSERVER, "observer" if trader in (None, STREAM_OBSERVER) else "trader"
             self._issued[trader] = tokens.mint(self._key, subject, role, self._audience, TOKEN_SECONDS, now), now
         return self._issued[trader][0]
 
@@ -98,10 +99,18 @@ class Venue:
             raise GroupError(f"the group has no answer to {query}")
         return found
 
+    async def ask_history(self, table: str, parameters: Document, trader: str | None = None) -> Document:
+        """Return the answer to a strong read. The client's methods for the history can't select by id."""
+        return await self.client(trader).request("GET", f"/v1/history/{table}", parameters)
+
     async def history(self, table: str, parameters: Document, trader: str | None = None) -> list[Document]:
-        """Return one page. The client's methods for the history can't select by id, or read weakly."""
-        rows: list[Document] = (await self.client(trader).request("GET", f"/v1/history/{table}", parameters))[table]
+        """Return one page of rows."""
+        rows: list[Document] = (await self.ask_history(table, parameters, trader))[table]
         return rows
+
+    async def log_time_ms(self) -> int:
+        """Return the time of the group."""
+        return int((await self.ask_history("statistics", {"window_ms": 0}))["time_ms"])
 
     async def load_symbols(self) -> None:
         """Replace ``symbols``. Raises GroupError and UnsuitableGroup."""

@@ -2,16 +2,17 @@
 
     group, archive ──► source ──► writer ──► database ──► reader ──► node ──► client
 
-============  ===================================================================================
-``records``   how events become trades, orders, candles and transfers; no I/O
-``database``  the tables, and all that differs between SQLite and PostgreSQL
-``writer``    the transactions that write each entry exactly once
-``reader``    the answers to queries
-``archives``  finds the objects for an index, also at the places of earlier groups
-``source``    the events of whole entries, from the feed of an ``AsyncClient`` or from the archives
-``follower``  connects source and writer: retries, and new incarnations
-``process``   runs these parts, and serves the queries of nodes, probes and metrics
-============  ===================================================================================
+===============  ================================================================================
+``records``      how events become trades, orders, candles and transfers; no I/O
+``database``     the tables, and all that differs between SQLite and PostgreSQL
+``writer``       the transactions that write each entry exactly once
+``reader``       the answers to queries
+``query_turns``  shares the readers between clients
+``archives``     finds the objects for an index, also at the places of earlier groups
+``source``       the events of whole entries, from the feed of a node or from the archives
+``follower``     connects source and writer: retries, and new incarnations
+``process``      runs these parts, and serves the queries of nodes, probes and metrics
+===============  ================================================================================
 
 ``orderbook.protocol`` has what nodes share with it: ``history_queries`` and ``candles``.
 ``orderbook.server.api.history`` is the node's side.

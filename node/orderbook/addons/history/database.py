@@ -84,13 +84,21 @@ def _table(name: str, fields: dict[str, Any], key: int, sums: Sequence[str] = ()
 
 
 POSITION = _table("history_position", {"schema_version": int, **get_type_hints(Position)}, key=1)
-GAPS = _table("gaps", {"first": int, "last": int, "reason": str}, key=1)
+# The times are those of the entries around the gap; ``end_ms`` is END_OF_TIME until there is a later one.
+GAPS = _table("gaps", {"first": int, "last": int, "reason": str, "start_ms": int, "end_ms": int}, key=1)
 ENTRIES = _table("entries", {"log_index": int, "time_ms": int, "events": bytes}, key=1)
 TRADES = _table("trades", get_type_hints(Trade), key=2, sums=["aggregate_quantity"])
 LOST_TRADES = _table("lost_trades", {"incarnation": str, **get_type_hints(Trade)}, key=0, sums=["aggregate_quantity"])
 TRANSFERS = _table("transfers", get_type_hints(Transfer), key=2)
 LOST_TRANSFERS = _table("lost_transfers", {"incarnation": str, **get_type_hints(Transfer)}, key=0)
 ORDERS = _table("orders", get_type_hints(Order), key=2, sums=["value", "fee", "ticks"])
+# What retention keeps of the trades that it deletes. ``value`` is the sum of ticks times lots.
+DAILY_TOTALS = _table(
+    "daily_totals",
+    {"trader": str, "pair": str, "side": str} | dict.fromkeys(("day_ms", "quantity", "value", "fee", "last_id"), int),
+    key=4,
+    sums=["quantity", "value", "fee"],
+)
 CANDLES = _table(
     "candles",
     {"pair": str, "length_ms": int, "start_ms": int, **get_type_hints(Candle)},
@@ -113,6 +121,12 @@ for _rows, *_names in (
 ):
     Index("_".join([_rows.name, "by", *_names]), *_rows.c[(*_names, "log_index", "ordinal")])
 Index("unfinished_orders", ORDERS.c.id, sqlite_where=~ORDERS.c.finished, postgresql_where=~ORDERS.c.finished)
+Index(
+    "finished_orders",
+    ORDERS.c.updated_index,
+    sqlite_where=ORDERS.c.finished == sql.true(),
+    postgresql_where=ORDERS.c.finished,
+)
 
 
 def store(connection: Connection, table: Table, rows: Iterable[Sequence[Any]], *, replace: bool = False) -> None:

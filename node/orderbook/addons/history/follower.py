@@ -19,7 +19,7 @@ from contextlib import aclosing
 
 from orderbook.addons.history import writer
 from orderbook.addons.history.database import Database, DatabaseError
-from orderbook.addons.history.records import Batch, Position
+from orderbook.addons.history.records import Batch, Position, stored_events
 from orderbook.addons.history.source import Source
 from orderbook.book import Assets, Fills
 from orderbook.client.errors import ApiRejected
@@ -30,13 +30,16 @@ from raftgroup.backoff import Backoff
 from raftgroup.runtime import Conditions, Runtime
 from raftgroup.sessions.errors import GroupError, Unavailable
 
+EXPIRY_SECONDS = 0.05  # after each batch
+EXPIRY_CHECK_SECONDS = 60.0
+
 logger = logging.getLogger("orderbook.history")
 
 
 class Follower:
     """``problem`` is the last failure, or empty after a success. ``progress`` is checked after each transaction."""
 
-    def __init__(self, runtime: Runtime, source: Source, database: Database) -> None:
+    def __init__(self, runtime: Runtime, source: Source, database: Database, retention_ms: int = 0) -> None:
         self.position = Position("", 0)
         self.events = 0
         self.failures = {"database": 0, "group": 0, "archive": 0}
@@ -46,6 +49,8 @@ class Follower:
         self._runtime = runtime
         self._source = source
         self._database = database
+        self._retention_ms = retention_ms
+        self._expire_at = 0.0
         self._backoff = Backoff(runtime.random, first=0.1, longest=5.0)
 
     async def run(self) -> None:
@@ -87,6 +92,17 @@ class Follower:
                 self.problem, self.followed_at = "", self._runtime.monotonic()
                 self._backoff.reset()
                 self.progress.check()
+                await self._expire()
+
+    async def _expire(self) -> None:
+        """Delete old rows in short transactions, for ``EXPIRY_SECONDS``. New entries wait meanwhile."""
+        began = self._runtime.monotonic()
+        if not self._retention_ms or began < self._expire_at:
+            return
+        while await self._database.write(writer.expire, self._retention_ms, self._runtime.wall_ms()):
+            if self._runtime.monotonic() >= began + EXPIRY_SECONDS:
+                return
+        self._expire_at = began + EXPIRY_CHECK_SECONDS
 
     async def _status(self) -> GroupResponse:
         """Return the status of the group. Raises GroupError, also for a token whose feed would lack events."""
@@ -123,9 +139,10 @@ class Follower:
             return end
         async with aclosing(self._source.batches(new, shared)) as batches:  # a survivor has more than the archive had
             async for batch in batches:
-                equal = await self._database.write(writer.count_shared_entries, batch.entries)
+                entries = [entry for entry in batch.entries if stored_events(entry)]
+                equal = await self._database.write(writer.count_shared_entries, entries)
                 if equal:
-                    shared = batch.entries[equal - 1].log_index
-                if equal < len(batch.entries) or batch.last >= end:
+                    shared = entries[equal - 1].log_index
+                if equal < len(entries) or batch.last >= end:
                     break
         return min(shared, end)

@@ -22,6 +22,7 @@ from orderbook.addons.history import reader
 from orderbook.addons.history.archives import Archives
 from orderbook.addons.history.database import Database, DatabaseError
 from orderbook.addons.history.follower import Follower
+from orderbook.addons.history.query_turns import QueryTurns
 from orderbook.addons.history.source import Source
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.credentials import ClientCredentials
@@ -45,11 +46,13 @@ class HistorySetup(NamedTuple):
     host: str
     port: int
     probe_port: int
+    retention_ms: int
 
 
-def query_application(follower: Follower, database: Database, group_key: str) -> web.Application:
+def query_application(runtime: Runtime, follower: Follower, database: Database, group_key: str) -> web.Application:
     """Return the application for nodes. Its errors are plain text."""
     expected = queries.authorization(group_key).encode()
+    turns = QueryTurns(runtime, database)
 
     async def answer(request: queries.Request) -> reader.Document:
         def is_reached() -> bool:
@@ -59,7 +62,7 @@ def query_application(follower: Follower, database: Database, group_key: str) ->
         with suppress(TimeoutError):  # the reader checks the position, which another writer may have advanced
             await follower.progress.until(is_reached, queries.WAIT_SECONDS, "the requested index")
         async with asyncio.timeout(queries.ANSWER_SECONDS):  # removes a query from the queue after its node gave up
-            return await database.read(reader.answer, request)
+            return await turns.answer(request)
 
     async def serve(request: web.Request) -> web.StreamResponse:
         if not hmac.compare_digest(request.headers.get(hdrs.AUTHORIZATION, "").encode(errors="replace"), expected):
@@ -71,6 +74,8 @@ def query_application(follower: Follower, database: Database, group_key: str) ->
             return web.Response(status=400, text=f"it can't decode the query: {error}")
         except reader.Behind as error:
             return web.Response(status=503, text=str(error))
+        except reader.NotRetained as error:
+            return web.Response(status=404, text=str(error))
         except TimeoutError:
             return web.Response(status=503, text="its database is overloaded")
         except DatabaseError as error:
@@ -142,9 +147,11 @@ async def run(setup: HistorySetup) -> bool:
         stack.callback(certificates.close)
         certificates.start()
         client = await stack.enter_async_context(AsyncClient(setup.nodes, credentials=setup.credentials))
-        follower = Follower(runtime, Source(runtime, client, setup.archives), database)
+        follower = Follower(runtime, Source(runtime, client, setup.archives), database, setup.retention_ms)
         logs.set_up("auto", "history", lambda: {"index": follower.position.log_index})
-        nodes = HttpServer(runtime, query_application(follower, database, setup.group_key), certificates.peer_server)
+        nodes = HttpServer(
+            runtime, query_application(runtime, follower, database, setup.group_key), certificates.peer_server
+        )
         probes = HttpServer(runtime, probe_application(runtime, follower, database))
         for server, port in ((nodes, setup.port), (probes, setup.probe_port)):
             stack.push_async_callback(server.close)

@@ -9,7 +9,7 @@ from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Select, Table, func, select, tuple_, union_all
 
-from orderbook.addons.history.database import CANDLES, ENTRIES, GAPS, ORDERS, POSITION, TRADES, TRANSFERS
+from orderbook.addons.history.database import CANDLES, DAILY_TOTALS, ENTRIES, GAPS, ORDERS, POSITION, TRADES, TRANSFERS
 from orderbook.addons.history.records import Order, Position, Trade, Transfer
 from orderbook.protocol import history_queries as queries
 from orderbook.protocol.candles import END_OF_TIME, INTERVALS, SECOND, Candle, cover, series
@@ -17,6 +17,7 @@ from orderbook.protocol.candles import END_OF_TIME, INTERVALS, SECOND, Candle, c
 MAX_GAPS = 1000  # in an answer
 
 Document = dict[str, Any]
+Rows = Sequence[Any]
 Conditions = Sequence[ColumnElement[bool]]
 
 
@@ -24,27 +25,61 @@ class Behind(Exception):
     """The history has not reached the incarnation or the index of a request."""
 
 
+class NotRetained(Exception):
+    """A query begins or ends among the rows that retention deletes."""
+
+
+def last_time_ms(connection: Connection, index: int = END_OF_TIME) -> int:
+    """Return the time of the last stored entry through an index, or 0."""
+    newest = select(ENTRIES.c.time_ms).where(ENTRIES.c.log_index <= index).order_by(ENTRIES.c.log_index.desc())
+    return connection.scalar(newest.limit(1)) or 0
+
+
 def position(connection: Connection) -> Position:
     return Position(*connection.execute(select(*POSITION.c[Position._fields])).one())
 
 
 def answer(connection: Connection, request: queries.Request) -> Document:
-    """Return the answer to a request. Raises Behind."""
+    """Return the answer to a request. Raises Behind and NotRetained."""
     at = position(connection)
     if at.incarnation != request.incarnation:
         raise Behind(f"it has not reached the incarnation {request.incarnation}")
     if at.log_index < request.min_index:
         raise Behind(f"it has reached index {at.log_index}, but not yet {request.min_index}")
-    last_ms = connection.scalar(select(ENTRIES.c.time_ms).order_by(ENTRIES.c.log_index.desc()).limit(1))
-    now_ms = max(request.now_ms, last_ms or 0)  # the candles must include all trades through the index
-    return {"index": at.log_index, "gaps": at.gaps, **_answer(connection, request.query, now_ms)}
+    if at.kept_from_ms and _reaches_before(connection, request.query, at.kept_from_ms):
+        raise NotRetained(f"the history keeps fills and finished orders from {at.kept_from_ms} ms on; start there")
+    node = request.node if at.log_index >= request.node.last_event_index else queries.NodePosition()
+    index, now_ms = max(at.log_index, node.index), max(last_time_ms(connection), node.time_ms)
+    gaps = connection.execute(GAPS.select().order_by(GAPS.c.first)).all() if at.gaps else []
+    known = {"index": index, "time_ms": now_ms, "gaps": at.gaps, "kept_from_ms": at.kept_from_ms}
+    return known | _answer(connection, request.query, now_ms, gaps)
 
 
-def _answer(connection: Connection, query: queries.Query, now_ms: int) -> Document:
+def _reaches_before(connection: Connection, query: queries.Query, kept_from_ms: int) -> bool:
+    if not isinstance(query, queries.Fills | queries.Aggregates | queries.Orders):
+        return False
+    if isinstance(query, queries.Orders) and query.finished is False:
+        return False
+    page = query.page
+    if any(time_ms is not None and time_ms < kept_from_ms for time_ms in (page.start_ms, page.end_ms)):
+        return True
+    if page.since is not None and last_time_ms(connection, page.since[0]) < kept_from_ms:
+        return True
+    if page.from_id is None or isinstance(query, queries.Orders):  # the ids of orders have no order
+        return False
+    if isinstance(query, queries.Fills) and (query.trader is not None or query.pair is None):
+        deleted = select(func.max(DAILY_TOTALS.c.last_id)).where(*_equal(DAILY_TOTALS, query, "trader", "pair"))
+        return page.from_id <= (connection.scalar(deleted) or -1)
+    last = _last_second(connection, query.pair or "", kept_from_ms)
+    return last is not None and page.from_id <= last.last_id
+
+
+def _answer(connection: Connection, query: queries.Query, now_ms: int, gaps: Rows) -> Document:
     match query:
         case queries.Status():
-            newest = connection.execute(GAPS.select().order_by(GAPS.c.first.desc()).limit(MAX_GAPS)).all()
-            return {"missing": [{"first": first, "last": last, "reason": why} for first, last, why in newest[::-1]]}
+            return {
+                "missing": [{"first": gap.first, "last": gap.last, "reason": gap.reason} for gap in gaps[-MAX_GAPS:]]
+            }
         case queries.Fills():
             return _fills(connection, query)
         case queries.Aggregates():
@@ -59,12 +94,14 @@ def _answer(connection: Connection, query: queries.Query, now_ms: int) -> Docume
             rows, more = _page(connection, TRANSFERS, query.page, [_equal(TRANSFERS, query, "trader", "reference")])
             return {"transfers": [Transfer(*row).document() for row in rows], "more": more}
         case queries.Candles():
-            return {"candles": _candles(connection, query, now_ms)}
+            return {"candles": _candles(connection, query, now_ms, gaps)}
         case queries.Statistics():
             start_ms = max(0, now_ms - query.window_ms) if query.start_ms is None else min(query.start_ms, now_ms)
+            known_ms = (min(gaps[-1].end_ms, now_ms) // SECOND + 1) * SECOND if gaps else 0
+            start_ms = max(start_ms - start_ms % SECOND, known_ms)
             pairs = _traded_pairs(connection) if query.pair is None else [query.pair]
-            found = (_statistics(connection, pair, start_ms - start_ms % SECOND, now_ms) for pair in pairs)
-            return {"statistics": [each for each in found if each is not None]}
+            found = (_statistics(connection, pair, start_ms, now_ms, gaps) for pair in pairs)
+            return {"start_ms": start_ms, "statistics": [each for each in found if each is not None]}
 
 
 def _fills(connection: Connection, query: queries.Fills) -> Document:
@@ -112,11 +149,9 @@ def _page(
     return rows[: page.limit] if page.has_lower_bound else rows[-page.limit :], len(rows) > page.limit
 
 
-def _candles(connection: Connection, query: queries.Candles, now_ms: int) -> list[Document]:
+def _candles(connection: Connection, query: queries.Candles, now_ms: int, gaps: Rows) -> list[Document]:
     interval, page = INTERVALS[query.interval], query.page
-    oldest = _stored(query.pair, SECOND, 0, END_OF_TIME).order_by(CANDLES.c.start_ms).limit(1)
-    first_ms = connection.scalar(oldest)
-    if first_ms is None:
+    if (first_ms := _next_second(connection, query.pair, 0)) == END_OF_TIME:
         return []
     first = interval.number(first_ms)
     last = interval.number(now_ms if page.end_ms is None else min(now_ms, page.end_ms))
@@ -129,34 +164,47 @@ def _candles(connection: Connection, query: queries.Candles, now_ms: int) -> lis
     start_ms, end_ms = interval.start(numbers.start), interval.start(numbers.stop)
     rows = connection.execute(_stored(query.pair, interval.stored_ms, start_ms, end_ms).order_by(CANDLES.c.start_ms))
     parts = [(row[0], Candle(*row[1:])) for row in rows]
-    return [
+    before = _last_second(connection, query.pair, start_ms)
+    candles = [
         {"start_ms": interval.start(number), "end_ms": interval.start(number + 1) - 1, **candle._asdict()}
-        for number, candle in series(interval, numbers, parts, _price_before(connection, query.pair, start_ms) or 0)
+        for number, candle in series(interval, numbers, parts, before.close if before else 0)
     ]
+    for candle in candles:
+        candle["complete"] = True
+    for gap in gaps:
+        if gap.start_ms < end_ms and gap.end_ms >= (before.start_ms if before else 0):
+            after_ms = max(gap.start_ms + 1, gap.end_ms - gap.end_ms % SECOND)
+            priced_ms = _next_second(connection, query.pair, after_ms)  # until then, the last price is unknown
+            for candle in candles:
+                last_ms = gap.end_ms if candle["trades"] else priced_ms
+                candle["complete"] &= candle["end_ms"] < gap.start_ms or candle["start_ms"] > last_ms
+    return candles
 
 
 def _traded_pairs(connection: Connection) -> Iterator[str]:
     """Yield the pairs by skipping through an index. DISTINCT would read all of it."""
     pair: str | None = ""
-    while pair := connection.scalar(select(func.min(TRADES.c.pair)).where(TRADES.c.pair > pair)):
+    while pair := connection.scalar(select(func.min(CANDLES.c.pair)).where(CANDLES.c.pair > pair)):
         yield pair
 
 
-def _statistics(connection: Connection, pair: str, start_ms: int, now_ms: int) -> Document | None:
+def _statistics(connection: Connection, pair: str, start_ms: int, now_ms: int, gaps: Rows) -> Document | None:
+    """Return None if the last price is unknown, because the pair has not traded since the last gap."""
     newest, _ = _page(connection, TRADES, queries.Page(limit=1), [[TRADES.c.pair == pair]])
-    if not newest:
+    last = _last_second(connection, pair, END_OF_TIME)
+    if last is None or (gaps and not (newest and newest[0].log_index > gaps[-1].last)):
         return None
-    last = Trade(*newest[0])
+    before = _last_second(connection, pair, start_ms)
     rows = connection.execute(union_all(*(_stored(pair, *part) for part in cover(start_ms))))
-    total = reduce(Candle.followed_by, (Candle(*row[1:]) for row in sorted(rows)), Candle.empty(last.price))
+    total = reduce(Candle.followed_by, (Candle(*row[1:]) for row in sorted(rows)), Candle.empty(last.close))
     return {
         "pair": pair,
         "start_ms": start_ms,
         "end_ms": now_ms,
         **total._asdict(),
-        "previous_close": _price_before(connection, pair, start_ms),
-        "last_quantity": last.quantity,
-        "last_time_ms": last.time_ms,
+        "previous_close": None if before is None or (gaps and before.start_ms <= gaps[-1].end_ms) else before.close,
+        "last_quantity": newest[0].quantity if newest else 0,  # retention may have deleted the trade
+        "last_time_ms": newest[0].time_ms if newest else last.start_ms,
     }
 
 
@@ -167,6 +215,12 @@ def _stored(pair: str, length_ms: int, start_ms: int, end_ms: int) -> Select[*tu
     )
 
 
-def _price_before(connection: Connection, pair: str, time_ms: int) -> int | None:
-    row = connection.execute(_stored(pair, SECOND, 0, time_ms).order_by(CANDLES.c.start_ms.desc()).limit(1)).first()
-    return None if row is None else Candle(*row[1:]).close
+def _last_second(connection: Connection, pair: str, time_ms: int) -> Any:
+    """Return the row of the last second with trades that starts before a time, or None."""
+    return connection.execute(_stored(pair, SECOND, 0, time_ms).order_by(CANDLES.c.start_ms.desc()).limit(1)).first()
+
+
+def _next_second(connection: Connection, pair: str, time_ms: int) -> int:
+    """Return the start of the first second with trades from a time on, or END_OF_TIME."""
+    start_ms = connection.scalar(_stored(pair, SECOND, time_ms, END_OF_TIME).order_by(CANDLES.c.start_ms).limit(1))
+    return END_OF_TIME if start_ms is None else int(start_ms)

@@ -17,11 +17,12 @@ from msgspec.structs import asdict, replace
 from orderbook.book import constants as c
 from orderbook.book.enums import Execution, Side
 from orderbook.book.events import Accepted, Amended, Cancelled, Expired, Fill, Report, Transferred
-from orderbook.book.raw_events import typed
+from orderbook.book.raw_events import position_of, typed
 from orderbook.protocol.candles import NO_TRADES, SECOND, STORED, Candle
 from raftgroup.state_machine import RawEvent
 
 _OF_ONE_ORDER = {c.ACCEPTED, c.CANCELLED, c.AMENDED, c.EXPIRED, c.REPORT}  # the id follows kind and offset
+_EXECUTION = position_of(Report, "execution")
 _REPORTED = ("quantity", "open", "filled", "value", "fee", "client_order_id", "post_only", "take_profit")
 _REPORTED_UNLESS_ZERO = (
     "price", "expires", "display", "funds", "worst_price", "trigger_price", "trailing_ticks", "trailing_bps",
@@ -30,17 +31,35 @@ _REPORTED_UNLESS_ZERO = (
 
 
 class Position(NamedTuple):
-    """The history has the entries of ``incarnation`` through ``log_index``, except for ``gaps`` ranges."""
+    """The history has the entries of ``incarnation`` through ``log_index``, except for ``gaps`` ranges.
+
+    Retention deletes trades and finished orders from before ``kept_from_ms``.
+    """
 
     incarnation: str
     log_index: int
     gaps: int = 0
+    kept_from_ms: int = 0
 
 
 class Entry(NamedTuple):
     log_index: int
     time_ms: int
     events: list[RawEvent]
+
+
+def stored_events(entry: Entry) -> dict[int, RawEvent]:
+    """Return the events by ordinal, without the answers to rejected commands. No rate limits the number of those."""
+    return {
+        ordinal: event
+        for ordinal, event in enumerate(entry.events)
+        if event[0] != c.REJECTED and (event[0] != c.REPORT or event[_EXECUTION] != Execution.DUPLICATE.code)
+    }
+
+
+def entry_of(log_index: int, time_ms: int, stored: dict[int, RawEvent]) -> Entry:
+    """Return an entry in which the result of ``stored_events`` has its ordinals again."""
+    return Entry(log_index, time_ms, [stored.get(ordinal, (c.REJECTED,)) for ordinal in range(max(stored) + 1)])
 
 
 class Batch(NamedTuple):
@@ -267,10 +286,14 @@ def apply(orders: dict[int, Order], entries: Iterable[Entry], only: set[int] | N
 
 
 def recomputed(orders: list[Order], entries: Iterable[Entry]) -> list[Order]:
-    """Return the state of orders after ``entries``, which include their first events."""
-    complete = {order.sequence: order.complete for order in orders}
-    found = apply({}, entries, {order.id for order in orders})
-    return [replace(order, complete=complete[order.sequence]) for order in found if order.sequence in complete]
+    """Return the state of orders after ``entries``. It is unknown if retention has deleted an order's first event."""
+    found = {order.sequence: order for order in apply({}, entries, {order.id for order in orders})}
+    return [
+        replace(found[order.sequence], complete=order.complete)
+        if order.sequence in found
+        else replace(order, complete=False, finished=False, status="open", reason=None, updated_index=order.log_index)
+        for order in orders
+    ]
 
 
 def _order_ids(event: RawEvent) -> tuple[int, ...]:

@@ -7,7 +7,9 @@ any number of writers, and also if a writer never learns whether its commit succ
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from operator import eq
 from typing import Any, TypeVar
 
 import msgspec
@@ -17,6 +19,7 @@ from sqlalchemy import Connection, Table, func, literal, select
 from orderbook.addons.history import records
 from orderbook.addons.history.database import (
     CANDLES,
+    DAILY_TOTALS,
     ENTRIES,
     GAPS,
     LOST_TRADES,
@@ -30,12 +33,14 @@ from orderbook.addons.history.database import (
     DatabaseError,
     store,
 )
+from orderbook.addons.history.reader import last_time_ms
 from orderbook.addons.history.records import Batch, Entry, Order, Position, Trade
 from orderbook.book import Fill
-from orderbook.protocol.candles import DAY, STORED, Candle
+from orderbook.protocol.candles import DAY, END_OF_TIME, STORED, Candle
 from raftgroup.state_machine import RawEvent
 
 CHUNK = 1000  # rows in memory, or parameters of a statement
+EXPIRY_BYTES = 100_000  # of the stored events that a transaction of ``expire`` deletes
 
 T = TypeVar("T")
 
@@ -56,24 +61,31 @@ def append(connection: Connection, incarnation: str, batch: Batch) -> Position:
     if position.log_index >= batch.last:
         return position
     if batch.missing:
-        store(connection, GAPS, [(position.log_index + 1, batch.last, batch.missing)])
+        store(
+            connection,
+            GAPS,
+            [(position.log_index + 1, batch.last, batch.missing, last_time_ms(connection), END_OF_TIME)],
+        )
         connection.execute(ORDERS.update().where(~ORDERS.c.finished).values(complete=False))
-    entries = [entry for entry in batch.entries if entry.log_index > position.log_index]
-    store(connection, ENTRIES, [(index, time_ms, msgspec.msgpack.encode(events)) for index, time_ms, events in entries])
+    stored = [(entry, records.stored_events(entry)) for entry in batch.entries if entry.log_index > position.log_index]
+    entries = [entry for entry, events in stored if events]
+    store(connection, ENTRIES, [(*entry[:2], msgspec.msgpack.encode(events)) for entry, events in stored if events])
+    if position.gaps and entries:
+        connection.execute(GAPS.update().where(GAPS.c.end_ms == END_OF_TIME).values(end_ms=entries[0].time_ms))
     trades = [trade for entry in entries for trade in records.trades_of(entry)]
     store(connection, TRADES, trades)
     _add_to_candles(connection, trades)
     store(connection, TRANSFERS, (transfer for entry in entries for transfer in records.transfers_of(entry)))
     orders = _open_orders(connection, records.earlier_order_ids(entries))
     store(connection, ORDERS, map(astuple, records.apply(orders, entries)), replace=True)
-    return _move(connection, Position(incarnation, batch.last, position.gaps + bool(batch.missing)))
+    return _move(connection, position._replace(log_index=batch.last, gaps=position.gaps + bool(batch.missing)))
 
 
 def _lock(connection: Connection) -> Position:
     row = connection.execute(POSITION.select().with_for_update()).one()  # SQLite is locked from the start
     if row.schema_version != SCHEMA_VERSION:
         raise DatabaseError(f"the tables have version {row.schema_version}, but this program needs {SCHEMA_VERSION}")
-    return Position(row.incarnation, row.log_index, row.gaps)
+    return Position(row.incarnation, row.log_index, row.gaps, row.kept_from_ms)
 
 
 def _move(connection: Connection, position: Position) -> Position:
@@ -111,6 +123,47 @@ def _chunks(items: Sequence[T]) -> Iterator[Sequence[T]]:
     return (items[start : start + CHUNK] for start in range(0, len(items), CHUNK))
 
 
+# --- retention --------------------------------------------------------------------------------------------------------
+
+
+def expire(connection: Connection, retention_ms: int, wall_ms: int) -> bool:
+    """Delete some of the oldest entries, with their trades and the orders that ended in them. Return whether it did.
+
+    Only whole days expire, because a rewind computes the candles of a day from its trades. Both log time and
+    ``wall_ms`` must have passed the retention, so that one wrong clock deletes nothing.
+    """
+    position = _lock(connection)
+    before_ms = max(position.kept_from_ms, (min(wall_ms, last_time_ms(connection)) - retention_ms) // DAY * DAY)
+    oldest = select(ENTRIES.c.log_index, ENTRIES.c.time_ms, func.length(ENTRIES.c.events)).order_by(ENTRIES.c.log_index)
+    last = size = 0
+    for index, time_ms, length in connection.execute(oldest.limit(CHUNK)).all():
+        if time_ms >= before_ms or size >= EXPIRY_BYTES:
+            break
+        last, size = index, size + length
+    if not last:
+        return False
+    _add_to_totals(connection, map(Trade._make, connection.execute(TRADES.select().where(TRADES.c.log_index <= last))))
+    connection.execute(TRADES.delete().where(TRADES.c.log_index <= last))
+    connection.execute(ORDERS.delete().where(ORDERS.c.finished, ORDERS.c.updated_index <= last))
+    connection.execute(ENTRIES.delete().where(ENTRIES.c.log_index <= last))
+    _move(connection, position._replace(kept_from_ms=before_ms))
+    return True
+
+
+def _add_to_totals(connection: Connection, trades: Iterable[Trade]) -> None:
+    parts: defaultdict[tuple[Any, ...], list[tuple[int, ...]]] = defaultdict(list)
+    for trade in trades:
+        for side, trader, fee in ("bid", trade.bid_trader, trade.bid_fee), ("ask", trade.ask_trader, trade.ask_fee):
+            key = trader, trade.pair, side, trade.time_ms // DAY * DAY
+            parts[key].append((trade.quantity, trade.price * trade.quantity, fee, trade.id))
+    totals = []
+    for key, figures in parts.items():
+        stored = DAILY_TOTALS.select().where(*map(eq, DAILY_TOTALS.primary_key, key))
+        *sums, ids = zip(*figures, *(row[len(key) :] for row in connection.execute(stored)), strict=True)
+        totals.append((*key, *map(sum, sums), max(ids)))
+    store(connection, DAILY_TOTALS, totals, replace=True)
+
+
 # --- a new incarnation ------------------------------------------------------------------------------------------------
 
 
@@ -127,11 +180,12 @@ def last_shared_fill(connection: Connection, fills: list[Fill[int]]) -> int:
 
 
 def count_shared_entries(connection: Connection, entries: list[Entry]) -> int:
-    """Count these entries through the last one that the history has too."""
+    """Count these entries through the last one that the history has too. Each must have stored events."""
     if not entries:
         return 0
     stored = {entry.log_index: entry for entry in _entries(connection, entries[0].log_index, entries[-1].log_index)}
-    return max((count for count, entry in enumerate(entries, 1) if stored.get(entry.log_index) == entry), default=0)
+    wanted = (records.entry_of(*entry[:2], records.stored_events(entry)) for entry in entries)
+    return max((count for count, entry in enumerate(wanted, 1) if stored.get(entry.log_index) == entry), default=0)
 
 
 def rewind(connection: Connection, old: str, new: str, shared: int) -> Position:
@@ -146,14 +200,20 @@ def rewind(connection: Connection, old: str, new: str, shared: int) -> Position:
             f"it has the history of incarnation {old}, and nothing shows that the group's incarnation {new} "
             "continues it; check the addresses of the nodes, or use an empty database"
         )
+    if last_time_ms(connection, shared) < position.kept_from_ms:
+        raise DatabaseError(
+            f"incarnation {new} branches off before the rows that retention has kept; use an empty database"
+        )
     _rewind_trades(connection, old, shared)
     _move_aside(connection, TRANSFERS, LOST_TRANSFERS, old, shared)
     _rewind_orders(connection, shared)
     connection.execute(ENTRIES.delete().where(ENTRIES.c.log_index > shared))
     connection.execute(GAPS.delete().where(GAPS.c.first > shared))
     connection.execute(GAPS.update().where(GAPS.c.last > shared).values(last=shared))
+    is_last = ~select(ENTRIES.c.log_index).where(ENTRIES.c.log_index > GAPS.c.last).exists()
+    connection.execute(GAPS.update().where(is_last).values(end_ms=END_OF_TIME))
     gaps = connection.execute(select(func.count()).select_from(GAPS)).scalar_one()
-    return _move(connection, Position(new, shared, gaps))
+    return _move(connection, Position(new, shared, gaps, position.kept_from_ms))
 
 
 def _move_aside(connection: Connection, table: Table, aside: Table, incarnation: str, shared: int) -> None:
@@ -187,4 +247,4 @@ def _rewind_orders(connection: Connection, shared: int) -> None:
 def _entries(connection: Connection, first: int, last: int) -> Iterator[Entry]:
     stored = ENTRIES.select().where(ENTRIES.c.log_index.between(first, last)).order_by(ENTRIES.c.log_index)
     for index, time_ms, events in connection.execute(stored.execution_options(yield_per=CHUNK // 10)):
-        yield Entry(index, time_ms, msgspec.msgpack.decode(events, type=list[RawEvent]))
+        yield records.entry_of(index, time_ms, msgspec.msgpack.decode(events, type=dict[int, RawEvent]))

@@ -24,11 +24,11 @@ Flag = Literal["true", "false"]
 _BOUNDED_COLUMNS = {"since": "sequence", "before": "sequence", "from_id": "id", "start_ms": "time", "end_ms": "time"}
 
 
-class HistoryReading(f.Reading):
+class StatusReading(f.Reading):
     consistency: f.QueryConsistency = "weak"
 
 
-class TimeRange(HistoryReading):
+class TimeRange(f.Reading):
     start_ms: Annotated[Milliseconds | None, Field(description="return the first rows from this time on")] = None
     end_ms: Annotated[Milliseconds | None, Field(description="return rows up to this time")] = None
     limit: RowLimit = 500
@@ -67,7 +67,7 @@ class CandlesReading(TimeRange):
     interval: Literal[tuple(INTERVALS)]  # type: ignore[valid-type]  # mypy doesn't accept a constant here
 
 
-class StatisticsReading(HistoryReading):
+class StatisticsReading(f.Reading):
     pair: f.QueryPair | None = None
     window_ms: Annotated[Milliseconds, Field(description="length of the window, which ends now")] = DAY
     start_ms: Annotated[Milliseconds | None, Field(description="start of the window, instead of its length")] = None
@@ -86,7 +86,7 @@ class PastTransfersReading(SequencePaging):
     reference: f.Reference | None = None
 
 
-async def get_history(call: Call[NoParameters, HistoryReading, None]) -> Response:
+async def get_history(call: Call[NoParameters, StatusReading, None]) -> Response:
     return await _ask(call, queries.Status())
 
 
@@ -133,15 +133,21 @@ async def list_past_transfers(call: Call[NoParameters, PastTransfersReading, Non
 
 async def _ask(call: Call[NoParameters, Any, None], query: queries.Query, pair: str | None = None) -> Response:
     """Read the node's state with the requested consistency, and then the history with the same."""
-    reading: HistoryReading = call.query
-    if call.node.history is None or call.group.standby_state is not None:
+    reading: f.Reading = call.query
+    if (history := call.node.history) is None or call.group.standby_state is not None:
         raise ApiError(404, "no_history", "this node has no history: history.url is not set, or it is a standby")
+    is_strong = reading.consistency == "strong"
+    if is_strong and isinstance(query, queries.Candles | queries.Statistics):
+        await history.clock.advance(call.group)
     _, index = await call.ask(OrderCount(), reading)
     call.check_pair(pair, index)
-    min_index = index if reading.consistency == "strong" else reading.min_index or 0
-    now_ms = call.group.setup.runtime.wall_ms()  # log time stops in an idle group
-    incarnation = call.group.identity.incarnation.hex()
-    document = await call.node.history.ask(queries.Request(query, incarnation, now_ms, min_index))
+    state = call.group.state
+    assert state is not None
+    node = queries.NodePosition(index, state.now_ms, state.last_event_index)
+    min_index = min(index if is_strong else reading.min_index or 0, node.last_event_index)
+    client = f"{call.principal.name} {getattr(query, 'trader', None) or ''}"  # without tokens, all have one principal
+    client = client if call.principal.role is Role.ADMIN else call.principal.name
+    document = await history.ask(queries.Request(query, call.group.identity.incarnation.hex(), node, min_index, client))
     return Response(document, headers={INDEX_HEADER: bytes(document["index"]).decode()})
 
 
@@ -168,7 +174,9 @@ def _sequence(text: str | None) -> tuple[int, int] | None:
 
 
 class FromHistory(f.Document):
-    index: Annotated[f.Index, Field(description="the history is written through this log index")]
+    index: Annotated[f.Index, Field(description="the answer includes all events through this log index")]
+    time_ms: Annotated[int, Field(description="log time at that index; the answer includes all earlier events")]
+    kept_from_ms: Annotated[int, Field(description="retention deletes the fills and finished orders before this time")]
     gaps: Annotated[int, Field(description="number of missing ranges of entries; /v1/history lists them")]
 
 
@@ -244,10 +252,14 @@ class Period(f.Document):
     last_id: int
 
 
-class CandlesResponse(FromHistory):
-    """The candles, oldest first."""
+class PastCandle(Period):
+    complete: Annotated[bool, Field(description="false if its trades or its price may be in missing entries")]
 
-    candles: list[Period]
+
+class CandlesResponse(FromHistory):
+    """The candles, oldest first. A candle is final if it ends before `time_ms`."""
+
+    candles: list[PastCandle]
 
 
 class Window(Period):
@@ -258,8 +270,9 @@ class Window(Period):
 
 
 class StatisticsResponse(FromHistory):
-    """The window of each pair that has ever traded."""
+    """The window of each pair that has traded. If the history has gaps, it covers only the time after the last one."""
 
+    start_ms: int
     statistics: list[Window]
 
 
@@ -302,14 +315,14 @@ class PastTransfersResponse(FromHistory):
 
 
 def _route(path: str, summary: str, handler: Any, query: Any, response: Any, role: Role = Role.OBSERVER) -> Route:
-    missing = "The node has no history, or the pair is not defined."
+    missing = "The node has no history, the pair is not defined, or retention has deleted the requested rows."
     return Route(
         "GET", f"/v1/history{path}", summary, handler, {200: response}, role, query_model=query, missing=missing
     )
 
 
 HISTORY_ROUTES = (
-    _route("", "Get the position and the gaps of the history", get_history, HistoryReading, HistoryResponse),
+    _route("", "Get the position and the gaps of the history", get_history, StatusReading, HistoryResponse),
     _route("/fills", "List fills of any time", list_past_fills, PastFillsReading, PastFillsResponse),
     _route("/aggregates", "List fills by taker and price", list_aggregates, AggregatesReading, AggregatesResponse),
     _route("/candles", "List the candles of a pair", list_candles, CandlesReading, CandlesResponse),

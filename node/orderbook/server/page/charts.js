@@ -82,7 +82,8 @@ export class CandleChart {
     const { market, drawn } = this;
     const { interval, list } = market.candles;
     const time = (candle) => (candle.start_ms + (interval === "1d" ? 0 : OFFSET_MS)) / 1000;
-    const price = (candle) => ({ time: time(candle), open: candle.open, high: candle.high, low: candle.low, close: candle.close });
+    const prices = ({ open, high, low, close, inGap }) => (inGap ? {} : { open, high, low, close }); // a blank in the chart
+    const price = (candle) => ({ time: time(candle), ...prices(candle) });
     const colour = ({ open, close }) => this.colours[close < open ? "ask" : "bid"] + TRANSLUCENT;
     const volume = (candle) => ({ time: time(candle), value: Number(candle.quantity), color: colour(candle) });
     this.drawn = { market, interval, list, length: list.length, quantity: list.at(-1)?.quantity };
@@ -118,8 +119,8 @@ export class CandleChart {
     const { candles, tick, lot } = this.market;
     const candle = candles.list[this.pointed] ?? candles.list.at(-1);
     const legend = byId("legend");
-    legend.hidden = candle === undefined;
-    if (candle === undefined) return;
+    legend.hidden = candle === undefined || candle.inGap === true;
+    if (legend.hidden) return;
     const { open, high, low, close, quantity } = candle;
     const texts = [...[open, high, low, close].map((price) => tick.show(price)), change(open, close), lot.show(quantity)];
     legend.querySelectorAll("b").forEach((node, place) => write(node, texts[place]));

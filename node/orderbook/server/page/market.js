@@ -4,7 +4,7 @@ import { Book } from "./book.js";
 import { amount, unitsOf } from "./decimals.js";
 import { Feed } from "./feed.js";
 import { Poller } from "./pacing.js";
-import { Candles, MOST_CANDLES, Trades } from "./trades.js";
+import { Candles, DAY_MS, MOST_CANDLES, Trades } from "./trades.js";
 
 const PAIRS_EVERY_MS = 3000;
 const FILLS = 1000, CANDLES = 500; // rows of an answer
@@ -41,7 +41,8 @@ export class Pairs {
 
   async readStatistics() {
     const answer = await this.session.history("statistics");
-    this.statistics = answer && new Map(answer.statistics.map((day) => [day.pair, day]));
+    const since = answer?.time_ms - answer?.start_ms < DAY_MS ? answer.start_ms : null; // the end of a gap
+    this.statistics = answer && new Map(answer.statistics.map((day) => [day.pair, { ...day, since }]));
     this.changed();
   }
 
@@ -133,7 +134,7 @@ export class Market {
   async loadCandles() {
     const { candles } = this;
     if (!this.trades.known || (candles.isStored && this.older !== "wanted")) return;
-    const range = candles.isStored ? { end_ms: candles.list[0].start_ms - 1 } : { consistency: "strong" };
+    const range = candles.isStored ? { end_ms: candles.list[0].start_ms - 1 } : {};
     const stored = await this.session.history("candles", { pair: this.pair.pair, interval: candles.interval, limit: CANDLES, ...range });
     if (candles !== this.candles) return;
     if (stored !== null) {

@@ -1,6 +1,6 @@
 // The latest trades of a pair, and its candles. Without I/O.
 
-const DAY_MS = 86_400_000;
+export const DAY_MS = 86_400_000;
 const KEPT = 5000;
 export const INTERVALS = { "1s": 1000, "1m": 60_000, "5m": 300_000, "15m": 900_000, "1h": 3_600_000, "4h": 14_400_000, "1d": 86_400_000 };
 export const MOST_CANDLES = 5000;
@@ -48,12 +48,12 @@ export class Trades {
 
 const flat = (start, price) => ({ start_ms: start, open: price, high: price, low: price, close: price, quantity: 0n });
 
-function parsed({ start_ms, open, high, low, close, quantity }) {
-  return { start_ms, open, high, low, close, quantity: BigInt(quantity) };
+function parsed({ start_ms, open, high, low, close, quantity, complete }) {
+  return { start_ms, open, high, low, close, quantity: BigInt(quantity), ...(complete === false && { inGap: true }) };
 }
 
 /** The candles of the history, continued with live fills. A candle is {start_ms, open, high, low, close, quantity}, in ticks
- *  and lots. Without trades, it repeats the previous close. */
+ *  and lots. Without trades, it repeats the previous close. With `inGap`, the history may lack its trades or that price. */
 export class Candles {
   /** `stored` is an answer of /v1/history/candles, or null. `fills` are the latest ones, oldest first; they may overlap. */
   constructor(interval, stored, fills) {
@@ -61,7 +61,7 @@ export class Candles {
     this.isStored = stored !== null;
     this.index = stored?.index ?? 0; // fills through this log index are counted already
     this.list = (stored?.candles ?? []).map(parsed); // oldest first; a new array if more than its end changes
-    while (this.list.length > 1 && this.list.at(-1).quantity === 0n) this.list.pop(); // their fills may be on the way
+    while (this.list.length > 1 && this.list.at(-1).quantity === 0n && !this.list.at(-1).inGap) this.list.pop(); // their fills may be on the way
     for (const fill of fills) this.add(fill);
   }
 
@@ -71,7 +71,7 @@ export class Candles {
     const start = time - (time % length);
     const last = this.list.at(-1) ?? flat(start - length, price);
     for (let next = Math.max(last.start_ms + length, start - MOST_CANDLES * length); next <= start; next += length) {
-      this.list.push(flat(next, last.close));
+      this.list.push({ ...flat(next, last.close), ...(last.inGap && next < start && { inGap: true }) });
     }
     const candle = this.list.at(-1);
     if (candle.quantity === 0n) candle.open = candle.high = candle.low = price;

@@ -11,7 +11,7 @@ const FATES = { open: "stays open", cancelled: "is cancelled", rejected: "is rej
 export const HISTORY_NOTES = {
   complete: "",
   gaps: "The history has gaps, so some orders and trades are missing.",
-  unavailable: "The history does not answer, so older orders and trades may be missing.",
+  unavailable: "The history does not answer or is behind, so older orders and trades may be missing.",
   none: "This group has no history; it keeps only its latest orders and trades.",
 };
 

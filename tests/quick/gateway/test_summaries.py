@@ -1,0 +1,57 @@
+"""Klines and tickers follow the time of the group, and leave out what the history doesn't know."""
+
+from __future__ import annotations
+
+from typing import Any
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+from msgspec.json import decode
+
+from orderbook.addons.binance import market_data
+from orderbook.addons.binance.errors import SpotError
+from orderbook.addons.binance.market import Books
+from orderbook.addons.binance.parameters import Parameters
+from orderbook.addons.binance.streams import Streams, Subscriber
+from orderbook.addons.binance.summaries import Summaries, read_tickers
+from orderbook.protocol.candles import DAY, Candle
+from orderbook.protocol.market_data import Depth
+from support.gateway.symbols import SYMBOL, SYMBOLS
+
+
+def candle(start_ms: int, trades: int = 0, complete: bool = True) -> dict[str, Any]:
+    period = {"start_ms": start_ms, "end_ms": start_ms + 999, "trades": trades, "complete": complete}
+    return Candle.empty(100)._asdict() | period
+
+
+async def test_a_kline_closes_when_log_time_has_passed_its_end() -> None:
+    streams, sent = Streams(), []
+    streams.subscribe("ethusdc@kline_1s", Subscriber(Mock(send=lambda data: sent.append(decode(data)))))
+    venue = AsyncMock(symbols=SYMBOLS, runtime=Mock(wall_ms=lambda: DAY))
+    summaries = Summaries(venue, Mock(streams=streams))
+    for time_ms, candles in (
+        (5999, [candle(5000, 1)]),
+        (7000, [candle(5000, 2), candle(6000, complete=False), candle(7000, 1)]),
+    ):
+        venue.ask_history.return_value = {"time_ms": time_ms, "candles": candles}
+        await summaries.publish()
+    events = [(event["E"], *(event["k"][field] for field in "tnx")) for event in sent]
+    assert events == [(5999, 5000, 1, False), (7000, 5000, 2, True), (7000, 7000, 1, False)]
+
+
+async def test_klines_in_a_gap_are_left_out() -> None:
+    call = Mock(parameters=Parameters({"interval": "1s"}), symbol=lambda: SYMBOL, page=dict)
+    call.venue = AsyncMock(runtime=Mock(wall_ms=lambda: DAY))
+    call.venue.history.return_value = [candle(0, complete=False), candle(1000)]
+    assert [row[0] for row in await market_data.klines(call)] == [1000]
+    call.venue.history.return_value.pop()
+    with pytest.raises(SpotError, match="gap of the history"):
+        await market_data.klines(call)
+
+
+async def test_a_ticker_after_a_gap_has_the_last_price_of_the_group() -> None:
+    venue, market = AsyncMock(), AsyncMock()
+    venue.ask_history.return_value = {"start_ms": 3000, "time_ms": 7000, "gaps": 1, "statistics": []}
+    venue.last_prices.return_value, market.live_books.return_value = {SYMBOL.pair: 28}, Books(Streams(), Depth(), 0)
+    [ticker] = await read_tickers(venue, market, [SYMBOL], {"window_ms": DAY})
+    assert (ticker["openTime"], ticker["closeTime"], ticker["lastPrice"]) == (3000, 7000, SYMBOL.tick.text(28))
