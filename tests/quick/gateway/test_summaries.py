@@ -39,6 +39,20 @@ async def test_a_kline_closes_when_log_time_has_passed_its_end() -> None:
     assert events == [(5999, 5000, 1, False), (7000, 5000, 2, True), (7000, 7000, 1, False)]
 
 
+@pytest.mark.parametrize(
+    ("name", "event", "minutes"),
+    [("ethusdc@avgPrice", "avgPrice", 5), ("!ticker_4h@arr", "4hTicker", 240), ("ethusdc@ticker", "24hrTicker", 1440)],
+)
+async def test_a_stream_of_statistics_reads_only_its_window(name: str, event: str, minutes: int) -> None:
+    socket, venue, market = Mock(), AsyncMock(symbols=SYMBOLS), AsyncMock(streams=Streams())
+    venue.ask_history.return_value = {"start_ms": 3000, "time_ms": 7000, "gaps": 0, "statistics": []}
+    market.live_books.return_value = Books(Streams(), Depth(), 0)
+    market.streams.subscribe(name, Subscriber(socket))
+    await Summaries(venue, market).publish()
+    assert [call.args[1]["window_ms"] for call in venue.ask_history.await_args_list] == [minutes * 60_000]
+    assert f'"e":"{event}"'.encode() in socket.send.call_args.args[0]
+
+
 async def test_klines_in_a_gap_are_left_out() -> None:
     call = Mock(parameters=Parameters({"interval": "1s"}), symbol=lambda: SYMBOL, page=dict)
     call.venue = AsyncMock(runtime=Mock(wall_ms=lambda: DAY))

@@ -9,11 +9,11 @@ from urllib.parse import quote
 from orderbook.addons.binance import summaries
 from orderbook.addons.binance.calls import Call
 from orderbook.addons.binance.errors import Code, SpotError
+from orderbook.addons.binance.summaries import AVERAGE_MINUTES
 from orderbook.addons.binance.symbols import Symbol
 from orderbook.client.backend import Document
 from orderbook.protocol.candles import DAY, HOUR, INTERVALS, MINUTE
 
-AVERAGE_MINUTES = 5
 _WINDOWS = {
     f"{count}{unit}": count * length
     for unit, length, most in (("m", MINUTE, 59), ("h", HOUR, 23), ("d", DAY, 7))

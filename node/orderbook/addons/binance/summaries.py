@@ -16,11 +16,10 @@ from orderbook.addons.binance.symbols import Symbol
 from orderbook.addons.binance.venue import STREAM_OBSERVER, Venue
 from orderbook.client.backend import Document
 from orderbook.client.pairs import Step
-from orderbook.protocol.candles import DAY, INTERVALS, SECOND, Candle
+from orderbook.protocol.candles import DAY, HOUR, INTERVALS, MINUTE, SECOND, Candle
 from raftgroup.sessions.errors import GroupError
 
-STREAMS = {"ticker", "miniTicker", *(f"kline_{interval}" for interval in INTERVALS)}
-ALL_SYMBOL_STREAMS = {"!ticker@arr", "!miniTicker@arr"}
+AVERAGE_MINUTES = 5
 _PERCENT_STEP = Step(Decimal("0.001"), "the step of a percentage")
 _KLINE_FIELDS = "tohlcvTqnVQB"
 MINI_TICKER = {
@@ -32,22 +31,38 @@ MINI_TICKER = {
     "v": "volume",
     "q": "quoteVolume",
 }
-_TICKER = MINI_TICKER | {
+_WINDOW_TICKER = MINI_TICKER | {
     "p": "priceChange",
     "P": "priceChangePercent",
     "w": "weightedAvgPrice",
-    "x": "prevClosePrice",
-    "Q": "lastQty",
-    "b": "bidPrice",
-    "B": "bidQty",
-    "a": "askPrice",
-    "A": "askQty",
     "O": "openTime",
     "C": "closeTime",
     "F": "firstId",
     "L": "lastId",
     "n": "count",
 }
+_TICKER = _WINDOW_TICKER | {
+    "x": "prevClosePrice",
+    "Q": "lastQty",
+    "b": "bidPrice",
+    "B": "bidQty",
+    "a": "askPrice",
+    "A": "askQty",
+}
+_AVERAGE = {"s": "symbol", "w": "weightedAvgPrice", "T": "closeTime"}
+_TICKER_STREAMS = {  # by window: the fixed fields of each stream, and those that it takes from the ticker
+    AVERAGE_MINUTES * MINUTE: {"avgPrice": ({"e": "avgPrice", "i": f"{AVERAGE_MINUTES}m"}, _AVERAGE)},
+    HOUR: {"ticker_1h": ({"e": "1hTicker"}, _WINDOW_TICKER)},
+    4 * HOUR: {"ticker_4h": ({"e": "4hTicker"}, _WINDOW_TICKER)},
+    DAY: {
+        "ticker_1d": ({"e": "1dTicker"}, _WINDOW_TICKER),
+        "ticker": ({"e": "24hrTicker"}, _TICKER),
+        "miniTicker": ({"e": "24hrMiniTicker"}, MINI_TICKER),
+    },
+}
+_WINDOWS = {kind: window_ms for window_ms, kinds in _TICKER_STREAMS.items() for kind in kinds}
+STREAMS = {*_WINDOWS, *(f"kline_{interval}" for interval in INTERVALS)}
+ALL_SYMBOL_STREAMS = {f"!{kind}@arr": kind for kind in _WINDOWS if kind != "avgPrice"}
 logger = logging.getLogger("orderbook.gateway")
 
 
@@ -131,8 +146,9 @@ class Summaries:
             prefix, _, interval = name.partition("@kline_")
             if interval and (symbol := self._venue.symbols.by_name.get(prefix.upper())):
                 time_ms = await self._publish_klines(name, symbol, interval)
-        if any(name in ALL_SYMBOL_STREAMS or name.endswith(("@ticker", "@miniTicker")) for name in names):
-            time_ms = await self._publish_tickers()
+        kinds = {ALL_SYMBOL_STREAMS.get(name) or name.partition("@")[2] for name in names}
+        for window_ms in {_WINDOWS[kind] for kind in kinds if kind in _WINDOWS}:
+            time_ms = await self._publish_tickers(window_ms)
         return time_ms
 
     async def _publish_klines(self, name: str, symbol: Symbol, interval: str) -> int:
@@ -152,16 +168,13 @@ class Summaries:
                 self._market.streams.publish(name, {"e": "kline", "E": now_ms, "s": symbol.name, "k": fields})
         return now_ms
 
-    async def _publish_tickers(self) -> int:
+    async def _publish_tickers(self, window_ms: int) -> int:
         symbols = list(self._venue.symbols.by_name.values())
-        tickers = await read_tickers(self._venue, self._market, symbols, {"window_ms": DAY}, STREAM_OBSERVER)
+        tickers = await read_tickers(self._venue, self._market, symbols, {"window_ms": window_ms}, STREAM_OBSERVER)
         now_ms: int = tickers[0]["closeTime"] if tickers else 0
-        for kind, event, fields in (("ticker", "24hrTicker", _TICKER), ("miniTicker", "24hrMiniTicker", MINI_TICKER)):
-            events = [
-                {"e": event, "E": now_ms} | {short: ticker[name] for short, name in fields.items()}
-                for ticker in tickers
-            ]
+        for kind, (fixed, fields) in _TICKER_STREAMS[window_ms].items():
+            events = [fixed | {"E": now_ms} | {short: one[name] for short, name in fields.items()} for one in tickers]
             self._market.streams.publish(f"!{kind}@arr", events)
-            for symbol, one in zip(symbols, events, strict=True):
-                self._market.streams.publish(symbol.stream(kind), one)
+            for symbol, event in zip(symbols, events, strict=True):
+                self._market.streams.publish(symbol.stream(kind), event)
         return now_ms
