@@ -16,7 +16,7 @@ from orderbook.book.enums import CodedEnum, OrderType, SelfTrade, Side, TimeInFo
 
 Row = tuple[Any, ...]
 
-_NO_DETAILS = (None,) * 9
+_NO_DETAILS = (None,) * 10
 _ENUM_FIELDS: tuple[tuple[str, type[CodedEnum]], ...] = (
     ("side", Side), ("type", OrderType), ("time_in_force", TimeInForce), ("self_trade", SelfTrade),
 )  # fmt: skip
@@ -42,6 +42,8 @@ class Order:
     ``trailing_bps`` makes an order a stop. A trailing stop may have an ``activation_price``. ``take_profit`` reverses
     the direction of that and of ``trigger_price``. docs/orders.md has the rules.
 
+    ``reuses_id_of`` is the id of a finished order, whose ``client_order_id`` this one may take.
+
     An enum may be given as its string, such as ``"bid"``. An unknown string raises ValueError.
     """
 
@@ -65,6 +67,7 @@ class Order:
     trailing_ticks: int | None = None
     trailing_bps: int | None = None
     activation_price: int | None = None
+    reuses_id_of: int | None = None
 
     def __post_init__(self) -> None:
         for field, enum in _ENUM_FIELDS:
@@ -102,6 +105,7 @@ class PlaceOrder:
             order.trailing_ticks,
             order.trailing_bps,
             order.activation_price,
+            order.reuses_id_of,
         )
         return row + _trimmed(terms if details == _NO_DETAILS else terms + details)
 
@@ -111,7 +115,8 @@ class PlaceOco:
     """Place a limit order and a stop, of which one cancels the other.
 
     The stop has the pair, side, quantity, trader, time in force, expiry and self-trade mode of ``order``. It is a limit
-    order if it has a ``stop_limit_price``, and otherwise a market order.
+    order if it has a ``stop_limit_price``, and otherwise a market order. ``client_list_id`` is a further client order
+    id that both orders share.
     """
 
     order: Order
@@ -120,11 +125,13 @@ class PlaceOco:
     stop_worst_price: int | None = None
     stop_id: int | None = None
     stop_client_order_id: str = ""
+    client_list_id: str = ""
 
     def encoded(self) -> Row:
         limit = PlaceOrder(self.order).encoded()
         padding = (None,) * (at.STOP_TRIGGER_PRICE - len(limit))
-        stop = (self.stop_limit_price, self.stop_worst_price, self.stop_id, self.stop_client_order_id or None)
+        names = (self.stop_client_order_id or None, self.client_list_id or None)
+        stop = (self.stop_limit_price, self.stop_worst_price, self.stop_id, *names)
         return (c.PLACE_OCO, *limit[at.ID :], *padding, self.trigger_price, *_trimmed(stop))
 
 
@@ -133,14 +140,16 @@ class CancelOrder:
     """Cancel an order, or ``quantity`` lots of it. An admin that names no trader acts for the owner.
 
     If ``id`` is a string, it is a client order id of the trader. The same holds for ``AmendOrder``.
+    With ``unless_filled``, the cancel is rejected if the order has a fill.
     """
 
     id: int | str
     quantity: int | None = None
     trader: str = ""
+    unless_filled: bool = False
 
     def encoded(self) -> Row:
-        return (c.CANCEL, self.id, *_trimmed((self.quantity, self.trader or None)))
+        return (c.CANCEL, self.id, *_trimmed((self.quantity, self.trader or None, self.unless_filled or None)))
 
 
 @dataclass(frozen=True, slots=True)

@@ -264,7 +264,8 @@ UNKNOWN_REFERENCE: Final = 70
 DECISION_CONFLICT: Final = 71
 AWAITS_RESUME: Final = 72
 QUANTITY_BELOW_LIMIT: Final = 73
-LAST_REASON: Final = 73
+HAS_FILLS: Final = 74
+LAST_REASON: Final = 74
 
 # The first byte of a msgpack value, with the names of its specification
 MAX_FIXINT: Final = 0x7F  # up to here, the byte is the integer

@@ -30,11 +30,15 @@ def end(book: Book, order: LiveOrder, status: i64, reason: i64) -> None:
 
 
 def cancel_partner(book: Book, order: LiveOrder) -> None:
-    """Cancel the order that is linked to this one, if there is any."""
+    """Cancel the order that is linked to this one, if there is any. A requested cancel applies to both."""
     partner = order.partner()
     if partner is not None:
-        book.details_of(order).partner = book.details_of(partner).partner = None
-        cancel_order(book, partner, c.LINKED_ORDER)
+        details = book.details_of(order)
+        details.partner = book.details_of(partner).partner = None
+        if details.client_list_id:
+            order.claim(details.client_list_id)
+        reason = i64(order.reason)
+        cancel_order(book, partner, c.LINKED_ORDER if reason in (c.OK, c.SELF_TRADE, c.SELF_TRADE_TAKER) else reason)
         update_hold(book, order)
 
 

@@ -211,6 +211,7 @@ class RejectReason(CodedEnum):
     UNKNOWN_REFERENCE = "unknown_reference", c.UNKNOWN_REFERENCE
     DECISION_CONFLICT = "decision_conflict", c.DECISION_CONFLICT
     AWAITS_RESUME = "awaits_resume", c.AWAITS_RESUME
+    HAS_FILLS = "has_fills", c.HAS_FILLS
 
 
 class EventKind(IntEnum):

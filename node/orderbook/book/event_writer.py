@@ -24,10 +24,10 @@ from raftgroup.packing import PackedEvents
 
 NO_COMMAND: Final = -1
 _MAX_EVENT_BYTES: Final = 200  # on average; the limits for stored events count a fixed size for each
-_REPORT_FIELDS: Final = 37
+_REPORT_FIELDS: Final = 38
 _NO_TRADE: Final = bytes([0, 0, 0, 0, c.FALSE])  # the fields of a report from ``trade_id`` to ``is_maker``
 _NO_TRIGGER: Final = bytes([0, c.FALSE, 0, 0, 0])  # and from ``trigger_price`` to ``activation_price``
-_NO_DETAILS: Final = bytes(3) + _NO_TRIGGER + bytes(1)  # and from ``display`` on
+_NO_DETAILS: Final = bytes(3) + _NO_TRIGGER + bytes([0, c.FIXSTR])  # and from ``display`` on
 _shared: Final = lru_cache(maxsize=4096)(str)
 
 
@@ -168,10 +168,7 @@ class EventWriter:
         self._integer(quantity)
         self._integer(open)
         self._out.write(order.trader.packed_name)
-        if details.client_order_id:
-            self._out.write(pack_text(details.client_order_id))
-        else:
-            self._out.append(c.FIXSTR)
+        self._text(details.client_order_id)
         self._two_bytes(i64(order.kind), i64(order.time_in_force))
         self._code(execution)
         self._two_bytes(i64(order.status), i64(order.reason))
@@ -199,6 +196,7 @@ class EventWriter:
             self._integer(trigger.points)
             self._integer(trigger.activation)
         self._integer(details.linked_id)
+        self._text(details.client_list_id)
 
     def _terms(self, order: LiveOrder) -> None:
         self._integer(i64(0) if order.expiry == c.NEVER else order.expiry)
@@ -251,6 +249,12 @@ class EventWriter:
         else:
             self._out.append(c.UINT_64)
             write_i64_be(self._out, value)
+
+    def _text(self, text: str) -> None:
+        if text:
+            self._out.write(pack_text(text))
+        else:
+            self._out.append(c.FIXSTR)
 
     def _boolean(self, value: bool) -> None:
         self._out.append(c.TRUE if value else c.FALSE)

@@ -45,6 +45,8 @@ _RULES = {
     RejectReason.INVALID_EXPIRY: "gtd requires expires, in milliseconds since 1970; other orders must not have it",
     RejectReason.INVALID_ID: "ids of 15 digits that begin with 9 are reserved, linked orders need different ids, and "
     "only administrators may choose the id of a stop; name it with client_order_id",
+    RejectReason.INVALID_CLIENT_ORDER_ID: "it has 1 to 36 of A-Z a-z 0-9 . : / _ -, and differs from the other ids of "
+    "the command; reuses_id_of requires one, and names another order",
     RejectReason.TOO_MANY_CLIENT_ORDER_IDS: "the trader has used more than its share in the last two minutes; safe to "
     "retry",
     RejectReason.INVALID_DISPLAY: "only a limit order that can rest has it, from a hundredth of its quantity to all",
@@ -335,6 +337,7 @@ class Report(BaseEvent, Generic[Number]):
     trailing_bps: int
     activation_price: Number
     linked_order_id: int
+    client_list_id: str
 
 
 @dataclass(slots=True)

@@ -25,8 +25,8 @@ def remember(book: Book, order: LiveOrder) -> None:
     book.finished_hash = (book.finished_hash + order.mixed_when_finished()) & HASH_MASK
     keep(book, order)
     details = order.details
-    if details is not None and details.client_order_id:
-        reserve(book, order.trader, details.digest, order.number, book.elapsed + c.RESERVED_MS)
+    if details is not None:
+        _reserve_ids(book, order, details)
     trader = order.trader
     left: i64 = _DROPS
     while left > 0 and trader.finished > book.finished_kept:
@@ -75,7 +75,9 @@ def _unlink_if_dropped(trader: Trader, first: LiveOrder, details: Details) -> No
         trader.last_finished = None
     first.trader_next = None
     if details.client_order_id:
-        _free_id(trader, details)
+        _free_id(first, details.client_order_id)
+    if details.client_list_id:
+        _free_id(first, details.client_list_id)
 
 
 def _drop_in_turn(book: Book, newest: Trader) -> None:
@@ -86,6 +88,15 @@ def _drop_in_turn(book: Book, newest: Trader) -> None:
         book.keepers.append(trader)
     else:
         book.forget_idle(trader)
+
+
+def _reserve_ids(book: Book, order: LiveOrder, details: Details) -> None:
+    trader, until = order.trader, book.elapsed + c.RESERVED_MS
+    if details.client_order_id:
+        reserve(book, trader, details.digest, order.number, until)
+    if details.client_list_id:
+        order.claim(details.client_list_id)
+        reserve(book, trader, trader.digest_of(details.client_list_id), order.number, until)
 
 
 def reserve(book: Book, trader: Trader, digest: tuple[i64, i64], order_id: i64, until: i64) -> None:
@@ -104,10 +115,12 @@ def end_reservations(book: Book, most: i64) -> None:
         book.forget_idle(trader)
 
 
-def _free_id(trader: Trader, details: Details) -> None:
-    del trader.by_client_id[details.client_order_id]
-    if not trader.by_client_id:
-        trader.by_client_id.clear()  # deleting keys does not free the table
+def _free_id(order: LiveOrder, name: str) -> None:
+    by_client_id = order.trader.by_client_id
+    if by_client_id.get(name) is order:  # otherwise a later order has it
+        del by_client_id[name]
+        if not by_client_id:
+            by_client_id.clear()  # deleting keys does not free the table
 
 
 def kept_objects(trader: Trader) -> list[LiveOrder]:

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 from mypy_extensions import i64
 
+from orderbook.book import command_fields as at
 from orderbook.book import constants as c
 from orderbook.book.accounts import can_hold, cost, free_for
 from orderbook.book.amounts import exceeds_share, product
 from orderbook.book.endings import unless_leaving
 from orderbook.book.matching import check_fill, self_trade_mode
-from orderbook.book.orders import LiveOrder, Trigger
+from orderbook.book.orders import LiveOrder, Trader, Trigger
 from orderbook.book.pairs import Pair
 from orderbook.book.state import Book
 
@@ -48,14 +49,24 @@ def check_order(book: Book, order: LiveOrder, companions: i64) -> i64:
 
 def _check_client_order_id(book: Book, order: LiveOrder) -> i64:
     details = order.details
-    if details is None or not details.client_order_id:
+    if details is None or not (details.client_order_id or details.client_list_id):
         return c.OK
-    first = order.trader.by_client_id.get(details.client_order_id)
-    number = book.reserved.find(order.trader, details.digest) if first is None else first.number
-    if number != 0:
-        book.duplicate, book.duplicate_id = first, number
-        return book.explain(c.DUPLICATE_CLIENT_ORDER_ID, f"it belongs to order {number}")
-    return c.OK if book.reserved.admits(order.trader, book.room) else c.TOO_MANY_CLIENT_ORDER_IDS
+    trader, list_id = order.trader, details.client_list_id
+    if list_id and _is_taken(book, trader, list_id, trader.digest_of(list_id)):
+        return c.DUPLICATE_CLIENT_ORDER_ID
+    if details.client_order_id and _is_taken(book, trader, details.client_order_id, details.digest):
+        return c.DUPLICATE_CLIENT_ORDER_ID
+    return c.OK if book.reserved.admits(trader, book.room) else c.TOO_MANY_CLIENT_ORDER_IDS
+
+
+def _is_taken(book: Book, trader: Trader, name: str, digest: tuple[i64, i64]) -> bool:
+    """Return whether a client order id belongs to an order that does not pass it on. If so, store that order."""
+    first = trader.by_client_id.get(name)
+    number = book.reserved.find(trader, digest) if first is None else first.number
+    if number == 0 or (number == book.commands.field(at.PLACE_REUSES_ID_OF) and (first is None or first.is_finished())):
+        return False
+    book.duplicate, book.duplicate_id, book.message = first, number, f"it belongs to order {number}"
+    return True
 
 
 def _check_halts(book: Book, order: LiveOrder) -> i64:

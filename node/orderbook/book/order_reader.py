@@ -63,8 +63,7 @@ def read_linked_stop(book: Book, stop: LiveOrder, limit: LiveOrder, command: Com
         return c.INVALID_PRICE
     if not _read_client_order_id(book, stop, command, at.STOP_CLIENT_ORDER_ID):
         return c.INVALID_CLIENT_ORDER_ID
-    client_order_id = command.field(at.STOP_CLIENT_ORDER_ID)  # equal strings have equal values
-    if client_order_id != ABSENT and client_order_id == command.field(at.PLACE_CLIENT_ORDER_ID):
+    if not _read_list_id(book, stop, limit, command):
         return c.INVALID_CLIENT_ORDER_ID
     price = command.field(at.STOP_TRIGGER_PRICE)
     if price < 1:
@@ -74,6 +73,16 @@ def read_linked_stop(book: Book, stop: LiveOrder, limit: LiveOrder, command: Com
         return book.explain(c.INVALID_TRIGGER, f"the trigger price must be {where} the price of the limit order")
     book.details_of(stop).trigger = Trigger(stop.side.is_bid, False, price, 0, 0, 0)
     return c.OK
+
+
+def _read_list_id(book: Book, stop: LiveOrder, limit: LiveOrder, command: CommandReader) -> bool:
+    """Read the id that two linked orders share, and check that it and their own ids all differ."""
+    first, second = book.details_of(limit), book.details_of(stop)
+    if command.field(at.CLIENT_LIST_ID) != ABSENT:
+        text = first.client_list_id = second.client_list_id = command.text(at.CLIENT_LIST_ID) or ""
+        if not is_client_order_id(text) or text in (first.client_order_id, second.client_order_id):
+            return False
+    return not first.client_order_id or first.client_order_id != second.client_order_id
 
 
 def _read_id(order: LiveOrder, number: i64) -> bool:
@@ -136,6 +145,9 @@ def _read_price(book: Book, order: LiveOrder, price: i64, worst: i64) -> bool:
 
 def _read_details(book: Book, order: LiveOrder, command: CommandReader) -> i64:
     if not _read_client_order_id(book, order, command, at.PLACE_CLIENT_ORDER_ID):
+        return c.INVALID_CLIENT_ORDER_ID
+    reused = command.field(at.PLACE_REUSES_ID_OF)
+    if reused != ABSENT and (reused < 1 or reused == order.number or command.field(at.PLACE_CLIENT_ORDER_ID) == ABSENT):
         return c.INVALID_CLIENT_ORDER_ID
     display = command.field(at.PLACE_DISPLAY)
     if display != ABSENT:

@@ -6,7 +6,8 @@ A row is::
      created, updated, value, fee rates, details]
 
     terms     the self-trade mode, plus 8 for a post-only order
-    details   nil, or [client order id, display, funds, worst price, linked id, hidden, fee, has partner, trigger]
+    details   nil, or [client order id, display, funds, worst price, linked id, hidden, fee, has partner, trigger,
+              list id]
     trigger   nil, or [take profit, price, ticks, basis points, activation price, is dormant, fired by, has started]
 """
 
@@ -41,9 +42,10 @@ def _details_row(details: Details) -> tuple[Any, ...]:
     state = (details.hidden, details.fee, details.partner is not None)
     trigger = details.trigger
     if trigger is None:
-        return (*terms, *state, None)
+        return (*terms, *state, None, details.client_list_id)
     condition = (trigger.take_profit, trigger.price, trigger.ticks, trigger.points, trigger.activation)
-    return (*terms, *state, (*condition, trigger.is_dormant, trigger.fired_by, trigger.has_started))
+    progress = (trigger.is_dormant, trigger.fired_by, trigger.has_started)
+    return (*terms, *state, (*condition, *progress), details.client_list_id)
 
 
 def has_partner(row: tuple[Any, ...]) -> bool:
@@ -70,7 +72,7 @@ def from_row(row: tuple[Any, ...], pairs: list[Pair], traders: list[Trader]) -> 
 def _load_details(row: tuple[Any, ...], trader: Trader, is_bid: bool) -> Details:
     details = Details()
     details.client_order_id, details.display, details.funds, details.worst_price, details.linked_id, *state = row
-    details.hidden, details.fee, _, trigger = state
+    details.hidden, details.fee, _, trigger, details.client_list_id = state
     if details.client_order_id:
         details.digest = trader.digest_of(details.client_order_id)
     if trigger is not None:

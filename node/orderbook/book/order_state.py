@@ -50,6 +50,7 @@ class OrderState(Generic[Number]):
     trailing_bps: int | None
     activation_price: Number | None
     linked_order_id: int | None
+    client_list_id: str
     arrival: int = 0
 
 
@@ -90,4 +91,5 @@ def state_of(order: LiveOrder) -> OrderState[int]:
         trailing_bps=trigger.points or None,
         activation_price=trigger.activation or None,
         linked_order_id=details.linked_id or None,
+        client_list_id=details.client_list_id,
     )

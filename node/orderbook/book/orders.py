@@ -306,14 +306,15 @@ class Details:
     """The fields that most orders do not need. An order has execution reports if it has details. 0 means none."""
 
     __slots__ = (
-        "client_order_id", "digest", "display", "fee", "funds", "hidden", "linked_id", "partner", "serial",
-        "terms_hash", "trigger", "worst_price",
+        "client_list_id", "client_order_id", "digest", "display", "fee", "funds", "hidden", "linked_id", "partner",
+        "serial", "terms_hash", "trigger", "worst_price",
     )  # fmt: skip
 
     def __init__(self) -> None:
         # Terms, which never change
         self.client_order_id = ""
         self.digest: tuple[i64, i64] = (0, 0)  # of that id
+        self.client_list_id = ""
         self.display: i64 = 0
         self.funds: i64 = 0
         self.worst_price: i64 = 0
@@ -338,6 +339,8 @@ class Details:
         if self.client_order_id or any(terms):
             high, _ = self.digest
             self.terms_hash = stir(mix_integers(terms), high)
+        if self.client_list_id:
+            self.terms_hash = mix_text(self.client_list_id, self.terms_hash)
 
     def mixed(self) -> i64:
         terms, trigger = self.terms_hash, self.trigger
@@ -397,12 +400,20 @@ class LiveOrder:
         self.fee_rates: i64 = 0  # see ``pairs.fee_rates``
 
     def seal(self) -> None:
-        """Complete an order whose details have all their terms: hash them, and register the client order id."""
+        """Complete an order whose details have all their terms: hash them, and register its ids."""
         details = self.details
         assert details is not None
         details.hash_terms()
         if details.client_order_id:
-            self.trader.by_client_id[details.client_order_id] = self
+            self.claim(details.client_order_id)
+        if details.client_list_id:
+            self.claim(details.client_list_id)
+
+    def claim(self, name: str) -> None:
+        """Let a client order id or a list id refer to this order. A finished order does not displace an open one."""
+        by_client_id = self.trader.by_client_id
+        if not self.is_finished() or by_client_id.get(name, self).is_finished():
+            by_client_id[name] = self
 
     def is_finished(self) -> bool:
         return self.status >= c.STATUS_FILLED
@@ -527,6 +538,7 @@ def release(orders: list[LiveOrder]) -> None:
         if order.details is not None:
             order.details.partner = None
             trader.by_client_id.pop(order.details.client_order_id, None)
+            trader.by_client_id.pop(order.details.client_list_id, None)
         order.level = None
         order.session = None
         order.previous = order.next = order.index_next = None

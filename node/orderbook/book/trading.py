@@ -92,7 +92,7 @@ def _do_due_work(book: Book, commands: i64) -> None:
 
 def _run(book: Book, operation: i64, command: CommandReader) -> i64:
     if operation == c.PLACE:
-        return place(book, command, at.PLACE_QUANTITY, at.PLACE_ACTIVATION_PRICE)
+        return place(book, command, at.PLACE_QUANTITY, at.PLACE_REUSES_ID_OF)
     if operation == c.CANCEL:
         return cancel(book, command)
     if operation == c.AMEND:
@@ -100,7 +100,7 @@ def _run(book: Book, operation: i64, command: CommandReader) -> i64:
     if operation == c.CANCEL_ALL:
         return cancel_all(book, command)
     if operation == c.PLACE_OCO:
-        return place(book, command, at.STOP_TRIGGER_PRICE, at.STOP_CLIENT_ORDER_ID)
+        return place(book, command, at.STOP_TRIGGER_PRICE, at.CLIENT_LIST_ID)
     if operation == c.CANCEL_ALL_AFTER:
         return cancel_all_after(book, command)
     return administer(book, operation, command)
@@ -204,7 +204,8 @@ def _may_trade(book: Book, trader: Name | None, field: i64) -> i64:
 
 def cancel(book: Book, command: CommandReader) -> i64:
     """Cancel an order or a part of it. A partial cancel reduces the total and keeps the priority."""
-    if not command.ends_between(at.ID, at.CANCEL_TRADER):
+    unless_filled = command.field_or(at.CANCEL_UNLESS_FILLED, NO)
+    if not command.ends_between(at.ID, at.CANCEL_UNLESS_FILLED) or unless_filled not in (NO, YES):
         return c.MALFORMED
     name = command.name(at.CANCEL_TRADER)
     reason = _may_trade(book, name, command.field(at.CANCEL_TRADER))
@@ -218,6 +219,8 @@ def cancel(book: Book, command: CommandReader) -> i64:
     order = _named_order(book, command, name)
     if order is None:
         return c.UNKNOWN_ORDER
+    if unless_filled == YES and order.filled() > 0:
+        return c.HAS_FILLS
     if quantity >= order.unfilled() or order.funds():
         cancel_order(book, order, c.REQUESTED)
         return c.OK

@@ -119,6 +119,7 @@ def _terms(order: AnyOrder, pairs: Pairs) -> list[str]:
         order.activation_price and f"activation price {order.activation_price:f}",
         order.linked_order_id and f"linked to {order.linked_order_id}",
         order.client_order_id and f"client id {order.client_order_id}",
+        order.client_list_id and f"list id {order.client_list_id}",
         order.status == OrderStatus.WAITING and "waiting",
     ]
     return [str(term) for term in terms if term]

@@ -95,6 +95,7 @@ def oco(
     worst_price: WorstPrice = None,
     trader: TraderName = None,
     client_id: NewClientId = None,
+    list_id: Annotated[str, typer.Option(help="A further client order id that both orders share.")] = "",
     key: Key = None,
     node: Nodes = DEFAULT_NODES,
     patience: Patience = 15.0,
@@ -111,7 +112,7 @@ def oco(
         found = await client.pair(pair, consistency="weak")
         return found, await client.place_oco(
             side, pair, quantity, price, trigger_price=stop, stop_limit_price=stop_limit, stop_worst_price=worst_price,
-            client_order_id=client_id or "", trader=trader or "", key=key or new_key(),
+            client_order_id=client_id or "", client_list_id=list_id, trader=trader or "", key=key or new_key(),
         )  # fmt: skip
 
     found, result = run(node, job, patience=patience, as_json=as_json)

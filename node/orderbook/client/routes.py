@@ -33,7 +33,8 @@ def request_of_command(command: book.Command) -> Request:
     match command:
         case book.CancelOrder():
             path, id = _order_at(command.id)
-            return Request("DELETE", path, id | _body(command, "id"))
+            flag = {"unless_filled": "true"} if command.unless_filled else {}
+            return Request("DELETE", path, id | _body(command, "id") | flag)
         case book.AmendOrder():
             return Request("PATCH", *_order_at(command.id), _body(command, "id"))
         case book.CancelAll():

@@ -94,6 +94,7 @@ class AsyncTrading(AsyncTransfers):
         trailing_ticks: int | None = None,
         trailing_bps: int | None = None,
         activation_price: Amount | None = None,
+        reuses_id_of: int | None = None,
         client_order_id: str = "",
         id: int | None = None,
         trader: str = "",
@@ -107,6 +108,7 @@ class AsyncTrading(AsyncTransfers):
         worst_price: the limit of a market order.
         trigger_price, trailing_ticks, trailing_bps: one of them makes the order a stop.
         activation_price: a trailing stop begins to trail when a trade reaches it.
+        reuses_id_of: the id of a finished order, whose ``client_order_id`` this one may take.
         take_profit: reverses the direction of ``trigger_price`` and ``activation_price``.
         client_order_id: your name for the order. A second order with it is rejected.
         id: the number of the order; by default the book assigns one.
@@ -142,6 +144,7 @@ class AsyncTrading(AsyncTransfers):
                 trailing_ticks=trailing_ticks,
                 trailing_bps=trailing_bps,
                 activation_price=_count(found.tick, activation_price, "activation_price"),
+                reuses_id_of=reuses_id_of,
             )
             return PlaceOrder(order)
 
@@ -164,6 +167,7 @@ class AsyncTrading(AsyncTransfers):
         display: Amount | None = None,
         client_order_id: str = "",
         stop_client_order_id: str = "",
+        client_list_id: str = "",
         id: int | None = None,
         stop_id: int | None = None,
         trader: str = "",
@@ -172,7 +176,8 @@ class AsyncTrading(AsyncTransfers):
         """Place a limit order and a stop of the same side and quantity, of which one cancels the other.
 
         Without ``stop_limit_price`` the stop is a market order. ``order_id`` of the result is the limit order, and its
-        reports name the stop as ``linked_order_id``. The other arguments are those of ``place``.
+        reports name the stop as ``linked_order_id``. ``client_list_id`` is a further client order id of both. The other
+        arguments are those of ``place``.
         """
 
         async def command() -> Command:
@@ -198,6 +203,7 @@ class AsyncTrading(AsyncTransfers):
                 _count(found.tick, stop_worst_price, "stop_worst_price"),
                 stop_id,
                 stop_client_order_id,
+                client_list_id,
             )
 
         return await self._run(command, key)
@@ -207,21 +213,22 @@ class AsyncTrading(AsyncTransfers):
         id: int | str,
         quantity: Amount | None = None,
         *,
+        unless_filled: bool = False,
         pair: str | None = None,
         trader: str = "",
         key: str | None = None,
     ) -> Result:
         """Cancel an order, or only ``quantity`` of it. A string is a client order id.
 
-        ``pair`` is as for ``amend``. Raises CommandRejected with the reason "unknown_order" if the order is not open.
+        ``pair`` is as for ``amend``. Raises CommandRejected with the reason "unknown_order" if the order is not open,
+        and with "has_fills" if ``unless_filled`` applies.
         """
-
         _check_id(id)
 
         async def command() -> Command:
             found = None if quantity is None else await self._pair_of(id, trader, pair)
             lots = None if found is None else _count(found.lot, quantity, "quantity")
-            return CancelOrder(id, lots, trader or self._trader)
+            return CancelOrder(id, lots, trader or self._trader, unless_filled)
 
         return await self._run(command, key)
 

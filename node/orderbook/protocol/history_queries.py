@@ -68,6 +68,8 @@ class Orders(Struct, frozen=True, tag=True):
     id: int | None = None
     client_order_id: str | None = None
     finished: bool | None = None
+    client_list_id: str | None = None
+    linked: bool = False
 
 
 class Transfers(Struct, frozen=True, tag=True):

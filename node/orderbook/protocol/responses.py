@@ -82,6 +82,7 @@ _DESCRIPTIONS = {
     "trigger_price": "ticks; that of a trailing stop moves",
     "activation_price": "ticks",
     "linked_order_id": "the other order, if one cancels the other",
+    "client_list_id": "a further client order id that linked orders share, or empty",
     "first_order_id": "the order that has the repeated client order id",
     "bid_trader": _OWNER,
     "ask_trader": _OWNER,

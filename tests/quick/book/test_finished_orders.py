@@ -70,6 +70,29 @@ def test_an_id_is_free_when_it_is_neither_kept_nor_reserved():
     assert market.find("b", "bob") is None
 
 
+def test_a_list_id_names_the_order_that_lasts_longer_and_rejects_a_repeat():
+    market = RestartingMarket()
+    market.do(Configure(finished_kept=1))
+    linked = PlaceOco(order(1, Side.ASK, 5, 110, "alice"), 90, 95, stop_id=2, client_list_id="both")
+    market.do(linked)
+    assert market.find("both", "alice").id == 1
+    market.trade(at=90)
+    market.sell(3, 1, at=200, tif="ioc")
+    assert market.cancel("both", trader="alice") == ["cancelled 2 5 requested"]
+    market.sell(3, 1, at=200, tif="ioc")
+    assert market.do(linked) == ["rejected 1 duplicate_client_order_id"]
+
+
+def test_a_finished_order_passes_its_client_order_id_on_once():
+    market, terms = RestartingMarket(), {"client_order_id": "a", "reuses_id_of": 1}
+    market.buy(1, 5, at=100, client_order_id="a")
+    assert market.buy(2, 5, at=100, **terms) == ["rejected 2 duplicate_client_order_id"]
+    market.cancel(1)
+    assert market.buy(2, 5, at=100, **terms) == ["accepted 2 rests 5"]
+    assert market.cancel("a", trader="bob") == ["cancelled 2 5 requested"]
+    assert market.buy(3, 5, at=100, **terms) == ["rejected 3 duplicate_client_order_id"]
+
+
 def test_a_busy_trader_does_not_displace_the_orders_of_a_quiet_one():
     market = Market()
     market.do(Configure(finished_kept=4))

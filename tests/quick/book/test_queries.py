@@ -53,7 +53,7 @@ def test_orders(market: Market) -> None:
         time_in_force=TimeInForce.GTC, expires=None, post_only=False, self_trade="allow", display=None, funds=None,
         worst_price=None, trigger_price=None, take_profit=False, trailing_ticks=None, trailing_bps=None,
         activation_price=None,
-        linked_order_id=None, arrival=1,
+        linked_order_id=None, client_list_id="", arrival=1,
     )  # fmt: skip
     three = replace(one, id=3, price=299, quantity=7, open=7, time_in_force=TimeInForce.GTD, expires=50, arrival=3)
     three = replace(three, filled=0, value=0, average_price=None)

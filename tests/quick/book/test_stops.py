@@ -191,7 +191,7 @@ def test_the_first_fill_or_trigger_or_cancel_of_a_linked_order_cancels_the_other
     assert linked().buy(3, 1, at=110)[1:] == ["cancelled 2 5 while_waiting", "fill 3x1 1@110"]
     assert linked().trade(at=90) == ["cancelled 1 5 linked_order", "cancelled 2 5 market_remainder"]
     assert linked().cancel(1) == ["cancelled 1 5 requested", "cancelled 2 5 while_waiting"]
-    assert linked().do(CancelAll("alice"))[1:] == ["cancelled 1 5 linked_order", "cancelled_all alice 2"]
+    assert linked().do(CancelAll("alice"))[1:] == ["cancelled 1 5 requested", "cancelled_all alice 2"]
 
 
 def test_a_linked_order_trades_until_its_stop_starts():

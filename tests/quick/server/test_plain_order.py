@@ -55,7 +55,7 @@ def test_both_agree_on_changed_bytes(at: int, removed: int, inserted: bytes) -> 
 def test_the_model_passes_each_term_to_its_field_without_the_slow_parsing_of_enums(monkeypatch) -> None:
     terms = FULL | {"type": "market", "time_in_force": "gtd", "expires": 11, "post_only": True, "display": 2}
     terms |= {"self_trade": "decrement", "client_order_id": "x", "worst_price": 12, "trigger_price": 13}
-    terms |= {"trailing_ticks": 14, "trailing_bps": 15, "activation_price": 16}
+    terms |= {"trailing_ticks": 14, "trailing_bps": 15, "activation_price": 16, "reuses_id_of": 17}
     expected = Order(**terms), Order(None, "A/B", "bid", None, 0, funds=9, take_profit=True)
     monkeypatch.delattr(CodedEnum, "parse")
     assert (

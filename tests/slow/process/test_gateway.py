@@ -23,7 +23,7 @@ from orderbook import AsyncClient
 from orderbook.addons.binance import service
 from orderbook.addons.binance.endpoints import ENDPOINTS
 from orderbook.addons.binance.venue import Venue
-from orderbook.book import PlaceOrder
+from orderbook.book import CancelOrder, PlaceOrder
 from orderbook.client.credentials import ClientCredentials, trusting
 from orderbook.client.feed import Feed
 from orderbook.protocol.market_data import Gap
@@ -233,10 +233,59 @@ async def test_a_cancel_replace_with_a_used_id_changes_nothing_and_returns_that_
         return await spot.alice.limit("BUY", 1, 99, "POST order/cancelReplace", **terms)
 
     placed = (await replace("old"))["newOrderResponse"]
-    for id in ("old", "new"):  # a repeat, and an attempt to keep the id
-        answer = await replace(id)
-        check(answer, code=-2010, msg="Duplicate order sent.")
-        check(answer["data"], orderId=placed["orderId"], status="NEW")
+    repeat = await replace("old")
+    check(repeat, code=-2010, msg="Duplicate order sent.")
+    check(repeat["data"], orderId=placed["orderId"], status="NEW")
+
+
+@pytest.mark.parametrize("by_order_id", [False, True])
+async def test_a_cancel_replace_that_keeps_its_id_never_trades_twice(spot: Spot, by_order_id: bool) -> None:
+    old = (await spot.alice.limit("BUY", 1, 90, newClientOrderId="quote"))["orderId"]
+    terms = {"route": "POST order/cancelReplace", "newClientOrderId": "quote", "cancelReplaceMode": "ALLOW_FAILURE"}
+    terms |= {"cancelOrderId": old} if by_order_id else {"cancelOrigClientOrderId": "quote"}
+    new = (await spot.alice.limit("BUY", 2, 100, **terms))["newOrderResponse"]
+    check(new, clientOrderId="quote", status="NEW")
+    for status in ("PARTIALLY_FILLED", "FILLED"):
+        await spot.bob.limit("SELL", 1, 100)
+        check((await spot.alice.limit("BUY", 2, 100, **terms))["data"], orderId=new["orderId"], status=status)
+    assert await spot.alice("GET openOrders") == []
+
+
+async def test_a_fill_during_a_repeated_cancel_replace_prevents_both_steps(
+    spot: Spot, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    execute, fills = AsyncClient.execute, [1, 1]
+
+    async def fill_first(client: AsyncClient, command: Any, key: str) -> Any:
+        if isinstance(command, CancelOrder):
+            await spot.bob.limit("SELL", fills.pop(), 100)
+        return await execute(client, command, key=key)
+
+    monkeypatch.setattr(AsyncClient, "execute", fill_first)
+    for name, quantity in (("filled", 1), ("partly", 2)):
+        await spot.alice.limit("BUY", quantity, 100, newClientOrderId=name)
+        terms = {"cancelOrigClientOrderId": name, "newClientOrderId": name, "cancelReplaceMode": "ALLOW_FAILURE"}
+        check(await spot.alice.limit("BUY", quantity, 100, "POST order/cancelReplace", **terms), code=-2022)
+
+
+async def test_two_ids_must_name_the_same_order(spot: Spot) -> None:
+    id = (await spot.alice.limit("BUY", 1, 100, newClientOrderId="a"))["orderId"]
+    list_id = (await spot.alice("POST order/oco", side="SELL", quantity=1, price=200, stopPrice=50))["orderListId"]
+    for route in ("GET order", "DELETE order"):
+        check(await spot.alice(route, orderId=id, origClientOrderId="b"), code=-2039)
+    check(await spot.alice("DELETE orderList", orderListId=list_id, listClientOrderId="b"), code=-2039)
+    terms = {"cancelOrderId": id, "cancelOrigClientOrderId": "b", "cancelReplaceMode": "ALLOW_FAILURE"}
+    check(await spot.alice.limit("BUY", 1, 99, "POST order/cancelReplace", **terms), code=-2039)
+    check(await spot.alice("DELETE order", orderId=id, origClientOrderId="a"), status="CANCELED")
+
+
+async def test_cancel_restrictions(spot: Spot) -> None:
+    id = (await spot.alice.limit("BUY", 2, 100))["orderId"]
+    restricted = "Order was not canceled due to cancel restrictions."
+    check(await spot.alice("DELETE order", orderId=id, cancelRestrictions="ONLY_PARTIALLY_FILLED"), msg=restricted)
+    await spot.bob.limit("SELL", 1, 100)
+    check(await spot.alice("DELETE order", orderId=id, cancelRestrictions="ONLY_NEW"), code=-2011, msg=restricted)
+    check(await spot.alice("DELETE order", orderId=id, cancelRestrictions="ONLY_PARTIALLY_FILLED"), status="CANCELED")
 
 
 async def test_an_unknown_outcome_has_the_id_for_the_repeat(spot: Spot, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -276,6 +325,30 @@ async def test_one_order_of_a_list_ends_the_other(spot: Spot) -> None:
     stop, limit = (await spot.alice("GET orderList", orderListId=id))["orderReports"]
     check(stop, type="STOP_LOSS", status="EXPIRED", orderListId=id)
     check(limit, type="LIMIT_MAKER", status="FILLED", orderListId=id)
+    assert [trade["orderListId"] for trade in await spot.alice("GET myTrades")] == [id]
+    assert [trade["orderListId"] for trade in await spot.bob("GET myTrades")] == [-1]
+
+
+async def test_a_list_has_its_own_client_id_and_is_cancelled_as_a_whole(spot: Spot) -> None:
+    async def place(name: str, leg: str) -> Any:
+        ids = {"listClientOrderId": name, "limitClientOrderId": f"{leg}1", "stopClientOrderId": f"{leg}2"}
+        return await spot.alice("POST order/oco", side="SELL", quantity=1, price=200, stopPrice=50, **ids)
+
+    older = (await place("older", "a"))["orderListId"]
+    socket = await spot.user_data()
+    newer = (await place("newer", "b"))["orderListId"]
+    check((await place("newer", "c"))["data"], orderListId=newer, listClientOrderId="newer")
+    check(await spot.alice("GET order", origClientOrderId="newer"), code=-2013)
+    cancelled = await spot.alice("DELETE orderList", listClientOrderId="older")
+    assert [(one["status"], one["origClientOrderId"]) for one in cancelled["orderReports"]] == [
+        ("CANCELED", "a2"),
+        ("CANCELED", "a1"),
+    ]
+    (whole,) = await spot.alice("DELETE openOrders")
+    check(whole, listClientOrderId="newer", listOrderStatus="ALL_DONE")
+    assert await spot.alice("GET allOrderList") == [cancelled, whole]
+    for id, status in ((newer, "EXEC_STARTED"), (older, "ALL_DONE"), (newer, "ALL_DONE")):
+        check(await first(socket, e="listStatus"), g=id, l=status)
 
 
 async def test_a_key_has_only_its_rights_and_its_traders_orders(spot: Spot) -> None:

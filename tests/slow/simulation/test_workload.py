@@ -34,6 +34,7 @@ BEYOND_SMALL_WORLDS = {  # these need huge books or unusual values; the streams 
     RejectReason.INVALID_REASON,
     RejectReason.TOO_MANY_WITHDRAWALS,
     RejectReason.REFERENCES_FULL,
+    RejectReason.HAS_FILLS,
 }
 RARE_REJECTIONS = {  # to save time, these commands are more frequent until their rejections were seen
     Trading._malformed: [f"invalid_{name}" for name in ("side", "pair", "trader", "expiry", "self_trade")],

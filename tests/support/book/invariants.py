@@ -57,8 +57,14 @@ def _check_stops(book: Any, index: list[Any]) -> list[Any]:
 def _check_finished(book: Any, index: list[Any]) -> None:
     kept = [order for trader in book.keepers for order in kept_orders(book, trader)]
     assert len(kept) == book.finished == sum(trader.finished for trader in book.traders.values())
-    named = {order for order in (*index, *kept) if order.details and order.details.client_order_id}
-    assert named == {order for trader in book.traders.values() for order in trader.by_client_id.values()}
+    names = {
+        (order.trader.name, name): order
+        for order in (*kept, *index)
+        if order.details
+        for name in (order.details.client_order_id, order.details.client_list_id)
+        if name
+    }
+    assert names == {(one.name, id): order for one in book.traders.values() for id, order in one.by_client_id.items()}
 
 
 def _check_side(side: Any, unfinished: list[Any]) -> list[Any]:

@@ -212,7 +212,7 @@ class Stream:
         if not state.orders or self._chance(0.05):
             return self._client_id() if self._chance(0.5) else self._any_id(), self._trader()
         order = self._pick(*(busy if busy and self._chance(0.4) else state.orders))
-        return self._pick(order.id, order.client_order_id or order.id), self._pick(order.trader, order.trader, "")
+        return self._pick(order.id, self._pick(*order.names or [order.id])), self._pick(order.trader, order.trader, "")
 
     def _order(self, *, linked: bool = False) -> Order:
         side, is_market = self._pick(*Side), not linked and self._uses("market")
@@ -234,7 +234,9 @@ class Stream:
 
     def _with_details(self, order: Order) -> Order:
         if self._uses("client id"):
-            order = replace(order, client_order_id=self._client_id())
+            name = self._client_id()
+            first = self._state.named(order.trader, name) if self._chance(0.4) else None
+            order = replace(order, client_order_id=name, reuses_id_of=first and first.id)
         if order.price and order.time_in_force in (TimeInForce.GTC, TimeInForce.GTD) and self._uses("iceberg"):
             return replace(
                 order, display=max(1, order.quantity // self._pick(2, 2, 3, 3, 5, 100) + self._pick(0, 0, 1))
@@ -267,16 +269,17 @@ class Stream:
         order = self._with_details(self._order(linked=True))
         prices = self._pick((self._price(), None), (None, self._price()), (None, None))
         ids = (self._pick(None, self._any_id()), self._pick("", self._client_id()))
+        list_id = self._pick("", self._client_id())
         if self._chance(0.04):
             ids = (order.id, order.client_order_id)
         trigger = self._trigger(order.pair, order.side is Side.BID)
         if order.price and self._chance(0.9):
             trigger = max(trigger, order.price + 1) if order.side is Side.BID else min(trigger, order.price - 1)
-        return book.PlaceOco(order, trigger, *prices, *ids)
+        return book.PlaceOco(order, trigger, *prices, *ids, list_id)
 
     def _cancel(self) -> Command:
         id, trader = self._target()
-        return book.CancelOrder(id, self._pick(None, 1, self._quantity()), trader)
+        return book.CancelOrder(id, self._pick(None, 1, self._quantity()), trader, self._chance(0.2))
 
     def _amend(self) -> Command:
         id, trader = self._target()

@@ -6,14 +6,15 @@ All reads are strong, so they contain every order that any gateway has acknowled
 from __future__ import annotations
 
 import re
-from collections import defaultdict
 from collections.abc import Mapping
 from decimal import Decimal
+from typing import NamedTuple
 
 from orderbook.addons.binance import reports
 from orderbook.addons.binance.calls import Call
 from orderbook.addons.binance.errors import NO_HISTORY, Code, SpotError
 from orderbook.addons.binance.parameters import Parameters
+from orderbook.addons.binance.symbols import Symbol
 from orderbook.book import Balances, FindOrder, Orders, OrderState
 from orderbook.book.constants import MAX_INTEGER
 from orderbook.book.queries import AccountView
@@ -27,36 +28,47 @@ _NO_SUCH_ORDER = "Order does not exist."  # clients compare this text
 _NO_RATES = {"maker": "0", "taker": "0", "buyer": "0", "seller": "0"}
 
 
+class Named(NamedTuple):
+    """The ids with which a request names an order or a list. At least one is given."""
+
+    id: int | None
+    client_id: str | None
+
+    @classmethod
+    def read(cls, parameters: Parameters, id_name: str, client_id_name: str) -> Named:
+        id, client_id = parameters.optional_integer(id_name), parameters.client_id(client_id_name)
+        if id is None and client_id is None:
+            raise SpotError(Code.MISSING_PARAMETER, f"one of the parameters {id_name} and {client_id_name} is required")
+        if id is None and (derived := _DERIVED_ID.fullmatch(client_id or "")):
+            return cls(min(int(derived[1]), MAX_INTEGER), None)
+        return cls(id, client_id)
+
+    @property
+    def key(self) -> int | str:
+        """The id to search for."""
+        return self.client_id or "" if self.id is None else self.id
+
+    def agrees(self, client_id: str) -> bool:
+        """Return whether the result of the search is the one that was named. Raises SpotError if the two ids differ."""
+        if self.client_id in (None, client_id):
+            return True
+        if self.id is not None:
+            raise SpotError(Code.OTHER_CLIENT_ID, "Client order ID is not correct for this order ID.")
+        return False  # in the group, the id of a list also finds one of its orders
+
+
 async def order(call: Call) -> Document:
-    symbol = call.symbol()
-    found = await find(call, order_id(call.parameters, "orderId", "origClientOrderId"))
-    if found.pair != symbol.pair:
+    symbol, named = call.symbol(), Named.read(call.parameters, "orderId", "origClientOrderId")
+    found = await find(call, named.key)
+    if found.pair != symbol.pair or not named.agrees(reports.client_id_of(found)):
         raise SpotError(Code.UNKNOWN_ORDER, _NO_SUCH_ORDER)
     return reports.order_document(symbol, found)
-
-
-async def order_list(call: Call) -> Document:
-    found = await find(call, order_id(call.parameters, "orderListId", "origClientOrderId"))
-    symbol = call.venue.symbols.by_pair.get(found.pair)
-    if symbol is None or not found.linked_order_id:
-        raise SpotError(Code.UNKNOWN_ORDER, "the order is not a part of an order list")
-    return reports.list_document(symbol, [found, await find(call, found.linked_order_id)])
 
 
 async def open_orders(call: Call) -> list[Document]:
     symbols = call.venue.symbols.by_pair
     found = await read_open_orders(call, call.symbol().pair if "symbol" in call.parameters else None)
     return [reports.order_document(symbols[one.pair], one) for one in found.values() if one.pair in symbols]
-
-
-async def open_order_lists(call: Call) -> list[Document]:
-    """Return the lists of which both orders are open."""
-    symbols = call.venue.symbols.by_pair
-    lists: defaultdict[int, list[OrderState[int]]] = defaultdict(list)
-    for one in (await read_open_orders(call, None)).values():
-        if one.linked_order_id and one.pair in symbols:
-            lists[reports.list_id_of(one)].append(one)
-    return [reports.list_document(symbols[both[0].pair], both) for both in lists.values() if len(both) == 2]
 
 
 async def all_orders(call: Call) -> list[Document]:
@@ -155,21 +167,12 @@ def balances_of(account: AccountView, also: Mapping[str, Step]) -> dict[str, tup
     return found
 
 
-def order_id(parameters: Parameters, id_name: str, client_id_name: str) -> int | str:
-    """Return the order id of a request, or else its client order id."""
-    id, client_id = parameters.optional_integer(id_name), parameters.client_id(client_id_name)
-    if id is not None:
-        return id
-    if client_id is None:
-        raise SpotError(Code.MISSING_PARAMETER, f"one of the parameters {id_name} and {client_id_name} is required")
-    derived = _DERIVED_ID.fullmatch(client_id)
-    return min(int(derived[1]), MAX_INTEGER) if derived else client_id
-
-
-async def read_order(call: Call, id: int | str) -> OrderState[int] | None:
-    """Return an order of the caller, if the group still has it."""
-    found = await call.client.query(FindOrder(id, call.key.trader))
-    return found if isinstance(found, OrderState) and found.trader == call.key.trader else None
+async def read_order(call: Call, symbol: Symbol, named: Named) -> OrderState[int] | None:
+    """Return an order of the caller, if the group still has it. Raises SpotError if the two ids differ."""
+    found = await call.client.query(FindOrder(named.key, call.key.trader))
+    if isinstance(found, OrderState) and found.pair == symbol.pair and named.agrees(reports.client_id_of(found)):
+        return found
+    return None
 
 
 async def read_open_orders(call: Call, pair: str | None) -> reports.OrdersById:
@@ -177,14 +180,14 @@ async def read_open_orders(call: Call, pair: str | None) -> reports.OrdersById:
     return {one.id: one for one in await call.client.query(Orders(call.key.trader, pair))}
 
 
-async def find(call: Call, id: int | str) -> OrderState[int]:
-    """Return an order of the caller from the group, or else from the history."""
+async def find(call: Call, id: int | str, text_field: str = "client_order_id") -> OrderState[int]:
+    """Return an order of the caller from the group, or else from the history, where ``text_field`` has a string."""
     known = await call.client.query(FindOrder(id, call.key.trader))
     if isinstance(known, OrderState):
         return known
     id = known or id  # a reserved client order id has the id of its order
     try:
-        older = await call.own_history("orders", {"id" if isinstance(id, int) else "client_order_id": id, "limit": 1})
+        older = await call.own_history("orders", {"id" if isinstance(id, int) else text_field: id, "limit": 1})
     except ApiRejected as error:
         if error.code != NO_HISTORY:
             raise

@@ -22,10 +22,10 @@ _RENAMED = {
 
 async def amend(call: Call) -> Document:
     """The group compares the quantities again, so an amend that arrives late cannot undo a later one."""
-    symbol, id = call.symbol(), account.order_id(call.parameters, "orderId", "origClientOrderId")
+    symbol, named = call.symbol(), account.Named.read(call.parameters, "orderId", "origClientOrderId")
     quantity, new_id = symbol.read_quantity(call.parameters, "newQty"), call.parameters.client_id("newClientOrderId")
-    order = await account.read_order(call, id)
-    if order is None or order.pair != symbol.pair or not reports.is_open(order):
+    order = await account.read_order(call, symbol, named)
+    if order is None or not reports.is_open(order):
         raise SpotError(Code.AMEND_REJECTED, UNKNOWN_ORDER)
     if new_id not in (None, reports.client_id_of(order)):
         raise SpotError(Code.AMEND_REJECTED, "an order keeps its client order id; leave out newClientOrderId")

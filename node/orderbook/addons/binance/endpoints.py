@@ -10,7 +10,7 @@ from typing import Any, Literal, NamedTuple
 from aiohttp import web
 from prometheus_client import CollectorRegistry, Counter, Histogram
 
-from orderbook.addons.binance import account, amends, market_data, reports, trading
+from orderbook.addons.binance import account, amends, market_data, order_lists, reports, trading
 from orderbook.addons.binance.calls import Call
 from orderbook.addons.binance.errors import Code, SpotError, translate
 from orderbook.addons.binance.keys import ApiKey, Keys, check_timestamp
@@ -62,13 +62,15 @@ ENDPOINTS = (
     Endpoint("POST /api/v3/order/cancelReplace", "order.cancelReplace", trading.cancel_replace, 1, "trade", 1),
     Endpoint("POST /api/v3/orderList/oco", "orderList.place.oco", trading.place_list, 1, "trade", 2),
     Endpoint("PUT /api/v3/order/amend/keepPriority", "order.amend.keepPriority", amends.amend, 4, "trade"),
+    Endpoint("POST /api/v3/order/oco", "orderList.place", trading.place_old_list, 1, "trade", 2),
     Endpoint("DELETE /api/v3/order", "order.cancel", trading.cancel, 1, "trade"),
     Endpoint("DELETE /api/v3/orderList", "orderList.cancel", trading.cancel_list, 1, "trade"),
     Endpoint("DELETE /api/v3/openOrders", "openOrders.cancelAll", trading.cancel_all, 1, "trade"),
     Endpoint("GET /api/v3/order", "order.status", account.order, 4, "read"),
-    Endpoint("GET /api/v3/orderList", "orderList.status", account.order_list, 4, "read"),
+    Endpoint("GET /api/v3/orderList", "orderList.status", order_lists.one, 4, "read"),
     Endpoint("GET /api/v3/openOrders", "openOrders.status", account.open_orders, 6, "read"),
-    Endpoint("GET /api/v3/openOrderList", "openOrderLists.status", account.open_order_lists, 6, "read"),
+    Endpoint("GET /api/v3/openOrderList", "openOrderLists.status", order_lists.open_lists, 6, "read"),
+    Endpoint("GET /api/v3/allOrderList", "allOrderLists", order_lists.all_lists, 20, "read"),
     Endpoint("GET /api/v3/allOrders", "allOrders", account.all_orders, 20, "read"),
     Endpoint("GET /api/v3/myTrades", "myTrades", account.trades, 5, "read"),
     Endpoint("GET /api/v3/account", "account.status", account.status, 20, "read"),

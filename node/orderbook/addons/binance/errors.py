@@ -51,6 +51,7 @@ class Code(IntEnum):
     INVALID_WINDOW = -1131
     INVALID_JSON = -1135
     INVALID_TICKER_TYPE = -1139
+    INVALID_CANCEL_RESTRICTIONS = -1145
     INVALID_LIST_TYPE = -1158
     TOO_MANY_SUBSCRIPTIONS = -1191
     INVALID_TIME_UNIT = -1194
@@ -65,6 +66,7 @@ class Code(IntEnum):
     ORDER_ARCHIVED = -2026
     UNKNOWN_SUBSCRIPTION = -2036
     AMEND_REJECTED = -2038
+    OTHER_CLIENT_ID = -2039
 
 
 # Clients search a message for Binance's wording, so it comes before the details.
@@ -85,6 +87,7 @@ _WORDING = {
     Code.INVALID_INTERVAL: "Invalid interval.",
     Code.UNKNOWN_SYMBOL: "Invalid symbol.",
     Code.UNKNOWN_LISTEN_KEY: "This listenKey does not exist.",
+    Code.INVALID_CANCEL_RESTRICTIONS: "Invalid cancelRestrictions",
     Code.KEY_MISSING: "API-key format invalid.",
     Code.KEY_REJECTED: "Invalid API-key, IP, or permissions for action.",
     Code.REPLACE_PARTLY_FAILED: "Order cancel-replace partially failed.",
@@ -109,6 +112,7 @@ class SpotError(Exception):
 
 # Clients compare these texts to choose an exception, so they are a part of the protocol.
 UNKNOWN_ORDER = "Unknown order sent."
+RESTRICTED = "Order was not canceled due to cancel restrictions."
 DUPLICATE_ORDER = "Duplicate order sent."
 _REJECTIONS = {
     "insufficient_funds": "Account has insufficient balance for requested action.",
@@ -167,6 +171,8 @@ def _rejection(reason: str, message: str) -> SpotError:
         return filter_failure(_FILTERS[reason], message)
     if reason in ("unknown_order", "not_owner"):
         return SpotError(Code.CANCEL_REJECTED, UNKNOWN_ORDER)
+    if reason == "has_fills":
+        return SpotError(Code.CANCEL_REJECTED, RESTRICTED)
     if reason in ("rate_limited", "too_many_client_order_ids"):
         return SpotError(Code.TOO_MANY_ORDERS, message, 429, retry_ms=RETRY_MS)
     if reason in ("pair_busy", "cancels_pending"):

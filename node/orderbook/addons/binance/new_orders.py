@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from orderbook.addons.binance.errors import Code, SpotError, filter_failure
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.symbols import (
@@ -12,7 +14,7 @@ from orderbook.addons.binance.symbols import (
     Symbol,
     read_steps,
 )
-from orderbook.book import Order, PlaceOco
+from orderbook.book import Order, OrderState, PlaceOco
 from orderbook.book.constants import MAX_ICEBERG_PARTS
 from orderbook.client.backend import Document
 
@@ -44,24 +46,56 @@ def new_order(parameters: Parameters, symbol: Symbol, trader: str, default_id: s
     return Order(**order)
 
 
-def new_order_list(parameters: Parameters, symbol: Symbol, trader: str, default_ids: tuple[str, str]) -> PlaceOco:
-    """Return a post-only limit order and a stop, of which one cancels the other. Raises SpotError."""
-    order = _shared_terms(parameters, symbol, trader)
-    limit, stop = ("below", "above") if order["side"] == "bid" else ("above", "below")
+class ListNames(NamedTuple):
+    """The parameters of the two orders of a list. The defaults are those of the old endpoint."""
+
+    limit: str = "limit"
+    price: str = "price"
+    stop: str = "stop"
+    trigger: str = "stopPrice"
+    stop_price: str = "stopLimitPrice"
+    stop_time: str = "stopLimitTimeInForce"
+
+
+def list_names(parameters: Parameters) -> tuple[ListNames, bool]:
+    """Check the types of a list. Return its parameters, and whether its stop has a limit price."""
+    is_bid = parameters.choice("side", _SIDES, code=Code.INVALID_SIDE) == "BUY"
+    limit, stop = ("below", "above") if is_bid else ("above", "below")
     parameters.choice(f"{limit}Type", ("LIMIT_MAKER",), code=Code.INVALID_LIST_TYPE)
     kind = parameters.choice(f"{stop}Type", ("STOP_LOSS", "STOP_LOSS_LIMIT"), code=Code.INVALID_LIST_TYPE)
-    list_id = parameters.client_id("listClientOrderId")
-    order["client_order_id"] = parameters.client_id(f"{limit}ClientOrderId") or list_id or default_ids[0]
+    names = ListNames(limit, f"{limit}Price", stop, f"{stop}StopPrice", f"{stop}Price", f"{stop}TimeInForce")
+    return names, kind == "STOP_LOSS_LIMIT"
+
+
+def new_order_list(
+    parameters: Parameters, symbol: Symbol, trader: str, default_id: str, names: ListNames, has_limit: bool
+) -> PlaceOco:
+    """Return a post-only limit order and a stop, of which one cancels the other. Raises SpotError."""
+    order = _shared_terms(parameters, symbol, trader)
+    list_id = parameters.client_id("listClientOrderId") or default_id
+    limit_id = order["client_order_id"] = parameters.client_id(f"{names.limit}ClientOrderId") or f"{default_id}-limit"
+    stop_id = parameters.client_id(f"{names.stop}ClientOrderId") or f"{default_id}-stop"
     order["quantity"] = symbol.read_quantity(parameters, "quantity")
     order["post_only"] = True
-    order |= _limit_terms(parameters, symbol, order["quantity"], f"{limit}Price", f"{limit}IcebergQty")
-    trigger = symbol.read_price(parameters, f"{stop}StopPrice")
-    stop_id = parameters.client_id(f"{stop}ClientOrderId") or default_ids[1]
-    stop_limit = None
-    if kind == "STOP_LOSS_LIMIT":
-        stop_limit = symbol.read_price(parameters, f"{stop}Price")
-        parameters.choice(f"{stop}TimeInForce", ("GTC",), "GTC", Code.INVALID_TIME_IN_FORCE)
-    return PlaceOco(Order(**order), trigger, stop_limit, stop_client_order_id=stop_id)
+    order |= _limit_terms(parameters, symbol, order["quantity"], names.price, f"{names.limit}IcebergQty")
+    trigger, stop_limit = symbol.read_price(parameters, names.trigger), None
+    if has_limit:
+        stop_limit = symbol.read_price(parameters, names.stop_price)
+        parameters.choice(names.stop_time, ("GTC",), "GTC", Code.INVALID_TIME_IN_FORCE)
+    list_id = "" if list_id == limit_id else list_id  # a list without an id has that of its limit order
+    return PlaceOco(Order(**order), trigger, stop_limit, stop_client_order_id=stop_id, client_list_id=list_id)
+
+
+def may_have_placed(request: Order, order: OrderState[int]) -> bool:
+    """Return whether an order can be the result of an earlier attempt of a request.
+
+    Self-trade prevention can reduce a quantity, and the prices of a stop can move.
+    """
+    if (request.side, request.type) != (order.side, order.type):
+        return False
+    if request.price is None or request.trigger_price or request.trailing_bps:
+        return True
+    return order.price == request.price and order.quantity <= request.quantity
 
 
 def _shared_terms(parameters: Parameters, symbol: Symbol, trader: str) -> Document:

@@ -85,6 +85,20 @@ def list_id_of(order: OrderState[int]) -> int:
     return order.linked_order_id if order.trigger_price else order.id
 
 
+def client_list_id_of(orders: Iterable[OrderState[int]]) -> str:
+    """Return the client id of a list. If it has none, this is that of its limit order."""
+    limit = next(order for order in orders if order.id == list_id_of(order))
+    return limit.client_list_id or client_id_of(limit)
+
+
+def by_list(orders: Iterable[OrderState[int]]) -> Iterable[list[OrderState[int]]]:
+    """Group the orders of each list. Other orders are alone."""
+    groups: dict[int, list[OrderState[int]]] = {}
+    for order in orders:
+        groups.setdefault(list_id_of(order) if order.linked_order_id else order.id, []).append(order)
+    return groups.values()
+
+
 def _type_of(order: OrderState[int]) -> str:
     if order.trigger_price or order.trailing_ticks or order.trailing_bps:
         return ("TAKE_PROFIT" if order.take_profit else "STOP_LOSS") + ("_LIMIT" if order.price else "")
@@ -156,17 +170,38 @@ def list_document(symbol: Symbol, orders: Iterable[OrderState[int]]) -> Document
     """Return the state of two linked orders."""
     stop, limit = sorted(orders, key=lambda order: not order.trigger_price)
     is_done = not is_open(stop) and not is_open(limit)
-    documents = [changed_document(symbol, order) for order in (stop, limit)]
+    documents = [
+        (cancelled_document if status_of(order) == "CANCELED" else changed_document)(symbol, order)
+        for order in (stop, limit)
+    ]
     return {
         "symbol": symbol.name,
         "orderListId": limit.id,
-        "listClientOrderId": client_id_of(limit),
+        "listClientOrderId": client_list_id_of([limit]),
         "contingencyType": "OCO",
         "listStatusType": "ALL_DONE" if is_done else "EXEC_STARTED",
         "listOrderStatus": "ALL_DONE" if is_done else "EXECUTING",
         "transactionTime": max(stop.updated_ms or 0, limit.updated_ms or 0),
         "orders": [{name: order[name] for name in ("symbol", "orderId", "clientOrderId")} for order in documents],
         "orderReports": documents,
+    }
+
+
+def list_status(symbol: Symbol, orders: Iterable[OrderState[int]]) -> Document:
+    """Return the event of the user data stream for a list that has begun or ended."""
+    found = list_document(symbol, orders)
+    return {
+        "e": "listStatus",
+        "E": found["transactionTime"],
+        "s": symbol.name,
+        "g": found["orderListId"],
+        "c": found["contingencyType"],
+        "l": found["listStatusType"],
+        "L": found["listOrderStatus"],
+        "r": "NONE",
+        "C": found["listClientOrderId"],
+        "T": found["transactionTime"],
+        "O": [{"s": symbol.name, "i": order["orderId"], "c": order["clientOrderId"]} for order in found["orders"]],
     }
 
 
@@ -205,7 +240,7 @@ def own_trade(symbol: Symbol, fill: Document, side: str) -> Document:
         "symbol": symbol.name,
         "id": fill["trade_id"],
         "orderId": fill[f"{side}_order_id"],
-        "orderListId": NO_LIST,
+        "orderListId": fill.get(f"{side}_list_id", NO_LIST),
         "price": symbol.tick.text(fill["price"]),
         "qty": symbol.lot.text(fill["quantity"]),
         "quoteQty": symbol.value(fill["price"] * fill["quantity"]),

@@ -14,9 +14,10 @@ from collections.abc import Awaitable
 from dataclasses import replace
 from typing import Any
 
-from orderbook.addons.binance import account, new_orders, reports
+from orderbook.addons.binance import account, new_orders, order_lists, reports
+from orderbook.addons.binance.account import Named
 from orderbook.addons.binance.calls import Call
-from orderbook.addons.binance.errors import DUPLICATE_ORDER, UNKNOWN_ORDER, Code, SpotError, translate
+from orderbook.addons.binance.errors import DUPLICATE_ORDER, RESTRICTED, UNKNOWN_ORDER, Code, SpotError, translate
 from orderbook.addons.binance.reports import OrdersById
 from orderbook.addons.binance.symbols import Symbol
 from orderbook.book import FindOrder, OrderState
@@ -48,9 +49,16 @@ async def check(call: Call) -> Document:
 
 
 async def place_list(call: Call) -> Document:
+    return await _place_list(call, *new_orders.list_names(call.parameters))
+
+
+async def place_old_list(call: Call) -> Document:
+    return await _place_list(call, new_orders.ListNames(), "stopLimitPrice" in call.parameters)
+
+
+async def _place_list(call: Call, names: new_orders.ListNames, has_limit: bool) -> Document:
     symbol = call.symbol()
-    ids = call.default_id, f"{call.default_id}-stop"
-    command = new_orders.new_order_list(call.parameters, symbol, call.key.trader, ids)
+    command = new_orders.new_order_list(call.parameters, symbol, call.key.trader, call.default_id, names, has_limit)
     _end_of_parameters(call)
     result = await _submit(call, command)
     orders, first = reports.orders_in(result.events), result.reports[0]
@@ -58,18 +66,26 @@ async def place_list(call: Call) -> Document:
 
 
 async def cancel(call: Call) -> Document:
-    symbol, id = call.symbol(), account.order_id(call.parameters, "orderId", "origClientOrderId")
+    symbol, named = call.symbol(), Named.read(call.parameters, "orderId", "origClientOrderId")
     call.parameters.client_id("newClientOrderId")  # the group stores no id for a cancel
-    return await _cancel(call, symbol, id)
+    restriction = _restriction(call)
+    return await _cancel(call, symbol, await account.read_order(call, symbol, named), restriction)
 
 
 async def cancel_list(call: Call) -> Document:
     symbol = call.symbol()
-    named = await account.read_order(call, account.order_id(call.parameters, "orderListId", "listClientOrderId"))
-    other = await account.read_order(call, named.linked_order_id) if named and named.linked_order_id else None
-    if named is None or other is None or named.pair != symbol.pair:
+    call.parameters.client_id("newClientOrderId")
+    try:
+        named, other = await order_lists.read(call, "listClientOrderId")
+    except SpotError as error:
+        if error.code in (Code.UNKNOWN_ORDER, Code.ORDER_ARCHIVED):
+            raise SpotError(Code.CANCEL_REJECTED, UNKNOWN_ORDER) from error
+        raise
+    if named.pair != symbol.pair or not (reports.is_open(named) or reports.is_open(other)):
         raise SpotError(Code.CANCEL_REJECTED, UNKNOWN_ORDER)
-    result = await call.execute(CancelOrder((named if reports.is_open(named) else other).id, trader=call.key.trader))
+    # The list id refers to whichever order is still open when the cancel is executed.
+    id = named.client_list_id or (named if reports.is_open(named) else other).id
+    result = await call.execute(CancelOrder(id, trader=call.key.trader))
     cancelled = _cancelled_orders(call, result, {})
     return reports.list_document(symbol, [cancelled.get(order.id, order) for order in (named, other)])
 
@@ -80,23 +96,36 @@ async def cancel_all(call: Call) -> list[Document]:
     if not before:
         raise SpotError(Code.CANCEL_REJECTED, UNKNOWN_ORDER)
     result = await call.execute(CancelAll(call.key.trader, symbol.pair))
-    return [reports.cancelled_document(symbol, order) for order in _cancelled_orders(call, result, before).values()]
+    return [
+        reports.list_document(symbol, orders) if len(orders) == 2 else reports.cancelled_document(symbol, orders[0])
+        for orders in reports.by_list(_cancelled_orders(call, result, before).values())
+    ]
 
 
 async def cancel_replace(call: Call) -> Document:
     """Cancel an order, and then place another one. The two steps are not atomic.
 
     A used client order id is rejected first. Otherwise a repeat would fail at the cancel, and not report its order.
+
+    The new order may keep the id of the old one. The group passes it on only once, which makes a repeat with
+    ``cancelOrderId`` safe. Without that, a repeat finds the order of its first attempt. So an order that may be this
+    one is replaced only if it has no fill.
     """
-    symbol, id = call.symbol(), account.order_id(call.parameters, "cancelOrderId", "cancelOrigClientOrderId")
+    symbol, named = call.symbol(), Named.read(call.parameters, "cancelOrderId", "cancelOrigClientOrderId")
     mode = call.parameters.choice("cancelReplaceMode", ("STOP_ON_FAILURE", "ALLOW_FAILURE"))
     call.parameters.client_id("cancelNewClientOrderId")
-    order = _new_order(call, symbol)
-    if "newClientOrderId" in call.parameters and (
-        first := await call.client.query(FindOrder(order.client_order_id, order.trader))
-    ):
+    restriction, order = _restriction(call), _new_order(call, symbol)
+    old = await account.read_order(call, symbol, named)
+    first = await call.client.query(FindOrder(order.client_order_id, order.trader))
+    is_old = old is not None and isinstance(first, OrderState) and first.id == old.id
+    keeps_id = is_old and first.client_order_id == order.client_order_id
+    may_repeat = keeps_id and named.id is None and new_orders.may_have_placed(order, first)
+    if first and (not keeps_id or (may_repeat and first.filled)):
         raise await _duplicate(call, first)
-    cancel_result, cancelled = await _step(_cancel(call, symbol, id), is_first=True)
+    cancelling = _cancel(call, symbol, first if keeps_id else old, restriction or ("ONLY_NEW" if may_repeat else None))
+    cancel_result, cancelled = await _step(cancelling, is_first=True)
+    if keeps_id and not (may_repeat and reports.is_open(first) and cancel_result == "FAILURE"):
+        order = replace(order, reuses_id_of=first.id)
     place_result, placed = "NOT_ATTEMPTED", None
     if cancel_result == "SUCCESS" or mode == "ALLOW_FAILURE":
         place_result, placed = await _step(_place(call, symbol, order), is_first=False)
@@ -133,6 +162,13 @@ def _new_order(call: Call, symbol: Symbol) -> Order:
     return order
 
 
+def _restriction(call: Call) -> str | None:
+    name, allowed = "cancelRestrictions", ("ONLY_NEW", "ONLY_PARTIALLY_FILLED")
+    if name not in call.parameters:
+        return None
+    return call.parameters.choice(name, allowed, code=Code.INVALID_CANCEL_RESTRICTIONS)
+
+
 def _end_of_parameters(call: Call) -> None:
     call.parameters.choice("newOrderRespType", ("ACK", "RESULT", "FULL"), "FULL")  # the dispatcher applies it
     call.parameters.reject_unread()
@@ -150,6 +186,8 @@ async def _submit(call: Call, command: PlaceOrder | PlaceOco) -> CommandResult[i
         logger.warning("the outcome of the order %s is unknown: %s", command.order.client_order_id, error)
         unknown = translate(error)
         unknown.data = {"clientOrderId": command.order.client_order_id}  # the gateway may have chosen it
+        if isinstance(command, PlaceOco):
+            unknown.data["listClientOrderId"] = command.client_list_id or command.order.client_order_id
         raise unknown from error
     except CommandRejected as error:
         if error.reason is not RejectReason.DUPLICATE_CLIENT_ORDER_ID:
@@ -169,15 +207,21 @@ async def _duplicate(call: Call, first: OrderState[int] | int) -> SpotError:
             return SpotError(Code.ORDER_REJECTED, DUPLICATE_ORDER, data={"orderId": first})
     symbol = call.venue.symbols.by_pair.get(first.pair)
     document = reports.order_document(symbol, first) if symbol else None
+    if document and first.client_list_id:
+        document["listClientOrderId"] = first.client_list_id
     return SpotError(Code.ORDER_REJECTED, DUPLICATE_ORDER, data=document)
 
 
-async def _cancel(call: Call, symbol: Symbol, id: int | str) -> Document:
-    order = await account.read_order(call, id)
-    if order is None or order.pair != symbol.pair:
+async def _cancel(call: Call, symbol: Symbol, order: OrderState[int] | None, restriction: str | None) -> Document:
+    """Cancel an order that was read. If that cancels a list, the answer also has the fields of the list."""
+    if order is None or not reports.is_open(order):
         raise SpotError(Code.CANCEL_REJECTED, UNKNOWN_ORDER)
-    result = await call.execute(CancelOrder(order.id, trader=call.key.trader))
-    return reports.cancelled_document(symbol, _cancelled_orders(call, result, {order.id: order})[order.id])
+    if restriction == "ONLY_PARTIALLY_FILLED" and not order.filled:  # fills are never undone, so a read decides this
+        raise SpotError(Code.CANCEL_REJECTED, RESTRICTED)
+    result = await call.execute(CancelOrder(order.id, trader=call.key.trader, unless_filled=restriction == "ONLY_NEW"))
+    cancelled = _cancelled_orders(call, result, {order.id: order})
+    of_list = reports.list_document(symbol, cancelled.values()) if len(cancelled) == 2 else {}
+    return of_list | reports.cancelled_document(symbol, cancelled[order.id])
 
 
 def _cancelled_orders(call: Call, result: CommandResult[int], before: OrdersById) -> OrdersById:

@@ -4,14 +4,26 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from dataclasses import replace
 
 from orderbook.addons.binance.account import balances_of
 from orderbook.addons.binance.errors import unavailable
 from orderbook.addons.binance.keys import ApiKey
-from orderbook.addons.binance.reports import execution_report
+from orderbook.addons.binance.reports import OrdersById, execution_report, is_open, list_status, order_of
 from orderbook.addons.binance.streams import Streams, Subscriber
+from orderbook.addons.binance.symbols import Symbol
 from orderbook.addons.binance.venue import Venue
-from orderbook.book import Balances, Event, Execution, Rejected, Report, Transferred, TransferStatus, TransferType
+from orderbook.book import (
+    Balances,
+    Event,
+    Execution,
+    FindOrder,
+    Rejected,
+    Report,
+    Transferred,
+    TransferStatus,
+    TransferType,
+)
 from orderbook.book.raw_events import traders_of
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import FeedBroken, SubscriptionRejected
@@ -63,6 +75,7 @@ class _Follower:
         self._venue = venue
         self._streams = streams
         self._trader = trader
+        self._linked: OrdersById = {}  # the last states of the orders of unfinished lists
         self._changed_assets: set[str] = set()
         self._has_changes = asyncio.Event()
         self._time_ms = 0  # log time of the last event
@@ -77,6 +90,7 @@ class _Follower:
             except* (GroupError, FeedBroken, SubscriptionRejected) as errors:
                 logger.warning("user data of %s was interrupted: %s", self._trader, errors.exceptions[0])
             self.is_subscribed.clear()
+            self._linked.clear()
             self._streams.disconnect(self._trader, "user data was interrupted")
             await asyncio.sleep(_RETRY_SECONDS)
 
@@ -105,7 +119,29 @@ class _Follower:
         elif pair:
             if isinstance(event, Report) and pair in symbols.by_pair:
                 self._streams.publish(self._trader, execution_report(symbols.by_pair[pair], event))
+                if event.linked_order_id:
+                    await self._publish_list(symbols.by_pair[pair], event)
             self._changed(*pair.split("/"))
+
+    async def _publish_list(self, symbol: Symbol, report: Report[int]) -> None:
+        """Publish the status of a list after the second of its orders has begun or ended."""
+        order = self._linked[report.order_id] = order_of(report)
+        other = self._linked.get(report.linked_order_id)
+        if other is None and not is_open(order):  # the list is older than the subscription
+            found = await self._venue.client(self._trader).query(FindOrder(report.linked_order_id, self._trader))
+            if found is None:  # it ended so long ago that it is no longer kept
+                other = replace(order, id=report.linked_order_id, linked_order_id=order.id, client_order_id="")
+                other.trigger_price = None if order.trigger_price else order.price
+            elif not is_open(found) and found.updated_ms < order.updated_ms:  # otherwise its report follows
+                other = found
+        if other is None:
+            return
+        is_done = not is_open(order) and not is_open(other)
+        if is_done or report.execution is Execution.NEW:
+            self._streams.publish(self._trader, list_status(symbol, [order, other]))
+        if is_done:
+            del self._linked[order.id]
+            self._linked.pop(other.id, None)
 
     def _changed(self, *assets: str) -> None:
         self._changed_assets.update(assets)

@@ -120,6 +120,8 @@ for _rows, *_names in (
     (TRANSFERS, "time_ms"),
 ):
     Index("_".join([_rows.name, "by", *_names]), *_rows.c[(*_names, "log_index", "ordinal")])
+_LINKED = ORDERS.c.linked_order_id.is_not(None)
+Index("linked_orders", *ORDERS.c["trader", "log_index", "ordinal"], sqlite_where=_LINKED, postgresql_where=_LINKED)
 Index("unfinished_orders", ORDERS.c.id, sqlite_where=~ORDERS.c.finished, postgresql_where=~ORDERS.c.finished)
 Index(
     "finished_orders",

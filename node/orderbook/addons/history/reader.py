@@ -87,7 +87,9 @@ def _answer(connection: Connection, query: queries.Query, now_ms: int, gaps: Row
             rows, more = _page(connection, TRADES, query.page, [first_fills])
             return {"aggregates": [Trade(*row).aggregate_document() for row in rows], "more": more}
         case queries.Orders():
-            wanted = _equal(ORDERS, query, "trader", "pair", "id", "client_order_id", "finished")
+            wanted = _equal(ORDERS, query, "trader", "pair", "id", "client_order_id", "client_list_id", "finished")
+            if query.linked or query.client_list_id:
+                wanted.append(ORDERS.c.linked_order_id.is_not(None))
             rows, more = _page(connection, ORDERS, query.page, [wanted])
             return {"orders": [Order(*row).document() for row in rows], "more": more}
         case queries.Transfers():

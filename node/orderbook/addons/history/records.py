@@ -23,7 +23,9 @@ from raftgroup.state_machine import RawEvent
 
 _OF_ONE_ORDER = {c.ACCEPTED, c.CANCELLED, c.AMENDED, c.EXPIRED, c.REPORT}  # the id follows kind and offset
 _EXECUTION = position_of(Report, "execution")
-_REPORTED = ("quantity", "open", "filled", "value", "fee", "client_order_id", "post_only", "take_profit")
+_REPORTED = (
+    "quantity", "open", "filled", "value", "fee", "client_order_id", "client_list_id", "post_only", "take_profit",
+)  # fmt: skip
 _REPORTED_UNLESS_ZERO = (
     "price", "expires", "display", "funds", "worst_price", "trigger_price", "trailing_ticks", "trailing_bps",
     "activation_price", "linked_order_id",
@@ -90,6 +92,8 @@ class Trade(NamedTuple):
     ask_fee: int = 0
     aggregate_quantity: int | None = None
     aggregate_last_id: int | None = None
+    bid_list_id: int | None = None  # of a linked order: the id of the limit order
+    ask_list_id: int | None = None
 
     def document(self, viewer: str | None) -> dict[str, Any]:
         """Return the fill with the name and the fee of ``viewer`` only. None shows those of both traders."""
@@ -105,6 +109,8 @@ class Trade(NamedTuple):
             "ask_trader": self.ask_trader if has_ask else "",
             "bid_fee": str(self.bid_fee) if has_bid else None,
             "ask_fee": str(self.ask_fee) if has_ask else None,
+            **({"bid_list_id": self.bid_list_id} if has_bid and self.bid_list_id else {}),
+            **({"ask_list_id": self.ask_list_id} if has_ask and self.ask_list_id else {}),
         }
 
     def aggregate_document(self) -> dict[str, Any]:
@@ -153,6 +159,7 @@ class Order(Struct):
     trailing_bps: int | None = None
     activation_price: int | None = None
     linked_order_id: int | None = None
+    client_list_id: str = ""
     updated_ms: int = 0
     complete: bool = True
     updated_index: int = 0
@@ -226,9 +233,13 @@ def trades_of(entry: Entry) -> Iterator[Trade]:
                 terms = fill.pair, fill.time_ms, fill.price, fill.quantity, fill.taker_side.value
                 parties = fill.bid_order_id, fill.ask_order_id, fill.bid_trader, fill.ask_trader
                 trades.append(Trade(entry.log_index, ordinal, fill.trade_id, *terms, *parties))
-            case Report(side=side, last_fee=fee) if fee:  # it follows its fill
-                last = trades[-1]
-                trades[-1] = last._replace(bid_fee=fee) if side is Side.BID else last._replace(ask_fee=fee)
+            case Report(execution=Execution.TRADE) as report:  # it follows its fill
+                last, fee, list_id = trades[-1], report.last_fee, report.linked_order_id or None
+                list_id = list_id if report.trigger_price else list_id and report.order_id
+                if report.side is Side.BID:
+                    trades[-1] = last._replace(bid_fee=fee, bid_list_id=list_id)
+                else:
+                    trades[-1] = last._replace(ask_fee=fee, ask_list_id=list_id)
     for _, group in groupby(trades, _aggregate_key):
         run = list(group)
         yield run[0]._replace(aggregate_quantity=sum(trade.quantity for trade in run), aggregate_last_id=run[-1].id)

@@ -67,7 +67,7 @@ _TRANSFER_KEYS = ("reference", "reason", "time_ms", "trader", "asset", "amount")
 # For each "op": its code, and its keys in the order of the command's fields
 _COMMANDS: dict[str, tuple[int, tuple[str, ...]]] = {
     "place": (c.PLACE, _keys(Order)),
-    "cancel": (c.CANCEL, ("id", "quantity", "trader")),
+    "cancel": (c.CANCEL, ("id", "quantity", "trader", "unless_filled")),
     "amend": (c.AMEND, ("id", "price", "quantity", "trader", "only_reduce")),
     "oco": (c.PLACE_OCO, _keys(Order) + _keys(PlaceOco)[1:]),
     "cancel_all": (c.CANCEL_ALL, ("trader", "pair")),

@@ -79,6 +79,8 @@ class PastOrdersReading(Paging):
     id: f.PathId | None = None
     client_order_id: f.ClientOrderId | None = None
     finished: Flag | None = None
+    client_list_id: f.ClientOrderId | None = None
+    linked: Annotated[Flag, Field(description="only orders of which one cancels the other")] = "false"
 
 
 class PastTransfersReading(SequencePaging):
@@ -121,7 +123,8 @@ async def get_statistics(call: Call[NoParameters, StatisticsReading, None]) -> R
 async def list_past_orders(call: Call[NoParameters, PastOrdersReading, None]) -> Response:
     query, trader = call.query, call.trader(call.query.trader)
     finished = None if query.finished is None else query.finished == "true"
-    wanted = queries.Orders(query.page(), trader, query.pair, query.id, query.client_order_id, finished)
+    of_lists = query.client_list_id, query.linked == "true"
+    wanted = queries.Orders(query.page(), trader, query.pair, query.id, query.client_order_id, finished, *of_lists)
     return await _ask(call, wanted, query.pair)
 
 
@@ -211,6 +214,8 @@ class PastFill(_Traded):
     ask_trader: str
     bid_fee: f.Amount | None
     ask_fee: f.Amount | None
+    bid_list_id: Annotated[int, Field(description="if an own order is linked: the id of the limit order")] = 0
+    ask_list_id: int = 0
 
 
 class PastFillsResponse(FromHistory):

@@ -46,9 +46,10 @@ class Cancel(f.Document):
     id: _OrderId
     quantity: f.Quantity | None = None
     trader: f.Name | None = None
+    unless_filled: bool = False
 
     def command(self) -> CancelOrder:
-        return CancelOrder(self.id, self.quantity, self.trader or "")
+        return CancelOrder(self.id, self.quantity, self.trader or "", self.unless_filled)
 
 
 class Amend(Amendment):

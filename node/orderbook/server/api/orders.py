@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Any, Self
+from typing import Annotated, Any, Literal, Self
 
 import msgspec
 from msgspec import Meta, Struct
@@ -79,6 +79,7 @@ class NewOrder(f.Document):
     trailing_ticks: Annotated[f.Price | None, Field(description="distance of the trigger from the best trade")] = None
     trailing_bps: Annotated[int, Field(ge=1, lt=BASIS_POINTS, description="the same in basis points")] | None = None
     activation_price: Annotated[f.Price | None, Field(description="starts the trailing, like a trigger price")] = None
+    reuses_id_of: Annotated[int, Field(ge=1, le=MAX_INTEGER, description="a finished order")] | None = None
 
     @field_validator("quantity")
     @classmethod
@@ -98,6 +99,7 @@ class NewOrder(f.Document):
             _MEMBERS[self.type], _MEMBERS[self.time_in_force], self.expires, self.post_only, _MEMBERS[self.self_trade],
             self.client_order_id or "", self.display, None if self.funds is None else int(self.funds), self.worst_price,
             self.trigger_price, self.take_profit, self.trailing_ticks, self.trailing_bps, self.activation_price,
+            self.reuses_id_of,
         )  # fmt: skip
 
 
@@ -142,10 +144,12 @@ class NewOco(f.Document):
     stop_worst_price: f.Price | None = None
     stop_id: f.ChosenId | None = None
     stop_client_order_id: f.ClientOrderId | None = None
+    client_list_id: Annotated[f.ClientOrderId | None, Field(description="a client order id of both orders")] = None
 
     def command(self) -> PlaceOco:
         prices = (self.trigger_price, self.stop_limit_price, self.stop_worst_price)
-        return PlaceOco(self.order.order(), *prices, self.stop_id, self.stop_client_order_id or "")
+        names = (self.stop_client_order_id or "", self.client_list_id or "")
+        return PlaceOco(self.order.order(), *prices, self.stop_id, *names)
 
 
 class CancelTimer(f.Document):
@@ -202,6 +206,10 @@ class CancelAllOf(f.Parameters):
 class CancelOf(f.Parameters):
     quantity: Annotated[f.QueryQuantity | None, Field(description="lots to cancel; by default the whole order")] = None
     trader: f.QueryTrader | None = None
+    unless_filled: Annotated[Literal["true", "false"], Field(description="reject it if the order has a fill")] = "false"
+
+    def command(self, id: int | str) -> CancelOrder:
+        return CancelOrder(id, self.quantity, self.trader or "", self.unless_filled == "true")
 
 
 class ClientOrder(f.Parameters):
@@ -287,11 +295,11 @@ async def amend_client_order(call: Call[NoParameters, ClientOrder, Amendment]) -
 
 
 async def cancel_order(call: Call[OrderPath, CancelOf, None]) -> Response:
-    return await _change(call, CancelOrder(call.path.id, call.query.quantity, call.query.trader or ""))
+    return await _change(call, call.query.command(call.path.id))
 
 
 async def cancel_client_order(call: Call[NoParameters, CancelOfClientOrder, None]) -> Response:
-    return await _change(call, CancelOrder(call.query.id, call.query.quantity, call.query.trader or ""))
+    return await _change(call, call.query.command(call.query.id))
 
 
 async def _find(call: Call[Any, Any, Any], id: int | str, trader: str) -> Response:

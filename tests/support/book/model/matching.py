@@ -25,7 +25,7 @@ def report(state: State, order: Order, execution: str, trade: tuple[Any, ...] = 
             *trade, order.expires or 0, order.post_only, order.self_trade,
             order.display or 0, order.funds or 0, order.worst_price or 0, order.trigger_price or 0, order.take_profit,
             order.trailing_ticks or 0, order.trailing_bps or 0, order.activation_price or 0,
-            order.linked.id if order.linked else 0,
+            order.linked.id if order.linked else 0, order.client_list_id,
         )  # fmt: skip
 
 
@@ -54,7 +54,7 @@ def _following(state: State, order: Order) -> Order | None:
 def _finish(state: State, order: Order, status: str, reason: str | None = None) -> None:
     take_out(state, order)
     order.phase, order.reason, order.open = status, reason, 0
-    if order.client_order_id:
+    if order.names:
         state.reserved[order] = state.elapsed + 120_000
     kept = state.kept.setdefault(order.trader, [])
     kept.append(order)
@@ -88,7 +88,8 @@ def end(state: State, order: Order, reason: str | None) -> None:
 
 def _cancel_partner(state: State, order: Order) -> None:
     if order.partner:
-        end_alone(state, order.partner, "linked_order")
+        is_requested = order.reason in ("requested", "session_closed", "trading_halted", "timer", "suspension")
+        end_alone(state, order.partner, order.reason if is_requested else "linked_order")
 
 
 def shrink(order: Order, quantity: int) -> None:

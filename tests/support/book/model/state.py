@@ -115,6 +115,7 @@ class Order:
     trailing_ticks: int | None = None
     trailing_bps: int | None = None
     activation_price: int | None = None
+    reuses_id_of: int | None = None
     # The fields above are those of the command.
     phase: str = "matching"  # or waiting, resting, unfinished; at its end filled, cancelled or expired
     reason: str | None = None
@@ -123,6 +124,7 @@ class Order:
     limit: int = 0  # the price up to which it trades
     arrival: int = 0
     session: int = 0
+    client_list_id: str = ""
     linked: Order | None = field(default=None, repr=False)
     fills: list[Fill] = field(default_factory=list)
     maker_fee: int = 0
@@ -136,6 +138,10 @@ class Order:
     @property
     def is_bid(self) -> bool:
         return self.side == "bid"
+
+    @property
+    def names(self) -> list[str]:
+        return [name for name in (self.client_list_id, self.client_order_id) if name]
 
     @property
     def is_trailing(self) -> bool:
@@ -353,8 +359,8 @@ class State:
         return [order for order in self.queue(taker.pair, "bid") if order.price >= taker.limit]
 
     def named(self, trader: str, client_order_id: str) -> Order | None:
-        known = (*self.orders, *self.kept.get(trader, ()), *self.reserved)
-        return next((each for each in known if each.client_order_id == client_order_id and each.trader == trader), None)
+        known = reversed((*self.reserved, *self.kept.get(trader, ()), *self.orders))
+        return next((each for each in known if client_order_id in each.names and each.trader == trader), None)
 
     def is_stored(self, order: Order) -> bool:
         return order in self.orders or order in self.kept.get(order.trader, ())
@@ -454,7 +460,7 @@ class State:
         levels = {(each.pair, each.side, each.price) for each in self.orders if each.phase == "resting"}
         return (
             sum(order.size for order in self.orders)
-            + 56 * len(self.reserved)
+            + 56 * sum(len(order.names) for order in self.reserved)
             + 140 * sum(order.expires is not None for order in self.orders)
             + 180 * (len(levels) + sum(order.phase == "unfinished" for order in self.orders))
             + 230 * len(self.traders())

@@ -49,7 +49,9 @@ def place_oco(state: State, order: dict[str, Any], trigger_price: int, **terms: 
     limit.linked = stop
     require(stop.id is None or (_may_choose(stop.id) and stop.id != limit.id and state.role == "admin"), "invalid_id")
     _check_prices(stop)
-    require(not stop.client_order_id or stop.client_order_id != limit.client_order_id, "invalid_client_order_id")
+    limit.client_list_id = stop.client_list_id = terms["client_list_id"]
+    names = [*limit.names, stop.client_order_id] if stop.client_order_id else limit.names
+    require(len(set(names)) == len(names) and all(map(CLIENT_ORDER_ID.fullmatch, names)), "invalid_client_order_id")
     _check_details(stop)
     require(trigger_price > limit.price if limit.is_bid else trigger_price < limit.price, "invalid_trigger")
     _place(state, limit, stop)
@@ -61,7 +63,7 @@ def _place(state: State, *orders: Order) -> None:
         order.limit = (order.price or order.worst_price or 0) if order.is_stop else order.limit_now()
         if order.is_trailing and order.pair.last_price:
             order.trail(order.pair.last_price)
-        _check_client_order_id(state, order)
+        _check_client_order_id(state, order, orders[0].reuses_id_of)
         _check_limits(state, order)
         _check_capacity(state, order, earlier)
         _check_funds(state, order)
@@ -143,6 +145,9 @@ def _check_prices(order: Order) -> None:
 
 def _check_details(order: Order) -> None:
     require(not order.client_order_id or CLIENT_ORDER_ID.fullmatch(order.client_order_id), "invalid_client_order_id")
+    if order.reuses_id_of is not None:
+        is_valid = order.client_order_id and within(order.reuses_id_of) and order.reuses_id_of != order.id
+        require(is_valid, "invalid_client_order_id")
     if order.display is not None:
         require(order.can_rest and 1 <= order.display <= order.quantity <= 100 * order.display, "invalid_display")
     if order.funds is not None:
@@ -157,12 +162,14 @@ def _check_details(order: Order) -> None:
     require(order.activation_price is None or (order.is_trailing and within(order.activation_price)), "invalid_trigger")
 
 
-def _check_client_order_id(state: State, order: Order) -> None:
+def _check_client_order_id(state: State, order: Order, reuses_id_of: int | None) -> None:
     """Step 5."""
-    if order.client_order_id:
-        if first := state.named(order.trader, order.client_order_id):
+    for name in order.names:
+        first = state.named(order.trader, name)
+        if first and not (first.is_finished and first.id == reuses_id_of):
             raise Duplicate(first)
-        most, used = state.room // 128, Counter(each.trader for each in state.reserved)
+    if order.names:
+        most, used = state.room // 128, Counter(each.trader for each in state.reserved for _ in each.names)
         own = used[order.trader]
         require(own < 16 * (most - used.total()) or own * 16 * len(used) <= most, "too_many_client_order_ids")
 
@@ -277,7 +284,7 @@ def _search(state: State, taker: Order) -> tuple[bool, int]:
 
 def _open_order(state: State, id: int | str | None, trader: str, *, of_any: bool = True) -> Order | None:
     for order in state.orders if of_any else state.orders_of(trader):
-        if order.id == id or (order.client_order_id == id and order.trader == trader):
+        if order.id == id:
             return None if matching.remove_if_cancelled(state, order) else order
     return None
 
@@ -286,14 +293,18 @@ def _own_order(state: State, id: int | str, trader: str, quantity: int | None = 
     owner = _owner(state, trader)
     require(CLIENT_ORDER_ID.fullmatch(id) if isinstance(id, str) else within(id), "invalid_id")
     require(within(quantity), "invalid_quantity")
+    if isinstance(id, str):
+        named = state.named(owner, id)
+        id = named.id if named and not named.is_finished else 0
     order = _open_order(state, id, owner, of_any=state.role == "admin" and not trader)
     if order is None:
         raise Rejected("unknown_order")
     return order
 
 
-def cancel_order(state: State, id: int | str, quantity: int | None, trader: str) -> None:
+def cancel_order(state: State, id: int | str, quantity: int | None, trader: str, unless_filled: bool) -> None:
     order = _own_order(state, id, trader, quantity)
+    require(not (unless_filled and order.fills), "has_fills")
     quantity = quantity or order.open
     require(quantity >= order.reported_open or (order.phase != "waiting" and not order.partner), "not_amendable")
     if quantity < order.reported_open:

@@ -1,0 +1,56 @@
+"""The handlers that read order lists. A list is two linked orders, and has the id of its limit order."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from orderbook.addons.binance import account, reports
+from orderbook.addons.binance.calls import Call
+from orderbook.addons.binance.errors import Code, SpotError
+from orderbook.book import OrderState
+from orderbook.client.backend import Document
+from orderbook.client.routes import order_of
+
+_NO_SUCH_LIST = "Order list does not exist."
+
+
+async def one(call: Call) -> Document:
+    orders = await read(call, "origClientOrderId")
+    symbol = call.venue.symbols.by_pair.get(orders[0].pair)
+    if symbol is None:
+        raise SpotError(Code.UNKNOWN_ORDER, _NO_SUCH_LIST)
+    return reports.list_document(symbol, orders)
+
+
+async def open_lists(call: Call) -> list[Document]:
+    return await _documents(call, (await account.read_open_orders(call, None)).values())
+
+
+async def all_lists(call: Call) -> list[Document]:
+    page = call.page("fromId")
+    rows = await call.own_history("orders", page | {"linked": "true", "limit": min(2 * page["limit"], 1000)})
+    orders = [order for order in map(order_of, rows) if reports.list_id_of(order) >= (page["from_id"] or 0)]
+    lists = await _documents(call, orders)
+    return lists[-page["limit"] :] if page["from_id"] is page["start_ms"] is None else lists[: page["limit"]]
+
+
+async def read(call: Call, client_id_name: str) -> list[OrderState[int]]:
+    """Return both orders of the list that a request names. Raises SpotError."""
+    named = account.Named.read(call.parameters, "orderListId", client_id_name)
+    found = await account.find(call, named.key, "client_list_id")
+    if not found.linked_order_id or named.id not in (None, reports.list_id_of(found)):
+        raise SpotError(Code.UNKNOWN_ORDER, _NO_SUCH_LIST)
+    orders = [found, await account.find(call, found.linked_order_id)]
+    if not named.agrees(reports.client_list_id_of(orders)):
+        raise SpotError(Code.UNKNOWN_ORDER, _NO_SUCH_LIST)
+    return orders
+
+
+async def _documents(call: Call, orders: Iterable[OrderState[int]]) -> list[Document]:
+    """Return the lists to which these orders belong."""
+    symbols, documents = call.venue.symbols.by_pair, []
+    for first, *other in reports.by_list(orders):
+        if first.linked_order_id and first.pair in symbols:
+            both = [first, *(other or [await account.find(call, first.linked_order_id)])]
+            documents.append(reports.list_document(symbols[first.pair], both))
+    return documents
