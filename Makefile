@@ -14,8 +14,9 @@ MINUTES ?= 10
 IMAGE ?= orderbook:dev
 LOCK := uv pip compile --universal --python-version 3.11 --generate-hashes --no-emit-index-url --no-emit-find-links --no-header --quiet
 
-# Trading programs that test the gateway. Their dependencies conflict, so each gets a virtual environment of its own.
-CLIENTS := ccxt python-binance freqtrade nautilus-trader
+# Trading programs that test the gateway. Their dependencies conflict, so each gets an environment of its own.
+CLIENTS := ccxt python-binance binance-sdk-spot freqtrade nautilus-trader
+CLIENTS += $(if $(shell command -v go),go-binance) $(if $(shell command -v mvn),xchange)
 
 # Parallel test workers: one more than the number of cores, because many tests wait for processes and disks.
 WORKERS ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
@@ -60,7 +61,7 @@ test-long: build $(VENV)/dev.installed
 	$(BIN)/pytest $(PARALLEL) -m long tests/slow
 	$(BIN)/pytest -m long --context "$(CONTEXT)" tests/cluster
 
-## Let ccxt, python-binance, freqtrade and NautilusTrader trade through gateways. `make test-all` includes only ccxt.
+## Let the trading programs of CLIENTS trade through gateways. `make test-all` includes only ccxt.
 test-clients: build $(VENV)/dev.installed $(CLIENTS:%=$(VENV)/clients/%/installed)
 	$(BIN)/pytest -m "long or not long" -rsP tests/clients
 
@@ -140,6 +141,15 @@ $(VENV)/test.compiled: $(VENV)/image.installed $(VENV)/build.installed $(VENV)/t
 $(VENV)/clients/%/installed: tests/support/clients/requirements/%.txt
 	$(PYTHON) -m venv --clear $(@D)
 	$(@D)/bin/pip install --quiet --no-deps -r $<
+	touch $@
+
+$(VENV)/clients/go-binance/installed: $(wildcard tests/support/clients/programs/go_binance_bot/*)
+	go build -C $(<D) -o $(abspath $(@D))/go_binance_bot
+	touch $@
+
+$(VENV)/clients/xchange/installed: tests/support/clients/requirements/xchange.xml
+	rm -rf $(@D) && mkdir -p $(@D) && cp $< $(@D)/pom.xml
+	cd $(@D) && mvn --batch-mode --quiet org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies
 	touch $@
 
 ## Build the image of node and operator with `docker`.

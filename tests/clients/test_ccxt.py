@@ -8,7 +8,7 @@ from pathlib import Path
 
 import aiohttp
 
-from support.clients.exchange import PAIR, python_with, running_exchange
+from support.clients.exchange import PAIR, command_of, running_exchange
 from support.gateway.spot_client import SpotClient, key_of
 
 REST_TESTS = """
@@ -24,17 +24,17 @@ USER_DATA_TESTS = "loadMarkets watchBalance watchMyTrades watchOrders"
 
 async def test_unified_methods_work_and_the_tests_of_ccxt_pass(tmp_path: Path) -> None:
     """The tests of ccxt exit with 0 even if they fail, so only their output counts."""
-    python = python_with("ccxt")
+    orders, suite = command_of("ccxt", "ccxt_orders.py"), command_of("ccxt", "ccxt_suite.py")
     async with running_exchange(tmp_path, nodes=1, gateways=1) as exchange:
         await exchange.quote()
-        await (await exchange.run(python, "ccxt_orders.py")).succeeds()
+        await (await exchange.run(*orders)).succeeds()
 
         await exchange.api.place({"trader": "alice", "pair": PAIR, "side": "bid", "price": 100_000, "quantity": 10})
         # watchOrders would fail with any fee: the parser of ccxt returns a string, and its test requires a number.
         await exchange.api.change_pair(PAIR, {"taker_fee": 0})
         exchange.keep_trading("alice")
         runs = {REST_TESTS: ["--private"], WEBSOCKET_TESTS: ["--ws"], USER_DATA_TESTS: ["--ws", "--privateOnly"]}
-        programs = [await exchange.run(python, "ccxt_suite.py", "binance", PAIR, *flags) for flags in runs.values()]
+        programs = [await exchange.run(*suite, "binance", PAIR, *flags) for flags in runs.values()]
         for program, methods in zip(programs, runs, strict=True):
             await program.succeeds()
             assert "[TEST_FAILURE]" not in program.output, program.output
@@ -44,12 +44,12 @@ async def test_unified_methods_work_and_the_tests_of_ccxt_pass(tmp_path: Path) -
 
 
 async def test_no_order_is_lost_or_doubled_when_the_leader_and_a_gateway_are_killed(tmp_path: Path) -> None:
-    python = python_with("ccxt")
+    command = command_of("ccxt", "ccxt_retries.py")
     async with running_exchange(tmp_path) as exchange, aiohttp.ClientSession() as http:
         trades = await http.ws_connect(f"{exchange.gateway_url}/ws/ethusdc@trade")
         streamed = asyncio.create_task(trade_ids(trades, until_quantity="7.000"))
         await exchange.quote()
-        program = await exchange.run(python, "ccxt_retries.py")
+        program = await exchange.run(*command)
         await exchange.kill_leader_and_gateway(program, 20, lose_answer=True)
         seen = await program.result()
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from support.clients.exchange import python_with, running_exchange
+from support.clients.exchange import command_of, running_exchange
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 
@@ -19,6 +19,9 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
     ("client", "file", "orders", "lose_answer"),
     [
         pytest.param("python-binance", "python_binance_bot.py", 30, True, id="python-binance"),
+        pytest.param("binance-sdk-spot", "binance_sdk_bot.py", 15, True, id="binance-sdk-spot"),
+        pytest.param("go-binance", "go_binance_bot", 15, True, id="go-binance"),
+        pytest.param("xchange", "XChangeBot.java", 15, True, id="xchange"),
         pytest.param("nautilus-trader", "nautilus_bot.py", 12, True, id="nautilus-trader"),
         # freqtrade does not retry an order after a lost answer.
         pytest.param("freqtrade", "freqtrade_bot.py", 3, False, id="freqtrade"),
@@ -27,11 +30,11 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 async def test_program_and_group_agree_on_all_orders(
     tmp_path: Path, client: str, file: str, orders: int, lose_answer: bool
 ) -> None:
-    python = python_with(client)
+    command = command_of(client, file)
     async with running_exchange(tmp_path) as exchange:
         await exchange.populate()
         began = time.monotonic()
-        program = await exchange.run(python, file)
+        program = await exchange.run(*command)
         await exchange.kill_leader_and_gateway(program, orders, lose_answer=lose_answer)
         seen = await program.result()
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -29,17 +30,24 @@ from support.gateway.spot_client import SECRET, key_entry, key_of
 HERE = Path(__file__).parent
 PAIR = "ETH/USDC"
 SECONDS = 120.0
+TOOLS = {"go-binance": "go", "xchange": "mvn"}
 UNSHARE = ("unshare", "--map-root-user", "--net")
 
 
-def python_with(client: str) -> Path:
-    """Return the interpreter that has a trading program. Skip the test if it cannot run here."""
-    environment = Path(sys.prefix) / "clients" / client
+def command_of(client: str, program: str) -> list[str | Path]:
+    """Return the command that runs one of ``programs`` with a client. Skip the test if it cannot run here."""
+    environment, source = Path(sys.prefix) / "clients" / client, HERE / "programs" / program
     if not (environment / "installed").exists():
+        if client in TOOLS and shutil.which(TOOLS[client]) is None:
+            pytest.skip(f"needs {TOOLS[client]}, to install {client}")
         pytest.skip(f"{client} is not installed; make test-clients installs it")
     if sys.platform != "linux" or subprocess.run([*UNSHARE, "true"], capture_output=True, check=False).returncode:
         pytest.skip("this user cannot create a network namespace")
-    return environment / "bin" / "python"
+    if source.suffix == ".py":
+        return [environment / "bin" / "python", "-u", source]
+    if source.suffix == ".java":
+        return ["java", "-enableassertions", "--class-path", environment / "target/dependency/*", source]
+    return [environment / program]
 
 
 class Program:
@@ -124,14 +132,15 @@ class Exchange:
             assert population.running, population.log_file.read_text()
             await asyncio.sleep(0.2)
 
-    async def run(self, python: Path, program: str, *arguments: str) -> Program:
-        """Start a file of ``programs`` in a network namespace without a route."""
+    async def run(self, *command: str | Path) -> Program:
+        """Start a program in a network namespace without a route."""
         log = self.root / f"program-{len(self._programs)}.log"
         keys = {"API_KEY": key_of("alice"), "API_SECRET": SECRET, "ED25519_KEY": key_of("ed25519")}
         isolated = [*UNSHARE, sys.executable, HERE / "isolated.py", self._socket]
         with log.open("wb") as output:
             process = await asyncio.create_subprocess_exec(
-                *(*isolated, python, "-u", HERE / "programs" / program, *arguments),
+                *isolated,
+                *command,
                 stdin=subprocess.PIPE,
                 stdout=output,
                 stderr=output,

@@ -1,0 +1,13 @@
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>orderbook</groupId>
+  <artifactId>xchange-bot</artifactId>
+  <version>0</version>
+  <dependencies>
+    <dependency>
+      <groupId>org.knowm.xchange</groupId>
+      <artifactId>xchange-stream-binance</artifactId>
+      <version>5.2.4</version>
+    </dependency>
+  </dependencies>
+</project>
