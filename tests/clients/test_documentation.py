@@ -6,16 +6,24 @@ from support.paths import ROOT
 
 SUPPORT = ROOT / "tests/support/clients"
 TEXT = (ROOT / "docs" / "clients.md").read_text()
+LANGUAGES = {"python": "*.py", "json": "*.json", "go": "*.go", "java": "*.java"}
 
 
 def test_examples_are_lines_of_the_tested_programs() -> None:
-    tested = {line for file in (SUPPORT / "programs").glob("*.*") for line in file.read_text().splitlines()}
-    examples = re.findall(r"```(?:python|json)\n(.*?)```", TEXT, re.DOTALL)
+    files = [file for language in LANGUAGES.values() for file in (SUPPORT / "programs").rglob(language)]
+    tested = {line.strip() for file in files for line in file.read_text().splitlines()}
+    examples = re.findall(rf"```(?:{'|'.join(LANGUAGES)})\n(.*?)```", TEXT, re.DOTALL)
     assert examples
-    assert set("".join(examples).splitlines()) <= tested
+    assert {line.strip() for line in "".join(examples).splitlines()} <= tested
 
 
 def test_results_name_the_pinned_versions() -> None:
-    for file in (SUPPORT / "requirements").iterdir():
+    for file in (SUPPORT / "requirements").glob("*.txt"):
         versions = dict(line.split("==") for line in file.read_text().splitlines())
         assert f" {versions[file.stem]} |" in TEXT
+    for file, pattern in (
+        ("programs/go_binance_bot/go.mod", r"go-binance/v2 v(\S+)"),
+        ("requirements/xchange.xml", r"binance</artifactId>\s*<version>(.+)<"),
+    ):
+        [version] = re.findall(pattern, (SUPPORT / file).read_text())
+        assert f" {version} |" in TEXT

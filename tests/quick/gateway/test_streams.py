@@ -112,6 +112,13 @@ async def test_a_key_that_is_removed_during_an_earlier_subscription_gets_no_stre
         await connection.serve()
 
 
+async def test_the_streams_of_xchange_for_a_whole_pair_are_accepted() -> None:
+    names = "ethusdc@ticker/ethusdc@depth/ethusdc@trade/ethusdc@markPrice"
+    socket = AsyncMock(request=Mock(path="/stream", query={"streams": names}, match_info={}))
+    await StreamConnection(socket, Mock(symbols=SYMBOLS), Mock(), Streams(), Mock()).serve()
+    socket.serve.assert_awaited()
+
+
 def test_a_new_secret_revokes_the_listen_key() -> None:
     entry = key_entry("alice")
     (old,) = Keys.parse(entry)

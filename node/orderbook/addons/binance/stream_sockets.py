@@ -24,7 +24,8 @@ from orderbook.addons.binance.time_units import wants_microseconds
 from orderbook.addons.binance.user_data import UserData
 from orderbook.addons.binance.venue import Venue
 
-_KINDS = market.STREAMS | summaries.STREAMS
+_SILENT = {"markPrice"}  # of futures; XChange asks for it together with the streams of a spot pair
+_KINDS = market.STREAMS | summaries.STREAMS | _SILENT
 
 
 class _Message(msgspec.Struct, forbid_unknown_fields=True):

@@ -34,7 +34,8 @@ public class XChangeBot {
   }
 
   static void useStreams(BinanceStreamingExchange exchange, BinanceTradeService trading) throws Exception {
-    exchange.connect(ProductSubscription.create().addAll(PAIR).build()).blockingAwait();
+    var streams = ProductSubscription.create().addTrades(PAIR).addTicker(PAIR).addOrderbook(PAIR).addOrders(PAIR);
+    exchange.connect(streams.build()).blockingAwait();
     var market = exchange.getStreamingMarketDataService();
     assert market.getTrades(PAIR).blockingFirst().getPrice().signum() > 0;
     assert market.getTicker(PAIR).blockingFirst().getLast().signum() > 0;

@@ -66,6 +66,7 @@ asyncio.run(use_websocket_api())
 orders.append(place(side="BUY", type="MARKET", quote_order_qty=100, new_client_order_id="by-amount-1"))
 orders.append(place(side="SELL", type="MARKET", quote_order_qty=100, new_client_order_id="by-amount-2"))
 resting = place(side="BUY", type="LIMIT_MAKER", price=100, quantity=0.5, new_client_order_id="resting")
+assert lots(rest.order_amend_keep_priority(SYMBOL, 0.2, resting.order_id).data().amended_order.qty) == 200
 legs = {"above_type": "LIMIT_MAKER", "above_price": 90_000, "below_type": "STOP_LOSS", "below_stop_price": 10}
 linked = rest.order_list_oco(SYMBOL, "SELL", 1, **legs).data()
 assert len(rest.get_order_list(linked.order_list_id).data().orders) == 2
