@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.concurrent.FutureTask;
 import org.knowm.xchange.binance.dto.BinanceException;
 import org.knowm.xchange.binance.dto.trade.BinanceCancelOrderParams;
+import org.knowm.xchange.binance.dto.trade.BinanceQueryOrderParams;
 import org.knowm.xchange.binance.service.BinanceTradeService;
 import org.knowm.xchange.currency.Currency;
 import org.knowm.xchange.currency.CurrencyPair;
@@ -19,7 +20,6 @@ import org.knowm.xchange.exceptions.ExchangeException;
 public class XChangeBot {
   static final CurrencyPair PAIR = new CurrencyPair("ETH/USDC");
   static final BigDecimal QUANTITY = new BigDecimal("0.01");
-  static final List<List<Long>> ORDERS = new ArrayList<>(); // the id and the filled lots
 
   static BinanceStreamingExchange connect() {
     var exchange = new BinanceStreamingExchange() {
@@ -33,7 +33,7 @@ public class XChangeBot {
     return exchange;
   }
 
-  static void useStreams(BinanceStreamingExchange exchange, BinanceTradeService trading) throws Exception {
+  static String useStreams(BinanceStreamingExchange exchange, BinanceTradeService trading) throws Exception {
     var streams = ProductSubscription.create().addTrades(PAIR).addTicker(PAIR).addOrderbook(PAIR).addOrders(PAIR);
     exchange.connect(streams.build()).blockingAwait();
     var market = exchange.getStreamingMarketDataService();
@@ -46,29 +46,27 @@ public class XChangeBot {
     assert change.get().getId().equals(id);
     assert trading.getOpenOrders(PAIR).getOpenOrders().get(0).getId().equals(id);
     trading.cancelOrder(new BinanceCancelOrderParams(PAIR, id, "resting"));
-    record(trading, "resting");
     exchange.disconnect().blockingAwait();
+    return id;
   }
 
-  static void place(BinanceTradeService trading, OrderType side, String id) {
+  static String place(BinanceTradeService trading, OrderType side, String id) throws IOException {
+    var order = new MarketOrder.Builder(side, PAIR).originalAmount(QUANTITY).userReference(id).build();
     while (true) {
       try {
-        trading.placeMarketOrder(new MarketOrder.Builder(side, PAIR).originalAmount(QUANTITY).userReference(id).build());
-        return;
+        return trading.placeMarketOrder(order);
       } catch (IOException lost) {
         System.out.println("repeating " + id + " after " + lost);
       } catch (ExchangeException error) {
-        if (error.getMessage().startsWith("Duplicate order sent.")) return;
+        if (error.getMessage().startsWith("Duplicate order sent.")) { // XChange has no query by client order id
+          var all = trading.allOrders(PAIR, null, null).stream();
+          return "" + all.filter(one -> one.clientOrderId.equals(id)).findFirst().orElseThrow().orderId;
+        }
         if (!(error.getCause() instanceof BinanceException cause && List.of(-1001, -1007).contains(cause.getCode()))) {
           throw error;
         }
       }
     }
-  }
-
-  static void record(BinanceTradeService trading, String id) throws IOException {
-    var order = trading.orderStatusAllProducts(PAIR, null, id);
-    ORDERS.add(List.of(order.orderId, order.executedQty.movePointRight(3).longValueExact()));
   }
 
   public static void main(String[] arguments) throws Exception {
@@ -82,14 +80,17 @@ public class XChangeBot {
     var trading = (BinanceTradeService) exchange.getTradeService();
     assert exchange.getExchangeMetaData().getInstruments().get(PAIR).getPriceScale() == 2;
     assert exchange.getAccountService().getAccountInfo().getWallet().getBalance(Currency.ETH).getTotal().signum() > 0;
-    useStreams(exchange, trading);
-    int placed = 0;
-    for (; !input.isDone(); placed++) {
-      place(trading, placed % 2 == 0 ? OrderType.BID : OrderType.ASK, "order-" + placed);
+    var ids = new ArrayList<>(List.of(useStreams(exchange, trading)));
+    while (!input.isDone()) {
+      ids.add(place(trading, ids.size() % 2 == 0 ? OrderType.BID : OrderType.ASK, "order-" + ids.size()));
       Thread.sleep(50);
     }
-    for (int number = 0; number < placed; number++) record(trading, "order-" + number);
-    System.out.println("RESULT " + ORDERS);
+    var orders = new ArrayList<List<Object>>();
+    for (String id : ids) {
+      var order = trading.getOrder(new BinanceQueryOrderParams(PAIR, id)).iterator().next();
+      orders.add(List.of(id, order.getCumulativeAmount().movePointRight(3).longValueExact()));
+    }
+    System.out.println("RESULT " + orders);
     System.exit(0);
   }
 }
