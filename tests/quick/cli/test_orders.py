@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from aiohttp import web
-from aiohttp.test_utils import TestServer
+from aiohttp.test_utils import RawTestServer, TestServer
 from typer.testing import CliRunner
 
 from orderbook.book import OrderState
@@ -53,6 +53,20 @@ async def test_an_expiry_is_sent_with_milliseconds() -> None:
     assert (result.exit_code, wrong.exit_code, len(sent)) == (0, 2, 1), result.output
     assert (sent[0]["price"], sent[0]["expires"]) == (10, 1_798_675_200_001)
     assert result.stdout == "accepted order 7: bid 2 ETH/USDC at 1.5, 2 resting\n2 more events are not shown\n"
+
+
+async def test_the_price_of_a_trailing_stop_is_its_activation_price() -> None:
+    sent: list[Any] = []
+
+    async def answer(request: web.Request) -> web.Response:
+        if request.method == "GET":
+            return listing("ETH/USDC")
+        sent.append(await request.json())
+        return web.json_response({"events": [ACCEPTED]})
+
+    async with RawTestServer(answer) as server:
+        await asyncio.to_thread(run, *PLACE, "--trail-bps", "7", "--take-profit", "3", "--node", server.make_url(""))
+    assert (sent[0].get("trigger_price"), sent[0]["activation_price"], sent[0]["take_profit"]) == (None, 6, True)
 
 
 async def test_orders_of_a_pair_that_the_node_has_only_just_applied() -> None:

@@ -9,7 +9,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from orderbook.addons.binance import errors, new_orders
+from orderbook.addons.binance import errors, new_orders, reports
 from orderbook.addons.binance.endpoints import ENDPOINTS
 from orderbook.addons.binance.errors import SpotError
 from orderbook.addons.binance.keys import Keys, check_timestamp
@@ -17,11 +17,12 @@ from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.rate_limits import RateLimit
 from orderbook.addons.binance.symbols import Symbols
 from orderbook.addons.binance.venue import Issuer
-from orderbook.book import CommandResult, Order, Rejected, RejectReason
+from orderbook.book import CommandResult, Order, PlaceOrder, Rejected, RejectReason
 from orderbook.client.errors import ApiRejected, CommandRejected, Unreachable
 from orderbook.protocol.tokens import TokenKeys, private_pem
 from raftgroup.roles import Role
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
+from support.book.market import Market
 from support.gateway.spot_client import SECRET, key_entry
 from support.gateway.symbols import PAIR, SYMBOL, SYMBOLS
 from support.server.tokens import Minter
@@ -103,6 +104,16 @@ def test_the_least_size_and_required_self_trade_prevention_are_listed_and_checke
     ):
         with pytest.raises(SpotError, match=text):
             new_orders.new_order(Parameters.parse(f"side=SELL&{terms}", ""), symbol, "alice", "id")
+
+
+@pytest.mark.parametrize(("kind", "price"), [("TAKE_PROFIT", "2.00"), ("TAKE_PROFIT", ""), ("STOP_LOSS", "9.00")])
+def test_a_trailing_stop_is_reported_with_the_type_and_the_stop_price_of_its_request(kind: str, price: str) -> None:
+    market = Market()
+    market.trade(at=100)
+    query = f"side=BUY&type={kind}&quantity=1&trailingDelta=30" + (price and f"&stopPrice={price}")
+    market.do(PlaceOrder(translated(query)))
+    report = reports.execution_report(SYMBOL, market.reports[0])
+    assert (report["o"], report["P"], report["d"]) == (kind, price or "0.00", 30)
 
 
 def test_filters_come_from_the_settings_of_the_pair() -> None:

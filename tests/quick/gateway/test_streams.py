@@ -28,12 +28,24 @@ from orderbook.addons.binance.sockets import (
 )
 from orderbook.addons.binance.stream_sockets import StreamConnection
 from orderbook.addons.binance.streams import Streams, Subscriber
+from orderbook.addons.binance.symbols import Symbols
 from orderbook.addons.binance.websocket_api import ApiConnection
 from orderbook.book import EventKind, Side
 from orderbook.protocol.market_data import Depth, LoggedEvent, ResumeToken
 from raftgroup.sessions.errors import Unavailable
 from support.gateway.spot_client import SECRET, key_entry
-from support.gateway.symbols import SYMBOL, SYMBOLS
+from support.gateway.symbols import PAIR, SYMBOL, SYMBOLS
+
+
+@pytest.mark.parametrize(("reference_price", "loads"), [(0, 0), (7, 1)])
+async def test_the_symbols_are_read_again_when_a_fill_clears_a_reference_price(
+    reference_price: int, loads: int
+) -> None:
+    symbols = Symbols([PAIR._replace(reference_price=reference_price)], {"ETH": 8, "USDC": 6})
+    venue = Mock(symbols=symbols, load_symbols=AsyncMock())
+    with patch.object(Books, "apply"):
+        await Market(venue)._apply([LoggedEvent((1, 0), (EventKind.FILL, 0, 1, 2, PAIR.pair), 0)])
+    assert venue.load_symbols.await_count == loads
 
 
 def test_depth_updates_continue_a_snapshot_from_any_index() -> None:

@@ -48,6 +48,7 @@ async def test_each_type_of_order_is_placed_with_its_terms(browser: Browser, exc
         ("sell", "take_profit", {"trigger_price": "36"}, "Take profit Market 1.000 0.000 Trigger ≥ 36.00"),
         ("buy", "take_profit_limit", {"trigger_price": "25", "price": "25"}, "25.00 1.000 0.000 Trigger ≤ 25.00"),
         ("sell", "trailing", {"trailing_bps": "10"}, "Trigger ≤ 27.00, trailing 10 %"),
+        ("sell", "trailing", {"trailing_bps": "10", "activation_price": "37"}, "Trailing 10 %, activation ≥ 37.00"),
         ("sell", "oco", {"price": "34", "trigger_price": "26", "stop_limit_price": "25.9"}, "OCO 25.90 1.000"),
         ("sell", "iceberg", {"price": "33", "display": "0.1"}, "Iceberg 33.00 1.000 0.000 Visible 0.100"),
     ]

@@ -316,6 +316,8 @@ async def test_an_order_that_ended_in_a_gap_is_not_open(spot: Spot, monkeypatch:
 async def test_one_order_of_a_list_ends_the_other(spot: Spot) -> None:
     terms = {"side": "BUY", "quantity": 1, "belowType": "LIMIT_MAKER", "belowPrice": 90}
     terms |= {"aboveType": "STOP_LOSS", "aboveStopPrice": 110}
+    inverted = await spot.alice("POST orderList/oco", **terms | {"aboveStopPrice": 90})
+    check(inverted, code=-2010, msg="The relationship of the prices for the orders is not correct.")
     placed = await spot.alice("POST orderList/oco", listClientOrderId="first", **terms)
     assert await spot.alice("GET openOrderList") == [placed]
     check(await spot.alice("DELETE orderList", listClientOrderId="first"), listOrderStatus="ALL_DONE")
