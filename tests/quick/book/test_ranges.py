@@ -81,11 +81,11 @@ def test_a_text_is_accepted_up_to_its_length(row, longest, why):
 @pytest.mark.parametrize(
     ("shortest", "most"),
     [
-        (BID, 20),
+        (BID, 22),
         ((c.CANCEL_ALL_AFTER, 1), 3),
         ((c.SUSPEND, "bob"), 3),
         ((c.REINSTATE, "bob"), 2),
-        ((c.PLACE_OCO, *BID[1:], *[None] * 14, 200), 25),
+        ((c.PLACE_OCO, *BID[1:], *[None] * 16, 200), 28),
         ((c.DEPOSIT, "r", None, 1, "bob", "A", 1), 7),
         ((c.VOID_WITHDRAWAL, "r"), 3),
         ((c.RESUME_AFTER_TAKEOVER,), 1),
