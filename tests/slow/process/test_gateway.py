@@ -374,6 +374,14 @@ async def test_the_signature_covers_the_query_and_the_body(spot: Spot) -> None:
             assert response.status == status
 
 
+async def test_a_captured_order_test_places_one_order_at_all_gateways_together(spot: Spot) -> None:
+    terms = stamped(side="BUY", type="LIMIT_MAKER", quantity=1, price=1)
+    assert await spot.alice("POST order/test", **terms) == {}
+    check(await spot.alice("POST order", **terms), status="NEW")
+    check(await spot.alice("DELETE openOrders", **terms), code=-1104)
+    check(await spot.client("alice", await spot.another_gateway())("POST order", **terms), msg="Duplicate order sent.")
+
+
 async def test_no_parameter_causes_a_server_error(spot: Spot) -> None:
     await spot.bob.limit("SELL", 1, 100)
     await spot.alice.limit("BUY", 1, 100)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Any
 
 from orderbook.addons.binance import account, reports
 from orderbook.addons.binance.calls import Call
@@ -34,16 +33,14 @@ async def amend(call: Call) -> Document:
     if quantity > order.quantity:
         raise SpotError(Code.AMEND_REJECTED, "Order amend (quantity increase) is not supported.")
     try:
-        result: Any = await call.execute(AmendOrder(order.id, None, quantity, order.trader, only_reduce=True))
+        result = await call.execute(AmendOrder(order.id, None, quantity, order.trader, only_reduce=True))
     except CommandRejected as error:
         failure = translate(error)
         if failure.code in (Code.ORDER_REJECTED, Code.CANCEL_REJECTED):
             failure.code = Code.AMEND_REJECTED
         raise failure from error
-    # An order without a client order id and without fills has no reports.
-    after = reports.orders_in(result.events).get(order.id) or replace(
-        order, quantity=quantity, updated_ms=call.venue.runtime.wall_ms()
-    )
+    unreported = replace(order, quantity=quantity, updated_ms=call.venue.runtime.wall_ms())
+    after = reports.orders_in(result.events).get(order.id, unreported)  # no report without a client order id or a fill
     document = reports.order_document(symbol, after)
     document |= {name: document[other] for name, other in _RENAMED.items()}
-    return {"transactTime": after.updated_ms, "executionId": result.events[-1].sequence[0], "amendedOrder": document}
+    return {"transactTime": after.updated_ms, "executionId": result.index, "amendedOrder": document}

@@ -113,6 +113,7 @@ async def cancel_replace(call: Call) -> Document:
     """
     symbol, named = call.symbol(), Named.read(call.parameters, "cancelOrderId", "cancelOrigClientOrderId")
     mode = call.parameters.choice("cancelReplaceMode", ("STOP_ON_FAILURE", "ALLOW_FAILURE"))
+    call.parameters.choice("orderRateLimitExceededMode", ("DO_NOTHING",), "DO_NOTHING")
     call.parameters.client_id("cancelNewClientOrderId")
     restriction, order = _restriction(call), _new_order(call, symbol)
     old = await account.read_order(call, symbol, named)
