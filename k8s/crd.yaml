@@ -796,6 +796,18 @@ spec:
                     default: 100
                     maximum: 1000000000
                     minimum: 1
+                  proxies:
+                    description: Address ranges of proxies in front of the gateway. Their header X-Forwarded-For names the
+                      client.
+                    type: array
+                    items:
+                      type: string
+                      maxLength: 49
+                      x-kubernetes-validations:
+                      - message: must be a CIDR range, such as 10.0.0.0/8 or 2001:db8::/32
+                        rule: isCIDR(self)
+                    maxItems: 16
+                    x-kubernetes-list-type: atomic
                   service:
                     description: The Service of the gateway.
                     type: object

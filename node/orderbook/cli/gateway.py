@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import signal
 from contextlib import suppress
+from ipaddress import ip_network
 from pathlib import Path
 from typing import Annotated
 
@@ -49,6 +50,10 @@ def spot_api(
     tls_key: Annotated[Path | None, typer.Option(envvar="ORDERBOOK_GATEWAY_TLS_KEY", help="Its private key.")] = None,
     request_weight: Annotated[int, typer.Option(help="Limit of a trader or address in a minute.", min=20)] = 6000,
     orders: Annotated[int, typer.Option(help="Limit of new orders of a trader in 10 seconds.", min=2)] = 100,
+    proxy: Annotated[
+        list[str] | None,
+        typer.Option(help="Address or CIDR range of proxies whose X-Forwarded-For counts; repeatable."),
+    ] = None,
     node: Nodes = DEFAULT_NODES,
     patience: Patience = PATIENCE_SECONDS,
     ca: Authorities = None,
@@ -68,14 +73,16 @@ def spot_api(
         raise typer.BadParameter("--audience must not be empty")
     try:
         trust = ClientCredentials(ca=ca, server_name=server_name)
+        proxies = [ip_network(each, strict=False) for each in proxy or ()]
     except ValueError as error:
         raise typer.BadParameter(str(error)) from error
     use_credentials(trust)
     nodes = parse_nodes(node, mints_tokens=signing_key is not None)
     tls = (tls_cert, tls_key) if tls_cert and tls_key else None
     settings = Settings(
-        nodes, keys, trust, signing_key, audience, host, port, probe_port, tls, request_weight, orders, patience
-    )
+        nodes, keys, trust, signing_key, audience, host, port, probe_port, tls,
+        request_weight, orders, patience, proxies,
+    )  # fmt: skip
     logs.set_up("auto", "gateway", dict)
     try:
         uvloop.run(_run(settings))

@@ -38,6 +38,7 @@ def workload(group: OrderBookGroup, gateway: Gateway) -> Workload:
         secrets["tls"] = secret_volume(gateway.tls_secret or own, *_TLS_FILES)
         variables["GATEWAY_TLS_CERT"], variables["GATEWAY_TLS_KEY"] = (f"{SECRETS}/tls/{file}" for file in _TLS_FILES)
     args = ["gateway", "spot-api", f"--request-weight={gateway.request_weight}", f"--orders={gateway.orders}"]
+    args += [f"--proxy={network}" for network in gateway.proxies]
     clients = [document(peer) for peer in gateway.clients_from]
     return Workload(names.GATEWAY, args, variables, secrets, clients, service=gateway.service)
 

@@ -8,7 +8,7 @@ from pydantic import Field
 
 from orderbook_operator.api.archive_settings import ArchiveUrl
 from orderbook_operator.api.model import ATOMIC_LIST, Model, Rule
-from orderbook_operator.api.network_settings import NetworkPeer, Peers, Service
+from orderbook_operator.api.network_settings import Cidr, NetworkPeer, Peers, Service
 from orderbook_operator.api.pod_settings import LabelSelector, ObjectName, Resources
 from orderbook_operator.api.scalars import Quantity, QuantityFrom, quantities
 
@@ -35,6 +35,9 @@ class Gateway(Model):
 
     orders: RateLimit = 100
     """Number of orders that a trader may place in ten seconds, on each pod."""
+
+    proxies: Annotated[tuple[Cidr, ...], Field(max_length=16, json_schema_extra=ATOMIC_LIST)] = ()
+    """Address ranges of proxies in front of the gateway. Their header X-Forwarded-For names the client."""
 
     service: Service = Service()
     """The Service of the gateway."""

@@ -40,6 +40,7 @@ class Api:
     def __init__(self) -> None:
         self.execute = AsyncMock(side_effect=Unavailable("no_leader"))
         self.venue = Mock(runtime=Mock(wall_ms=lambda: NOW, monotonic=lambda: 0), symbols=SYMBOLS)
+        self.venue.strangers.turn = AsyncMock()
         self.venue.history = AsyncMock(return_value=[])
         self.venue.log_time_ms = AsyncMock(return_value=NOW)
         no_trades = {"start_ms": 0, "time_ms": NOW, "gaps": 0, "statistics": []}
@@ -220,7 +221,7 @@ async def test_each_subscriber_of_a_stream_has_its_own_unit_of_time(api: Api) ->
     async def listen(*options: dict[str, str]) -> None:
         if not options:
             return streams.publish("ethusdc@trade", {"T": 1})
-        request = Mock(path="/ws", headers={}, query=options[0], match_info={"names": "ethusdc@trade"})
+        request = Mock(path="/ws", remote="", query=options[0], match_info={"names": "ethusdc@trade"})
         socket = Mock(request=request, send=sent.append, serve=lambda _answer: listen(*options[1:]))
         return await StreamConnection(socket, api.venue, api.dispatcher, streams, Mock()).serve()
 

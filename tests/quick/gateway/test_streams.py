@@ -24,7 +24,7 @@ from orderbook.addons.binance.sockets import (
     MAX_TOTAL_BYTES,
     SHORT_QUEUE_BYTES,
     ClientSocket,
-    QueueTotal,
+    Totals,
 )
 from orderbook.addons.binance.stream_sockets import StreamConnection
 from orderbook.addons.binance.streams import Streams, Subscriber
@@ -75,7 +75,7 @@ def test_depth_updates_continue_a_snapshot_from_any_index() -> None:
 async def test_a_slow_reader_is_disconnected_instead_of_missing_a_message() -> None:
     response = AsyncMock(can_prepare=Mock())
     with patch.object(web, "WebSocketResponse", return_value=response):
-        socket = ClientSocket(Mock(), QueueTotal())
+        socket = ClientSocket(Mock(), Totals(), AsyncMock())
     for _ in range(10):
         socket.send(bytes(MAX_QUEUED_BYTES // 2))
     await socket.serve(AsyncMock())
@@ -88,7 +88,7 @@ async def test_a_quiet_socket_is_pinged_well_within_the_timeout_of_nginx(monkeyp
     monkeypatch.setattr(sockets, "PING_SECONDS", 0.001)
 
     async def serve(request: web.Request) -> web.StreamResponse:
-        socket = ClientSocket(request, QueueTotal())
+        socket = ClientSocket(request, Totals(), AsyncMock())
         await socket.serve(AsyncMock())
         return socket.response
 
@@ -97,9 +97,9 @@ async def test_a_quiet_socket_is_pinged_well_within_the_timeout_of_nginx(monkeyp
 
 
 def test_slow_readers_without_a_key_share_a_limit() -> None:
-    total, message = QueueTotal(), bytes(SHORT_QUEUE_BYTES)
+    total, message = Totals(), bytes(SHORT_QUEUE_BYTES)
     with patch.object(web, "WebSocketResponse"):
-        trader, *others = [ClientSocket(Mock(), total) for _ in range(50)]
+        trader, *others = [ClientSocket(Mock(), total, AsyncMock()) for _ in range(50)]
     trader.authenticate(Mock())
     for socket in (*others, trader):
         for _ in range(MAX_QUEUED_BYTES // len(message)):
@@ -158,7 +158,7 @@ async def test_a_gateway_that_is_cut_off_serves_no_old_book(lost: str) -> None:
     feed = MagicMock(live=True, token=ResumeToken(bytes(16), (1, 0)))
     feed.__aenter__.return_value, feed.__anext__ = feed, AsyncMock(side_effect=asyncio.Event().wait)
     runtime = Mock(monotonic=clock, wall_ms=lambda: int(clock() * 1000))
-    venue = AsyncMock(runtime=runtime, symbols=SYMBOLS, patience=0.2)
+    venue = AsyncMock(runtime=runtime, symbols=SYMBOLS, patience=0.2, strangers=Mock(turn=AsyncMock()))
     venue.client = Mock(return_value=AsyncMock(open_feed=Mock(return_value=feed)))
     status = venue.client().request.return_value = {"index": 0}
     market = Market(venue)

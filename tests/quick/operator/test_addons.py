@@ -129,6 +129,12 @@ def test_everything_but_a_retained_claim_is_deleted_with_the_add_ons_or_the_grou
     assert deleted(teardown.plan(replace(running, objects=left, pods=()))) & created == expected
 
 
+def test_the_gateway_gets_its_proxies() -> None:
+    group = exchange(gateway={"proxies": ["10.0.0.0/8"]}).resource
+    (container,) = addons.deployment(group, "gateway", "image")["spec"]["template"]["spec"]["containers"]
+    assert "--proxy=10.0.0.0/8" in container["args"]
+
+
 def test_the_gateway_mounts_no_key_of_the_members_or_the_history() -> None:
     volumes = addons.deployment(resources.group(EXCHANGE), "gateway", "image")["spec"]["template"]["spec"]["volumes"]
     assert {f"{one['secret']['secretName']}/{item['key']}" for one in volumes for item in one["secret"]["items"]} == {

@@ -1,10 +1,15 @@
-"""The endpoints, and the checks of each request. The REST API and the WebSocket API share both."""
+"""The endpoints, and the checks of each request. The REST API and the WebSocket API share both.
+
+Signed requests start at once, as long as they are within their limits. All else is the work of *strangers*, and waits
+for its turn in ``Venue.strangers``: public requests, failed attempts, and the messages of their WebSockets.
+"""
 
 from __future__ import annotations
 
 import logging
 import secrets
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from contextlib import asynccontextmanager, nullcontext
 from typing import Any, Literal, NamedTuple
 
 from aiohttp import web
@@ -12,16 +17,16 @@ from prometheus_client import CollectorRegistry, Counter, Histogram
 
 from orderbook.addons.binance import account, amends, market_data, order_lists, reports, trading
 from orderbook.addons.binance.calls import Call
-from orderbook.addons.binance.errors import Code, SpotError, translate
+from orderbook.addons.binance.errors import RETRY_MS, Code, SpotError, translate
 from orderbook.addons.binance.keys import ApiKey, Keys, check_timestamp
 from orderbook.addons.binance.market import Market
 from orderbook.addons.binance.parameters import Parameters
-from orderbook.addons.binance.rate_limits import RateLimit
+from orderbook.addons.binance.rate_limits import Proxies, RateLimit, client_network
 from orderbook.addons.binance.venue import Venue
-from raftgroup.network.connection_slots import network_of
 from raftgroup.network.http_server import mark_authenticated
-from raftgroup.sessions.errors import GroupError
+from raftgroup.sessions.errors import GroupError, Unavailable
 
+MAX_WAITING = 8192  # more than open connections can have; only requests of clients that have left reach it
 logger = logging.getLogger("orderbook.gateway")
 
 
@@ -38,6 +43,11 @@ class Endpoint(NamedTuple):
     weight: int
     access: Literal["public", "key", "read", "trade"] = "public"
     orders: int = 0
+
+    @property
+    def cancels(self) -> bool:
+        """Whether it only cancels orders. Such requests have a weight limit of their own, for those that fail."""
+        return self.access == "trade" and self.route.startswith("DELETE")
 
 
 ENDPOINTS = (
@@ -100,15 +110,24 @@ class Answer(NamedTuple):
 
     result: Any
     usage: dict[RateLimit, int]
+    is_signed: bool = False
 
 
 class Dispatcher:
     """Authenticates requests, limits their rate, and calls their handlers. ``keys`` can be replaced at any time."""
 
     def __init__(
-        self, venue: Venue, market: Market, request_weight: int, orders: int, registry: CollectorRegistry
+        self,
+        venue: Venue,
+        market: Market,
+        request_weight: int,
+        orders: int,
+        registry: CollectorRegistry,
+        proxies: Proxies = (),
     ) -> None:
         self.keys = Keys()
+        self._proxies = proxies
+        self._waiting = 0
         self._venue = venue
         self._market = market
         self._weight = RateLimit("REQUEST_WEIGHT", request_weight, 1, "MINUTE")
@@ -120,35 +139,70 @@ class Dispatcher:
 
     async def answer(self, endpoint: Endpoint, request: Request) -> Answer:
         now, began = self._venue.runtime.wall_ms(), self._venue.runtime.monotonic()
-        client = _anonymous(request.http)
+        client, signer = self.address(request.http), None
+        lane = "cancels of " if endpoint.cancels else ""
         try:
             try:
                 key, default_id = self._authenticate(endpoint, request, now)
-                if key is not None and endpoint.access != "key":
-                    client = f"trader {key.trader}"
+                signer = key if endpoint.access in ("read", "trade") else request.session
+                if signer is not None:
+                    client = f"{'trader' if 'trade' in signer.rights else 'reader'} {signer.trader}"
+                elif self.keys.has_name(request.key_name):
+                    client = f"key {request.key_name}"
             finally:  # a failed attempt counts for the address, so that it cannot use up a trader's limit
-                self._weight.charge(client, endpoint.weight, now)
+                self._weight.charge(lane + client, endpoint.weight, now)
             self._orders.charge(client, endpoint.orders, now)
-            result = await self._handle(endpoint, request.parameters, key, default_id)
+            async with nullcontext() if signer else self._as_stranger(client):
+                result = await self._handle(endpoint, request.parameters, key, default_id)
+            if endpoint.cancels:  # the limit of orders bounds the cancels that succeed
+                self._weight.refund(lane + client, endpoint.weight)
         except SpotError as error:
             result = error
+            if signer is None or error.status == 429:  # the client's next request on this connection waits for it
+                await self.turn(request.http)
         status = result.status if isinstance(result, SpotError) else 200
         self._requests.labels(endpoint.method or endpoint.route, status).inc()
         self._seconds.observe(self._venue.runtime.monotonic() - began)
         limits = (self._weight, self._orders) if endpoint.orders else (self._weight,)
-        return Answer(result, {limit: limit.used(client, self._venue.runtime.wall_ms()) for limit in limits})
+        usage = {limit: limit.used(client, self._venue.runtime.wall_ms()) for limit in limits}
+        return Answer(result, usage, is_signed=signer is not None)
 
-    def charge(self, request: web.Request) -> None:
-        """Count a connection, or a message without an endpoint, for the client's address. Raises SpotError."""
-        self._weight.charge(_anonymous(request), 1, self._venue.runtime.wall_ms())
+    def address(self, request: web.Request) -> str:
+        """Return the name under which a request without a key counts."""
+        return f"address {client_network(request, self._proxies)}"
+
+    async def turn(self, request: web.Request) -> None:
+        """Wait for a turn among the strangers, or disconnect the client if too many wait."""
+        if self._waiting >= MAX_WAITING:
+            if request.transport is not None:
+                request.transport.abort()
+            return
+        self._waiting += 1
+        try:
+            await self._venue.strangers.turn(self.address(request))
+        finally:
+            self._waiting -= 1
 
     def reject(self, request: web.Request, error: SpotError) -> SpotError:
         """Count an invalid message. Return its error, or that of the rate limit if it is used up."""
         try:
-            self.charge(request)
+            self._weight.charge(self.address(request), 1, self._venue.runtime.wall_ms())
         except SpotError as limited:
             return limited
         return error
+
+    @asynccontextmanager
+    async def _as_stranger(self, client: str) -> AsyncIterator[None]:
+        strangers = self._venue.strangers
+        try:
+            strangers.enter(client)
+        except Unavailable as error:
+            raise SpotError(Code.TOO_MANY_REQUESTS, "too many requests in progress", 429, retry_ms=RETRY_MS) from error
+        try:
+            await strangers.turn(client)
+            yield
+        finally:
+            strangers.leave(client)
 
     async def _handle(self, endpoint: Endpoint, parameters: Parameters, key: ApiKey | None, default_id: str) -> Any:
         limits = self._weight, self._orders
@@ -181,7 +235,3 @@ class Dispatcher:
         key.require("trade" if endpoint.access == "trade" else "read")
         mark_authenticated(request.http, key.trader)
         return key, default_id
-
-
-def _anonymous(request: web.Request) -> str:
-    return f"address {network_of(request.remote or '')}"

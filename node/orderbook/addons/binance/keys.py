@@ -120,6 +120,9 @@ class Keys:
         """Whether the key exists with the same secret, trader and rights."""
         return self._by_name.get(key.key) == key
 
+    def has_name(self, name: str | None) -> bool:
+        return name in self._by_name
+
     def named(self, name: str | None) -> ApiKey:
         if not name:
             raise SpotError(Code.KEY_MISSING, "this request needs an API key", 401)

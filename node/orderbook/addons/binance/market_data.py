@@ -11,6 +11,7 @@ from orderbook.addons.binance.calls import Call
 from orderbook.addons.binance.errors import Code, SpotError
 from orderbook.addons.binance.summaries import AVERAGE_MINUTES
 from orderbook.addons.binance.symbols import Symbol
+from orderbook.addons.binance.venue import OBSERVER
 from orderbook.client.backend import Document
 from orderbook.protocol.candles import DAY, HOUR, INTERVALS, MINUTE
 
@@ -57,6 +58,7 @@ async def depth(call: Call) -> Document:
     book = await call.venue.client().request(
         "GET", f"/v1/book/{quote(symbol.pair)}", parameters
     )  # a query has no index
+    await call.venue.strangers.turn(OBSERVER)  # for the time that formatting takes
     return {"lastUpdateId": book["index"], "bids": symbol.levels(book["bids"]), "asks": symbol.levels(book["asks"])}
 
 

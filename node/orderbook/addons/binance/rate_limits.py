@@ -6,10 +6,17 @@ Each gateway counts on its own. The group's budgets and limits apply in addition
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Sequence
+from ipaddress import IPv4Network, IPv6Network, ip_address
 from typing import Any, Literal
 
-from orderbook.addons.binance.errors import Code, SpotError
+from aiohttp import hdrs, web
 
+from orderbook.addons.binance.errors import Code, SpotError
+from raftgroup.network.connection_slots import network_of
+
+Proxies = Sequence[IPv4Network | IPv6Network]
+_MAX_PROXIES = 8  # in a row
 _UNIT_MS = {"SECOND": 1_000, "MINUTE": 60_000}
 _KINDS = {
     "REQUEST_WEIGHT": (Code.TOO_MANY_REQUESTS, "X-MBX-USED-WEIGHT"),
@@ -43,3 +50,25 @@ class RateLimit:
         if self.used(client, now_ms) + amount > self._limit:
             raise SpotError(self._code, self._message, 429, retry_ms=self._window_ms - now_ms % self._window_ms)
         self._used[client] += amount
+
+    def refund(self, client: str, amount: int) -> None:
+        self._used[client] = max(0, self._used[client] - amount)  # a new window may have begun
+
+
+def client_network(request: web.Request, proxies: Proxies) -> str:
+    """Return the IPv4 address or the IPv6 /64 of a client.
+
+    Each proxy appends its peer to X-Forwarded-For, and the client can write what precedes that. So the header is read
+    from its end, up to the first address that is no proxy. If a proxy has written no address, its own one counts.
+    """
+    if not proxies or not request.remote:
+        return network_of(request.remote or "")
+    address = ip_address(request.remote)
+    hops = ",".join(request.headers.getall(hdrs.X_FORWARDED_FOR, ())).rsplit(",", _MAX_PROXIES)
+    while hops and any(address in network for network in proxies):
+        try:
+            address = ip_address(hops.pop().strip())
+        except ValueError:
+            break
+        address = getattr(address, "ipv4_mapped", None) or address
+    return network_of(str(address))

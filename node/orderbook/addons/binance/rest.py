@@ -22,7 +22,7 @@ MAX_BODY_BYTES = 8 << 10
 
 
 def application(dispatcher: Dispatcher) -> web.Application:
-    app = web.Application(middlewares=[_errors], client_max_size=MAX_BODY_BYTES)
+    app = web.Application(middlewares=[web.middleware(partial(_errors, dispatcher))], client_max_size=MAX_BODY_BYTES)
     for endpoint in ENDPOINTS:
         method, path = endpoint.route.split()
         app.router.add_route(method, path, partial(_serve, dispatcher, endpoint))
@@ -72,16 +72,17 @@ def _response(answer: Answer, *, is_micro: bool = False) -> web.StreamResponse:
     return JsonResponse(encode(in_microseconds(body) if is_micro else body), status, headers)
 
 
-@web.middleware
-async def _errors(request: web.Request, handler: Handler) -> web.StreamResponse:
+async def _errors(dispatcher: Dispatcher, request: web.Request, handler: Handler) -> web.StreamResponse:
     """Give the form of the spot API to errors outside of endpoints, such as an unknown path."""
     await asyncio.sleep(0)  # from Python 3.12 on, pipelined requests would otherwise run without a pause
     try:
         return await handler(request)
     except SpotError as error:
-        return _response(Answer(error, {}))
+        failure = error
     except web.HTTPClientError as error:
         message = (
             f"{request.method} {request.path!a:.100}: {error.reason.lower()}; see docs/clients.md for what is offered"
         )
-        return _response(Answer(SpotError(Code.UNSUPPORTED, message, error.status), {}))
+        failure = SpotError(Code.UNSUPPORTED, message, error.status)
+    await dispatcher.turn(request)
+    return _response(Answer(failure, {}))

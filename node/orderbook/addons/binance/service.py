@@ -11,6 +11,7 @@ import logging
 import ssl
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -22,7 +23,8 @@ from orderbook.addons.binance import rest
 from orderbook.addons.binance.endpoints import Dispatcher
 from orderbook.addons.binance.keys import Keys
 from orderbook.addons.binance.market import Market
-from orderbook.addons.binance.sockets import ClientSocket, QueueTotal
+from orderbook.addons.binance.rate_limits import Proxies
+from orderbook.addons.binance.sockets import ClientSocket, Totals
 from orderbook.addons.binance.stream_sockets import StreamConnection
 from orderbook.addons.binance.summaries import Summaries
 from orderbook.addons.binance.user_data import UserData
@@ -54,6 +56,7 @@ class Settings(NamedTuple):
     request_weight: int = 6000
     orders: int = 100
     patience: float = PATIENCE_SECONDS
+    proxies: Proxies = ()
 
 
 class InvalidFile(Exception):
@@ -100,14 +103,14 @@ class Gateway:
         self._runtime = runtime
         self._settings = settings
         self._sockets: set[ClientSocket] = set()
-        self._queued = QueueTotal()
+        self._totals = Totals()
         self._registry = CollectorRegistry()
         self._files: list[_Watched] = []
         self._venue = Venue(runtime, http, settings.nodes, settings.trust, self._issuer(), settings.patience)
         self._market = Market(self._venue)
         self._user_data = UserData(self._venue)
         self._dispatcher = Dispatcher(
-            self._venue, self._market, settings.request_weight, settings.orders, self._registry
+            self._venue, self._market, settings.request_weight, settings.orders, self._registry, settings.proxies
         )
         self._files.append(_Watched(self._load_keys, settings.keys))
         application = rest.application(self._dispatcher)
@@ -138,9 +141,8 @@ class Gateway:
         await self.server.close()
 
     async def _serve_socket(self, request: web.Request) -> web.StreamResponse:
-        self._dispatcher.charge(request)
         rest.read_headers(request)[1].reject_unread()  # a WebSocket has its options in the URL
-        socket = ClientSocket(request, self._queued)
+        socket = ClientSocket(request, self._totals, partial(self._dispatcher.turn, request))
         self._sockets.add(socket)
         try:
             if request.path == "/ws-api/v3":

@@ -1,6 +1,7 @@
 """The WebSocket of a client, with a bounded queue, so that a slow reader delays no other client.
 
-The sum of all queues is bounded too: above ``MAX_TOTAL_BYTES``, a client without a key gets only a short queue.
+The sum of all queues is bounded too: above ``MAX_TOTAL_BYTES``, a client without a key gets only a short queue. Such
+a client also waits for a turn before its socket is accepted, after each message, and before each write.
 """
 
 from __future__ import annotations
@@ -8,12 +9,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from aiohttp import WSCloseCode, WSMsgType, web
 
 from orderbook.addons.binance.errors import Code, SpotError
 from orderbook.addons.binance.keys import ApiKey
+from raftgroup.groups.fair_queue import Budgets
 from raftgroup.network.http_server import mark_authenticated
 
 MAX_MESSAGE_BYTES = 32 << 10
@@ -21,40 +23,53 @@ MAX_QUEUED_BYTES = 4 << 20
 MAX_TOTAL_BYTES = 16 << 20
 SHORT_QUEUE_BYTES = 16 << 10
 MAX_SUBSCRIPTIONS = 1024
+MAX_TOTAL_SUBSCRIPTIONS = 16_384  # to market data
+MESSAGES_A_TURN = 8
 PING_SECONDS = 20.0  # as at Binance; proxies such as nginx close a connection that is quiet for 60 s
 SILENCE_SECONDS = 60.0  # aiohttp then pings once more, and disconnects the client after half of this time
 
 
 @dataclass
-class QueueTotal:
-    """The bytes in the queues of all sockets of a gateway."""
+class Totals:
+    """What all sockets of a gateway share: the bytes in their queues, and the subscriptions to market data."""
 
     size: int = 0
+    subscriptions: Budgets = field(default_factory=lambda: Budgets(MAX_TOTAL_SUBSCRIPTIONS))
 
 
 class ClientSocket:
-    """Messages can be queued before ``serve`` accepts the connection. ``keys`` are those that it has used."""
+    """Messages can be queued before ``serve`` accepts the connection. ``keys`` are those that it has used.
 
-    def __init__(self, request: web.Request, total: QueueTotal) -> None:
+    ``on_overflow`` is called when the client is too slow. It must end the subscriptions, which still cost time.
+    """
+
+    def __init__(self, request: web.Request, totals: Totals, turn: Callable[[], Awaitable[None]]) -> None:
         self.request = request
+        self.totals = totals
+        self.is_stranger = True
+        self.on_overflow: Callable[[], None] = lambda: None
+        self._turn = turn
         self.keys: dict[str, ApiKey] = {}
-        self.response = web.WebSocketResponse(max_msg_size=MAX_MESSAGE_BYTES, heartbeat=SILENCE_SECONDS, compress=False)
+        self.response = web.WebSocketResponse(
+            max_msg_size=MAX_MESSAGE_BYTES, heartbeat=SILENCE_SECONDS, compress=False, autoping=False
+        )
         if not self.response.can_prepare(request):
             raise SpotError(Code.UNSUPPORTED, "this path requires a WebSocket", 426)
         self._queue: asyncio.Queue[bytes | None] = asyncio.Queue()
         self._queued_bytes = 0
-        self._total = total
         self._close_reason = ""
 
     def authenticate(self, key: ApiKey) -> None:
         """Record that the connection depends on a key, and protect it from eviction."""
         self.keys[key.key] = key
+        self.is_stranger = False
         mark_authenticated(self.request, key.trader)
 
     def send(self, message: bytes) -> None:
-        is_short = not self.keys and self._total.size > MAX_TOTAL_BYTES
+        is_short = self.is_stranger and self.totals.size > MAX_TOTAL_BYTES
         if self._queued_bytes > (SHORT_QUEUE_BYTES if is_short else MAX_QUEUED_BYTES):
             self.close("the client reads too slowly")
+            self.on_overflow()
         if not self._close_reason:
             self._count(len(message))
             self._queue.put_nowait(message)
@@ -71,11 +86,12 @@ class ClientSocket:
 
     def _count(self, size: int) -> None:
         self._queued_bytes += size
-        self._total.size += size
+        self.totals.size += size
 
     async def serve(self, answer: Callable[[str], Awaitable[bytes]]) -> None:
         """Accept the connection, and answer its messages one after the other until it ends."""
         with suppress(ConnectionError):  # the client has left during the handshake, or directly after a ping
+            await self._pause()
             await self.response.prepare(self.request)
             await self._read(answer)
 
@@ -83,14 +99,22 @@ class ClientSocket:
         writing, pinging = asyncio.create_task(self._write()), asyncio.create_task(self._ping())
         try:
             async for message in self.response:
-                if message.type is not WSMsgType.TEXT:
+                if message.type is WSMsgType.PING:  # aiohttp would answer any number of them without a pause
+                    await self.response.pong(message.data)
+                elif message.type is WSMsgType.PONG:
+                    pass
+                elif message.type is not WSMsgType.TEXT:
                     self.close("messages must be text")
                 elif not self._close_reason:
                     self.send(await answer(message.data))
+                await self._pause()
         finally:
             pinging.cancel()
             self.close("closed")
             await writing
+
+    async def _pause(self) -> None:
+        await (self._turn() if self.is_stranger else asyncio.sleep(0))
 
     async def _ping(self) -> None:
         """Ping at fixed times. aiohttp alone pings only a silent client, and gives it half that time for the pong."""
@@ -101,7 +125,12 @@ class ClientSocket:
 
     async def _write(self) -> None:
         with suppress(ConnectionError):  # the reading side ends too
+            left = 0  # messages of the present turn
             while (message := await self._queue.get()) is not None:
+                if self.is_stranger and not left:
+                    await self._turn()
+                    left = min(1 + self._queue.qsize(), MESSAGES_A_TURN)
+                left = max(0, left - 1)
                 self._count(-len(message))
                 await self.response.send_frame(message, WSMsgType.TEXT)
             await self.response.close(code=WSCloseCode.GOING_AWAY, message=self._close_reason.encode())

@@ -51,6 +51,8 @@ class StreamConnection:
         self._is_micro = wants_microseconds(options, "timeUnit")
         options.reject_unread()
         self._subscriptions: dict[str, Callable[[], None]] = {}  # name: the function that ends it
+        self._address = dispatcher.address(socket.request)
+        socket.on_overflow = lambda: self._unsubscribe(list(self._subscriptions))
 
     async def serve(self) -> None:
         try:
@@ -68,10 +70,10 @@ class StreamConnection:
         try:
             return msgspec.json.encode({"result": await self._execute(message), "id": message.id})
         except SpotError as error:
-            return msgspec.json.encode({"error": error.document(), "id": message.id})
+            rejection = self._dispatcher.reject(self._socket.request, error) if error.status == 400 else error
+            return msgspec.json.encode({"error": rejection.document(), "id": message.id})
 
     async def _execute(self, message: _Message) -> list[str] | None:
-        self._dispatcher.charge(self._socket.request)
         match message.method:
             case "SUBSCRIBE":
                 await self._subscribe(message.params)
@@ -91,12 +93,22 @@ class StreamConnection:
             around = (f'{{"stream":"{name}","data":'.encode(), b"}") if self._is_combined else (b"", b"")
             subscriber = Subscriber(self._socket, *around, self._is_micro)
             if key is None:
-                self._streams.subscribe(name, subscriber)
-                self._subscriptions[name] = partial(self._streams.unsubscribe, name, subscriber)
+                self._join(name, subscriber)
             else:
                 current = self._dispatcher.keys.with_listen_key(name)  # keys can change while this loop waits
                 await self._user_data.subscribe(current, subscriber)
                 self._subscriptions[name] = partial(self._user_data.unsubscribe, current.trader, subscriber)
+
+    def _join(self, name: str, subscriber: Subscriber) -> None:
+        if not self._socket.totals.subscriptions.take(self._address, 1):
+            problem = f"no room for {name} and the streams after it: this address has its share of the subscriptions"
+            raise SpotError(Code.TOO_MANY_SUBSCRIPTIONS, problem)
+        self._streams.subscribe(name, subscriber)
+        self._subscriptions[name] = partial(self._leave, name, subscriber)
+
+    def _leave(self, name: str, subscriber: Subscriber) -> None:
+        self._streams.unsubscribe(name, subscriber)
+        self._socket.totals.subscriptions.give_back(self._address, 1)
 
     def _check(self, name: str) -> ApiKey | None:
         """Return the key of a user data stream, or None for market data. Raises SpotError for an unknown name."""

@@ -44,7 +44,7 @@ class Streams:
     def publish(self, name: str, event: Any) -> None:
         if name in self._subscribers:
             data = {False: encode(event)}  # by unit of time
-            for subscriber in self._subscribers[name]:
+            for subscriber in list(self._subscribers[name]):  # a slow one unsubscribes
                 if subscriber.is_micro not in data:
                     data[True] = encode(in_microseconds(event))
                 subscriber.socket.send(subscriber.prefix + data[subscriber.is_micro] + subscriber.suffix)

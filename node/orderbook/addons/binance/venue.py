@@ -17,6 +17,7 @@ from orderbook.client.backend import Document
 from orderbook.client.credentials import ClientCredentials
 from orderbook.client.routes import pairs_of
 from orderbook.protocol import tokens
+from orderbook.server.api.request_turns import RequestTurns
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.errors import GroupError
 
@@ -26,6 +27,8 @@ TOKEN_SECONDS = 600
 # Together below the 10 s after which most clients give up, so that they receive the reason of a failure.
 PATIENCE_SECONDS = 6.0
 ATTEMPT_SECONDS = 3.0
+STRANGERS_REQUESTS = 512  # in progress; below a principal's share at a node, where all are the observer
+STRANGERS_SECONDS = 0.0002  # in a turn of the event loop; a trader's request needs several turns
 logger = logging.getLogger("orderbook.gateway")
 
 
@@ -72,6 +75,7 @@ class Venue:
     ) -> None:
         self.runtime = runtime
         self.patience = patience
+        self.strangers = RequestTurns(runtime, STRANGERS_REQUESTS, STRANGERS_SECONDS)
         self.symbols = Symbols([], {})
         self._loading = asyncio.Lock()
         self._http = http
@@ -101,7 +105,10 @@ class Venue:
 
     async def ask_history(self, table: str, parameters: Document, trader: str | None = None) -> Document:
         """Return the answer to a strong read. The client's methods for the history can't select by id."""
-        return await self.client(trader).request("GET", f"/v1/history/{table}", parameters)
+        answer = await self.client(trader).request("GET", f"/v1/history/{table}", parameters)
+        if trader is None:
+            await self.strangers.turn(OBSERVER)  # for the time that the caller needs to format it
+        return answer
 
     async def history(self, table: str, parameters: Document, trader: str | None = None) -> list[Document]:
         """Return one page of rows."""

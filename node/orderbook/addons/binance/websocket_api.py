@@ -85,6 +85,8 @@ class ApiConnection:
             return self._reject(message.id, error)
         request = Request(self._socket.request, parameters, key_name, payloads, self._session)
         answer = await self._dispatcher.answer(endpoint, request)
+        if answer.is_signed:
+            self._socket.is_stranger = False
         return self._encode(message.id, answer if with_limits else answer._replace(usage={}))
 
     def _reject(self, id: int | str | None, error: SpotError) -> bytes:

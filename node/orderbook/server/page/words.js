@@ -171,7 +171,7 @@ const REASONS = {
   trader_suspended: "An administrator has suspended your trading. Cancels still work.",
   not_amendable: "A waiting stop and the orders of an OCO cannot be amended. Cancel it and place a new one.",
   book_full: "The group has no room for more open orders. Cancels still work.",
-  share_of_book_full: "You have as many open orders as one trader may have.",
+  share_of_book_full: "Your open orders use your share of the book. Cancel some of them.",
   too_many_open_orders: (_order, _units, { max_open_orders: most }) => `You may have at most ${most} open orders.`,
   rate_limited: (_order, _units, { rate_commands: most, rate_window_ms: window }) =>
     `You may send at most ${most} orders in ${window / 1000} s: wait a moment.`,
