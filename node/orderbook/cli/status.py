@@ -18,7 +18,7 @@ from orderbook.installation import INTERPRETED
 from raftgroup.network.admission import Place
 
 NORMAL_DRIFT_MS = 1_000  # between the times of two leaders: each is within 500 ms of the median of the clocks
-ALMOST_FULL = 0.8  # the threshold of the alert OrderBookFilling
+ALMOST_FULL = 0.6  # the threshold of the alert OrderBookFilling
 
 
 def status(

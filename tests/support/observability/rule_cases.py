@@ -268,8 +268,8 @@ DISK = (
 CLIENTS = (
     Case("OrderBookVersionPending", "after an update", {_PENDING: "1x9"}, "3m", (_group("OrderBookVersionPending"),)),
     Case("OrderBookVersionPending", "raised", {_PENDING: "1 1 0x9"}, "5m"),
-    Case("OrderBookFilling", "nine tenths", _book(90), "9m", (_group("OrderBookFilling"),)),
-    Case("OrderBookFilling", "three quarters", _book(75), "9m"),
+    Case("OrderBookFilling", "two thirds", _book(66), "9m", (_group("OrderBookFilling"),)),
+    Case("OrderBookFilling", "half", _book(50), "9m"),
     Case(
         "OrderBookRejectionsSpike",
         "four of ten commands",

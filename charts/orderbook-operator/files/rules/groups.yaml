@@ -290,12 +290,12 @@ groups:
       description: After that, the previous release cannot run this group any more.
       runbook_url: docs/runbooks.md#orderbookversionpending
   - alert: OrderBookFilling
-    expr: max by (namespace, group) (orderbook_book_bytes / orderbook_book_max_bytes) > 0.8
+    expr: max by (namespace, group) (orderbook_book_bytes / orderbook_book_max_bytes) > 0.6
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: The order book of {{ $labels.namespace }}/{{ $labels.group }} is almost full.
-      description: "Open orders use {{ $value | humanizePercentage }} of their memory. A full book rejects new orders as book_full."
+      summary: The order book of {{ $labels.namespace }}/{{ $labels.group }} is filling.
+      description: "Open orders use {{ $value | humanizePercentage }} of their memory. Towards 75 %, the largest traders are rejected."
       runbook_url: docs/runbooks.md#orderbookfilling
   - alert: OrderBookRejectionsSpike
     expr: |
