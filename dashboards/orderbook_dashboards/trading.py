@@ -302,7 +302,7 @@ def _requests() -> list[dashboard.Panel]:
         graph(
             "Memory for orders and stored results",
             "percentunit",
-            "Used share of the limit. When the book is full, new orders are rejected as book_full. When stored "
+            "Used share of the limit. Towards 75 %, new orders of the largest traders are rejected. When stored "
             "results reach their limit, the oldest are deleted.",
             Query(_part("orderbook_book_bytes", "orderbook_book_max_bytes", ""), BY_GROUP + " open orders"),
             Query(

@@ -56,7 +56,8 @@ def _check_client_order_id(book: Book, order: LiveOrder) -> i64:
         return c.DUPLICATE_CLIENT_ORDER_ID
     if details.client_order_id and _is_taken(book, trader, details.client_order_id, details.digest):
         return c.DUPLICATE_CLIENT_ORDER_ID
-    return c.OK if book.reserved.admits(trader, book.room) else c.TOO_MANY_CLIENT_ORDER_IDS
+    has_room = book.reserved.admits(trader, book.room) and book.may_grow(trader, trader.reserved * c.RESERVED_BYTES)
+    return c.OK if has_room else c.TOO_MANY_CLIENT_ORDER_IDS
 
 
 def _is_taken(book: Book, trader: Trader, name: str, digest: tuple[i64, i64]) -> bool:

@@ -463,9 +463,11 @@ class Book:
 
     def may_move(self, trader: Trader) -> bool:
         """Return whether an amend may move an order. Its new level must not take the room of small traders."""
-        if self.size < self.room - (self.room >> 2) or trader.max_open_orders > 0:
-            return True
-        return trader.open_orders == 1 or is_little(trader.memory(), self.room)
+        return self.may_grow(trader, trader.memory()) or trader.open_orders == 1
+
+    def may_grow(self, trader: Trader, own: i64) -> bool:
+        """Return whether a trader that uses ``own`` bytes may add some. The last quarter is for small traders."""
+        return self.size < self.room - (self.room >> 2) or trader.max_open_orders > 0 or is_little(own, self.room)
 
     # Rates
 

@@ -18,7 +18,7 @@ from orderbook.installation import INTERPRETED
 from raftgroup.network.admission import Place
 
 NORMAL_DRIFT_MS = 1_000  # between the times of two leaders: each is within 500 ms of the median of the clocks
-ALMOST_FULL = 0.6  # the threshold of the alert OrderBookFilling
+FILLING = 0.6  # the threshold of the alert OrderBookFilling
 
 
 def status(
@@ -164,11 +164,11 @@ def log_time_problem(documents: Iterable[dict[str, Any]]) -> str:
 
 
 def full_book_problem(documents: Iterable[dict[str, Any]]) -> str:
-    """Return a warning if an answer to /v1/group shows that the order book is almost full, otherwise ""."""
+    """Return a warning if an answer to /v1/group shows that the order book is filling, otherwise ""."""
     filled = max((document.get("book_filled") or 0.0 for document in documents), default=0.0)
-    if filled <= ALMOST_FULL:
+    if filled <= FILLING:
         return ""
-    return f"open orders use {filled:.0%} of their memory; a full order book rejects new orders"
+    return f"open orders use {filled:.0%} of their memory; towards 75%, the largest traders are rejected"
 
 
 def version_problem(documents: Iterable[dict[str, Any]]) -> str:

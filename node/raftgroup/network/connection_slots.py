@@ -82,7 +82,10 @@ class _Pool(Generic[Connection]):
         of_one = self._of_one.get(holder, {})
         if holder and len(of_one) >= self._slots_of_one:
             return next(iter(of_one))
-        return next(iter(max(self._of_one.values(), key=len))) if len(self._holders) >= self._slots else None
+        if len(self._holders) < self._slots:
+            return None
+        largest = max(self._of_one.values(), key=len)
+        return next(iter(largest))
 
     def has_room(self, holder: str) -> bool:
         own, used = len(self._of_one.get(holder, ())) if holder else 0, len(self._holders)

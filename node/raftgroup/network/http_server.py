@@ -72,6 +72,7 @@ class HttpServer:
         authenticated: int = 512,
         request_seconds: float = REQUEST_SECONDS,
         handshake_seconds: float = HANDSHAKE_SECONDS,
+        unauthenticated_bytes: int = UNAUTHENTICATED_BYTES,
     ) -> None:
         self.url = self.address = ""  # set by ``start``
         self.port = 0
@@ -81,6 +82,7 @@ class HttpServer:
         self._slots: ConnectionSlots[Accepted] = ConnectionSlots(unauthenticated, authenticated)
         self._request_seconds = request_seconds
         self._handshake_seconds = handshake_seconds
+        self._unauthenticated_bytes = unauthenticated_bytes
         application.middlewares.append(_check_head)
         self._runner = web.AppRunner(application, access_log=None, shutdown_timeout=SHUTDOWN_SECONDS)
         self._listener: Listener | None = None
@@ -93,7 +95,7 @@ class HttpServer:
         use_direct_routes(server, self._runner.app)
         self._listener = Listener(
             self._runtime,
-            lambda accepted: _Connection(server, accepted, self._request_seconds),
+            lambda accepted: _Connection(server, accepted, self._request_seconds, self._unauthenticated_bytes),
             self._tls,
             self._on_failure,
             self._slots,
@@ -186,15 +188,21 @@ def mark_authenticated(request: web.BaseRequest, principal: str = "") -> None:
         connection.authenticate(principal)
 
 
+def mark_processed(request: web.BaseRequest, size: int) -> None:
+    """Let an unauthenticated client of a WebSocket send ``size`` more bytes, because as many were processed."""
+    if type(connection := request.protocol) is _Connection:
+        connection.allow(size)
+
+
 class _Connection(web.RequestHandler):
     """aiohttp's protocol, without decompression.
 
     ``web.Server`` could create it too, but would only log a warning, and decompress, if aiohttp renamed an argument.
     """
 
-    __slots__ = ("_accepted", "_allowance", "_has_slot")
+    __slots__ = ("_accepted", "_allowance", "_has_slot", "_most")
 
-    def __init__(self, server: web.Server, accepted: Accepted, request_seconds: float) -> None:
+    def __init__(self, server: web.Server, accepted: Accepted, request_seconds: float, allowance: int) -> None:
         options: dict[str, Any] = {"access_log": None}  # aiohttp accepts None, but its type hints don't
         super().__init__(
             server,
@@ -205,7 +213,8 @@ class _Connection(web.RequestHandler):
         )
         self._accepted = accepted
         self._has_slot = False  # one of those for authenticated connections
-        self._allowance: int | None = UNAUTHENTICATED_BYTES  # in bytes; None if the client is authenticated
+        self._most = allowance
+        self._allowance: int | None = allowance  # in bytes; None if the client is authenticated
 
     def authenticate(self, principal: str) -> None:
         self._allowance = None
@@ -214,7 +223,11 @@ class _Connection(web.RequestHandler):
 
     def begin_request(self) -> None:
         if self._allowance is not None:
-            self._allowance = UNAUTHENTICATED_BYTES
+            self._allowance = self._most
+
+    def allow(self, size: int) -> None:
+        if self._allowance is not None:
+            self._allowance = min(self._allowance + size, self._most)
 
     def data_received(self, data: bytes) -> None:
         if self._allowance is not None:

@@ -45,11 +45,14 @@ def test_only_an_individual_limit_replaces_the_share_of_a_trader() -> None:
     assert asks(market, "alice", 10)[-1].startswith("accepted")
 
 
-def test_large_traders_leave_room_for_small_ones_even_if_they_move_their_orders() -> None:
+def test_large_traders_leave_room_for_small_ones_even_if_they_move_orders_and_reserve_ids() -> None:
     market = market_with_room(200)
     for number in range(12):
         asks(market, f"large {number}", 80)
     market.do(*(AmendOrder(FIRST_ASSIGNED_ID + number, price=400 + number) for number in range(160)))
+    market.do(
+        *(PlaceOrder(order(None, Side.BID, 1, 1, "large 1", tif="ioc", client_order_id=str(n))) for n in range(400))
+    )
     assert market.buy(1, 1, at=100, trader="large 0") == ["rejected 1 share_of_book_full"]
     assert market.buy(1, 1, at=100) == ["accepted 1 rests 1"]
     assert market.amend(1, price=101) == ["amended 1 1@101 rests 1"]

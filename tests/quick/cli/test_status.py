@@ -49,7 +49,7 @@ def test_log_time_that_is_ahead_is_reported(ahead_ms: list[int | None], expected
 
 
 def test_a_book_that_is_almost_full_is_reported() -> None:
-    assert full_book_problem([{"book_filled": 0.8}, {"error": "does not answer"}]) == ""
+    assert full_book_problem([{"book_filled": 0.6}, {"error": "does not answer"}]) == ""
     assert full_book_problem([{"book_filled": 0.1}, {"book_filled": 0.87}]).startswith("open orders use 87% of")
 
 

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack
 from ipaddress import ip_network
 from typing import Any
 from unittest.mock import AsyncMock, Mock, patch
 
 import pytest
-from aiohttp import WSMsgType, web
+from aiohttp import ClientSession, WSMsgType, web
 from aiohttp.test_utils import RawTestServer, TestClient, TestServer, make_mocked_request
 from prometheus_client import CollectorRegistry
 
@@ -22,7 +23,9 @@ from orderbook.addons.binance.rate_limits import client_network
 from orderbook.addons.binance.sockets import MAX_QUEUED_BYTES, ClientSocket, Totals
 from orderbook.addons.binance.stream_sockets import StreamConnection
 from orderbook.addons.binance.streams import Streams
+from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.groups.fair_queue import Budgets
+from raftgroup.network.http_server import HttpServer
 from support.gateway.spot_client import key_entry, key_of, signature
 from support.gateway.symbols import SYMBOLS
 
@@ -126,6 +129,23 @@ async def test_the_writes_and_pings_of_a_stranger_wait_for_turns(gated: Any) -> 
     for expected in (WSMsgType.TEXT, WSMsgType.PONG):
         turns.put_nowait(None)
         assert (await client.receive()).type is expected
+
+
+async def test_a_stranger_may_send_only_a_little_more_than_was_processed() -> None:
+    async def serve(request: web.Request) -> web.StreamResponse:
+        socket = ClientSocket(request, Totals(), AsyncMock())
+        await socket.serve(AsyncMock(return_value=b"{}"))
+        return socket.response
+
+    application = web.Application()
+    application.router.add_get("/", serve)
+    server = HttpServer(AsyncioRuntime(Mock()), application, unauthenticated_bytes=1000)
+    await server.start("127.0.0.1", 0)
+    async with AsyncExitStack() as stack, ClientSession() as http, http.ws_connect(server.url) as client:
+        stack.push_async_callback(server.close)
+        for size in (500, 500, 500, 1001):
+            await client.send_str("x" * size)
+            assert ((await client.receive()).type is WSMsgType.TEXT) == (size == 500)
 
 
 async def test_an_address_has_a_share_of_the_subscriptions_and_a_slow_reader_loses_them_at_once() -> None:

@@ -126,7 +126,7 @@ async def test_a_key_that_is_removed_during_an_earlier_subscription_gets_no_stre
 
 async def test_the_streams_of_xchange_for_a_whole_pair_are_accepted() -> None:
     names = "ethusdc@ticker/ethusdc@depth/ethusdc@trade/ethusdc@markPrice"
-    socket = AsyncMock(request=Mock(path="/stream", query={"streams": names}, match_info={}))
+    socket = AsyncMock(request=Mock(path="/stream", query={"streams": names}, match_info={}), totals=Totals())
     await StreamConnection(socket, Mock(symbols=SYMBOLS), Mock(), Streams(), Mock()).serve()
     socket.serve.assert_awaited()
 

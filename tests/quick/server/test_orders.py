@@ -12,6 +12,7 @@ import pytest_asyncio
 from orderbook.book.constants import FIRST_ASSIGNED_ID
 from orderbook.server.api import calls
 from orderbook.server.api.application import client_application
+from orderbook.server.api.request_turns import RequestTurns
 from raftgroup.sessions.errors import OutcomeUnknown
 from raftgroup.storage import OBSTACLES
 from support.groups.members import PAIR, SECONDS, Members
@@ -33,6 +34,16 @@ async def test_an_order_rests_and_is_found(http: CheckedClient) -> None:
     assert (event["price"], event["quantity"], event["resting"], event["trader"]) == (100, 10, 10, "alice")
     found = (await http.call("GET", "/v1/orders/1")).document["order"]
     assert (found["id"], found["open"], found["side"], found["expires"]) == (1, 10, "bid", None)
+
+
+async def test_a_client_whose_requests_fill_its_share_can_cancel(http: CheckedClient, monkeypatch: Any) -> None:
+    await http.call("POST", "/v1/orders", order(1), 201)
+    with monkeypatch.context() as patch:
+        patch.setattr(RequestTurns, "leave", lambda *_: None)  # as if the following requests were slow
+        patch.setattr("raftgroup.groups.fair_queue.exceeds_share", lambda own, *_: own == 1)
+        await http.call("GET", "/v1/orders/1")
+        await http.call("GET", "/v1/orders/1", None, 429)
+        await http.call("DELETE", "/v1/orders/1")
 
 
 async def test_the_response_to_a_crossing_order_contains_its_fills(http: CheckedClient) -> None:

@@ -24,7 +24,7 @@ from orderbook.addons.binance.endpoints import Dispatcher
 from orderbook.addons.binance.keys import Keys
 from orderbook.addons.binance.market import Market
 from orderbook.addons.binance.rate_limits import Proxies
-from orderbook.addons.binance.sockets import ClientSocket, Totals
+from orderbook.addons.binance.sockets import MAX_UNREAD_BYTES, ClientSocket, Totals
 from orderbook.addons.binance.stream_sockets import StreamConnection
 from orderbook.addons.binance.summaries import Summaries
 from orderbook.addons.binance.user_data import UserData
@@ -117,7 +117,14 @@ class Gateway:
         for path in ("/ws-api/v3", "/ws", "/ws/{names:.*}", "/stream", "/stream/{names:.*}"):
             application.router.add_get(path, self._serve_socket, allow_head=False)
         slots = room_for_connections(2 * CONNECTIONS) // 4
-        self.server = HttpServer(runtime, application, self._tls(), unauthenticated=slots, authenticated=slots)
+        self.server = HttpServer(
+            runtime,
+            application,
+            self._tls(),
+            unauthenticated=slots,
+            authenticated=slots,
+            unauthenticated_bytes=MAX_UNREAD_BYTES,
+        )
         self.probes = HttpServer(runtime, self._probe_application(), unauthenticated=64)
 
     async def start(self, cleanup: AsyncExitStack) -> None:

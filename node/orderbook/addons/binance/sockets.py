@@ -16,9 +16,11 @@ from aiohttp import WSCloseCode, WSMsgType, web
 from orderbook.addons.binance.errors import Code, SpotError
 from orderbook.addons.binance.keys import ApiKey
 from raftgroup.groups.fair_queue import Budgets
-from raftgroup.network.http_server import mark_authenticated
+from raftgroup.network.http_server import mark_authenticated, mark_processed
 
 MAX_MESSAGE_BYTES = 32 << 10
+MAX_UNREAD_BYTES = 2 * MAX_MESSAGE_BYTES  # of a stranger; aiohttp parses at once all frames that arrive together
+_FRAME_BYTES = 8  # the most that a client's frame has besides its data
 MAX_QUEUED_BYTES = 4 << 20
 MAX_TOTAL_BYTES = 16 << 20
 SHORT_QUEUE_BYTES = 16 << 10
@@ -99,6 +101,8 @@ class ClientSocket:
         writing, pinging = asyncio.create_task(self._write()), asyncio.create_task(self._ping())
         try:
             async for message in self.response:
+                if message.type is not WSMsgType.ERROR:
+                    mark_processed(self.request, _FRAME_BYTES + len(message.data))
                 if message.type is WSMsgType.PING:  # aiohttp would answer any number of them without a pause
                     await self.response.pong(message.data)
                 elif message.type is WSMsgType.PONG:

@@ -20,7 +20,7 @@ from raftgroup.sessions.envelope import EntryType, Request
 from raftgroup.sessions.errors import GroupError, Unavailable
 from raftgroup.sessions.state import Result
 
-MAX_QUERIES = 128  # in progress, each with a connection; one client can have half of them
+MAX_QUERIES = 128  # in progress, each with a connection; one client can have 3/8 of them
 
 _logger = logging.getLogger("orderbook.history")
 

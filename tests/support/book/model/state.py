@@ -392,6 +392,10 @@ class State:
     def has_own_order_limit(self, trader: str) -> bool:
         return self.limits.get(trader, {}).get("max_open_orders", 0) > 0
 
+    def may_grow(self, trader: str, own: int) -> bool:
+        is_exempt = self.has_own_order_limit(trader) or uses_little(own, self.room)
+        return is_exempt or self.size() < self.room - self.room // 4
+
     def rate_of(self, trader: str) -> tuple[int, int]:
         """Return what a window allows, and its length."""
         limit = self.limit_of(trader, "rate_commands")

@@ -18,7 +18,6 @@ from support.book.model.state import (
     State,
     has_share,
     require,
-    uses_little,
     within,
 )
 
@@ -172,6 +171,7 @@ def _check_client_order_id(state: State, order: Order, reuses_id_of: int | None)
         most, used = state.room // 128, Counter(each.trader for each in state.reserved for _ in each.names)
         own = used[order.trader]
         require(own < 16 * (most - used.total()) or own * 16 * len(used) <= most, "too_many_client_order_ids")
+        require(state.may_grow(order.trader, 56 * own), "too_many_client_order_ids")
 
 
 def _check_halts(state: State, order: Order) -> None:
@@ -356,9 +356,9 @@ def _check_amend(state: State, old: Order, new: Order, only_shrinks: bool) -> No
     if not only_shrinks:
         _check_value(new, _first_price(state, new))
     _check_rate(state, old.trader)
-    if not only_shrinks and state.size() >= state.room - state.room // 4 and not state.has_own_order_limit(old.trader):
+    if not only_shrinks:
         own = [each.size for each in state.orders_of(old.trader)]
-        require(len(own) == 1 or uses_little(sum(own), state.room), "share_of_book_full")
+        require(len(own) == 1 or state.may_grow(old.trader, sum(own)), "share_of_book_full")
     require(only_shrinks or state.level_has_room(new), "level_full")
     require(not state.has_accounts or new.need - old.need <= state.free(old.trader, old.gives), "insufficient_funds")
     _check_liquidity(state, new)
