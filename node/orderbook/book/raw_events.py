@@ -159,18 +159,8 @@ def public(event: RawEvent) -> RawEvent | None:
         _, _, id, pair, side, price, quantity, open, _, reason = event
         if reason in NOT_RESTING_REASONS or quantity == 0:
             return None
-        return (
-            kind,
-            0,
-            id,
-            pair,
-            side,
-            price,
-            quantity,
-            open,
-            "",
-            reason if reason == c.TRADING_HALTED else c.REQUESTED,
-        )
+        reason = reason if reason == c.TRADING_HALTED else c.REQUESTED
+        return (kind, 0, id, pair, side, price, quantity, open, "", reason)
     if kind == c.EXPIRED:
         _, _, id, pair, side, price, quantity, _ = event
         return (c.CANCELLED, 0, id, pair, side, price, quantity, 0, "", c.REQUESTED)

@@ -111,7 +111,7 @@ class AsyncTrading(AsyncTransfers):
         reuses_id_of: the id of a finished order, whose ``client_order_id`` this one may take.
         take_profit: reverses the direction of ``trigger_price`` and ``activation_price``.
         client_order_id: your name for the order. A second order with it is rejected.
-        id: the number of the order; by default the book assigns one.
+        id: the number of the order; by default the book assigns one. Only admins may choose that of a stop.
         key: an idempotency key. A repeat with it, even by another process, returns the first result. A command with a
             key travels alone, and is not ordered with those in flight.
 

@@ -82,7 +82,7 @@ ChosenId = Annotated[
         ge=1,
         le=MAX_CHOSEN_ID,
         description="unique among the open orders of all traders; omit it to have one assigned. Ids of 15 digits that "
-        "begin with 9 are reserved for that",
+        "begin with 9 are reserved for that. Only admins may choose the id of a stop",
     ),
 ]
 ClientOrderId = Annotated[

@@ -43,6 +43,17 @@ def test_a_larger_quantity_adds_to_the_hidden_part_and_keeps_the_priority(market
     assert market.find(1).open == 40
 
 
+def test_a_public_amend_of_a_partly_filled_order_looks_like_that_of_an_iceberg():
+    def seen(quantity, **terms):
+        market = RestartingMarket()
+        market.sell(1, quantity, at=100, **terms)
+        market.buy(2, 3, at=100)
+        market.amend(1, quantity=8)
+        return public(market.raw_events[0])
+
+    assert seen(10) == seen(25, display=10) is not None
+
+
 def test_fill_or_kill_counts_only_displayed_quantity_but_takes_hidden_quantity_first(market):
     assert market.buy(2, 11, at=101, tif="fok") == ["rejected 2 would_not_fill"]
     market.sell(3, 1, at=101)

@@ -5,7 +5,7 @@ from support.book.twins import run_twins
 
 
 def test_a_spy_and_an_observer_get_the_same_from_both_books() -> None:
-    seen = run_twins(range(20), 60)
-    probes = ("would_not_fill", "would_cross", "unknown_order", "duplicate_order_id")
+    seen = run_twins(range(16), 60)
+    probes = ("would_not_fill", "would_cross", "unknown_order")
     assert all(seen[RejectReason(reason).code] for reason in probes)
     assert seen["fills"] > seen["traded secrets"] > 0

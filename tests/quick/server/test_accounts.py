@@ -125,7 +125,7 @@ async def test_traders_reach_only_their_own_orders_and_accounts(venue: Venue) ->
 @pytest.mark.parametrize("protocol", [JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL])
 async def test_feeds_and_answers_hide_what_belongs_to_another_trader(venue: Venue, protocol: str) -> None:
     await venue.call("alice", "POST orders", ICEBERG, 201)
-    await venue.call("alice", "POST orders", {**ASK, "id": 555, "trigger_price": 50}, 201)
+    stop = await venue.call("alice", "POST orders", {**ASK, "trigger_price": 50}, 201)
     await venue.call("alice", "POST cancel_all_after", {"timeout_ms": 86_400_000})
     answer = await venue.call("bob", "POST orders", {**ASK, "side": "bid", "quantity": 12}, 201)
     await venue.call("root", "POST suspend", {"trader": "alice", "cancel": True})
@@ -134,7 +134,7 @@ async def test_feeds_and_answers_hide_what_belongs_to_another_trader(venue: Venu
     def revealed(events: list[dict[str, Any]]) -> list[object]:
         return [secret for secret in secrets if any(secret in event.values() for event in events)]
 
-    secrets = ["alice", "../secret", 777, 767, 765, 555, "timer_set", "suspended", "suspension"]
+    secrets = ["alice", "../secret", 777, 767, 765, stop["order_id"], "timer_set", "suspended", "suspension"]
     seen = {name: await venue.feed(name, "events?from=oldest", protocol, "killed") for name in ROLES}
     assert revealed(seen["alice"]) == revealed(seen["root"]) == secrets
     assert revealed(seen["bob"]) == revealed(seen["eve"]) == revealed(answer["events"]) == []

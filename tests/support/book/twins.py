@@ -12,11 +12,10 @@ from collections.abc import Callable
 from dataclasses import replace
 from itertools import takewhile
 from random import Random
-from typing import Any
+from typing import Any, cast
 
 from orderbook import book
 from orderbook.book import Command, EventKind, Order, OrderStatus, PlaceOrder, Role, Side, TimeInForce, typed
-from orderbook.book.queries import OrderCount
 from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind
 from support.book.streams import PAIRS, Stream
 from support.streams.log_node import LogNode
@@ -24,7 +23,7 @@ from support.streams.log_node import LogNode
 SPY, VICTIM, PAIR = "spy", "victim", PAIRS[0]
 NO_CHANGE = book.CancelAllAfter(0)
 SPY_QUERIES = (
-    book.TopOfBook(PAIR, 100), book.Pairs(), OrderCount(),
+    book.TopOfBook(PAIR, 100), book.Pairs(), book.OrderCount(),
     book.Orders(SPY), book.FinishedOrders(SPY), book.Balances(SPY), book.Limits(SPY),
 )  # fmt: skip
 
@@ -46,28 +45,24 @@ class Commands(Stream):
         return VICTIM if self._chance(0.03) else ""
 
     def of_spy(self) -> Command:
-        if self._chance(0.2):
-            side = self._pick(*Side)
-            price = self._price(4 if side is Side.BID else -4)
-            return PlaceOrder(Order(None, PAIR, side, price, self._quantity(), time_in_force=TimeInForce.FOK))
         return self._pick(self.command, self.command, self._cancel, self._amend)()
 
     def stop(self) -> Command:
         while True:
-            command: Any = self._place()
-            if command.order.trigger_price or command.order.trailing_ticks or command.order.trailing_bps:
-                return command
+            order = cast(PlaceOrder, self._place()).order
+            if order.trigger_price or order.trailing_ticks or order.trailing_bps:
+                return PlaceOrder(replace(order, id=order.id if self._chance(0.3) else None))
 
 
 class World:
     """A node with the feeds of the spy and of an observer. ``random`` decides the victim's secrets."""
 
-    def __init__(self, seed: int, accounts: bool) -> None:
+    def __init__(self, seed: int, accounts: bool, collar_bps: int) -> None:
         self.random, self.commands, self.node = Random(seed), Commands(seed), LogNode()
         self.machine = self.node.group.machine
         if accounts:
             self.node.do(book.EnableAccounts(), *(book.DefineAsset(asset, 0) for asset in PAIR.split("/")))
-        self.node.do(book.DefinePair(book.PairSpec(PAIR, "1", "1")))
+        self.node.do(book.DefinePair(book.PairSpec(PAIR, "1", "1", collar_bps=collar_bps)))
         for asset in PAIR.split("/") if accounts else ():
             amounts = {SPY: 5_000, VICTIM: self.random.randint(10**7, 10**8)}
             self.node.do(*(book.Deposit(name + asset, 1, name, asset, units) for name, units in amounts.items()))
@@ -77,10 +72,9 @@ class World:
             for role in (Role.OBSERVER, Role.WRITER)
         }
 
-    def resting(self) -> dict[int, Any]:
-        """Return the victim's displayed orders by id."""
-        orders = self.machine.query(book.Orders(VICTIM))
-        return {order.id: order for order in orders if order.status is OrderStatus.OPEN}
+    def orders(self, status: OrderStatus = OrderStatus.OPEN) -> dict[int, Any]:
+        """Return the victim's displayed orders, or its stops, by id."""
+        return {order.id: order for order in self.machine.query(book.Orders(VICTIM)) if order.status is status}
 
     def place(self, order: Order, may_link: bool) -> Command:
         """Give an order secrets that do not change what it displays."""
@@ -93,11 +87,11 @@ class World:
             return PlaceOrder(order)
         prices = (order.price, self.machine.query(book.Pairs())[0].last_price or order.price)
         trigger = max(prices) + random.randint(1, 3) if order.side is Side.BID else min(prices) - random.randint(1, 3)
-        return book.PlaceOco(order, trigger, stop_limit_price=trigger)
+        return book.PlaceOco(order, trigger, stop_limit_price=trigger, client_list_id=f"list-{self.node.index}")
 
     def change(self, id: int, price: int | None, displayed: int) -> Command:
         """Move an order to a new price, or else reduce it to less than it displays."""
-        order = self.resting()[id]
+        order = self.orders()[id]
         hidden = self.random.randint(0, 9) if price and (order.display or 0) == displayed else 0
         return book.AmendOrder(id, price, order.filled + displayed + hidden)
 
@@ -131,8 +125,8 @@ class World:
             requested = [event for event in self.events if event[1] >= 0]
             answer = self.machine.visible(requested, 0, SPY, Role.WRITER)
             seen["answer"] = [event for event in answer if event or not self.has(EventKind.FILL)]
-        queries = (*SPY_QUERIES, book.FindOrder(self.node.index % 25 + 1, SPY))
-        return seen | {repr(query): self.machine.query(query) for query in queries}
+        seen["found"] = [id for id in self.orders(OrderStatus.WAITING) if self.machine.query(book.FindOrder(id, SPY))]
+        return seen | {repr(query): self.machine.query(query) for query in SPY_QUERIES}
 
     @property
     def events(self) -> list[Any]:
@@ -153,7 +147,7 @@ class World:
 class Twins:
     def __init__(self, seed: int) -> None:
         self._random, self._spy = Random(seed), Commands(seed)
-        self._worlds = [World(3 * seed + number, accounts=seed % 2 == 1) for number in (1, 2)]
+        self._worlds = [World(3 * seed + number, seed % 2 == 1, collar_bps=400 * (seed % 3 == 0)) for number in (1, 2)]
         self._amendable: set[int] = set()
         self.seen: Counter[str] = Counter()
 
@@ -165,6 +159,15 @@ class Twins:
 
     def _spy_acts(self) -> bool:
         command = self._spy.of_spy()
+        top = self._worlds[0].machine.query(book.TopOfBook(PAIR, 2))
+        side, levels = self._random.choice(((Side.BID, top.asks), (Side.ASK, top.bids)))
+        if levels and self._random.random() < 0.3:
+            quantity = sum(level[1] for level in levels) + self._random.choice((0, 1, 1, 1, 3))
+            command = PlaceOrder(Order(None, PAIR, side, levels[-1][0], quantity, time_in_force=TimeInForce.FOK))
+        stops = [id for world in self._worlds for id in world.orders(OrderStatus.WAITING)]
+        if stops and self._random.random() < 0.2:
+            id = self._random.choice(stops)
+            command = self._random.choice((book.CancelOrder(id), book.AmendOrder(id, quantity=1)))
         return self._entry(lambda world: [command], SPY)
 
     def _suspend(self) -> bool:
@@ -180,22 +183,22 @@ class Twins:
             expires = 1_000_000 + self._worlds[0].node.index + random.randint(1, 9)
             order = replace(order, time_in_force=TimeInForce.GTD, expires=expires)
         may_link = random.random() < 0.5
-        if id not in self._worlds[0].resting():
+        if id not in self._worlds[0].orders():
             (self._amendable.discard if may_link else self._amendable.add)(id)
             return self._victim(lambda world: world.place(order, may_link))
         return self._victim(lambda world: book.CancelOrder(id))
 
     def _victim_changes(self) -> bool:
         random, world = self._random, self._worlds[0]
-        if not (ids := sorted(self._amendable & set(world.resting()))):
+        if not (ids := sorted(self._amendable & set(world.orders()))):
             return self._victim(lambda world: NO_CHANGE)
         id = random.choice(ids)
-        shown, price = world.displayed(id), world.resting()[id].price + random.choice((-1, 1))
+        shown, price = world.displayed(id), world.orders()[id].price + random.choice((-1, 1))
         terms = (price, shown) if shown == 1 or random.random() < 0.5 else (None, shown - 1)
         return self._victim(lambda world: world.change(id, *terms))
 
     def _victim(self, displayed: Callable[[World], Command]) -> bool:
-        """Send a command with the same displayed effect in both worlds, after any number of secret ones."""
+        """Send a command with the same displayed effect in both worlds, in some after a secret one."""
 
         def commands(world: World) -> list[Command]:
             return [*(world.secret() for _ in range(world.random.randint(0, 1))), displayed(world)]
@@ -220,9 +223,10 @@ class Twins:
 
 
 def _until_first_fill(seen: dict[Any, Any]) -> dict[Any, Any]:
+    """Leave out the event of the taker, which says what rests after its fills, and the ordinals that depend on it."""
     before = takewhile(lambda event: event[0] != EventKind.FILL, seen[FeedKind.EVENTS, Role.OBSERVER])
     return {
-        "before": [event for event in before if event[0] not in (EventKind.ACCEPTED, EventKind.AMENDED)],
+        "before": [event[:-1] for event in before if event[0] not in (EventKind.ACCEPTED, EventKind.AMENDED)],
         "first fill": seen[FeedKind.FILLS, Role.OBSERVER][:1],
     }
 
