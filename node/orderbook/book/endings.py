@@ -38,7 +38,9 @@ def cancel_partner(book: Book, order: LiveOrder) -> None:
         if details.client_list_id:
             order.claim(details.client_list_id)
         reason = i64(order.reason)
-        cancel_order(book, partner, c.LINKED_ORDER if reason in (c.OK, c.SELF_TRADE, c.SELF_TRADE_TAKER) else reason)
+        if reason in (c.OK, c.SELF_TRADE, c.SELF_TRADE_TAKER):
+            reason = c.LINKED_ORDER
+        cancel_order(book, partner, reason)
         update_hold(book, order)
 
 

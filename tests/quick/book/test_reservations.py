@@ -5,6 +5,7 @@ import tracemalloc
 from orderbook.book import constants as c
 from orderbook.book.orders import Trader
 from orderbook.book.reservations import Reservations
+from orderbook.book.state_hash import HASH_MASK
 from support.book.market import restored
 from support.book.named_orders import ROOM_WITH_1_GIB, NamedOrders
 
@@ -35,6 +36,16 @@ def test_a_reservation_counts_the_memory_that_it_uses():
     used, _ = tracemalloc.get_traced_memory()
     tracemalloc.stop()
     assert 0.9 < used / (count * c.RESERVED_BYTES) < 1.05
+
+
+def test_ids_that_share_a_bucket_in_one_process_are_spread_in_another():
+    table, trader = Reservations(), Trader("eve")
+    for number in range(128):
+        table.add(trader, (number, number), 1, 0)
+    digests = [trader.digest_of(str(number)) for number in range(2000)]
+    crowd = [digest for digest in digests if table._bucket_of(*digest) == 0]
+    table._key = hash("in another process") & HASH_MASK
+    assert len({table._bucket_of(*digest) for digest in crowd}) > len(crowd) / 3
 
 
 def test_the_same_digest_of_another_trader_does_not_match():

@@ -72,7 +72,7 @@ async def test_the_price_of_a_trailing_stop_is_its_activation_price() -> None:
 async def test_orders_of_a_pair_that_the_node_has_only_just_applied() -> None:
     order = dict.fromkeys(field.name for field in fields(OrderState)) | ORDER | TERMS
     order |= dict.fromkeys(("filled", "value", "fee", "arrival", "created_ms", "updated_ms"), 0)
-    order |= {"id": 7, "open": 1, "client_order_id": "", "status": "open", "take_profit": False}
+    order |= {"id": 7, "open": 1, "client_order_id": "", "client_list_id": "", "status": "open", "take_profit": False}
     known: list[str] = []
 
     async def pairs(_request: web.Request) -> web.Response:

@@ -61,7 +61,8 @@ assert float(client.get_avg_price(symbol=SYMBOL)["price"]) > 0
 legs = {"aboveType": "LIMIT_MAKER", "abovePrice": "90000", "belowType": "STOP_LOSS", "belowStopPrice": "10"}
 assert client.create_oco_order(symbol=SYMBOL, side="SELL", quantity="1", **legs)["listOrderStatus"] == "EXECUTING"
 assert float(client.get_asset_balance("ETH")["locked"]) == 1
-orders += client.cancel_all_open_orders(symbol=SYMBOL)
+for one in client.cancel_all_open_orders(symbol=SYMBOL):
+    orders += one.get("orderReports", [one])
 
 for number in count():
     if must_stop():
