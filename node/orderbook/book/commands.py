@@ -42,7 +42,7 @@ class Order:
     ``trailing_bps`` makes an order a stop. A trailing stop may have an ``activation_price``. ``take_profit`` reverses
     the direction of that and of ``trigger_price``. docs/orders.md has the rules.
 
-    ``reuses_id_of`` is the id of a finished order, whose ``client_order_id`` this one may take.
+    ``reuses_id_of`` is the id of a finished order. This one may take its ``client_order_id``.
 
     An enum may be given as its string, such as ``"bid"``. An unknown string raises ValueError.
     """

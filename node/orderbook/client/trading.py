@@ -108,7 +108,7 @@ class AsyncTrading(AsyncTransfers):
         worst_price: the limit of a market order.
         trigger_price, trailing_ticks, trailing_bps: one of them makes the order a stop.
         activation_price: a trailing stop begins to trail when a trade reaches it.
-        reuses_id_of: the id of a finished order, whose ``client_order_id`` this one may take.
+        reuses_id_of: the id of a finished order. This one may take its ``client_order_id``.
         take_profit: reverses the direction of ``trigger_price`` and ``activation_price``.
         client_order_id: your name for the order. A second order with it is rejected.
         id: the number of the order; by default the book assigns one. Only admins may choose that of a stop.
