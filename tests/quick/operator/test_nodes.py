@@ -173,7 +173,7 @@ async def test_the_group_and_its_pairs_are_read_strongly(nodes: NodeClients, lea
     assert not group.settled
     learner = group.members[1]
     assert (learner.member, learner.role, learner.lag, learner.caught_up) == (Member("eth-1", 8), "learner", 5, False)
-    limits = tuple(zip(n.LIMITS, (9, 1, 8, 7, 0, 0, 0, 0), strict=True))
+    limits = tuple(zip(n.LIMITS, (9, 1, 8, 7, *[0] * 7), strict=True))
     assert group.pairs == (PairDefinition("ETH", "USDC", "0.01", "0.001", limits),)
     assert [(path, query) for _, path, query, _ in leader.requests] == [
         ("/v1/group", {"consistency": "strong"}),

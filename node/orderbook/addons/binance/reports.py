@@ -209,7 +209,7 @@ def execution_report(symbol: Symbol, report: Report[int]) -> Document:
     """Return the event of the user data stream."""
     order = order_document(symbol, order_of(report))
     end = "TRADE_PREVENTION" if order["status"] == "EXPIRED_IN_MATCH" else order["status"]
-    # A bid by amount can end as filled without a further fill. Then its unspent rest expires.
+    # An order by amount can end as filled without a further fill. Then its rest expires.
     execution = _EXECUTIONS.get(report.execution, "EXPIRED" if end == "FILLED" else end)
     fee, asset = symbol.fee(report.side, report.last_fee)
     return {
