@@ -35,7 +35,7 @@ def _extend_account(book: Book, trader: Trader, asset: i64) -> None:
 
 
 def close_if_empty(book: Book, trader: Trader) -> None:
-    """Free the memory of an account whose balances are all 0. This drops its carries, each of less than a unit."""
+    """Free the memory of an account if all its balances are 0. This drops its carries, each of less than a unit."""
     for asset in range(trader.count_assets()):
         free, held = trader.balance(asset)
         if free or held:

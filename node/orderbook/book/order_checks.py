@@ -228,7 +228,7 @@ def check_amend(book: Book, order: LiveOrder, price: i64, quantity: i64, only_re
     unfilled = quantity - order.filled()
     if unfilled < 1:
         return c.QUANTITY_BELOW_FILLED
-    if quantity > pair.max_quantity and (quantity > order.quantity or price != order.price):
+    if quantity > pair.max_quantity and not order.only_shrinks(price, quantity):
         return c.QUANTITY_ABOVE_LIMIT
     if order.details is not None and 0 < order.details.display * c.MAX_ICEBERG_PARTS < quantity:
         return c.INVALID_DISPLAY

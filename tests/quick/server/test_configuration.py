@@ -204,6 +204,8 @@ def test_keys_that_belong_together_are_rejected_alone(flags: dict[str, object], 
         ({"ACCOUNTS": "spot", "ASSETS": "B:1", "PAIRS": "A/B:tick=0.01"}, "A/B can't be defined: too few decimals"),
         ({"PAIRS": "A/B:maker_fee=1"}, "A/B can't be defined: no accounts"),
         ({"PAIRS": "A/B:fee=1"}, "unknown or repeated setting 'fee' of A/B"),
+        ({"PAIRS": "A/B:prevent_self_trade=1"}, "prevent_self_trade of A/B: expected true or false"),
+        ({"PAIRS": "A/B:min_value=2:max_value=1"}, "can be at most max_quantity and max_value"),
         ({"PAIRS": "A/B:collar_bps=5%"}, "collar_bps of A/B: expected a whole number"),
     ],
 )
