@@ -152,6 +152,7 @@ export function estimate(order, book, pair, last) {
     value += taken * BigInt(price);
     if (taken > 0n) worst = price;
     if (left < each && filled > 0n && (buys || taken < resting || price === side.prices.at(-1))) left = 0n;
+    if (taken < resting) break;
   }
   const rejected = order.post_only ? filled > 0n : order.time_in_force === "fok" && left > 0n;
   if (rejected) return { filled: 0n, value: 0n, worst: null, left: whole, fate: "rejected" };
