@@ -89,7 +89,7 @@ def test_a_text_is_accepted_up_to_its_length(row, longest, why):
         ((c.DEPOSIT, "r", None, 1, "bob", "A", 1), 7),
         ((c.VOID_WITHDRAWAL, "r"), 3),
         ((c.RESUME_AFTER_TAKEOVER,), 1),
-        ((c.CANCEL, 1), 4),
+        ((c.CANCEL, 1), 5),
         ((c.AMEND, 1), 6),
         ((c.CANCEL_ALL,), 3),
         ((c.DEFINE_PAIR, "A/B"), 16),

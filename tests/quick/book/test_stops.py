@@ -132,6 +132,13 @@ def test_a_generous_limit_stop_trades_up_to_the_edge_and_rests_there(limits):
     assert (market.asks, market.reports[0].price) == ([(95, 2, 1)], 95)
 
 
+def test_a_limit_stop_that_the_band_no_longer_lets_rest_is_cancelled():
+    market = Market()
+    market.sell(1, 1, at=200, trigger_price=100)
+    market.do(ChangePair(PAIR, max_price=199))
+    assert market.trade(at=100) == ["cancelled 1 1 price_limit"]
+
+
 @pytest.mark.parametrize("matches", [1, 100])
 def test_a_cascade_shares_one_collar_and_the_rest_of_a_market_stop_waits_for_the_next_command(matches):
     market = RestartingMarket()

@@ -23,7 +23,7 @@ NEED_LARGE_BOOKS = {"rejected level_full", "rejected too_many_pairs", "rejected 
 def test_random_streams_have_the_same_results_and_reach_every_event_and_reason() -> None:
     seen = run_streams(range(len(MAGNITUDES)), 400)
     assert EVENT_NAMES - set(seen) == NEED_LARGE_BOOKS
-    assert seen["fill"] > 5_000
+    assert seen["fill"] > 4_000
     assert seen["report triggered"] > 500
     assert [name for name in HARD_STATES if seen[name] < 10] == []
 

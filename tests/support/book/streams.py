@@ -57,11 +57,15 @@ class UncheckedOrder(Order):
 
 
 class Stream:
-    """With ``wallet``, most commands are transfers, few references fit, and days pass."""
+    """With ``wallet``, most commands are transfers, few references fit, and days pass.
 
-    def __init__(self, seed: int, *, accounts: bool = False, wallet: bool = False) -> None:
+    With ``cascades``, many orders are stops, the collar is narrow, and a batch has few matches.
+    """
+
+    def __init__(self, seed: int, *, accounts: bool = False, wallet: bool = False, cascades: bool = False) -> None:
         random = self._random = Random(f"{seed} {accounts} {wallet}")
-        self.comparison = Comparison(random.choice((1, 2, 3, 8, 8192, 8192)), random.choice((1, 3, 4096)))
+        matches = random.choice((2, 3) if cascades else (1, 2, 3, 8, 8192, 8192))
+        self.comparison = Comparison(matches, random.choice((1, 3, 4096)))
         self._context = self.comparison.context
         self._context.now_ms = 100 * DAY_MS
         self._accounts, self._wallet = accounts, wallet
@@ -77,6 +81,10 @@ class Stream:
             self._weights[Stream._transfer] = 300
             self._weights[Stream._configure_stops_and_history] = 8
             self._rooms = ((2**40, 20_000), (2**40, 2_000), (30_000, 9_000, 100), (400,))[seed % 4]
+        self._collars = (1, 250) if cascades else (0, 0, 0, 1, 250, 500, 10_000)
+        if cascades:
+            self._chances = dict.fromkeys(FEATURES, 0.05) | {"market": 0.4, "stop": 0.4, "trailing": 0.3, "funds": 0.2}
+            self._weights = KINDS | {Stream._place: 100, Stream._change_controls: 8, Stream._change_band: 12}
         self._open_the_venue()
         self.comparison.save()
 
@@ -302,14 +310,15 @@ class Stream:
         return book.Suspend(self._pick(*TRADERS), self._chance(0.5))
 
     def _change_band(self) -> Command:
-        narrow = (self._most // 2, self._price(-5), self._price(5))
+        width = self._pick(1, 5)
+        narrow = (self._most // 2, self._price(-width), self._price(width))
         return book.ChangePair(self._pair(), *(narrow if self._chance(0.15) else (MAX_INTEGER, 1, MAX_INTEGER)))
 
     def _change_controls(self) -> Command:
         pair = self._pair()
         value = min(self._centre * self._most // 2 * self._state.pairs[pair].quote_units, MAX_AMOUNT)
-        collar, reference = self._pick(0, 0, 0, 1, 250, 500, 10_000), self._pick(0, self._price())
-        return book.ChangePair(pair, None, None, None, self._pick(0, 0, 0, 0, value), collar, reference)
+        collar, reference = self._pick(*self._collars), self._pick(0, self._price())
+        return book.ChangePair(pair, None, None, None, self._pick(0, 0, 0, 0, value // 3), collar, reference)
 
     def _change_least(self) -> Command:
         pair, lots = self._pair(), self._most // 6
@@ -371,7 +380,7 @@ HARD_STATES: dict[str, Callable[[State], object]] = {  # counted after each entr
     "busy pair with an exhausted side": lambda state: any(pair.exhausted for pair in filter(state.is_busy, state.busy)),
     "triggered stop after a takeover": lambda state: state.awaits_resume and state.triggered,
 }
-VENUES = ({"accounts": False}, {"accounts": True}, {"accounts": True, "wallet": True})
+VENUES = ({"accounts": False}, {"accounts": True}, *({"accounts": True, kind: True} for kind in ("wallet", "cascades")))
 
 
 def run_streams(seeds: range, entries: int) -> Counter[str]:
@@ -379,7 +388,7 @@ def run_streams(seeds: range, entries: int) -> Counter[str]:
     for seed in seeds:
         for venue in VENUES:
             stream = Stream(seed, **venue)
-            length = entries // 4 if "wallet" in venue else entries
+            length = entries if len(venue) == 1 else entries // 4
             try:
                 stream.run(length)
             except Exception as error:
