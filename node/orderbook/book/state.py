@@ -101,7 +101,7 @@ class Book:
         self.matches_limit: i64 = c.MATCHES_PER_BATCH
         self.matches_left: i64 = c.MATCHES_PER_BATCH
         self.message = ""  # for the rejection of the current command
-        self.duplicate: LiveOrder | None = None  # the order whose client order id it repeats, if it is open or kept
+        self.duplicate: LiveOrder | None = None  # the order with the repeated client order id, if open or kept
         self.duplicate_id: i64 = 0  # the id of that order, also if it is only reserved
 
     def begin(self, index: i64, now_ms: i64, elapsed_ms: i64, room: i64) -> None:
