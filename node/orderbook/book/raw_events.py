@@ -15,7 +15,7 @@ from typing import Any, Final, get_args, get_origin, get_type_hints
 
 from orderbook.book import constants as c
 from orderbook.book.enums import CancelReason, CodedEnum, by_code
-from orderbook.book.events import BaseEvent, Event, Fill
+from orderbook.book.events import Accepted, BaseEvent, Event, Fill
 from raftgroup.state_machine import RawEvent
 
 KIND: Final = 0
@@ -128,6 +128,7 @@ def from_json(document: Mapping[str, Any]) -> Event[int]:
 BID_TRADER: Final = position_of(Fill, "bid_trader")
 ASK_TRADER: Final = position_of(Fill, "ask_trader")
 _TRADER = {kind: layout.positions["trader"] for kind, layout in LAYOUTS.items() if "trader" in layout.positions}
+_ACCEPTED_TERMS = position_of(Accepted, "expires")  # the fields from here on are private
 _PRIVATE = {
     c.REJECTED, c.CANCELLED_ALL, c.REPORT, c.TIMER_SET, c.SUSPENDED, c.REINSTATED, c.TRANSFERRED, c.TRANSFER_REPEATED,
 }  # fmt: skip
@@ -151,7 +152,7 @@ def public(event: RawEvent) -> RawEvent | None:
     """
     kind = event[KIND]
     if kind == c.ACCEPTED:  # only the fills of an order that never rests are public
-        _, _, id, pair, side, price, quantity, resting, _, type, time_in_force = event[:11]
+        _, _, id, pair, side, price, quantity, resting, _, type, time_in_force = event[:_ACCEPTED_TERMS]
         return (kind, 0, id, pair, side, price, quantity, resting, "", type, time_in_force) if resting else None
     if kind == c.FILL:
         return (kind, 0, *event[FIRST_FIELD:BID_TRADER], "", "", *event[ASK_TRADER + 1 :])

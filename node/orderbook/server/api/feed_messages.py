@@ -57,7 +57,8 @@ class FeedFills(f.Document):
 class FeedEvents(f.Document):
     """The events of one or more log entries that the client may see. An entry may continue in the next message.
 
-    `index` and `time_ms` are those of the first entry.
+    `index` and `time_ms` are those of the first entry. For an observer, ordinals count only public events, so it must
+    resume with a sequence of this feed or with `[index, 0]`.
     """
 
     type: Literal["events"]
