@@ -39,8 +39,8 @@ class LogClock:
     async def advance(self, group: GroupMember) -> None:
         """Wait until this member has applied an entry of the present second. Raises Unavailable."""
         replica, now = group.replica, group.setup.runtime.monotonic()
-        if replica is None or now < self._second_ends:
-            return
+        if replica is None or now < self._second_ends or replica.state.archive.demotion is not None:
+            return  # the successor of a demoted group may be trading, so this one must not close candles
 
         def done(_result: Result | None, error: GroupError | None) -> None:
             if error is None:
