@@ -34,7 +34,8 @@ def events_of(stream):
 async def use_streams():
     streams = await client.websocket_streams.create_connection()
     kinds = (streams.trade, streams.agg_trade, streams.ticker, streams.book_ticker, streams.diff_book_depth)
-    for stream in [*[await kind("ethusdc") for kind in kinds], await streams.kline("ethusdc", "1m")]:
+    windows = [await streams.kline("ethusdc", "1m"), await streams.rolling_window_ticker("ethusdc", "1h")]
+    for stream in windows + [await kind("ethusdc") for kind in (*kinds, streams.avg_price)]:
         assert (await events_of(stream).get()).s == SYMBOL
     await streams.close_connection()
 
@@ -73,10 +74,10 @@ assert len(rest.get_order_list(linked.order_list_id).data().orders) == 2
 for query in (
     *(rest.exchange_info, rest.depth, rest.get_trades, rest.agg_trades, rest.avg_price, rest.ticker, rest.ticker24hr),
     *(rest.ticker_book_ticker, rest.ticker_price, rest.ticker_trading_day),
-    *(rest.account_commission, rest.all_orders, rest.get_open_orders, rest.my_trades),
+    *(rest.account_commission, rest.all_orders, rest.get_open_orders, rest.my_trades, rest.my_filters),
 ):
     assert query(SYMBOL).data()
-assert rest.get_account().data().can_trade
+assert rest.get_account().data().can_trade and rest.rate_limit_order().data() and rest.open_order_list().data()
 orders += rest.delete_order_list(SYMBOL, linked.order_list_id).data().order_reports
 orders.append(rest.delete_order(SYMBOL, resting.order_id).data())
 

@@ -88,11 +88,10 @@ func useOrderList(client *binance.Client) {
 	list := must(request.Do(ctx))
 	_, err := request.Do(ctx)
 	expect(isDuplicate(err), err)
-	event := <-events
-	for event.Event != binance.UserDataEventTypeListStatus {
-		event = <-events
+	// go-binance does not decode this event, because its constant is spelled "ListStatus".
+	for event := <-events; event.Event != "listStatus"; event = <-events {
+		expect(event.OrderUpdate.Id == 0 || event.OrderUpdate.OrderListId == list.OrderListID, event)
 	}
-	expect(event.OCOUpdate.OrderListId == list.OrderListID && event.OCOUpdate.ClientOrderId == "list", event)
 	for _, order := range must(client.NewCancelOCOService().Symbol(symbol).ListClientOrderID("list").Do(ctx)).OrderReports {
 		record(order.OrderID, order.ExecutedQuantity)
 	}
