@@ -60,7 +60,7 @@ def _place(state: State, *orders: Order) -> None:
     for earlier, order in enumerate(orders):
         order.open = order.pair.max_quantity if order.funds else order.quantity
         order.limit = (order.price or order.worst_price or 0) if order.is_stop else order.limit_now()
-        if order.is_trailing and order.pair.last_price:
+        if order.is_trailing and order.pair.last_price and not order.activation_price:
             order.trail(order.pair.last_price)
         _check_client_order_id(state, order, orders[0].reuses_id_of)
         _check_limits(state, order)
