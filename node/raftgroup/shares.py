@@ -5,7 +5,7 @@ other principal may hold as much as is still free outside of that quarter, which
 and Hahne (1998). So the largest are rejected first, and a single one gets 3/8.
 
 With the threshold alone, each new principal could take half of the rest, and twenty would leave a millionth. With the
-reserve, it takes about a thousand to fill a large bound.
+reserve, it takes about a thousand to use up a large bound.
 """
 
 
