@@ -488,8 +488,8 @@ class Book:
             self._charge(trader, 1)
 
     def is_over_rate(self, trader: Trader) -> bool:
-        if trader.window_end == 0:
-            return False
+        if trader.window_end == 0 or (self.role == c.ADMIN and not self._rate_limit(trader)):
+            return False  # a file of commands, which an admin runs, may have no clock that ends a debt
         self._advance_window(trader)
         return trader.window_count >= self._window_of(trader)[0]
 

@@ -106,7 +106,9 @@ def test_without_a_rate_limit_a_trader_cannot_keep_a_pair_busy() -> None:
     market.buy(1, 1_000 + BUSY_MATCHES_PER_SECOND, at=300)
     while market.machine.next_deadline() is not None:
         market.tick(0)
-    assert not is_limited_at(market, 0, "alice")
+    assert not is_limited_at(market, 0), "an admin sends it"
+    assert not is_limited_at(market.as_trader("alice"), 0, "alice")
+    market.as_trader("bob")
     assert [is_limited_at(market, elapsed_ms) for elapsed_ms in (999, 1_000)] == [True, False]
 
 

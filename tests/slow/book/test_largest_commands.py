@@ -8,6 +8,7 @@ import pytest
 from orderbook.book import (
     BrokenLaws,
     CancelAll,
+    Deposit,
     PairSpec,
     PlaceOrder,
     Side,
@@ -18,15 +19,19 @@ from support.book.market import PAIR, Market, order
 
 pytestmark = pytest.mark.long
 
+TRADERS = 4000  # only many small traders can fill the stops of a pair
+
 
 class Venue:
     """A book with accounts, and without the checks of ``Market``, which visit every order."""
 
     def __init__(self):
         market = Market(PairSpec(PAIR, maker_fee=1000, taker_fee=2000), assets={"ETH": 3, "USDC": 3})
-        for trader in ("alice", "bob", *map(str, range(250))):
+        for trader in ("alice", "bob"):
             market.deposit(trader, "ETH", 10**16)
             market.deposit(trader, "USDC", 10**16)
+        for asset in ("ETH", "USDC"):
+            market.do(*(Deposit(f"{asset} {n}", 1, str(n), asset, 10**13) for n in range(TRADERS)))
         self.machine, self.context = market.machine, market.context
         self.longest = 0.0
 
@@ -58,14 +63,14 @@ class Venue:
 
 
 @pytest.mark.parametrize(("name", "step"), [("each stop triggers the next", 1), ("one fill triggers all stops", -1)])
-def test_a_cascade_through_90_000_stops(name, step):
+def test_a_cascade_through_100_000_stops(name, step):
     venue = Venue()
-    venue.place(order(None, Side.ASK, 1, 200_000 + n, "alice") for n in range(90_001))
+    venue.place(order(None, Side.ASK, 1, 200_000 + n, "alice") for n in range(100_001))
     venue.place(
-        order(None, Side.BID, 1, 400_000, str(n % 250), trigger_price=200_000 + step * n) for n in range(90_000)
+        order(None, Side.BID, 1, 400_000, str(n % TRADERS), trigger_price=200_000 + step * n) for n in range(100_000)
     )
     after = venue.run(name, PlaceOrder(order(None, Side.BID, 1, 200_000, "bob")))
-    assert (after.orders, after.pairs[0].triggered) == (0, 90_000)
+    assert (after.orders, after.pairs[0].triggered) == (0, 100_000)
 
 
 def test_a_sweep_through_1000_icebergs_with_the_most_parts():
@@ -77,7 +82,7 @@ def test_a_sweep_through_1000_icebergs_with_the_most_parts():
 def test_a_sweep_that_moves_the_most_trailing_stops_with_each_fill():
     venue = Venue()
     venue.place(order(None, Side.ASK, 1, 1000 + n, "alice") for n in range(10_000))
-    venue.place(order(None, Side.ASK, 1, 1, str(n % 250), trailing_bps=100) for n in range(c.MAX_TRAILING_STOPS))
+    venue.place(order(None, Side.ASK, 1, 1, str(n % TRADERS), trailing_bps=100) for n in range(c.MAX_TRAILING_STOPS))
     assert venue.run("trailing stops", PlaceOrder(order(None, Side.BID, 10_000, 20_000, "bob"))).orders == 0
 
 

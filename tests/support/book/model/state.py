@@ -402,6 +402,8 @@ class State:
         return (limit, self.limit_of(trader, "rate_window_ms")) if limit else (8192, 1000)
 
     def is_over_rate(self, trader: str) -> bool:
+        if self.role == "admin" and not self.limit_of(trader, "rate_commands"):
+            return False
         return self.windows.get(trader, (0, 0))[1] >= self.rate_of(trader)[0]
 
     def count(self, trader: str, cost: int = 1, *, if_limited: bool = True) -> None:
