@@ -64,7 +64,7 @@ class Stream:
 
     def __init__(self, seed: int, *, accounts: bool = False, wallet: bool = False, cascades: bool = False) -> None:
         random = self._random = Random(f"{seed} {accounts} {wallet}")
-        matches = random.choice((2, 3) if cascades else (1, 2, 3, 8, 8192, 8192))
+        matches = random.choice((1, 1, 2) if cascades else (1, 2, 3, 8, 8192, 8192))
         self.comparison = Comparison(matches, random.choice((1, 3, 4096)))
         self._context = self.comparison.context
         self._context.now_ms = 100 * DAY_MS
@@ -81,9 +81,9 @@ class Stream:
             self._weights[Stream._transfer] = 300
             self._weights[Stream._configure_stops_and_history] = 8
             self._rooms = ((2**40, 20_000), (2**40, 2_000), (30_000, 9_000, 100), (400,))[seed % 4]
-        self._collars = (1, 250) if cascades else (0, 0, 0, 1, 250, 500, 10_000)
+        self._collars = (1,) if cascades else (0, 0, 0, 1, 250, 500, 10_000)
         if cascades:
-            self._chances = dict.fromkeys(FEATURES, 0.05) | {"market": 0.4, "stop": 0.4, "trailing": 0.3, "funds": 0.2}
+            self._chances = dict.fromkeys(FEATURES, 0.05) | {"market": 0.5, "stop": 0.5, "trailing": 0.5, "funds": 0.2}
             self._weights = KINDS | {Stream._place: 100, Stream._change_controls: 8, Stream._change_band: 12}
         self._open_the_venue()
         self.comparison.save()
