@@ -24,6 +24,7 @@ class Page(Struct, frozen=True):
     from_id: int | None = None
     start_ms: int | None = None
     end_ms: int | None = None
+    is_complete: bool = False  # fail if the time from ``start_ms`` on includes a gap
 
     @property
     def has_lower_bound(self) -> bool:

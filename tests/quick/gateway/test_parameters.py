@@ -173,6 +173,25 @@ async def test_an_amend_only_reduces_also_if_another_one_overtakes_it(api: Api) 
     check(await amend("newQty=0.7"), code=-2038)
 
 
+@pytest.mark.parametrize("is_limit_open", [True, False])
+async def test_an_open_list_needs_no_history_after_its_other_order_was_dropped(api: Api, is_limit_open: bool) -> None:
+    market = api.use_book()
+    api.venue.history.side_effect = Unavailable("overloaded")
+    terms = "side=SELL&quantity=1&aboveType=LIMIT_MAKER&abovePrice=110&belowType=STOP_LOSS_LIMIT&belowStopPrice=90"
+    placed = await api("POST orderList/oco", signed(f"symbol=ETHUSDC&{terms}&belowPrice=95&belowTimeInForce=GTC"))
+    if is_limit_open:
+        market.buy(None, 1, at=2200)
+    else:
+        market.trade(at=1800)
+    for _ in range(101):
+        market.sell(None, 1, at=3000, time_in_force="ioc", client_order_id=f"filler{_}")
+    [listed] = await api("GET openOrderList", signed(""))
+    assert [order["orderId"] for order in listed["orders"]] == [order["orderId"] for order in placed["orders"]]
+    cancelled = await api("DELETE orderList", signed(f"symbol=ETHUSDC&orderListId={placed['orderListId']}"))
+    assert cancelled["listOrderStatus"] == "ALL_DONE"
+    assert [report["status"] for report in cancelled["orderReports"]] == ["CANCELED"]
+
+
 async def test_times_can_be_given_in_microseconds(api: Api) -> None:
     await api("GET aggTrades", f"symbol=ETHUSDC&startTime={NOW}001&endTime={NOW + 5}999")
     page = api.venue.history.await_args.args[1]

@@ -14,7 +14,7 @@ from aiohttp import ClientSession, WSMsgType, web
 from aiohttp.test_utils import RawTestServer, TestClient, TestServer, make_mocked_request
 from prometheus_client import CollectorRegistry
 
-from orderbook.addons.binance import rest
+from orderbook.addons.binance import endpoints, rest
 from orderbook.addons.binance.endpoints import Dispatcher, Endpoint, Request
 from orderbook.addons.binance.errors import Code, SpotError
 from orderbook.addons.binance.keys import Keys
@@ -23,9 +23,12 @@ from orderbook.addons.binance.rate_limits import client_network
 from orderbook.addons.binance.sockets import MAX_QUEUED_BYTES, ClientSocket, Totals
 from orderbook.addons.binance.stream_sockets import StreamConnection
 from orderbook.addons.binance.streams import Streams
+from orderbook.addons.binance.venue import Reader, Venue
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.groups.fair_queue import Budgets
+from raftgroup.network.connection_slots import ConnectionSlots
 from raftgroup.network.http_server import HttpServer
+from raftgroup.sessions.errors import Unavailable
 from support.gateway.spot_client import key_entry, key_of, signature
 from support.gateway.symbols import SYMBOLS
 
@@ -86,6 +89,50 @@ async def test_only_a_signed_request_within_its_limit_needs_no_turn() -> None:
     async with TestClient(TestServer(rest.application(api.dispatcher))) as http:
         assert (await http.get("/unknown")).status == 404
     assert api.turn.await_count == 4
+
+
+async def test_only_the_address_with_too_many_waiting_requests_is_disconnected() -> None:
+    with patch.object(endpoints, "MAX_WAITING", 8):
+        api = Api()
+    opened = asyncio.Event()
+    api.dispatcher._venue.strangers.turn = lambda _address: opened.wait()
+    flood, other = Mock(remote="10.0.0.1"), Mock(remote="10.0.0.2")
+    waiting = asyncio.gather(*map(api.dispatcher.turn, [flood] * 8 + [other]))
+    asyncio.get_running_loop().call_soon(opened.set)
+    await waiting
+    assert (flood.transport.abort.called, other.transport.abort.called) == (True, False)
+
+
+async def test_a_public_request_with_a_key_reads_the_history_as_its_trader() -> None:
+    api, endpoint = Api(), PUBLIC._replace(handler=AsyncMock())
+    for key in ("", "reader"):
+        await api.statuses(endpoint, key)
+    assert [call.args[0].reader.trader for call in endpoint.handler.await_args_list] == [None, "alice"]
+
+
+async def test_a_query_of_the_history_waits_behind_only_two_of_another_address() -> None:
+    venue, sent = Venue(AsyncioRuntime(Mock()), Mock(), [], Mock(), None, 1), []
+
+    async def request(_method: str, _path: str, parameters: dict[str, str]) -> None:
+        sent.append(parameters["of"])
+        await asyncio.sleep(0)
+
+    with patch.object(venue, "client", return_value=Mock(request=request)):
+        await asyncio.gather(*(venue.ask_history("candles", {"of": name}, Reader(name)) for name in "aaaaab"))
+        assert "".join(sent) == "aabaaa"
+        with patch.multiple(Venue.__module__, READER_QUERIES=0, ATTEMPT_SECONDS=0), pytest.raises(Unavailable):
+            await venue.ask_history("candles", {}, Reader("c"))
+
+
+def test_behind_a_proxy_an_address_evicts_only_its_own_sockets_without_a_key() -> None:
+    totals, sockets = Totals(forwarded=ConnectionSlots(4)), []
+    for address in "abbbbb":
+        with patch.object(web, "WebSocketResponse"):
+            sockets.append(ClientSocket(Mock(), totals, AsyncMock()))
+        sockets[-1].admit(address)
+        if len(sockets) == 2:
+            sockets[-1].mark_known()
+    assert [place for place, socket in enumerate(sockets) if socket.request.transport.abort.called] == [2, 3]
 
 
 @pytest.mark.parametrize(

@@ -53,6 +53,20 @@ async def test_a_stream_of_statistics_reads_only_its_window(name: str, event: st
     assert f'"e":"{event}"'.encode() in socket.send.call_args.args[0]
 
 
+async def test_a_round_has_one_strong_read_unless_a_weak_answer_is_older() -> None:
+    venue, streams = AsyncMock(symbols=SYMBOLS), Streams()
+    for interval in ("1s", "1m", "1h"):
+        streams.subscribe(f"ethusdc@kline_{interval}", Subscriber(Mock()))
+    venue.ask_history.side_effect = [{"time_ms": time_ms, "candles": []} for time_ms in (7000, 7000, 6999, 7001)]
+    await Summaries(venue, Mock(streams=streams)).publish()
+    assert [call.args[1].get("consistency") for call in venue.ask_history.await_args_list] == [
+        None,
+        "weak",
+        "weak",
+        None,
+    ]
+
+
 async def test_klines_in_a_gap_are_left_out() -> None:
     call = Mock(parameters=Parameters({"interval": "1s"}), symbol=lambda: SYMBOL, page=dict)
     call.venue = AsyncMock(runtime=Mock(wall_ms=lambda: DAY))
@@ -67,5 +81,5 @@ async def test_a_ticker_after_a_gap_has_the_last_price_of_the_group() -> None:
     venue, market = AsyncMock(), AsyncMock()
     venue.ask_history.return_value = {"start_ms": 3000, "time_ms": 7000, "gaps": 1, "statistics": []}
     venue.last_prices.return_value, market.live_books.return_value = {SYMBOL.pair: 28}, Books(Streams(), Depth(), 0)
-    [ticker] = await read_tickers(venue, market, [SYMBOL], {"window_ms": DAY})
+    [ticker] = await read_tickers(venue, market, [SYMBOL], {"window_ms": DAY}, "reader")
     assert (ticker["openTime"], ticker["closeTime"], ticker["lastPrice"]) == (3000, 7000, SYMBOL.tick.text(28))

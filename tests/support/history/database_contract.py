@@ -91,6 +91,9 @@ async def test_a_failed_transaction_changes_nothing(database: Database, log: Log
     await database.write(lambda connection: connection.execute(POSITION.update().values(schema_version=99)))
     with pytest.raises(DatabaseError, match="version 99"):
         await write(database, log.batch(31))
+    await database.write(lambda connection: connection.exec_driver_sql(f"ALTER TABLE {POSITION} DROP kept_from_ms"))
+    with pytest.raises(DatabaseError, match="version 99"):
+        await database.write(writer.prepare)
 
 
 async def test_a_rewind_restores_the_earlier_content(database: Database, log: Log, tmp_path: Path) -> None:
@@ -246,6 +249,16 @@ async def test_candles_end_where_the_history_ends(database: Database) -> None:
         answer = await database.read(reader.answer, queries.Request(Candles(Page(), PAIR, "1m"), "one", node))
         assert (answer["index"], len(answer["candles"])) == (index, count)
         assert answer["candles"][-1]["start_ms"] <= answer["time_ms"] <= answer["candles"][-1]["end_ms"]
+
+
+async def test_a_period_that_must_be_complete_fails_if_it_includes_a_gap(database: Database) -> None:
+    log = trade_each_minute(30, 29, 28, 27, 26, 25)
+    await write(database, log.batch(1, 3), Batch(4, 5, [], "no_archive"), log.batch(6))
+    before_ms, after_ms = log.entries[2].time_ms, log.entries[5].time_ms
+    for start_ms, end_ms in (None, None), (0, before_ms - 1), (after_ms + 1, None):
+        assert (await ask(database, Orders(Page(start_ms=start_ms, end_ms=end_ms, is_complete=True), "bid")))["orders"]
+    with pytest.raises(reader.NotRetained, match=f"start at {after_ms + 1} ms, or end before {before_ms} ms"):
+        await ask(database, Orders(Page(start_ms=0, is_complete=True), "bid"))
 
 
 async def test_a_gap_is_not_shown_as_a_quiet_market(database: Database) -> None:

@@ -10,7 +10,7 @@ from orderbook.addons.binance.market import Market
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.rate_limits import RateLimit
 from orderbook.addons.binance.symbols import Symbol
-from orderbook.addons.binance.venue import Venue
+from orderbook.addons.binance.venue import Reader, Venue
 from orderbook.book import Command, CommandResult
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.backend import Document
@@ -29,6 +29,7 @@ class Call(NamedTuple):
     market: Market
     rate_limits: tuple[RateLimit, RateLimit]  # of the weight, and of orders
     default_id: str
+    reader: Reader
 
     @property
     def key(self) -> ApiKey:
@@ -48,9 +49,9 @@ class Call(NamedTuple):
         return result
 
     async def own_history(self, table: str, parameters: Document) -> list[Document]:
-        """Return the caller's rows, including all that were acknowledged before."""
+        """Return the caller's rows, including all that were acknowledged before. A period with a gap fails."""
         trader = self.key.trader
-        return await self.venue.history(table, parameters | {"trader": trader}, trader)
+        return await self.venue.history(table, parameters | {"trader": trader, "complete": "true"}, trader)
 
     def symbol(self) -> Symbol:
         return self.venue.symbols.named(self.parameters.text("symbol"))

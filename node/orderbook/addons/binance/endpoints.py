@@ -22,11 +22,12 @@ from orderbook.addons.binance.keys import ApiKey, Keys, check_timestamp
 from orderbook.addons.binance.market import Market
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.rate_limits import Proxies, RateLimit, client_network
-from orderbook.addons.binance.venue import Venue
+from orderbook.addons.binance.venue import Reader, Venue
+from raftgroup.groups.fair_queue import Budgets
 from raftgroup.network.http_server import mark_authenticated
 from raftgroup.sessions.errors import GroupError, Unavailable
 
-MAX_WAITING = 8192  # more than open connections can have; only requests of clients that have left reach it
+MAX_WAITING = 8192  # an address reaches its share of them only with the requests of clients that have left
 logger = logging.getLogger("orderbook.gateway")
 
 
@@ -127,7 +128,7 @@ class Dispatcher:
     ) -> None:
         self.keys = Keys()
         self._proxies = proxies
-        self._waiting = 0
+        self._waiting = Budgets(MAX_WAITING)
         self._venue = venue
         self._market = market
         self._weight = RateLimit("REQUEST_WEIGHT", request_weight, 1, "MINUTE")
@@ -139,7 +140,7 @@ class Dispatcher:
 
     async def answer(self, endpoint: Endpoint, request: Request) -> Answer:
         now, began = self._venue.runtime.wall_ms(), self._venue.runtime.monotonic()
-        client, signer = self.address(request.http), None
+        client, signer, trader = self.address(request.http), None, None
         lane = "cancels of " if endpoint.cancels else ""
         try:
             try:
@@ -147,13 +148,16 @@ class Dispatcher:
                 signer = key if endpoint.access in ("read", "trade") else request.session
                 if signer is not None:
                     client = f"{'trader' if 'trade' in signer.rights else 'reader'} {signer.trader}"
+                    trader = signer.trader
                 elif self.keys.has_name(request.key_name):
-                    client = f"key {request.key_name}"
+                    client, trader = f"key {request.key_name}", self.keys.named(request.key_name).trader
             finally:  # a failed attempt counts for the address, so that it cannot use up a trader's limit
                 self._weight.charge(lane + client, endpoint.weight, now)
             self._orders.charge(client, endpoint.orders, now)
+            rates, reader = (self._weight, self._orders), Reader(client, trader)
+            call = Call(request.parameters, key, self._venue, self._market, rates, default_id, reader)
             async with nullcontext() if signer else self._as_stranger(client):
-                result = await self._handle(endpoint, request.parameters, key, default_id)
+                result = await self._handle(endpoint, call)
             if endpoint.cancels:  # the limit of orders bounds the cancels that succeed
                 self._weight.refund(lane + client, endpoint.weight)
         except SpotError as error:
@@ -172,16 +176,16 @@ class Dispatcher:
         return f"address {client_network(request, self._proxies)}"
 
     async def turn(self, request: web.Request) -> None:
-        """Wait for a turn among the strangers, or disconnect the client if too many wait."""
-        if self._waiting >= MAX_WAITING:
+        """Wait for a turn among the strangers, or disconnect the client if too many of its address wait."""
+        address = self.address(request)
+        if not self._waiting.take(address, 1):
             if request.transport is not None:
                 request.transport.abort()
             return
-        self._waiting += 1
         try:
-            await self._venue.strangers.turn(self.address(request))
+            await self._venue.strangers.turn(address)
         finally:
-            self._waiting -= 1
+            self._waiting.give_back(address, 1)
 
     def reject(self, request: web.Request, error: SpotError) -> SpotError:
         """Count an invalid message. Return its error, or that of the rate limit if it is used up."""
@@ -204,10 +208,10 @@ class Dispatcher:
         finally:
             strangers.leave(client)
 
-    async def _handle(self, endpoint: Endpoint, parameters: Parameters, key: ApiKey | None, default_id: str) -> Any:
-        limits = self._weight, self._orders
+    async def _handle(self, endpoint: Endpoint, call: Call) -> Any:
+        parameters = call.parameters
         try:
-            result = await endpoint.handler(Call(parameters, key, self._venue, self._market, limits, default_id))
+            result = await endpoint.handler(call)
         except GroupError as error:
             translated = translate(error)
             if translated.status >= 500:

@@ -64,7 +64,7 @@ async def depth(call: Call) -> Document:
 
 async def trades(call: Call) -> list[Document]:
     symbol = call.symbol()
-    found = await call.venue.history("fills", {"pair": symbol.pair, **call.page("fromId")})
+    found = await call.venue.history("fills", {"pair": symbol.pair, **call.page("fromId")}, call.reader)
     return [
         {
             "id": fill["trade_id"],
@@ -81,7 +81,7 @@ async def trades(call: Call) -> list[Document]:
 
 async def aggregate_trades(call: Call) -> list[Document]:
     symbol = call.symbol()
-    found = await call.venue.history("aggregates", {"pair": symbol.pair, **call.page("fromId")})
+    found = await call.venue.history("aggregates", {"pair": symbol.pair, **call.page("fromId")}, call.reader)
     return [
         {
             "a": row["first_id"],
@@ -103,7 +103,8 @@ async def klines(call: Call) -> list[list[Any]]:
     shifted_ms = INTERVALS[interval].floor(call.venue.runtime.wall_ms()) - _utc_offset_ms(call)
     if INTERVALS[interval].floor(shifted_ms) != shifted_ms:
         raise SpotError(Code.INVALID_PARAMETER, "klines begin in UTC; leave out timeZone, or use a shorter interval")
-    found = await call.venue.history("candles", {"pair": symbol.pair, "interval": interval, **call.page()})
+    wanted = {"pair": symbol.pair, "interval": interval, **call.page()}
+    found = await call.venue.history("candles", wanted, call.reader)
     complete = [summaries.kline(symbol, candle) for candle in found if candle["complete"]]
     if found and not complete:  # a client that reads page by page would take an empty one for the end
         message = f"the klines through {found[-1]['end_ms']} are in a gap of the history; request another time"
@@ -113,7 +114,7 @@ async def klines(call: Call) -> list[list[Any]]:
 
 async def average_price(call: Call) -> Document:
     window = {"window_ms": AVERAGE_MINUTES * MINUTE}
-    (ticker,) = await summaries.read_tickers(call.venue, call.market, [call.symbol()], window)
+    (ticker,) = await summaries.read_tickers(call.venue, call.market, [call.symbol()], window, call.reader)
     return {"mins": AVERAGE_MINUTES, "price": ticker["weightedAvgPrice"], "closeTime": ticker["closeTime"]}
 
 
@@ -125,7 +126,7 @@ async def ticker(call: Call) -> Document | list[Document]:
 
 
 async def trading_day_ticker(call: Call) -> Document | list[Document]:
-    offset_ms, now_ms = _utc_offset_ms(call), await call.venue.log_time_ms()
+    offset_ms, now_ms = _utc_offset_ms(call), await call.venue.log_time_ms(call.reader)
     return await _tickers(call, {"start_ms": now_ms - (now_ms + offset_ms) % DAY})
 
 
@@ -143,7 +144,7 @@ async def book_ticker(call: Call) -> Document | list[Document]:
 
 async def _tickers(call: Call, window: Document) -> Document | list[Document]:
     is_mini = call.parameters.choice("type", ("FULL", "MINI"), "FULL", Code.INVALID_TICKER_TYPE) == "MINI"
-    found = await summaries.read_tickers(call.venue, call.market, _symbols(call), window)
+    found = await summaries.read_tickers(call.venue, call.market, _symbols(call), window, call.reader)
     return _one_or_all(call, [{name: one[name] for name in _MINI_FIELDS} for one in found] if is_mini else found)
 
 

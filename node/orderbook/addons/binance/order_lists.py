@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from orderbook.addons.binance import account, reports
 from orderbook.addons.binance.calls import Call
 from orderbook.addons.binance.errors import Code, SpotError
-from orderbook.book import OrderState
+from orderbook.book import FindOrder, OrderState
 from orderbook.client.backend import Document
 from orderbook.client.routes import order_of
 
@@ -37,13 +37,30 @@ async def all_lists(call: Call) -> list[Document]:
 async def read(call: Call, client_id_name: str) -> list[OrderState[int]]:
     """Return both orders of the list that a request names. Raises SpotError."""
     named = account.Named.read(call.parameters, "orderListId", client_id_name)
-    found = await account.find(call, named.key, "client_list_id")
+    found = await _open_stop(call, named) or await account.find(call, named.key, "client_list_id")
     if not found.linked_order_id or named.id not in (None, reports.list_id_of(found)):
         raise SpotError(Code.UNKNOWN_ORDER, _NO_SUCH_LIST)
-    orders = [found, await account.find(call, found.linked_order_id)]
+    orders = [found, await _partner(call, found)]
     if not named.agrees(reports.client_list_id_of(orders)):
         raise SpotError(Code.UNKNOWN_ORDER, _NO_SUCH_LIST)
     return orders
+
+
+async def _open_stop(call: Call, named: account.Named) -> OrderState[int] | None:
+    """Return the stop of the list with this id, if it is open and the group has dropped the limit order."""
+    if named.id is None or await call.client.query(FindOrder(named.id, call.key.trader)):
+        return None
+    stops = (one for one in (await account.read_open_orders(call, None)).values() if one.linked_order_id == named.id)
+    return next((stop for stop in stops if named.client_id in (None, stop.client_list_id)), None)
+
+
+async def _partner(call: Call, order: OrderState[int]) -> OrderState[int]:
+    """Return the other order of a list. An open list must not depend on the history, which can be down."""
+    assert order.linked_order_id
+    if not reports.is_open(order):
+        return await account.find(call, order.linked_order_id)
+    found = await call.client.query(FindOrder(order.linked_order_id, call.key.trader))
+    return found if isinstance(found, OrderState) else reports.forgotten_partner(order)
 
 
 async def _documents(call: Call, orders: Iterable[OrderState[int]]) -> list[Document]:
@@ -51,6 +68,6 @@ async def _documents(call: Call, orders: Iterable[OrderState[int]]) -> list[Docu
     symbols, documents = call.venue.symbols.by_pair, []
     for first, *other in reports.by_list(orders):
         if first.linked_order_id and first.pair in symbols:
-            both = [first, *(other or [await account.find(call, first.linked_order_id)])]
+            both = [first, *(other or [await _partner(call, first)])]
             documents.append(reports.list_document(symbols[first.pair], both))
     return documents

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import fields
+from dataclasses import fields, replace
 from fractions import Fraction
 
 from orderbook.addons.binance.symbols import SELF_TRADE_MODES, Symbol
-from orderbook.book import Event, OrderState, Report
+from orderbook.book import Event, OrderState, OrderStatus, Report
 from orderbook.client.backend import Document
 
 OrdersById = dict[int, OrderState[int]]
@@ -89,6 +89,13 @@ def client_list_id_of(orders: Iterable[OrderState[int]]) -> str:
     """Return the client id of a list. If it has none, this is that of its limit order."""
     limit = next(order for order in orders if order.id == list_id_of(order))
     return limit.client_list_id or client_id_of(limit)
+
+
+def forgotten_partner(order: OrderState[int]) -> OrderState[int]:
+    """Return a stand-in for the linked order, after the group has dropped it. It has no quantity, and so no report."""
+    other = replace(order, id=order.linked_order_id or 0, linked_order_id=order.id, client_order_id="")
+    other.trigger_price = None if order.trigger_price else order.price
+    return replace(other, status=OrderStatus.CANCELLED, quantity=0)
 
 
 def by_list(orders: Iterable[OrderState[int]]) -> Iterable[list[OrderState[int]]]:
@@ -183,7 +190,7 @@ def list_document(symbol: Symbol, orders: Iterable[OrderState[int]]) -> Document
         "listOrderStatus": "ALL_DONE" if is_done else "EXECUTING",
         "transactionTime": max(stop.updated_ms or 0, limit.updated_ms or 0),
         "orders": [{name: order[name] for name in ("symbol", "orderId", "clientOrderId")} for order in documents],
-        "orderReports": documents,
+        "orderReports": [report for order, report in zip((stop, limit), documents, strict=True) if order.quantity],
     }
 
 

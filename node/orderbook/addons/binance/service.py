@@ -31,6 +31,7 @@ from orderbook.addons.binance.user_data import UserData
 from orderbook.addons.binance.venue import PATIENCE_SECONDS, Issuer, Venue
 from orderbook.addons.binance.websocket_api import ApiConnection
 from orderbook.client.credentials import ANONYMOUS, ClientCredentials
+from raftgroup.network.connection_slots import ConnectionSlots
 from raftgroup.network.http_server import HttpServer, room_for_connections
 from raftgroup.network.sockets import DialledSocket
 from raftgroup.network.tls import ReplaceableContext, client_listener_context
@@ -103,7 +104,6 @@ class Gateway:
         self._runtime = runtime
         self._settings = settings
         self._sockets: set[ClientSocket] = set()
-        self._totals = Totals()
         self._registry = CollectorRegistry()
         self._files: list[_Watched] = []
         self._venue = Venue(runtime, http, settings.nodes, settings.trust, self._issuer(), settings.patience)
@@ -117,6 +117,8 @@ class Gateway:
         for path in ("/ws-api/v3", "/ws", "/ws/{names:.*}", "/stream", "/stream/{names:.*}"):
             application.router.add_get(path, self._serve_socket, allow_head=False)
         slots = room_for_connections(2 * CONNECTIONS) // 4
+        # A proxy has half of the slots, and needs some of them for requests.
+        self._totals = Totals(forwarded=ConnectionSlots(slots * 3 // 8) if settings.proxies else None)
         self.server = HttpServer(
             runtime,
             application,
@@ -151,6 +153,7 @@ class Gateway:
         rest.read_headers(request)[1].reject_unread()  # a WebSocket has its options in the URL
         socket = ClientSocket(request, self._totals, partial(self._dispatcher.turn, request))
         self._sockets.add(socket)
+        socket.admit(self._dispatcher.address(request))
         try:
             if request.path == "/ws-api/v3":
                 await ApiConnection(self._runtime, socket, self._dispatcher, self._user_data).serve()

@@ -16,6 +16,7 @@ from aiohttp import WSCloseCode, WSMsgType, web
 from orderbook.addons.binance.errors import Code, SpotError
 from orderbook.addons.binance.keys import ApiKey
 from raftgroup.groups.fair_queue import Budgets
+from raftgroup.network.connection_slots import ConnectionSlots
 from raftgroup.network.http_server import mark_authenticated, mark_processed
 
 MAX_MESSAGE_BYTES = 32 << 10
@@ -33,10 +34,15 @@ SILENCE_SECONDS = 60.0  # aiohttp then pings once more, and disconnects the clie
 
 @dataclass
 class Totals:
-    """What all sockets of a gateway share: the bytes in their queues, and the subscriptions to market data."""
+    """What all sockets of a gateway share: the bytes in their queues, and the subscriptions to market data.
+
+    Behind a proxy, ``forwarded`` has the sockets without a key. The port knows only the proxy's address, so it would
+    evict those of all clients alike.
+    """
 
     size: int = 0
     subscriptions: Budgets = field(default_factory=lambda: Budgets(MAX_TOTAL_SUBSCRIPTIONS))
+    forwarded: ConnectionSlots[ClientSocket] | None = None
 
 
 class ClientSocket:
@@ -61,10 +67,21 @@ class ClientSocket:
         self._queued_bytes = 0
         self._close_reason = ""
 
+    def admit(self, address: str) -> None:
+        """Take a slot of ``Totals.forwarded``. If none is free, the address with the most loses its oldest socket."""
+        evicted = None if self.totals.forwarded is None else self.totals.forwarded.admit(self, address)
+        if evicted is not None and evicted.request.transport is not None:
+            evicted.request.transport.abort()
+
+    def mark_known(self) -> None:
+        """Stop treating the client as a stranger."""
+        self.is_stranger = False
+        self._free_slot()
+
     def authenticate(self, key: ApiKey) -> None:
         """Record that the connection depends on a key, and protect it from eviction."""
         self.keys[key.key] = key
-        self.is_stranger = False
+        self.mark_known()
         mark_authenticated(self.request, key.trader)
 
     def send(self, message: bytes) -> None:
@@ -83,8 +100,13 @@ class ClientSocket:
             self._queue.put_nowait(None)
 
     def release(self) -> None:
-        """Remove the unsent messages from the total. Call it after the connection has ended."""
+        """Remove the socket and its unsent messages from the totals. Call it after the connection has ended."""
         self._count(-self._queued_bytes)
+        self._free_slot()
+
+    def _free_slot(self) -> None:
+        if self.totals.forwarded is not None:
+            self.totals.forwarded.release(self)
 
     def _count(self, size: int) -> None:
         self._queued_bytes += size

@@ -13,7 +13,7 @@ from typing import Any
 
 from orderbook.addons.binance.market import Books, Market
 from orderbook.addons.binance.symbols import Symbol
-from orderbook.addons.binance.venue import STREAM_OBSERVER, Venue
+from orderbook.addons.binance.venue import STREAM_OBSERVER, Reader, Venue
 from orderbook.client.backend import Document
 from orderbook.client.pairs import Step
 from orderbook.protocol.candles import DAY, HOUR, INTERVALS, MINUTE, SECOND, Candle
@@ -107,7 +107,7 @@ def _ticker(symbol: Symbol, figures: Document) -> Document:
 
 
 async def read_tickers(
-    venue: Venue, market: Market, symbols: list[Symbol], window: Document, reader: str | None = None
+    venue: Venue, market: Market, symbols: list[Symbol], window: Document, reader: Reader | str
 ) -> list[Document]:
     """Return the figures from ``window_ms`` ago or from ``start_ms`` on. A symbol that has never traded has zeros."""
     pair = symbols[0].pair if len(symbols) == 1 else None
@@ -142,19 +142,28 @@ class Summaries:
         """Publish each stream once. Return the log time of the last answer, or 0. Raises GroupError."""
         names, time_ms = self._market.streams.names(), 0
         self._unclosed_ms = {name: self._unclosed_ms[name] for name in names if name in self._unclosed_ms}
-        for name in names:
-            prefix, _, interval = name.partition("@kline_")
-            if interval and (symbol := self._venue.symbols.by_name.get(prefix.upper())):
-                time_ms = await self._publish_klines(name, symbol, interval)
         kinds = {ALL_SYMBOL_STREAMS.get(name) or name.partition("@")[2] for name in names}
         for window_ms in {_WINDOWS[kind] for kind in kinds if kind in _WINDOWS}:
             time_ms = await self._publish_tickers(window_ms)
+        strong_ms = time_ms
+        for name in names:
+            prefix, _, interval = name.partition("@kline_")
+            if interval and (symbol := self._venue.symbols.by_name.get(prefix.upper())):
+                time_ms = await self._publish_klines(name, symbol, interval, strong_ms)
+                strong_ms = strong_ms or time_ms
         return time_ms
 
-    async def _publish_klines(self, name: str, symbol: Symbol, interval: str) -> int:
+    async def _read_candles(self, wanted: Document, strong_ms: int) -> Document:
+        """Accept a weak answer that is as new as the round's strong one. A strong read waits for the next batch."""
+        if strong_ms:
+            answer = await self._venue.ask_history("candles", wanted | {"consistency": "weak"}, STREAM_OBSERVER)
+            if answer["time_ms"] >= strong_ms:
+                return answer
+        return await self._venue.ask_history("candles", wanted, STREAM_OBSERVER)
+
+    async def _publish_klines(self, name: str, symbol: Symbol, interval: str, strong_ms: int) -> int:
         page = {"start_ms": self._unclosed_ms[name]} if name in self._unclosed_ms else {"limit": 2}
-        wanted = {"pair": symbol.pair, "interval": interval, **page}
-        answer = await self._venue.ask_history("candles", wanted, STREAM_OBSERVER)
+        answer = await self._read_candles({"pair": symbol.pair, "interval": interval, **page}, strong_ms)
         now_ms: int = answer["time_ms"]
         start_ms = self._unclosed_ms.setdefault(name, INTERVALS[interval].floor(now_ms - SECOND))
         for candle in answer["candles"]:

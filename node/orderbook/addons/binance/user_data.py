@@ -4,12 +4,18 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from dataclasses import replace
 
 from orderbook.addons.binance.account import balances_of
 from orderbook.addons.binance.errors import unavailable
 from orderbook.addons.binance.keys import ApiKey
-from orderbook.addons.binance.reports import OrdersById, execution_report, is_open, list_status, order_of
+from orderbook.addons.binance.reports import (
+    OrdersById,
+    execution_report,
+    forgotten_partner,
+    is_open,
+    list_status,
+    order_of,
+)
 from orderbook.addons.binance.streams import Streams, Subscriber
 from orderbook.addons.binance.symbols import Symbol
 from orderbook.addons.binance.venue import Venue
@@ -130,8 +136,7 @@ class _Follower:
         if other is None and not is_open(order):  # the list is older than the subscription
             found = await self._venue.client(self._trader).query(FindOrder(report.linked_order_id, self._trader))
             if found is None:  # it ended so long ago that it is no longer kept
-                other = replace(order, id=report.linked_order_id, linked_order_id=order.id, client_order_id="")
-                other.trigger_price = None if order.trigger_price else order.price
+                other = forgotten_partner(order)
             elif not is_open(found) and found.updated_ms < order.updated_ms:  # otherwise its report follows
                 other = found
         if other is None:

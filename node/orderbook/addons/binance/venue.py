@@ -6,7 +6,8 @@ import asyncio
 import logging
 from collections.abc import Sequence
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
+from weakref import WeakValueDictionary
 
 import aiohttp
 
@@ -19,7 +20,7 @@ from orderbook.client.routes import pairs_of
 from orderbook.protocol import tokens
 from orderbook.server.api.request_turns import RequestTurns
 from raftgroup.runtime import Runtime
-from raftgroup.sessions.errors import GroupError
+from raftgroup.sessions.errors import GroupError, Unavailable
 
 OBSERVER = "@gateway"
 STREAM_OBSERVER = "@gateway-streams"  # its queries don't wait behind the requests of clients without a key
@@ -29,11 +30,19 @@ PATIENCE_SECONDS = 6.0
 ATTEMPT_SECONDS = 3.0
 STRANGERS_REQUESTS = 512  # in progress; below a principal's share at a node, where all are the observer
 STRANGERS_SECONDS = 0.0002  # in a turn of the event loop; a trader's request needs several turns
+READER_QUERIES = 2  # of one client at the history, which answers a principal's queries in the order of their arrival
 logger = logging.getLogger("orderbook.gateway")
 
 
 class UnsuitableGroup(Exception):
     """The gateway cannot work with this group. The message says what to change."""
+
+
+class Reader(NamedTuple):
+    """The client of a request for public data: its name in the rate limits, and the trader if it has named a key."""
+
+    name: str
+    trader: str | None = None
 
 
 class Issuer:
@@ -83,6 +92,7 @@ class Venue:
         self._trust = trust
         self._issuer = issuer
         self._clients: dict[str | None, AsyncClient] = {}
+        self._places: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()  # by reader
 
     def client(self, trader: str | None = None) -> AsyncClient:
         """Return a trader's client. It needs no closing: it shares the pool, and commands with keys open no session."""
@@ -103,21 +113,30 @@ class Venue:
             raise GroupError(f"the group has no answer to {query}")
         return found
 
-    async def ask_history(self, table: str, parameters: Document, trader: str | None = None) -> Document:
-        """Return the answer to a strong read. The client's methods for the history can't select by id."""
-        answer = await self.client(trader).request("GET", f"/v1/history/{table}", parameters)
-        if trader is None:
-            await self.strangers.turn(OBSERVER)  # for the time that the caller needs to format it
+    async def ask_history(self, table: str, parameters: Document, reader: Reader | str) -> Document:
+        """Return the answer for a reader or a principal. The client's methods for the history can't select by id."""
+        if isinstance(reader, str):
+            return await self.client(reader).request("GET", f"/v1/history/{table}", parameters)
+        places = self._places.setdefault(reader.name, asyncio.Semaphore(READER_QUERIES))
+        try:
+            await asyncio.wait_for(places.acquire(), ATTEMPT_SECONDS)
+        except TimeoutError as error:
+            raise Unavailable("overloaded") from error
+        try:
+            answer = await self.client(reader.trader).request("GET", f"/v1/history/{table}", parameters)
+        finally:
+            places.release()
+        await self.strangers.turn(OBSERVER)  # for the time that the caller needs to format it
         return answer
 
-    async def history(self, table: str, parameters: Document, trader: str | None = None) -> list[Document]:
+    async def history(self, table: str, parameters: Document, reader: Reader | str) -> list[Document]:
         """Return one page of rows."""
-        rows: list[Document] = (await self.ask_history(table, parameters, trader))[table]
+        rows: list[Document] = (await self.ask_history(table, parameters, reader))[table]
         return rows
 
-    async def log_time_ms(self) -> int:
+    async def log_time_ms(self, reader: Reader) -> int:
         """Return the time of the group."""
-        return int((await self.ask_history("statistics", {"window_ms": 0}))["time_ms"])
+        return int((await self.ask_history("statistics", {"window_ms": 0}, reader))["time_ms"])
 
     async def load_symbols(self) -> None:
         """Replace ``symbols``. Raises GroupError and UnsuitableGroup."""

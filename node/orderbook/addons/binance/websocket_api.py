@@ -86,7 +86,7 @@ class ApiConnection:
         request = Request(self._socket.request, parameters, key_name, payloads, self._session)
         answer = await self._dispatcher.answer(endpoint, request)
         if answer.is_signed:
-            self._socket.is_stranger = False
+            self._socket.mark_known()
         return self._encode(message.id, answer if with_limits else answer._replace(usage={}))
 
     def _reject(self, id: int | str | None, error: SpotError) -> bytes:

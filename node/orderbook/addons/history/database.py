@@ -16,7 +16,7 @@ from sqlalchemy.dialects import postgresql, sqlite
 from orderbook.addons.history.records import Order, Position, Trade, Transfer
 from orderbook.protocol.candles import Candle
 
-SCHEMA_VERSION = 1
+SCHEMA_VERSION = 2
 READERS = 4  # threads, each with a connection
 READ_SECONDS = 10.0  # ends a query that no index serves
 LOCK_SECONDS = 30  # SQLite waits this long for another writer; PostgreSQL ends a transaction that is idle this long

@@ -26,7 +26,7 @@ class Behind(Exception):
 
 
 class NotRetained(Exception):
-    """A query begins or ends among the rows that retention deletes."""
+    """A query begins or ends among the rows that retention deletes, or must be complete and includes a gap."""
 
 
 def last_time_ms(connection: Connection, index: int = END_OF_TIME) -> int:
@@ -51,8 +51,18 @@ def answer(connection: Connection, request: queries.Request) -> Document:
     node = request.node if at.log_index >= request.node.last_event_index else queries.NodePosition()
     index, now_ms = max(at.log_index, node.index), max(last_time_ms(connection), node.time_ms)
     gaps = connection.execute(GAPS.select().order_by(GAPS.c.first)).all() if at.gaps else []
+    if isinstance(request.query, queries.Fills | queries.Aggregates | queries.Orders):
+        _reject_gaps(request.query.page, gaps, now_ms)
     known = {"index": index, "time_ms": now_ms, "gaps": at.gaps, "kept_from_ms": at.kept_from_ms}
     return known | _answer(connection, request.query, now_ms, gaps)
+
+
+def _reject_gaps(page: queries.Page, gaps: Rows, now_ms: int) -> None:
+    if page.is_complete and page.start_ms is not None:
+        for gap in reversed(gaps):
+            last_ms = min(gap.end_ms, now_ms)
+            if page.start_ms <= last_ms and (page.end_ms is None or page.end_ms >= gap.start_ms):
+                raise NotRetained(f"the history has a gap; start at {last_ms + 1} ms, or end before {gap.start_ms} ms")
 
 
 def _reaches_before(connection: Connection, query: queries.Query, kept_from_ms: int) -> bool:

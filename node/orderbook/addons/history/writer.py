@@ -48,8 +48,11 @@ T = TypeVar("T")
 def prepare(connection: Connection) -> Position:
     """Create the tables of a new database, and return the position."""
     TABLES.create_all(connection)
-    if connection.scalar(select(POSITION.c.schema_version)) is None:
+    version = connection.scalar(select(POSITION.c.schema_version))  # another version may lack the other columns
+    if version is None:
         connection.execute(POSITION.insert().values(schema_version=SCHEMA_VERSION, **Position("", 0)._asdict()))
+    else:
+        _check_version(version)
     return _lock(connection)
 
 
@@ -83,9 +86,13 @@ def append(connection: Connection, incarnation: str, batch: Batch) -> Position:
 
 def _lock(connection: Connection) -> Position:
     row = connection.execute(POSITION.select().with_for_update()).one()  # SQLite is locked from the start
-    if row.schema_version != SCHEMA_VERSION:
-        raise DatabaseError(f"the tables have version {row.schema_version}, but this program needs {SCHEMA_VERSION}")
+    _check_version(row.schema_version)
     return Position(row.incarnation, row.log_index, row.gaps, row.kept_from_ms)
+
+
+def _check_version(version: int) -> None:
+    if version != SCHEMA_VERSION:
+        raise DatabaseError(f"the tables have version {version}, but this program needs {SCHEMA_VERSION}")
 
 
 def _move(connection: Connection, position: Position) -> Position:

@@ -44,9 +44,10 @@ class SequencePaging(TimeRange):
 
 class Paging(SequencePaging):
     from_id: Annotated[f.QueryIndex | None, Field(description="return the first rows from this id on")] = None
+    complete: Annotated[Flag, Field(description="fail if the time from `start_ms` to `end_ms` has a gap")] = "false"
 
     def page(self) -> queries.Page:
-        return replace(super().page(), from_id=self.from_id)
+        return replace(super().page(), from_id=self.from_id, is_complete=self.complete == "true")
 
 
 class PastFillsReading(Paging):
@@ -320,7 +321,7 @@ class PastTransfersResponse(FromHistory):
 
 
 def _route(path: str, summary: str, handler: Any, query: Any, response: Any, role: Role = Role.OBSERVER) -> Route:
-    missing = "The node has no history, the pair is not defined, or retention has deleted the requested rows."
+    missing = "The node has no history, the pair is not defined, or the requested rows are deleted or in a gap."
     return Route(
         "GET", f"/v1/history{path}", summary, handler, {200: response}, role, query_model=query, missing=missing
     )
