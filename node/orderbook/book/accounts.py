@@ -139,7 +139,8 @@ def _sum_needs(book: Book) -> dict[str, list[int]]:
     needs = {name: [0] * trader.count_assets() for name, trader in book.traders.items()}
     for orders in book.orders.in_groups():
         for order in orders:
-            needs[order.trader.name][order.side.gives] += int(need(order))
+            if not order.pays_per_fill():  # such an order can outlast its account
+                needs[order.trader.name][order.side.gives] += int(need(order))
     for request in book.ledger.requests.values():
         needs[request.trader][book.ledger.assets[request.asset].place] += request.amount
     return needs

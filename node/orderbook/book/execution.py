@@ -102,6 +102,8 @@ def _start(book: Book, order: LiveOrder) -> None:
     trigger.has_started, trigger.fired_by = True, 0
     order.status, order.updated = c.STATUS_OPEN, book.now
     order.price = side.limit_within(order.price, pair.stops.centre)
+    if order.pays_per_fill():  # it held nothing, so old rates would be free to keep
+        order.fee_rates = pair.fee_rates
     update_hold(book, order)
     pair.triggered += 1
     book.events.report(order, c.EXECUTION_TRIGGERED)
@@ -122,7 +124,6 @@ def continue_busy_pairs(book: Book) -> None:
     if book.is_halted or book.awaits_resume:
         return
     book.matches_left = min(book.matches_left, c.ORDERS_PER_TICK)
-    book.is_continuing = True
     for pair in list(book.busy.values()):
         if book.matches_left == 0:
             break
@@ -136,4 +137,4 @@ def continue_busy_pairs(book: Book) -> None:
             book.remove(order)
             _continue(book, order)
         start_stops(book, pair)
-    book.is_continuing = False
+    book.count_matches(is_busy=True)

@@ -168,7 +168,8 @@ def _trade(book: Book, taker: LiveOrder, maker: LiveOrder, level: Level, wanted:
     """Execute one fill."""
     cancel_partner(book, maker)
     cancel_partner(book, taker)
-    book.count(taker.trader, 1)
+    if not 0 < maker.display() <= maker.filled():  # the later parts of an iceberg have counted for its maker
+        book.count(taker.trader, 1)
     quantity = min(maker.open, allowed)
     taker.open -= quantity
     maker.open -= quantity
@@ -190,9 +191,13 @@ def _show_next_part(book: Book, iceberg: LiveOrder, taker: LiveOrder, level: Lev
 
     A fill-or-kill order cannot continue in a later entry. When the matches are used up, the part is therefore as large
     as the taker needs beyond the rest of the level, so that the taker meets each order at most three more times.
+    The fill has made room in the level for at least one lot.
     """
-    is_urgent = book.matches_left == 0 and taker.time_in_force == c.FOK
-    book.add(iceberg, taker.open - level.total if is_urgent else 0)
+    part = iceberg.display()
+    if book.matches_left == 0 and taker.time_in_force == c.FOK:
+        part = max(part, taker.open - level.total)
+    room: i64 = c.MAX_LEVEL_TOTAL - level.total
+    book.add(iceberg, min(part, room))
     book.events.continued(iceberg, iceberg.open)
 
 

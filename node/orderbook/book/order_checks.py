@@ -88,12 +88,24 @@ def _check_limit_order(book: Book, order: LiveOrder, price: i64, quantity: i64) 
         return c.PRICE_OUT_OF_BAND
     if not pair.in_collar(price) and order.status != c.STATUS_WAITING:
         return _outside_collar(book, pair)
-    reason = check_least(book, pair, price, quantity)
+    reason = _check_least_of_limit(book, order, price, quantity) if pair.min_quantity or pair.min_value else c.OK
     if reason != c.OK:
         return reason
     if pair.max_value and not order.side.is_bid:  # it trades at the prices of the bids, however low its limit is
         price = max(price, _first_price(order))
     return _check_value(book, pair, pair.value_of(price, quantity))
+
+
+def _check_least_of_limit(book: Book, order: LiveOrder, price: i64, quantity: i64) -> i64:
+    first = _first_price(order)
+    if first and order.status == c.STATUS_WAITING:  # it trades near its trigger, however far beyond that its limit is
+        price = min(price, first) if order.side.is_bid else max(price, first)
+    reason = check_least(book, order.side.pair, price, quantity)
+    if reason == c.OK and order.display():
+        reason = check_least(book, order.side.pair, price, order.display())
+        if reason != c.OK:
+            book.message += ", also in the displayed part"
+    return reason
 
 
 def check_least(book: Book, pair: Pair, price: i64, quantity: i64) -> i64:

@@ -448,6 +448,11 @@ class LiveOrder:
             return 0
         return self.details.funds
 
+    def display(self) -> i64:
+        if self.details is None:
+            return 0
+        return self.details.display
+
     def fee(self) -> i64:
         if self.details is None:
             return 0
@@ -487,12 +492,12 @@ class LiveOrder:
             return 0
         return (quantity - 1) // details.display
 
-    def hide(self, least: i64) -> None:
+    def hide(self, part: i64) -> None:
         """Divide the open quantity of an iceberg into its next displayed part and the hidden part."""
         details = self.details
         if details is not None and details.display:
             unfilled = self.unfilled()
-            self.open = min(unfilled, max(details.display, least))
+            self.open = min(unfilled, part or details.display)
             details.hidden = unfilled - self.open
 
     def limit_price(self) -> i64:

@@ -41,11 +41,11 @@ class Book:
     __slots__ = (
         "arrivals", "awaits_resume", "base", "busy", "commands", "dirty", "duplicate", "duplicate_id", "elapsed",
         "events", "expiries", "fee_account", "finished", "finished_hash", "finished_kept", "has_accounts",
-        "has_run_batch", "index", "is_continuing", "is_halted", "keepers", "ledger", "matches_left", "matches_limit",
+        "has_run_batch", "index", "is_halted", "keepers", "ledger", "matches_left", "matches_limit",
         "max_open_orders", "max_stops", "message", "next_id", "now", "orders", "orders_hash", "overdue", "pairs",
         "pending", "principal", "rate_commands", "rate_window_ms", "rejected", "reserved", "role", "room",
-        "search_steps_left", "session", "sessions", "size", "stale", "table", "timers", "trade_floor", "traders",
-        "traders_hash", "unfinished", "windows",
+        "search_steps_left", "session", "sessions", "size", "stale", "table", "takers", "timers", "trade_floor",
+        "traders", "traders_hash", "unfinished", "windows",
     )  # fmt: skip
 
     def __init__(self) -> None:
@@ -91,7 +91,7 @@ class Book:
         self.index: i64 = -1
         self.base: i64 = 0  # ordinal of the first event of this call within its entry
         self.has_run_batch = False  # in this entry
-        self.is_continuing = False  # the work of busy pairs
+        self.takers: list[Trader] = []  # one for each match since ``count_matches``
         self.principal = self.commands.intern("")
         self.role: i64 = 0
         self.session: Session | None = None
@@ -207,11 +207,11 @@ class Book:
                 order.trader.detailed += 1
         return details
 
-    def add(self, order: LiveOrder, least: i64) -> None:
-        """Add an order to the end of its price level. An iceberg displays ``least`` lots if its parts are smaller."""
+    def add(self, order: LiveOrder, part: i64) -> None:
+        """Add an order to the end of its price level. An iceberg displays ``part`` lots, or if that is 0, as usual."""
         self.arrivals += 1
         order.arrival = self.arrivals
-        order.hide(least)
+        order.hide(part)
         self.link(order, order.side.level_at(order.price))
 
     def add_waiting(self, order: LiveOrder) -> None:
@@ -482,10 +482,19 @@ class Book:
             self._charge(trader, 1)
 
     def use_match(self, trader: Trader) -> None:
-        """Use a match of the batch for a trader's order. Even without a rate limit, it counts in a busy pair."""
+        """Use a match of the batch for a trader's order."""
         self.matches_left -= 1
-        if self.is_continuing and not self._rate_limit(trader):
-            self._charge(trader, 1)
+        self.takers.append(trader)
+
+    def count_matches(self, is_busy: bool) -> None:
+        """End a step of the batch. If it can keep pairs busy, its matches count for traders without a rate limit."""
+        if is_busy:
+            for taker in self.takers:
+                trader = self.traders.get(taker.name, taker)  # an idle one may have been replaced
+                if not self._rate_limit(trader):
+                    self._charge(trader, 1)
+        if self.takers:
+            self.takers = []
 
     def is_over_rate(self, trader: Trader) -> bool:
         if trader.window_end == 0 or (self.role == c.ADMIN and not self._rate_limit(trader)):

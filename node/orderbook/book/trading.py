@@ -73,6 +73,7 @@ def run_batch(
         reason = _run(book, operation, command)
         if reason != c.OK:
             _reject(book, operation, command, reason)
+    book.count_matches(is_busy=book.matches_left == 0)
     return book.end()
 
 

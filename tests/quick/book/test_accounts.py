@@ -16,6 +16,7 @@ from orderbook.book import (
     PlaceOco,
     PlaceOrder,
     RequestWithdrawal,
+    SettleWithdrawal,
     Side,
 )
 from orderbook.book import constants as c
@@ -172,6 +173,18 @@ def test_an_account_that_a_fee_empties_costs_no_memory():
     market.sell(1, 1, at=100)
     market.buy(2, 1, at=100)
     assert market.machine._book.traders["alice"].count_assets() == 0
+
+
+def test_a_stop_that_holds_nothing_can_outlast_its_account_and_pays_the_fees_of_its_start():
+    market = funded()
+    market.buy(1, 10, None, kind="market", trigger_price=10)
+    market.do(RequestWithdrawal("out", 1, "bob", "USDC", 1000), SettleWithdrawal("out"))
+    assert market.machine.query(BrokenLaws()) == []
+    market.do(ChangePair(PAIR, taker_fee=100_000))
+    market.deposit("bob", "USDC", 110)
+    market.sell(2, 11, at=10)
+    market.buy(3, 1, at=10)
+    assert market.find(1).fee == 1
 
 
 def test_an_asset_with_a_small_supply_needs_a_confirmation():

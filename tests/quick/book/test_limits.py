@@ -90,6 +90,13 @@ def test_each_part_of_an_iceberg_counts_when_it_is_placed_or_added() -> None:
     assert [is_limited_at(market, elapsed_ms) for elapsed_ms in (299, 300)] == [True, False]
 
 
+def test_the_later_parts_of_an_iceberg_do_not_count_for_the_taker() -> None:
+    market = limited(3)
+    market.sell(1, 100, at=300, display=1)
+    market.buy(2, 100, at=300)
+    assert [is_limited_at(market, 0) for _ in range(2)] == [False, True]
+
+
 def test_a_rejection_in_a_busy_pair_does_not_count() -> None:
     market = limited(3)
     market.machine._book.matches_limit = 1
@@ -110,6 +117,15 @@ def test_without_a_rate_limit_a_trader_cannot_keep_a_pair_busy() -> None:
     assert not is_limited_at(market.as_trader("alice"), 0, "alice")
     market.as_trader("bob")
     assert [is_limited_at(market, elapsed_ms) for elapsed_ms in (999, 1_000)] == [True, False]
+
+
+def test_without_a_rate_limit_a_batch_counts_if_it_uses_all_its_matches() -> None:
+    market = Market()
+    market.machine._book.matches_limit = 3
+    market.sell(1, 100, at=300, display=1)
+    for quantity, counted in ((2, 0), (4, 3)):
+        market.buy(2, quantity, at=300)
+        assert [market.machine._book.traders[name].window_count for name in ("alice", "bob")] == [0, counted]
 
 
 def test_a_trader_may_have_individual_limits() -> None:

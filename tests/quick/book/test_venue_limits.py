@@ -92,6 +92,21 @@ def test_no_command_makes_an_order_smaller_than_the_pair_allows():
     assert market.do(ChangePair(PAIR, max_value=599)) == ["rejected 0 invalid_limit"]
 
 
+def test_the_least_size_applies_to_the_displayed_part():
+    market = Market(PairSpec(PAIR, min_quantity=5, min_value=600))
+    assert market.buy(1, 50, at=200, display=4) == ["rejected 1 quantity_below_limit"]
+    assert market.events[0].message.endswith("5 lots, also in the displayed part")
+    assert market.buy(1, 50, at=100, display=6) == ["accepted 1 rests 6"]
+    assert market.amend(1, price=99) == ["rejected 1 value_below_limit"]
+
+
+def test_the_least_value_of_a_stop_ignores_a_limit_beyond_its_trigger():
+    market = Market(PairSpec(PAIR, min_value=600))
+    assert market.sell(1, 6, at=1, trigger_price=100) == ["accepted 1 rests 0"]
+    for limit, trigger in ((9999, 599), (599, 9999)):
+        assert market.buy(2, 1, at=limit, trigger_price=trigger) == ["rejected 2 value_below_limit"]
+
+
 def test_a_new_price_needs_a_quantity_within_the_present_limit():
     market = Market()
     market.buy(1, 9, at=100)

@@ -43,17 +43,17 @@ def run_batches(*batches: list[book.Command]) -> Counter[str]:
     return comparison.seen
 
 
-def test_a_full_level_has_room_for_the_next_part_of_an_iceberg() -> None:
+def test_the_next_part_of_an_iceberg_does_not_overfill_its_level() -> None:
     ask = Order(None, PAIR, Side.ASK, 2, MAX_INTEGER, "alice")
-    bid = Order(None, PAIR, Side.BID, 2, 2**52 - 1, "bob", time_in_force=TimeInForce.FOK)
     seen = run_batches(
         [
             DefinePair(PairSpec(PAIR)),
-            PlaceOrder(replace(ask, display=2**52)),
+            PlaceOrder(replace(ask, id=1, display=MAX_INTEGER)),
             PlaceOrder(replace(ask, trigger_price=2)),
         ],
-        [PlaceOrder(ask)] * 1022 + [PlaceOrder(replace(ask, quantity=2**52))] * 2,
-        [PlaceOrder(bid), PlaceOrder(replace(bid, quantity=1))],
+        [book.AmendOrder(1, quantity=1), book.AmendOrder(1, quantity=MAX_INTEGER)],
+        [PlaceOrder(ask)] * 1025,
+        [PlaceOrder(Order(None, PAIR, Side.BID, 2, 1, "bob"))],
     )
     assert seen["rejected level_full"] == seen["cancelled price_limit"] == seen["continued"] == 1
 

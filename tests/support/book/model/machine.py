@@ -40,6 +40,8 @@ class Model:
                 COMMANDS[name](state, **fields)
             except Rejected as rejection:
                 self._reject(name, fields.get("order") or fields.get("spec") or fields, rejection)
+        if not state.matches:
+            state.count_matches()
         return state.events
 
     def tick(self, context: Any) -> list[list[Any]]:
@@ -79,7 +81,7 @@ class Model:
         state.index, state.now, state.elapsed = context.index, context.now_ms, context.elapsed_ms
         state.principal, state.role, state.session = context.principal, ROLES[context.role], context.session
         state.room, state.matches, state.cancels = context.machine_bytes, min(self._matches, 2048), self._cancels
-        state.offset, state.events = -1, []
+        state.offset, state.events, state.takers = -1, [], []
         return state
 
     def _pass_time(self) -> None:

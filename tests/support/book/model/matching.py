@@ -192,7 +192,8 @@ def _fill(state: State, taker: Order, maker: Order) -> None:
     quantity = min(maker.part, taker.wanted_at(price), *_bounds(state, taker, price).values())
     pair.last_trade_id = max(pair.last_trade_id, state.trade_floor) + 1
     pair.last_price, pair.reference_price, pair.command_centre = price, 0, pair.command_centre or price
-    state.count(taker.trader)
+    if not maker.display or maker.filled < maker.display:
+        state.count(taker.trader)
     maker.part -= quantity
     fees = {
         order: _receive(state, order, other, Fill(price, quantity), order is maker)
@@ -215,6 +216,7 @@ def _fill(state: State, taker: Order, maker: Order) -> None:
         arrive(state, maker, "resting")
         if not state.matches and taker.time_in_force == "fok":
             maker.part = max(maker.part, min(maker.open, taker.open - displayed))
+        maker.part = min(maker.part, state.room_in_level(maker))
         _continued(state, maker, maker.part)
     for stop in state.orders_in(pair, "waiting"):
         if stop in state.triggered or stop.is_passed_over:
@@ -251,6 +253,8 @@ def start_stops(state: State, pair: Pair) -> None:
         take_out(state, stop)
         stop.limit, stop.has_started = stop.limit_now(), True
         stop.price = stop.price and stop.limit
+        if not stop.holds:
+            stop.maker_fee, stop.taker_fee = pair.maker_fee, pair.taker_fee
         report(state, stop, "triggered")
         if stop.price and not (pair.in_band(stop.price) and state.level_has_room(stop)):
             end(state, stop, "price_limit")
@@ -262,7 +266,7 @@ def start_stops(state: State, pair: Pair) -> None:
 def continue_busy_pairs(state: State) -> None:
     for pair in [each for each in state.busy if state.can_match(each)]:
         if not state.matches:
-            return
+            break
         state.busy = [each for each in state.busy if each is not pair]
         for order in state.orders_in(pair, "unfinished"):
             if not remove_if_cancelled(state, order):
@@ -270,6 +274,7 @@ def continue_busy_pairs(state: State) -> None:
                 if execute(state, order):
                     _continued(state, order, order.part)
         start_stops(state, pair)
+    state.count_matches()
 
 
 # --- mass cancels -----------------------------------------------------------------------------------------------------

@@ -335,6 +335,7 @@ class State:
         self.index = self.now = self.elapsed = self.room = self.session = self.matches = self.cancels = 0
         self.principal = self.role = ""
         self.offset = -1
+        self.takers: list[str] = []  # of the matches that have not counted
         self.earlier_events = 0  # of the same entry
         self.events: list[list[Any]] = []
 
@@ -382,9 +383,12 @@ class State:
         return None
 
     def level_has_room(self, order: Order) -> bool:
+        return order.open <= self.room_in_level(order)
+
+    def room_in_level(self, order: Order) -> int:
         side = [each for each in self.orders if each.pair is order.pair and each.side == order.side]
         level = [each for each in side if each.price == order.price and each.phase == "resting" and each.id != order.id]
-        return sum(each.part for each in level) + order.open <= 2**63 - 2**53
+        return 2**63 - 1 - sum(each.part for each in level)
 
     def limit_of(self, trader: str, name: str) -> int:
         return self.limits.get(trader, {}).get(name, self.limits[""][name])
@@ -417,8 +421,11 @@ class State:
 
     def use_match(self, trader: str) -> None:
         self.matches -= 1
-        if self.offset < 0:  # before the commands
-            self.count(trader, if_limited=False)
+        self.takers.append(trader)
+
+    def count_matches(self) -> None:
+        while self.takers:
+            self.count(self.takers.pop(), if_limited=False)
 
     def pass_windows(self) -> None:
         for trader, (end, count) in list(self.windows.items()):

@@ -193,7 +193,10 @@ def _check_limits(state: State, order: Order) -> None:
         require(pair.in_band(price), "price_out_of_band")
         require(order.is_stop or pair.in_collar(price), "price_outside_collar")
     first = _first_price(state, order)
+    if price and first and order.is_stop:
+        price = min(price, first) if order.is_bid else max(price, first)
     _check_least(order, price or first)
+    _check_least_part(order, price)
     _check_value(order, first)
     require(order.expires is None or order.expires > state.now, "expiry_passed")
     _check_rate(state, order.trader)
@@ -210,6 +213,11 @@ def _check_least(order: Order, price: int) -> None:
     require(order.funds or order.quantity >= pair.min_quantity, "quantity_below_limit")
     value = order.funds or price * order.quantity * pair.quote_units
     require(not value or value >= pair.min_value, "value_below_limit")
+
+
+def _check_least_part(order: Order, price: int) -> None:
+    if order.display:
+        _check_least(replace(order, quantity=order.display), price)
 
 
 def _check_value(order: Order, first_price: int) -> None:
@@ -354,6 +362,7 @@ def _check_amend(state: State, old: Order, new: Order, only_shrinks: bool) -> No
         require(pair.in_collar(new.price), "price_outside_collar")
     _check_least(new, new.price)
     if not only_shrinks:
+        _check_least_part(new, new.price)
         _check_value(new, _first_price(state, new))
     _check_rate(state, old.trader)
     if not only_shrinks:
