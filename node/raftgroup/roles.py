@@ -6,8 +6,21 @@ from enum import IntEnum
 
 
 class Role(IntEnum):
-    """The numbers are stored in the log: never change or reuse one."""
+    """The roles are not ordered. Their numbers are stored in the log: never change or reuse one.
 
-    OBSERVER = 1  # may only read
-    WRITER = 2  # may also send commands in its own name
+    The group rejects all requests of the roles that only read, and accepts its own administration only from ``ADMIN``.
+    The state machine decides which commands a role may send, and which data is public.
+    """
+
+    OBSERVER = 1  # reads public data
+    WRITER = 2  # sends commands in its own name
     ADMIN = 3
+    AUDITOR = 4  # reads all data
+    SERVICE = 5  # sends the commands that the state machine reserves for a trusted program
+
+    @property
+    def reads_everything(self) -> bool:
+        return self is Role.ADMIN or self is Role.AUDITOR
+
+
+READ_ONLY = frozenset({Role.OBSERVER, Role.AUDITOR})

@@ -47,7 +47,7 @@ _DECISIONS = {c.SETTLE_WITHDRAWAL: c.SETTLED, c.VOID_WITHDRAWAL: c.VOIDED}
 
 
 def administer(book: Book, operation: i64, command: CommandReader) -> i64:
-    if book.role != c.ADMIN:
+    if book.role != c.ADMIN and not (book.role == c.WALLET and c.DEPOSIT <= operation <= c.MOVE):
         return c.NOT_PERMITTED if c.DEFINE_PAIR <= operation <= c.RESUME_AFTER_TAKEOVER else c.MALFORMED
     if operation == c.DEFINE_PAIR:
         return _define_pair(book, command)

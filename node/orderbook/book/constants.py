@@ -98,6 +98,7 @@ RESUME_AFTER_TAKEOVER: Final = 26
 # The values of raftgroup.roles.Role that may send commands
 TRADER: Final = 2
 ADMIN: Final = 3
+WALLET: Final = 5
 
 # Sides
 BID: Final = 1

@@ -1,6 +1,7 @@
 """Filter the events of a command for its sender. An admin sees all events, and a trader only its own.
 
-A trader does not see the name of its counterparty. ``raw_events.public`` filters events for observers.
+A trader does not see the name of its counterparty. A wallet sees the events of its commands. ``raw_events.public``
+filters events for observers.
 
 Packed events are filtered without decoding them. They come from ``event_writer``, so only its formats occur.
 """
@@ -34,6 +35,8 @@ def visible(events: Sequence[RawEvent], start: int, principal: str, role: int) -
     To limit the size of an answer, fills, cancels, expiries and reports after the first ``MOST_NAMED`` events become
     None too, except for the last event of each command. Feeds contain all events.
     """
+    if role == c.WALLET:  # its commands cause only transfers and rejections
+        return [event if event[OFFSET] >= 0 else None for event in list(events)[start:]]
     if type(events) is PackedEvents and events.length - start <= MOST_NAMED:
         whole = events.data
         data = _skip_events(whole, start) if start else whole

@@ -20,8 +20,10 @@ _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 
 class RoleName(StrEnum):
-    TRADER = "trader"
     OBSERVER = "observer"
+    TRADER = "trader"
+    WALLET = "wallet"
+    AUDITOR = "auditor"
     ADMIN = "admin"
 
 

@@ -4,10 +4,11 @@ Tokens are JWTs signed with Ed25519 (``alg`` EdDSA). The public keys are a JWKS 
 
     claim      meaning
     sub        the trader's name, 1 to 256 bytes of UTF-8
-    role       trader, observer or admin
+    role       one of ``ROLES``
     aud        the name of the group
     exp        expiry in seconds since the epoch; required
-    iat, nbf   optional; a token is rejected if they are more than ``LEEWAY_SECONDS`` in the future
+    iat        the time of issue; required, and at most ``LEEWAY_SECONDS`` in the future
+    nbf        optional; at most ``LEEWAY_SECONDS`` in the future
 
 ``kid`` in the header is the thumbprint of the key (RFC 7638), so a key has the same id everywhere. No other algorithm
 is accepted, whatever the header contains. A key with a list ``roles`` in the JWKS may sign only for these roles.
@@ -38,7 +39,13 @@ MAX_SUBJECT_BYTES = 256
 MAX_TOKEN_BYTES = 4096
 MAX_KEYS = 16
 MAX_LIFETIME_SECONDS = 10 * 366 * 86400
-ROLES: Mapping[str, Role] = {"trader": Role.WRITER, "observer": Role.OBSERVER, "admin": Role.ADMIN}
+ROLES: Mapping[str, Role] = {
+    "observer": Role.OBSERVER,
+    "trader": Role.WRITER,
+    "wallet": Role.SERVICE,
+    "auditor": Role.AUDITOR,
+    "admin": Role.ADMIN,
+}
 ROLE_NAMES: Mapping[Role, str] = {role: name for name, role in ROLES.items()}
 
 
@@ -64,12 +71,13 @@ class TokenRefused(Exception):
 
 
 class Claims(NamedTuple):
-    """The claims of a verified token. ``expires`` is in seconds since the epoch, ``key`` the id of the signing key."""
+    """The claims of a verified token. Times are in seconds since the epoch, ``key`` is the id of the signing key."""
 
     subject: str
     role: Role
     expires: float
     key: str
+    issued: float
 
 
 class TrustedKey(NamedTuple):
@@ -140,7 +148,7 @@ class TokenKeys:
 def _checked(claims: Mapping[str, Any], key: str, audience: str, now: float) -> Claims:
     times = {name: claims.get(name) for name in ("exp", "iat", "nbf")}
     for name, value in times.items():
-        if (value is None and name == "exp") or (value is not None and not _is_time(value)):
+        if (value is None and name != "nbf") or (value is not None and not _is_time(value)):
             raise TokenRefused(Refusal.WRONG_CLAIMS, f"{name} must be a number of seconds since the epoch")
     if times["exp"] <= now:  # type: ignore[operator]  # checked above to be a number
         raise TokenRefused(Refusal.EXPIRED, "the token has expired")
@@ -156,7 +164,7 @@ def _checked(claims: Mapping[str, Any], key: str, audience: str, now: float) -> 
     role = claims.get("role")
     if not isinstance(role, str) or role not in ROLES:
         raise TokenRefused(Refusal.WRONG_CLAIMS, f"role must be one of {', '.join(ROLES)}")
-    return Claims(claims["sub"], ROLES[role], float(claims["exp"]), key)
+    return Claims(claims["sub"], ROLES[role], float(claims["exp"]), key, float(claims["iat"]))
 
 
 def _is_time(value: Any) -> bool:
@@ -181,7 +189,7 @@ def subject_problem(subject: Any) -> str:
 def mint(private_key: Ed25519PrivateKey, subject: str, role: str, audience: str, lifetime: float, now: float) -> str:
     """Create a token that is valid for ``lifetime`` seconds from ``now`` (seconds since the epoch).
 
-    ``role`` is trader, observer or admin. ``audience`` is the group's name, which is the network's name by default.
+    ``role`` is a key of ``ROLES``. ``audience`` is the group's name, which is the network's name by default.
     Raises ValueError.
     """
     problem = subject_problem(subject)

@@ -39,7 +39,7 @@ from raftgroup.groups.archive_state import (
 )
 from raftgroup.groups.settings import Settings, changed, restored, shares
 from raftgroup.packing import PackedEvents, concatenated, shown, unpack
-from raftgroup.roles import Role
+from raftgroup.roles import READ_ONLY, Role
 from raftgroup.sessions.envelope import EntryType, Proposal, Request, UnknownFormat, decode_entry
 from raftgroup.sessions.idempotency_keys import MAX_DIGEST_BYTES, MAX_KEY_BYTES, IdempotencyKeys
 from raftgroup.sessions.state import (
@@ -200,7 +200,7 @@ class ReplicatedState:
         context.principal, context.role = proposal.principal, proposal.role
         for request in proposal.requests:
             context.session = request.session
-            if request.type in _FOR_ADMINS and proposal.role != Role.ADMIN:
+            if proposal.role in READ_ONLY or (request.type in _FOR_ADMINS and proposal.role != Role.ADMIN):
                 yield self._result(Outcome.NOT_PERMITTED)
             elif self.archive.demotion is not None and request.type in _FROZEN:
                 yield self._result(Outcome.DEMOTED)
@@ -252,7 +252,7 @@ class ReplicatedState:
 
     def _commands(self, request: Request) -> Result:
         sessions, first, commands, body = self.sessions, request.first, request.commands, request.body
-        session = sessions.find(request.session, self._context.principal, self.elapsed_ms)
+        session = sessions.find(request.session, self._context.principal, self._context.role, self.elapsed_ms)
         if not isinstance(session, Session):
             return self._result(session, request.session)
         known = sessions.find_batch(session, first, commands, body)
@@ -308,7 +308,7 @@ class ReplicatedState:
         return Result(context.index, detail=timeout, opened=id)
 
     def _close_session(self, request: Request) -> Result:
-        session = self.sessions.find(request.session, self._context.principal, self.elapsed_ms)
+        session = self.sessions.find(request.session, self._context.principal, self._context.role, self.elapsed_ms)
         if not isinstance(session, Session):
             return self._result(session, request.session)
         self.sessions.remove(session)
@@ -316,7 +316,7 @@ class ReplicatedState:
         return self._result()
 
     def _keep_alive(self, request: Request) -> Result:
-        session = self.sessions.find(request.session, self._context.principal, self.elapsed_ms)
+        session = self.sessions.find(request.session, self._context.principal, self._context.role, self.elapsed_ms)
         if not isinstance(session, Session):
             return self._result(session, request.session)
         self.sessions.touch(session, request.acked, self.elapsed_ms)

@@ -56,7 +56,7 @@ class Outcome(IntEnum):
     REPEAT_DIFFERS = 2  # another batch was executed with this number
     RESULT_DROPPED = 3  # the batch was executed, but its result is no longer stored
     SESSION_UNKNOWN = 4  # expired, closed, or never opened
-    NOT_OWNER = 5  # the session belongs to another principal
+    NOT_OWNER = 5  # the session belongs to another principal or role
     TOO_MANY_SESSIONS = 6  # detail: the limit
     KEY_REUSED = 7  # the idempotency key was used for another request
     MALFORMED = 8  # the body of the entry doesn't match its type
@@ -271,12 +271,12 @@ class Sessions:
             taken.append(session)
         return taken
 
-    def find(self, id: int, principal: str, now_ms: int) -> Session | Outcome:
+    def find(self, id: int, principal: str, role: int, now_ms: int) -> Session | Outcome:
         """Return a session. An expired one is unknown, even if it wasn't removed yet."""
         session = self.by_id.get(id)
         if session is None or session.active_ms + session.timeout_ms <= now_ms:
             return Outcome.SESSION_UNKNOWN
-        return session if session.principal == principal else Outcome.NOT_OWNER
+        return session if session.principal == principal and session.role == role else Outcome.NOT_OWNER
 
     def find_batch(
         self, session: Session, first: int, commands: int, body: bytes

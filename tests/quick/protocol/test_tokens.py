@@ -23,7 +23,7 @@ from raftgroup.roles import Role
 NOW = 1_800_000_000.0
 KEY, OTHER = (Ed25519PrivateKey.from_private_bytes(bytes([n]) * 32) for n in (1, 2))
 KEYS = TokenKeys.parse(public_jwks([KEY]))
-CLAIMS = {"sub": "alice", "role": "trader", "aud": "g", "exp": NOW + 60}
+CLAIMS = {"sub": "alice", "role": "trader", "aud": "g", "iat": NOW, "exp": NOW + 60}
 
 
 def signed(claims: dict[str, Any], key: Any = KEY, algorithm: str = "EdDSA", **headers: Any) -> str:
@@ -72,6 +72,7 @@ def test_a_token_expires_exactly() -> None:
         ({"exp": True}, Refusal.WRONG_CLAIMS),
         ({"exp": 2**53}, Refusal.WRONG_CLAIMS),
         ({"iat": -1}, Refusal.WRONG_CLAIMS),
+        ({"iat": None}, Refusal.WRONG_CLAIMS),
         ({"exp": NOW}, Refusal.EXPIRED),
         ({"nbf": NOW + 11}, Refusal.NOT_YET_VALID),
         ({"iat": NOW + 11}, Refusal.NOT_YET_VALID),

@@ -61,7 +61,7 @@ def test_a_session_expires_exactly_at_its_extended_deadline():
     sessions = sessions_with(("a", []))
     session = sessions.by_id[1]
     sessions.touch(session, 0, 1)
-    seen = [(sessions.find(1, "a", now), sessions.are_due(now), sessions.take_due(now)) for now in (100, 101)]
+    seen = [(sessions.find(1, "a", 1, now), sessions.are_due(now), sessions.take_due(now)) for now in (100, 101)]
     assert seen == [(session, False, []), (Outcome.SESSION_UNKNOWN, True, [session])]
 
 

@@ -57,7 +57,7 @@ class LossyGroup:
         done(None, None)
 
     def _execute(self, id: int, first: int, commands: int, acked: int, body: bytes) -> tuple[Any, Any]:
-        session = self.sessions.find(id, "admin", 0)
+        session = self.sessions.find(id, "admin", 3, 0)
         if isinstance(session, Outcome):
             return None, RequestRejected(session, id)
         self._index += 1

@@ -108,7 +108,7 @@ async def test_orders_are_accepted_and_roles_are_enforced(tmp_path: Path) -> Non
         assert placed["events"][0]["trader"] == "trader"
         with pytest.raises(ApiRejected, match="this requires the role admin, not trader"):
             await trader.halt()
-        with pytest.raises(ApiRejected, match="this requires the role trader, not observer"):
+        with pytest.raises(ApiRejected, match=r"this requires the role trader.* or admin, not observer"):
             await made.api(http, "observer").place(order)
         anonymous = ApiClient(made.runtime, http, made.group.addresses(), ClientCredentials(ca=made.trust))
         with pytest.raises(ApiRejected, match="requires a token"):

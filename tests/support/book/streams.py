@@ -27,6 +27,7 @@ from support.book.model.state import ASSIGNED_IDS, DAY_MS, FEES, MAX_AMOUNT, MAX
 from support.book.transfers import GUESTS, Transfers
 
 TRADERS = ("alice", "bob", "carol", "dave")
+_ROLE_WEIGHTS = {Role.OBSERVER: 0.5, Role.AUDITOR: 0.5, Role.WRITER: 9, Role.SERVICE: 1, Role.ADMIN: 89}
 PAIRS = ("ETH/USDC", "BTC/ETH")  # one asset is both a base and a quote
 ASSETS = ("ETH", "USDC", "BTC")
 MAGNITUDES = (  # the usual price and the largest quantity
@@ -131,7 +132,7 @@ class Stream:
             self.comparison.close_session()
         else:
             for batch in range(self._pick(1, 1, 1, 2)):
-                context.role = self._random.choices(list(Role), (1, 10, 89))[0]
+                context.role = self._random.choices(list(_ROLE_WEIGHTS), list(_ROLE_WEIGHTS.values()))[0]
                 context.principal = "root" if context.role is Role.ADMIN else self._pick(*TRADERS)
                 self.comparison.batch([self.command() for _ in range(self._pick(1, 2, 4, 8))], joined=batch > 0)
 

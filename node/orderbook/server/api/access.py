@@ -40,14 +40,15 @@ _SAFE_METHODS = ("GET", "HEAD", "OPTIONS")
 class Grant(NamedTuple):
     """An authenticated client. ``name`` is the trader that it acts as.
 
-    ``expires`` is in seconds since the epoch; None means never. ``key`` is the id of the key that signed the token, or
-    empty without a token.
+    ``issued`` and ``expires`` are in seconds since the epoch; None means never. ``key`` is the id of the key that
+    signed the token, or empty without a token.
     """
 
     name: str
     role: Role
     expires: float | None = None
     key: str = ""
+    issued: float = 0
 
 
 class Access(Protocol):
@@ -218,7 +219,7 @@ class TokenAccess:
         claims = self._keys.verify(token, self._audience, self._now())
         if len(self._verified) >= _MAX_CACHED_TOKENS:
             self._verified.clear()
-        grant = self._verified[token] = Grant(claims.subject, claims.role, claims.expires, claims.key)
+        grant = self._verified[token] = Grant(claims.subject, claims.role, claims.expires, claims.key, claims.issued)
         return grant
 
 

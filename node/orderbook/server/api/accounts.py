@@ -93,7 +93,7 @@ class NewMove(f.Document):
 
 
 class WithdrawalsReading(Reading):
-    trader: Annotated[f.Name | None, Field(description="by default all for an admin, else the client itself")] = None
+    trader: Annotated[f.Name | None, Field(description="by default all; a trader gets only its own")] = None
     limit: f.QueryLimit = 1000
     after: f.QuerySequence | None = None
 
@@ -140,7 +140,7 @@ async def move(call: Call[NoParameters, NoParameters, NewMove]) -> Response:
 
 async def list_withdrawals(call: Call[NoParameters, WithdrawalsReading, None]) -> Response:
     wanted = call.query
-    trader = "" if wanted.trader is None and call.principal.role is Role.ADMIN else call.trader(wanted.trader)
+    trader = call.trader(wanted.trader) if call.principal.role is Role.WRITER else wanted.trader or ""
     index, _, ordinal = (wanted.after or "0,0").partition(",")
     found, read_index = await _ask(call, Withdrawals(trader, wanted.limit + 1, (int(index), int(ordinal))))
     rows = [withdrawal_document(each, call.group.safe_index) for each in found[: wanted.limit]]

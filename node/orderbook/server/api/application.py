@@ -25,7 +25,6 @@ from pydantic import BaseModel, TypeAdapter, ValidationError
 
 from orderbook.protocol.fields import NoParameters, Parameters
 from orderbook.protocol.strict import RepeatedKey
-from orderbook.protocol.tokens import ROLE_NAMES
 from orderbook.server.api import openapi
 from orderbook.server.api.access import Access, OpenAccess
 from orderbook.server.api.archive import marked_on_standby
@@ -41,6 +40,7 @@ from orderbook.server.api.errors import ApiError, error_response, invalid, inval
 from orderbook.server.api.feeds import add_stream_routes
 from orderbook.server.api.history_link import HistoryLink
 from orderbook.server.api.order_stream import ORDER_STREAM_STATISTICS, order_stream
+from orderbook.server.api.permissions import require
 from orderbook.server.api.request_turns import RequestTurns
 from orderbook.server.api.routes import ROUTES
 from orderbook.server.api.web_page import add_page_routes
@@ -187,8 +187,7 @@ def _dispatch(route: Route, group: GroupMember, node: NodeParts, body_seconds: f
 
     async def serve(request: web.Request) -> JsonResponse:
         grant = access.grant(request)
-        if grant.role < route.role:
-            raise access.forbidden(f"this requires the role {ROLE_NAMES[route.role]}, not {ROLE_NAMES[grant.role]}")
+        require(route.roles, grant.role, access)
         holder = grant.name + lane
         turns.enter(holder)
         try:

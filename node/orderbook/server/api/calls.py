@@ -124,11 +124,11 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
             raise unknown_pair(name, index)
 
     def trader(self, named: str | None) -> str:
-        """Return the trader that a request refers to. Only admins can name others."""
+        """Return the trader that a request refers to. Only admins and auditors can name others."""
         if named is None or named == self.principal.name:
             return self.principal.name
-        if self.principal.role is not Role.ADMIN:
-            raise ApiError(403, "forbidden", "only admins can access other traders' data", reason="not_owner")
+        if not self.principal.role.reads_everything:
+            raise ApiError(403, "forbidden", "a trader can access only its own data", reason="not_owner")
         return named
 
     # --- executing ----------------------------------------------------------------------------------------------------
@@ -232,6 +232,7 @@ class Route:
     ``responses`` are the models of successful responses by status. ``body_list`` is the type of a list of bodies, if
     the route accepts one. ``executes`` means that the request enters the log, and ``keyed`` that it accepts an
     Idempotency-Key. ``missing`` describes the status 404 if the route can return it. ``errors`` are further statuses.
+    ``roles`` is a set from ``permissions``.
     ``quick_body`` decodes the most frequent valid bodies faster than their model, and returns None for all others.
     """
 
@@ -240,7 +241,7 @@ class Route:
     summary: str
     handler: Callable[[Call[Any, Any, Any]], Awaitable[Response]]
     responses: Mapping[int, type[BaseModel]]
-    role: Role = Role.OBSERVER
+    roles: frozenset[Role]
     path_model: type[Parameters] = NoParameters
     query_model: type[Parameters] = NoParameters
     body: type[BaseModel] | None = None

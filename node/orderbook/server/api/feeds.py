@@ -25,11 +25,11 @@ from orderbook.book.constants import MAX_TRADER
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL, OLDEST, FeedKind, FeedRequest
 from orderbook.server.api.access import Grant
 from orderbook.server.api.errors import RETRY_AFTER
+from orderbook.server.api.permissions import AUDITORS, MARKET_READERS, require
 from orderbook.server.api.websockets import ClientSockets, WebSocketConnection
 from orderbook.server.feeds.publisher import FeedNotFound, Feeds
 from raftgroup.groups.frames import INCARNATION_BYTES
 from raftgroup.network.listener import limit_unsent
-from raftgroup.roles import Role
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.errors import Unavailable
 
@@ -54,8 +54,9 @@ def _route(
         try:
             grant = sockets.grant(request)
             wanted = feed_request(kind, request)
-            if grant.role != Role.ADMIN and wanted.trader not in (None, grant.name):
-                raise sockets.access.forbidden("only admins can access other traders' data")
+            require(MARKET_READERS, grant.role, sockets.access)
+            if wanted.trader not in (None, grant.name):
+                require(AUDITORS, grant.role, sockets.access)
             feeds.check(wanted, grant.role)
         except Unavailable as error:
             return _problem(503, error.reason, f"this node can't serve feeds now ({error.reason}); try another one")

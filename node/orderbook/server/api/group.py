@@ -23,7 +23,6 @@ from raftgroup.groups.administration import GroupStatus, MemberStatus
 from raftgroup.groups.member import Consistency
 from raftgroup.network.admission import NameOwnership
 from raftgroup.raft.types import Member
-from raftgroup.roles import Role
 from raftgroup.sessions.errors import OutcomeUnknown
 
 RECOVERY_SECONDS = 10.0
@@ -77,7 +76,7 @@ async def get_group(call: Call[NoParameters, GroupReading, None]) -> Response:
     book |= {"awaits_resume": query(Limits()).awaits_resume, "horizon_ms": query(References()).horizon_ms}
     names = _names(call.node.names) if call.node.names is not None else {"name_refused": "", "name_conflicts": []}
     document = group_document(status) | book | security | names | archive_fields(call.group, call.node.archiver)
-    if call.principal.role is not Role.ADMIN:  # with two hashes, a client could test guesses about a hidden order
+    if not call.principal.role.reads_everything:  # with two hashes, a client could test guesses about a hidden order
         document["state_hash"] = ""
     return Response(document | {"nodes": call.node.nodes}, headers={INDEX_HEADER: str(status.applied)})
 

@@ -16,6 +16,7 @@ from orderbook.protocol.fields import NoParameters
 from orderbook.protocol.strict import whole_number
 from orderbook.server.api.calls import INDEX_HEADER, Call, Response, Route
 from orderbook.server.api.errors import ApiError, invalid
+from orderbook.server.api.permissions import ACCOUNT_READERS, MARKET_READERS, require
 from raftgroup.roles import Role
 
 Milliseconds = Annotated[int, Field(ge=0, le=f.MAX_MEMBER_ID), BeforeValidator(whole_number)]
@@ -85,7 +86,7 @@ class PastOrdersReading(Paging):
 
 
 class PastTransfersReading(SequencePaging):
-    trader: Annotated[f.QueryTrader | None, Field(description="for admins; by default they get all traders")] = None
+    trader: Annotated[f.QueryTrader | None, Field(description="for admins and auditors; by default all")] = None
     reference: f.Reference | None = None
 
 
@@ -96,12 +97,11 @@ async def get_history(call: Call[NoParameters, StatusReading, None]) -> Response
 async def list_past_fills(call: Call[NoParameters, PastFillsReading, None]) -> Response:
     query, role, trader = call.query, call.principal.role, None
     if query.own == "true" or query.trader is not None or query.order_id is not None:
-        if role is Role.OBSERVER:
-            raise call.node.access.forbidden("this requires the role trader, not observer")
+        require(ACCOUNT_READERS, role, call.node.access)
         trader = call.trader(query.trader)
     else:
         _require_index(call)
-    viewer = {Role.ADMIN: None, Role.WRITER: call.principal.name, Role.OBSERVER: ""}[role]
+    viewer = None if role.reads_everything else call.principal.name if role is Role.WRITER else ""
     return await _ask(call, queries.Fills(query.page(), viewer, query.pair, trader, query.order_id), query.pair)
 
 
@@ -131,7 +131,7 @@ async def list_past_orders(call: Call[NoParameters, PastOrdersReading, None]) ->
 
 async def list_past_transfers(call: Call[NoParameters, PastTransfersReading, None]) -> Response:
     query = call.query
-    trader = query.trader if call.principal.role is Role.ADMIN else call.trader(query.trader)
+    trader = query.trader if call.principal.role.reads_everything else call.trader(query.trader)
     return await _ask(call, queries.Transfers(query.page(), trader, query.reference))
 
 
@@ -150,14 +150,14 @@ async def _ask(call: Call[NoParameters, Any, None], query: queries.Query, pair: 
     node = queries.NodePosition(index, state.now_ms, state.last_event_index)
     min_index = min(index if is_strong else reading.min_index or 0, node.last_event_index)
     client = f"{call.principal.name} {getattr(query, 'trader', None) or ''}"  # without tokens, all have one principal
-    client = client if call.principal.role is Role.ADMIN else call.principal.name
+    client = client if call.principal.role.reads_everything else call.principal.name
     document = await history.ask(queries.Request(query, call.group.identity.incarnation.hex(), node, min_index, client))
     return Response(document, headers={INDEX_HEADER: bytes(document["index"]).decode()})
 
 
 def _require_index(call: Call[NoParameters, Any, None]) -> None:
-    """Reject bounds that no index serves, except for admins. A few scans of all trades would block the history."""
-    if call.principal.role is Role.ADMIN:
+    """Reject bounds that no index serves, except for admins and auditors. A few full scans block the history."""
+    if call.principal.role.reads_everything:
         return
     given = [name for name in _BOUNDED_COLUMNS if getattr(call.query, name) is not None]
     columns = {_BOUNDED_COLUMNS[name] for name in given}
@@ -320,10 +320,12 @@ class PastTransfersResponse(FromHistory):
     more: bool
 
 
-def _route(path: str, summary: str, handler: Any, query: Any, response: Any, role: Role = Role.OBSERVER) -> Route:
+def _route(
+    path: str, summary: str, handler: Any, query: Any, response: Any, roles: frozenset[Role] = MARKET_READERS
+) -> Route:
     missing = "The node has no history, the pair is not defined, or the requested rows are deleted or in a gap."
     return Route(
-        "GET", f"/v1/history{path}", summary, handler, {200: response}, role, query_model=query, missing=missing
+        "GET", f"/v1/history{path}", summary, handler, {200: response}, roles, query_model=query, missing=missing
     )
 
 
@@ -336,7 +338,12 @@ HISTORY_ROUTES = (
         "/statistics", "Get the figures of the last 24 hours", get_statistics, StatisticsReading, StatisticsResponse
     ),
     _route(
-        "/orders", "List all orders of a trader", list_past_orders, PastOrdersReading, PastOrdersResponse, Role.WRITER
+        "/orders",
+        "List all orders of a trader",
+        list_past_orders,
+        PastOrdersReading,
+        PastOrdersResponse,
+        ACCOUNT_READERS,
     ),
     _route(
         "/transfers",
@@ -344,6 +351,6 @@ HISTORY_ROUTES = (
         list_past_transfers,
         PastTransfersReading,
         PastTransfersResponse,
-        Role.WRITER,
+        ACCOUNT_READERS,
     ),
 )

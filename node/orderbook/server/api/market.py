@@ -60,7 +60,7 @@ async def list_pairs(call: Call[NoParameters, Reading, None]) -> Response:
 def _fill(event: RawEvent, sequence: tuple[int, int], principal: Grant) -> dict[str, Any]:
     """Return a fill as a document, without the trader names that the principal may not see."""
     seen: RawEvent | None = event
-    if principal.role != Role.ADMIN:
+    if not principal.role.reads_everything:
         own = private(event, principal.name) if principal.role == Role.WRITER else None
         seen = own or public(event)
     assert seen is not None  # fills are public

@@ -13,9 +13,9 @@ from orderbook.installation import program_version
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL
 from orderbook.protocol.fields import Parameters
 from orderbook.protocol.responses import ErrorResponse, StreamErrorResponse
-from orderbook.protocol.tokens import ROLE_NAMES
 from orderbook.server.api import feed_messages, order_stream_json
 from orderbook.server.api.calls import INDEX_HEADER, REPLAYED_HEADER, Route
+from orderbook.server.api.permissions import either
 
 Document = dict[str, Any]
 
@@ -61,7 +61,7 @@ _FEED_QUERY = {
     ),
     "incarnation": ("^[0-9a-f]{32}$", "the incarnation of the group to which the sequence belongs"),
     "pair": ("^[^/]+/[^/]+$", "by default all pairs"),
-    "trader": ("^.{1,256}$", "for admins: send what this trader would get"),
+    "trader": ("^.{1,256}$", "for admins and auditors: send what this trader would get"),
 }
 _STREAM_QUERY: Mapping[str, Mapping[str, tuple[str, str]]] = {"/v1/streams/orders": {}}
 _MESSAGES: Mapping[str, Mapping[str, Any]] = {  # clients of a feed send no messages
@@ -103,7 +103,7 @@ def _operation(route: Route) -> Document:
     operation: Document = {
         "operationId": route.handler.__name__,
         "summary": route.summary,
-        "description": f"Requires at least the role `{ROLE_NAMES[route.role]}`.",
+        "description": f"Requires the role {either(route.roles)}.",
         "parameters": parameters,
         "responses": {str(status): _response(route, status) for status in route.statuses},
     }

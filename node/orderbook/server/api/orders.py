@@ -43,7 +43,6 @@ from orderbook.server.api.calls import (
     rejection_of,
 )
 from orderbook.server.api.errors import ApiError
-from raftgroup.roles import Role
 
 MAX_ORDERS = 4096
 _ORDERS_A_TURN = 1000
@@ -258,7 +257,6 @@ async def cancel_all(call: Call[NoParameters, CancelAllOf, None]) -> Response:
 
 async def list_orders(call: Call[NoParameters, OrdersReading, None]) -> Response:
     query = call.query
-    _require_trader(call)
     after = None
     if query.after is not None:
         id, arrival = (min(int(number), MAX_INTEGER) for number in query.after.split(","))  # ids end there
@@ -277,8 +275,7 @@ async def list_finished_orders(call: Call[NoParameters, FinishedReading, None]) 
 
 
 async def get_order(call: Call[OrderPath, TraderReading, None]) -> Response:
-    _require_trader(call)
-    of_any_trader = call.principal.role is Role.ADMIN and call.query.trader is None
+    of_any_trader = call.principal.role.reads_everything and call.query.trader is None
     return await _find(call, call.path.id, "" if of_any_trader else call.trader(call.query.trader))
 
 
@@ -350,11 +347,6 @@ def _result(outcomes: Outcomes, number: int) -> dict[str, Any]:
 def _order_id(outcomes: Outcomes, number: int) -> int:
     accepted = outcomes.find(EventKind.ACCEPTED, number)
     return 0 if accepted is None else accepted[2]
-
-
-def _require_trader(call: Call[Any, Any, Any]) -> None:
-    if call.principal.role is Role.OBSERVER:
-        raise ApiError(403, "forbidden", "this requires the role trader, not observer", reason="not_permitted")
 
 
 async def _orders(call: Call[Any, Any, Any], orders: list[OrderState[int]]) -> list[dict[str, Any]]:

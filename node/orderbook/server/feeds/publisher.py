@@ -148,10 +148,10 @@ class Feeds:
             raise Unavailable(replica.phase.value)
         if request.needs_current_state and not self._group.is_online:
             raise Unavailable("not_online")
-        if not self.is_book and (request.kind is not FeedKind.EVENTS or role != Role.ADMIN):
+        if not self.is_book and (request.kind is not FeedKind.EVENTS or not role.reads_everything):
             raise FeedNotFound(
                 "not_offered",
-                f"the state machine {self._group.machine.signature!r} has only the feed of events, for admins only",
+                f"the state machine {self._group.machine.signature!r} has only events, for admins and auditors",
             )
         if request.pair is not None and self.is_book and request.pair not in self._pairs():
             raise FeedNotFound("unknown_pair", f"this group has no pair {request.pair}")
@@ -165,7 +165,7 @@ class Feeds:
         self.check(request, connection.role)
         self._follow_state()
         key = ViewKey(request.kind, request.pair, connection.principal, connection.role, request.text)
-        if request.trader is not None and connection.role == Role.ADMIN and self.is_book:
+        if request.trader is not None and connection.role.reads_everything and self.is_book:
             key = key._replace(principal=request.trader, role=Role.WRITER)
         position = (self.recent.last + 1, 0)
         if request.oldest and request.kind is not FeedKind.BOOK:

@@ -1,7 +1,7 @@
 """What a subscriber may see of the log, and the frames that contain it.
 
 ======  ================  ===========================================  ==========================
-feed    admin             trader                                       observer
+feed    admin, auditor    trader                                       observer
 ======  ================  ===========================================  ==========================
 FILLS   all, with names   all; of the names only the trader's own      all, without names
 EVENTS  all               its own, and those for everyone              public ones, without names
@@ -10,8 +10,8 @@ BOOK    all               all                                          all
 
 An observer's feed of events numbers only the public events of an entry, because gaps would show where private ones are.
 
-A state machine other than the order book has only EVENTS, and only for admins, because no rule says which events are
-public.
+A state machine other than the order book has only EVENTS, and only for admins and auditors, because no rule says which
+events are public.
 """
 
 from __future__ import annotations
@@ -152,7 +152,7 @@ class Excerpt:
         kind, pair, principal, role, _ = view
         if kind is FeedKind.FILLS:
             rows = [row for row in rows if row[1][0] == FILL]
-            if role != Role.ADMIN:
+            if not role.reads_everything:
                 rows = _filtered(rows, lambda fill: (private(fill, principal) if principal else None) or public(fill))
         elif role == Role.WRITER:
             rows = _filtered(rows, lambda event: private(event, principal))

@@ -28,7 +28,7 @@ from orderbook.protocol.order_frames import (
 from orderbook.server.connection import ClientConnection
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.state import ReplicatedState
-from raftgroup.roles import Role
+from raftgroup.roles import READ_ONLY
 from raftgroup.sessions.envelope import EntryType, Request
 from raftgroup.sessions.errors import GroupError, Unavailable
 from raftgroup.sessions.state import Outcome, Result
@@ -36,7 +36,7 @@ from raftgroup.sessions.state import Outcome, Result
 JOINED_REPLY_BYTES = 32 << 10  # replies of this size are sent without waiting for more
 
 # These run for each batch. A lookup in an enum takes longer than one in the module.
-_COMMANDS, _OK, _OBSERVER = EntryType.COMMANDS, Outcome.OK, Role.OBSERVER
+_COMMANDS, _OK = EntryType.COMMANDS, Outcome.OK
 
 
 class OrderStreamStatistics:
@@ -71,7 +71,7 @@ class OrderEntry:
             return
         self._statistics.requests += 1
         self._unanswered += 1
-        if connection.role is _OBSERVER:
+        if connection.role in READ_ONLY:
             self.reply(pack(ReplyKind.REJECTED, frame.request, Outcome.NOT_PERMITTED, 0))
         elif replica is None:
             self.reply(pack(ReplyKind.UNAVAILABLE, frame.request, "not_online"))

@@ -181,7 +181,7 @@ class Page {
     this.members.draw(this.admitted ? this.group.seen.members : [], this.group.leaders);
     const { name, role } = this.who;
     const obstacle = [
-      [role === "observer", "To trade, use the token of a trader."],
+      [role !== "trader" && role !== "admin", "To trade, use the token of a trader."],
       [market === NO_MARKET, "No pair is selected."],
       [this.group.seen?.awaitsResume, "Trading waits for an administrator."],
       [pairs.halted, "Trading is halted."],

@@ -14,7 +14,7 @@ from typing import Any
 from support.book.model import administration, matching, trading, transfers
 from support.book.model.state import Rejected, State, require, within
 
-ROLES = {1: "observer", 2: "trader", 3: "admin"}
+ROLES = {1: "observer", 2: "trader", 3: "admin", 4: "auditor", 5: "wallet"}
 COMMANDS: dict[str, Any] = trading.COMMANDS | administration.COMMANDS | transfers.COMMANDS
 
 
@@ -36,7 +36,8 @@ class Model:
             state.busy = list(filter(state.is_busy, state.busy))
             try:
                 require(name in COMMANDS, "malformed")
-                require(name in trading.COMMANDS or state.role == "admin", "not_permitted")
+                is_wallet = state.role == "wallet" and name in transfers.COMMANDS
+                require(name in trading.COMMANDS or state.role == "admin" or is_wallet, "not_permitted")
                 COMMANDS[name](state, **fields)
             except Rejected as rejection:
                 self._reject(name, fields.get("order") or fields.get("spec") or fields, rejection)

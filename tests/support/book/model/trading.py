@@ -104,7 +104,7 @@ def _accept(state: State, order: Order) -> None:
 
 
 def _owner(state: State, trader: str) -> str:
-    require(state.role != "observer", "not_permitted")
+    require(state.role in ("trader", "admin"), "not_permitted")
     require(len(trader) <= 256, "invalid_trader")
     require(state.role == "admin" or trader in ("", state.principal), "not_owner")
     return trader or state.principal
