@@ -760,8 +760,8 @@ spec:
                 type: object
                 properties:
                   keysSecret:
-                    description: Name of a Secret with the API keys in keys.toml. It must have the label orderbook.dev/mountable=true.
-                      Changes of its content need no restart.
+                    description: Name of a Secret with the API keys in keys.jsonl and the label orderbook.dev/mountable=true.
+                      The command kubectl orderbook api-keys add creates it. Changes of its content need no restart.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:

@@ -71,7 +71,7 @@ spec:
     resources: {requests: {cpu: 100m, memory: 256Mi}}   # default
 
   gateway:                        # default: none; requires history and accounts: spot
-    keysSecret: api-keys          # Secret with keys.toml; it needs the same label
+    keysSecret: api-keys          # Secret with keys.jsonl; it needs the same label
     tlsSecret: api-example-com    # default: a certificate of the group's CA; it needs the same label
     replicas: 2                   # default
     requestWeight: 6000           # default; in a minute, on each pod

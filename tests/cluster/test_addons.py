@@ -25,7 +25,7 @@ pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900
 
 SPEC = yaml.safe_load((ROOT / "k8s" / "orderbook-exchange.yaml").read_text())["spec"]
 KEY, SECRET = "the-api-key-of-alice", "the-api-secret-of-alice"
-KEYS = f'[[keys]]\nkey = "{KEY}"\nsecret = "{SECRET}"\ntrader = "alice"\nrights = ["read", "trade"]\n'
+KEYS = json.dumps({"key": KEY, "secret": SECRET, "trader": "alice", "rights": ["read", "trade"]})
 SIGNED_REQUEST = """
 import hmac, os, ssl, sys, time, urllib.error, urllib.request
 method, url, query, key, secret = sys.argv[1:]

@@ -51,7 +51,7 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
         ("soak", ("load-test",)),
         ("bench", ("bench",)),
     ),
-    "Access": (("tokens", ("token", "keys")), ("gateway", ("gateway",))),
+    "Access": (("tokens", ("token", "keys")), ("gateway", ("gateway",)), ("api_keys", ("api-keys",))),
 }
 _CLIENTS = (
     "replay.command",

@@ -31,7 +31,7 @@ from raftgroup.asyncio_runtime import AsyncioRuntime
 
 
 def spot_api(
-    keys: Annotated[Path, typer.Option(envvar="ORDERBOOK_GATEWAY_KEYS", help="API keys of the traders (TOML).")],
+    keys: Annotated[Path, typer.Option(envvar="ORDERBOOK_GATEWAY_KEYS", help="The file of orderbook api-keys.")],
     signing_key: Annotated[
         Path | None,
         typer.Option(envvar="ORDERBOOK_GATEWAY_SIGNING_KEY", help="Private key (PEM) that signs the traders' tokens."),
@@ -65,7 +65,7 @@ def spot_api(
 
     Exit codes: 0 stopped, 1 a port is taken or the group is unsuitable, 2 invalid arguments or files.
 
-    Example: orderbook gateway spot-api --keys keys.toml --signing-key signing.pem
+    Example: orderbook gateway spot-api --keys keys.jsonl --signing-key signing.pem
     """
     if (tls_cert is None) != (tls_key is None):
         raise typer.BadParameter("--tls-cert and --tls-key must be set together")
@@ -114,5 +114,5 @@ async def _run(settings: Settings) -> None:
 
 
 gateway = Subcommands(
-    "Offer a group to existing trading programs.\n\nExample: orderbook gateway spot-api --keys keys.toml", [spot_api]
+    "Offer a group to existing trading programs.\n\nExample: orderbook gateway spot-api --keys keys.jsonl", [spot_api]
 )

@@ -3,22 +3,23 @@
 from __future__ import annotations
 
 import asyncio
-import secrets
 from contextlib import suppress
 from decimal import Decimal
 from pathlib import Path
 
 import aiohttp
+import msgspec
 import typer
 
 from orderbook.addons.binance.keys import Keys
 from orderbook.book import Assets
 from orderbook.book.constants import MAX_AMOUNT
+from orderbook.cli.api_keys import export_line, new_key
 from orderbook.client.async_client import AsyncClient
 from orderbook.server.local_group import START_SECONDS, LocalGroup, NodeDied, last_lines
 from orderbook.server.local_tls import CERTIFICATE_FILE, KEY_FILE, write_private
 
-KEYS_FILE = "keys.toml"
+KEYS_FILE = "keys.jsonl"
 TRADER = "admin"  # the web page and the commands act under this name too, so they show the program's orders
 FUNDS = 1_000_000  # of each asset
 _POLL_SECONDS = 0.1
@@ -28,8 +29,7 @@ async def start_gateway(group: LocalGroup, directory: Path, port: int) -> None:
     """Start the gateway, and print its address and the key. Raises NodeDied and GroupError."""
     file, port = directory / KEYS_FILE, port or group.reserve_port()
     if not file.exists():
-        key = f'key = "{secrets.token_hex(16)}"\nsecret = "{secrets.token_hex(32)}"'
-        write_private(file, f'[[keys]]\n{key}\ntrader = "{TRADER}"\nrights = ["read", "trade"]\n')
+        write_private(file, msgspec.json.encode(new_key(TRADER)).decode() + "\n")
     probe_port = group.reserve_port()
     options = [f"--keys={file}", f"--port={port}", f"--probe-port={probe_port}"]
     if group.ca is not None:
@@ -45,9 +45,9 @@ async def start_gateway(group: LocalGroup, directory: Path, port: int) -> None:
     typer.echo(f"gateway: {group.url(port)}, probes http://127.0.0.1:{probe_port}, keys in {file}")
     if group.ca is not None:
         typer.echo(f"trading programs must trust the CA in {group.ca}")
-    for found in Keys.parse(file.read_text()):
+    for found in Keys(file.read_bytes()):
         if found.trader == TRADER and found.secret:
-            typer.echo(f"export API_KEY={found.key} API_SECRET={found.secret}")
+            typer.echo(export_line(found))
 
 
 async def _is_ready(http: aiohttp.ClientSession, probe_port: int) -> bool:

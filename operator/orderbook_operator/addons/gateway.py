@@ -29,7 +29,9 @@ def workload(group: OrderBookGroup, gateway: Gateway) -> Workload:
     """Describe the gateway. It may be public, so it does not get the destinations of ``networkPolicy.egressTo``."""
     own = names.addon_secret(group.name)
     variables = {**connection(group), "GATEWAY_KEYS": f"{SECRETS}/keys/{names.API_KEYS}"}
-    secrets = {"keys": secret_volume(gateway.keys_secret, names.API_KEYS), **trust_volume(group)}
+    # Unless the volume is optional, the kubelet keeps the last keys after the Secret or its entry is deleted.
+    keys = {**secret_volume(gateway.keys_secret, names.API_KEYS), "optional": True}
+    secrets = {"keys": keys, **trust_volume(group)}
     if group.spec.auth.mode == "tokens":
         secrets["signing"] = secret_volume(own, names.GATEWAY_SIGNING_KEY)
         variables["GATEWAY_SIGNING_KEY"] = f"{SECRETS}/signing/{names.GATEWAY_SIGNING_KEY}"

@@ -20,8 +20,8 @@ class Gateway(Model):
     """The gateway for programs that use the spot API of Binance."""
 
     keys_secret: ObjectName
-    """Name of a Secret with the API keys in keys.toml. It must have the label orderbook.dev/mountable=true. Changes of
-    its content need no restart."""
+    """Name of a Secret with the API keys in keys.jsonl and the label orderbook.dev/mountable=true. The command kubectl
+    orderbook api-keys add creates it. Changes of its content need no restart."""
 
     tls_secret: ObjectName | None = None
     """Name of a Secret of type kubernetes.io/tls with the label orderbook.dev/mountable=true. By default the group's CA

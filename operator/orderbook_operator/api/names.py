@@ -84,7 +84,7 @@ GATEWAY_SIGNING_KEY = "gateway.key"
 HISTORY_TOKEN = "history.token"
 
 # Keys of the user's Secrets for the add-ons.
-API_KEYS = "keys.toml"
+API_KEYS = "keys.jsonl"
 DATABASE_URL = "uri"
 
 CLUSTER_DOMAIN = "cluster.local"

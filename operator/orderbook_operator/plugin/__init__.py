@@ -39,7 +39,7 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
     ),
     "Market data": (("client_commands", ("book", "fills", "pairs", "watch")),),
     "Administer a group": (("client_commands", ("admin",)),),
-    "Access": (("token", ("token",)), ("connect", ("connect",))),
+    "Access": (("token", ("token",)), ("connect", ("connect",)), ("api_keys", ("api-keys",))),
     "Test the operator": (("smoke_test", ("smoke-test",)),),
 }
 

@@ -78,12 +78,19 @@ def for_group(command: Callable[..., Any], role: str, example: str) -> Callable[
             use_credentials(endpoints.credentials)
             command(node=",".join(endpoints.addresses), **values)
 
+    return with_group(called, command, "node", _OPTIONS, example)
+
+
+def with_group(
+    called: Callable[..., None], command: Callable[..., Any], replaced: str, options: dict[str, Any], example: str
+) -> Callable[..., None]:
+    """Give ``called`` the help and the parameters of ``command``, with a group and ``options`` for ``replaced``."""
     own = inspect.signature(command, eval_str=True).parameters
     kind = inspect.Parameter.KEYWORD_ONLY
     parameters = [
         inspect.Parameter("group", kind, annotation=GroupName),
-        *(parameter.replace(kind=kind) for name, parameter in own.items() if name != "node"),
-        *(inspect.Parameter(name, kind, default=None, annotation=annotation) for name, annotation in _OPTIONS.items()),
+        *(parameter.replace(kind=kind) for name, parameter in own.items() if name != replaced),
+        *(inspect.Parameter(name, kind, default=None, annotation=annotation) for name, annotation in options.items()),
     ]
     what = inspect.getdoc(command) or ""
     called.__name__ = command.__name__

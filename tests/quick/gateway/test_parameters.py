@@ -48,7 +48,7 @@ class Api:
         self.venue.client.return_value = AsyncMock(execute=self.execute, query=AsyncMock(return_value=[Mock(id=1)]))
         market = Mock(live_books=AsyncMock(return_value=Mock(best=lambda _symbol: "0000")))
         self.dispatcher = Dispatcher(self.venue, market, 1000, 100, CollectorRegistry())
-        self.dispatcher.keys = Keys.parse(key_entry("alice"))
+        self.dispatcher.keys = Keys(key_entry("alice"))
         self.http = TestClient(TestServer(rest.application(self.dispatcher)))
 
     def use_book(self) -> Market:

@@ -160,19 +160,24 @@ def test_pairs_with_the_same_symbol_are_not_offered() -> None:
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        (key_entry("alice") * 2, r"keys\[1\] repeats"),
-        (key_entry("alice", rights="admin"), r"keys\[0\].rights"),
+        (key_entry("alice") * 2, "another line has the same key"),
+        (key_entry("alice", rights="admin"), "rights"),
         (key_entry("", "name"), "trader must"),
-        (key_entry("alice").replace("secret =", "public_key ="), "Ed25519"),
-        (key_entry("alice").replace("secret =", "#"), "either secret or public_key"),
-        (key_entry("alice").replace("rights", "right"), "unknown field"),
-        (key_entry("alice")[:-2], "Unterminated"),
+        (key_entry("alice", secret=None, public_key=SECRET), "Ed25519"),
+        (key_entry("alice", secret=None), "either secret or public_key"),
+        (key_entry("alice", right="read"), "unknown field"),
+        (key_entry("alice", expires="2030-01-01T00:00:00"), "timezone"),
+        (key_entry("alice", addresses=[]), "must not be empty"),
+        (key_entry("alice", addresses=["10.0.0.1/8"]), "host bits"),
+        (key_entry("alice")[:-3] + b"\n", "truncated"),
+        (key_entry("alice").replace(b"alice", b"\xff"), "utf-8"),
     ],
 )
-def test_an_invalid_key_file_is_rejected_without_showing_secrets(text: str, problem: str) -> None:
-    with pytest.raises(ValueError, match=problem) as raised:
-        Keys.parse(text)
-    assert SECRET not in str(raised.value)
+def test_an_invalid_line_costs_only_its_own_key_and_shows_no_secret(text: bytes, problem: str) -> None:
+    keys = Keys(key_entry("bob") + b"\n# a comment\n" + text + key_entry("carol"))
+    assert [key.trader for key in keys] == ["bob", "carol"]
+    assert keys.problems[0].startswith("line 4: ") and problem.lower() in keys.problems[0].lower()
+    assert SECRET not in str(keys.problems)
 
 
 @pytest.mark.parametrize(

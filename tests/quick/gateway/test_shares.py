@@ -19,7 +19,7 @@ from orderbook.addons.binance.endpoints import Dispatcher, Endpoint, Request
 from orderbook.addons.binance.errors import Code, SpotError
 from orderbook.addons.binance.keys import Keys
 from orderbook.addons.binance.parameters import Parameters
-from orderbook.addons.binance.rate_limits import client_network
+from orderbook.addons.binance.rate_limits import client_address
 from orderbook.addons.binance.sockets import MAX_QUEUED_BYTES, ClientSocket, Totals
 from orderbook.addons.binance.stream_sockets import StreamConnection
 from orderbook.addons.binance.streams import Streams
@@ -47,7 +47,7 @@ class Api:
         self.turn = AsyncMock()
         venue = Mock(runtime=Mock(wall_ms=lambda: 0, monotonic=lambda: 0), strangers=Mock(turn=self.turn))
         self.dispatcher = Dispatcher(venue, Mock(), WEIGHT, 100, CollectorRegistry())
-        self.dispatcher.keys = Keys.parse(key_entry("alice") + key_entry("alice", "reader", "read"))
+        self.dispatcher.keys = Keys(key_entry("alice") + key_entry("alice", "reader", "read"))
 
     async def statuses(self, endpoint: Endpoint, key: str = "", times: int = 1, payload: str = "") -> list[int]:
         found = []
@@ -77,6 +77,21 @@ async def test_strangers_at_the_same_address_leave_the_weight_of_requests_with_a
     api = Api()
     assert (await api.statuses(PUBLIC, times=WEIGHT + 1))[-1] == 429
     assert [await api.statuses(endpoint, "alice") for endpoint in (PUBLIC, LISTEN, READ)] == [[200]] * 3
+
+
+@pytest.mark.parametrize(
+    ("terms", "status"),
+    [
+        ({"addresses": ["2001:db8::/32", "10.0.0.0/31"], "expires": "1970-01-01T00:00:00.001Z"}, 200),
+        ({"addresses": ["::/0", "10.0.0.2"]}, 401),
+        ({"expires": "1970-01-01T01:00:00+01:00"}, 401),
+    ],
+)
+async def test_a_key_works_only_from_its_addresses_and_until_it_expires(terms: dict[str, object], status: int) -> None:
+    api, public = Api(), PUBLIC._replace(handler=AsyncMock())
+    api.dispatcher.keys = Keys(key_entry("alice", **terms))
+    assert [await api.statuses(one, "alice") for one in (READ, LISTEN, public)] == [[status], [status], [200]]
+    assert public.handler.await_args.args[0].reader.trader == ("alice" if status == 200 else None)
 
 
 async def test_only_a_signed_request_within_its_limit_needs_no_turn() -> None:
@@ -146,7 +161,7 @@ def test_behind_a_proxy_an_address_evicts_only_its_own_sockets_without_a_key() -
 )
 def test_only_a_configured_proxy_can_name_the_client(peer: str, header: str, client: str) -> None:
     request = make_mocked_request("GET", "/", {"X-Forwarded-For": header}).clone(remote=peer)
-    assert client_network(request, [ip_network("10.0.0.0/8")]) == client
+    assert client_address(request, [ip_network("10.0.0.0/8")]) == client
 
 
 @pytest.fixture

@@ -33,7 +33,7 @@ from orderbook.addons.binance.websocket_api import ApiConnection
 from orderbook.book import EventKind, Side
 from orderbook.protocol.market_data import Depth, LoggedEvent, ResumeToken
 from raftgroup.sessions.errors import Unavailable
-from support.gateway.spot_client import SECRET, key_entry
+from support.gateway.spot_client import key_entry
 from support.gateway.symbols import PAIR, SYMBOL, SYMBOLS
 
 
@@ -111,13 +111,13 @@ def test_slow_readers_without_a_key_share_a_limit() -> None:
 
 
 async def test_a_key_that_is_removed_during_an_earlier_subscription_gets_no_stream() -> None:
-    dispatcher = Mock(keys=Keys.parse(key_entry("alice") + key_entry("bob")))
+    dispatcher = Mock(keys=Keys(key_entry("alice") + key_entry("bob")), usable=lambda key, _request: key)
     request = Mock(
         path="/stream", query={"streams": "/".join(key.listen_key for key in dispatcher.keys)}, match_info={}
     )
 
     async def remove_bob(*_arguments: Any) -> None:
-        dispatcher.keys = Keys.parse(key_entry("alice"))
+        dispatcher.keys = Keys(key_entry("alice"))
 
     connection = StreamConnection(AsyncMock(request=request), Mock(), dispatcher, Streams(), Mock(subscribe=remove_bob))
     with pytest.raises(SpotError, match="unknown listen key"):
@@ -133,10 +133,10 @@ async def test_the_streams_of_xchange_for_a_whole_pair_are_accepted() -> None:
 
 def test_a_new_secret_revokes_the_listen_key() -> None:
     entry = key_entry("alice")
-    (old,) = Keys.parse(entry)
-    assert Keys.parse(entry).with_listen_key(old.listen_key) == old
+    (old,) = Keys(entry)
+    assert Keys(entry).with_listen_key(old.listen_key) == old
     with pytest.raises(SpotError, match="unknown listen key"):
-        Keys.parse(entry.replace(SECRET, "another secret of alice")).with_listen_key(old.listen_key)
+        Keys(key_entry("alice", secret="another secret of alice")).with_listen_key(old.listen_key)
 
 
 async def test_invalid_messages_count_towards_the_rate_limit() -> None:

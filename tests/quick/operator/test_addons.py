@@ -138,7 +138,7 @@ def test_the_gateway_gets_its_proxies() -> None:
 def test_the_gateway_mounts_no_key_of_the_members_or_the_history() -> None:
     volumes = addons.deployment(resources.group(EXCHANGE), "gateway", "image")["spec"]["template"]["spec"]["volumes"]
     assert {f"{one['secret']['secretName']}/{item['key']}" for one in volumes for item in one["secret"]["items"]} == {
-        "api-keys/keys.toml",
+        "api-keys/keys.jsonl",
         "eth-credentials/ca.crt",
         "eth-addons/gateway.key",
         "eth-addons/tls.crt",

@@ -32,7 +32,8 @@ ADMIN = (
     "check-archive",
     "abandon-archive",
 )
-LEAVES = [*(name for name in COMMANDS if name != "admin"), *(f"admin {name}" for name in ADMIN)]
+LEAVES = [*(name for name in COMMANDS if name not in ("admin", "api-keys")), *(f"admin {name}" for name in ADMIN)]
+LEAVES += [f"api-keys {name}" for name in ("add", "list", "revoke", "check")]
 
 
 @pytest.fixture
@@ -46,7 +47,7 @@ def test_all_commands_exist() -> None:
     assert set(COMMANDS) == {
         *("oco", "cancel-after", "balances", "deposit", "withdraw", "withdrawals", "move", "transfer", "assets"),
         *("status", "top", "place", "cancel", "amend", "orders", "book", "fills", "pairs", "watch", "admin"),
-        *("token", "connect", "archive", "diagnose", "smoke-test"),
+        *("token", "connect", "api-keys", "archive", "diagnose", "smoke-test"),
     }
 
 

@@ -5,11 +5,13 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Iterable
 from pathlib import Path
 from unittest.mock import Mock
 
+from orderbook.addons.binance.service import Gateway, Settings
 from orderbook.addons.history.follower import Follower
 from orderbook.addons.history.process import HistoryMetrics
 from orderbook.server.metrics.exposition import FAMILIES
@@ -22,6 +24,7 @@ from support.observability.scraped_group import scraped_group
 
 QUIET: dict[str, str] = {
     "OrderBookDiskFilling": "needs an hour of data",
+    "OrderBookGateway": "the group has no gateway",
     "OrderBookHistory": "the group has no history",
     "OrderBookNameConflict": "no name has two processes",
     "OrderBookOperatorAbsent": "an operator is running",
@@ -47,7 +50,10 @@ def _all() -> list[Query]:
 def test_each_query_names_metrics_that_are_exported() -> None:
     runtime = Mock(monotonic=lambda: 0)
     of_history = HistoryMetrics(runtime, Follower(runtime, Mock(), Mock())).collect()
-    known = {sample.name for family in of_history for sample in family.samples}.union(*_exported().values())
+    of_gateway = Gateway(runtime, Mock(), Settings([], Path(os.devnull)))._registry.collect()
+    known = {sample.name for family in (*of_history, *of_gateway) for sample in family.samples}.union(
+        *_exported().values()
+    )
     assert {query.where: queries.metrics(query) - known for query in _all() if queries.metrics(query) - known} == {}
 
 

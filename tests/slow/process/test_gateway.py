@@ -9,10 +9,11 @@ import os
 import time
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack
+from ipaddress import ip_network
 from itertools import count
 from pathlib import Path
 from typing import Any
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock, patch
 from urllib.parse import urlencode
 
 import aiohttp
@@ -22,6 +23,7 @@ import pytest_asyncio
 from orderbook import AsyncClient
 from orderbook.addons.binance import service
 from orderbook.addons.binance.endpoints import ENDPOINTS
+from orderbook.addons.binance.keys import Keys
 from orderbook.addons.binance.venue import Venue
 from orderbook.book import CancelOrder, PlaceOrder
 from orderbook.client.credentials import ClientCredentials, trusting
@@ -69,10 +71,10 @@ class Spot:
         self.traders = {name: f"{name}-{self.base}" for name in ("alice", "bob")}
         admin = ClientCredentials(MINTER.token("admin", "admin"))
         self.admin = ApiClient(self.runtime, http, group.addresses(), admin, patience=SECONDS)
-        self.keys = root / "keys.toml"
+        self.keys = root / "keys.jsonl"
         entries = [key_entry(trader, name) for name, trader in self.traders.items()]
         entries += [key_entry(self.traders["alice"], right, right) for right in ("read", "trade")]
-        self.keys.write_text("".join(entries) + key_entry(self.traders["alice"], "ed25519", private_key=PRIVATE_KEY))
+        self.keys.write_bytes(b"".join(entries) + key_entry(self.traders["alice"], "ed25519", private_key=PRIVATE_KEY))
         (root / "signing.pem").write_text(private_pem(MINTER.key))
         self._settings = service.Settings(
             group.addresses(), self.keys, signing_key=root / "signing.pem", patience=SECONDS
@@ -412,17 +414,32 @@ async def test_rate_limits_have_headers_and_spare_cancels(spot: Spot, monkeypatc
     check(await bob.limit("BUY", 1, 100, timestamp=now), status="NEW")
 
 
-async def test_an_invalid_key_file_changes_nothing_and_a_removed_key_loses_its_stream(spot: Spot) -> None:
+async def test_a_removed_key_ends_whatever_else_is_wrong_with_the_file(spot: Spot) -> None:
     stream = await spot.user_data()
-    spot.keys.write_text("[[keys")
-    while "orderbook_gateway_invalid_files 1" not in await spot.metrics():  # noqa: ASYNC110
-        await asyncio.sleep(0.02)
-    check(await spot.alice("GET account"), canTrade=True)
+    spot.keys.write_bytes(b'{"key": "typo\n' + key_entry(spot.traders["alice"], "new"))
+    assert (await stream.receive(SECONDS)).extra == "the API key was changed or removed"
+    assert f'orderbook_gateway_invalid_file{{file="{spot.keys}"}} 1' in await spot.metrics()
+    check(await spot.alice("GET account"), code=-2015)
 
-    spot.keys.write_text(key_entry(spot.traders["alice"], "new"))
+    spot.alice = spot.client("new")
+    stream = await spot.user_data()
+    spot.keys.unlink()
     assert (await stream.receive(SECONDS)).extra == "the API key was changed or removed"
     check(await spot.alice("GET account"), code=-2015)
-    check(await spot.client("new")("GET account"), canTrade=True)
+
+
+async def test_a_stream_needs_an_allowed_address_and_ends_with_its_key(spot: Spot) -> None:
+    entry = key_entry(spot.traders["alice"], "alice", addresses=["2001:db8::/64"], expires="2100-01-01T00:00:00Z")
+    spot.keys.write_bytes(entry)
+    proxied = await spot.another_gateway(proxies=[ip_network("127.0.0.1")])
+    direct = await spot.another_gateway()
+    path = f"/ws/{next(iter(Keys(entry))).listen_key}"
+    for gateway, address in ((direct, "2001:db8::1"), (proxied, "2001:db8::1, 2001:db8:1::1")):
+        with pytest.raises(aiohttp.WSServerHandshakeError, match="401"):
+            await spot.http.ws_connect(gateway.server.url + path, headers={"X-Forwarded-For": address})
+    async with spot.http.ws_connect(proxied.server.url + path, headers={"X-Forwarded-For": "2001:db8::1"}) as stream:
+        with patch.object(proxied, "_runtime", Mock(wall_ms=lambda: 2**42)):
+            assert (await stream.receive(SECONDS)).extra == "the API key has expired"
 
 
 async def test_a_listen_key_works_at_every_gateway(spot: Spot) -> None:

@@ -64,10 +64,10 @@ async def test_local_prints_a_funded_key_that_sees_only_its_own_orders(tmp_path:
 
 
 async def test_the_gateway_names_what_it_lacks(tmp_path: Path) -> None:
-    keys = tmp_path / "keys.toml"
+    keys = tmp_path / "keys.jsonl"
     arguments = ("gateway", "spot-api", "--keys", keys, "--port=0", "--probe-port=0")
     missing = await command(*arguments)
-    assert missing.code == 2 and "keys.toml: No such file" in missing.err
+    assert missing.code == 2 and "keys.jsonl: No such file" in missing.err
     keys.touch()
     async with running_group(tmp_path / "group", 1, ["ETH/USDC"]) as running:
         unsuitable = await command(*arguments, "--node", running.group.addresses()[0])

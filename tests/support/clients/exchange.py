@@ -91,10 +91,10 @@ class Exchange:
     async def start(self, http: aiohttp.ClientSession, gateways: int) -> None:
         pem = new_private_key()
         (self.root / "ed25519.pem").write_text(pem)
-        (self.root / "keys.toml").write_text(key_entry("alice") + key_entry("alice", "ed25519", private_key=pem))
+        (self.root / "keys.jsonl").write_bytes(key_entry("alice") + key_entry("alice", "ed25519", private_key=pem))
         for number in range(gateways):
             port = self.group.reserve_port()
-            options = [f"--keys={self.root}/keys.toml", f"--port={port}", "--probe-port=0", "--orders=1000000"]
+            options = [f"--keys={self.root}/keys.jsonl", f"--port={port}", "--probe-port=0", "--orders=1000000"]
             command = ["gateway", "spot-api", *options, "--request-weight=1000000", f"--patience={SECONDS}"]
             self._gateways.append((await self.group.start_service(f"gateway-{number}", command), port))
         for gateway, port in self._gateways:

@@ -22,14 +22,14 @@ def key_of(name: str) -> str:
     return f"the-api-key-of-{name}"
 
 
-def key_entry(trader: str, name: str = "", rights: str = "read trade", private_key: str = "") -> str:
+def key_entry(trader: str, name: str = "", rights: str = "read trade", private_key: str = "", **more: Any) -> bytes:
     fields = {"key": key_of(name or trader), "trader": trader, "rights": rights.split()}
     if private_key:
         public = read_private_key(private_key).public_key()
         fields["public_key"] = public.public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo).decode()
     else:
         fields["secret"] = SECRET
-    return "[[keys]]\n" + "".join(f"{field} = {json.dumps(value)}\n" for field, value in fields.items())
+    return json.dumps(fields | more).encode() + b"\n"
 
 
 def stamped(**parameters: Any) -> dict[str, Any]:

@@ -478,4 +478,12 @@ HISTORIES = (
     Case(_HISTORY_GAP, "an old one after a restart", {_HISTORY_GAPS: "1 _x90 0 1x10"}, "95m"),
 )
 
-CASES = (*REPLICATION, *DISK, *ARCHIVES, *MONEY, *HISTORIES, *CLIENTS, *SERVICE_LEVELS, *OPERATORS)
+_INVALID_FILE, _KEY_FILE = "OrderBookGatewayFileInvalid", ', file="keys.jsonl"'
+_KEYS = f"orderbook_gateway_invalid_file{{{POD}{_KEY_FILE}}}"
+
+GATEWAYS = (
+    Case(_INVALID_FILE, "it stays invalid", {_KEYS: "0 1x10"}, "5m", (_group(_INVALID_FILE, more=_KEY_FILE),)),
+    Case(_INVALID_FILE, "it was repaired", {_KEYS: "1 1 0x10"}, "5m"),
+)
+
+CASES = (*REPLICATION, *DISK, *ARCHIVES, *MONEY, *HISTORIES, *GATEWAYS, *CLIENTS, *SERVICE_LEVELS, *OPERATORS)

@@ -179,6 +179,14 @@ groups:
       summary: The history of {{ $labels.namespace }}/{{ $labels.group }} has a new gap.
       description: Some entries were neither on a node nor in an archive. Their trades and orders are missing.
       runbook_url: docs/runbooks.md#orderbookhistorygap
+  - alert: OrderBookGatewayFileInvalid
+    expr: max by (namespace, group, file) (orderbook_gateway_invalid_file) == 1
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: The gateway of {{ $labels.namespace }}/{{ $labels.group }} has rejected a file.
+      description: "{{ $labels.file }} is invalid or unreadable. If it has the API keys, some or all of them do not work."
+      runbook_url: docs/runbooks.md#orderbookgatewayfileinvalid
 - name: orderbook-archive
   rules:
   # A member without a leader sees neither new entries nor the progress of the archive. A fence ends the archive.

@@ -9,7 +9,7 @@ from __future__ import annotations
 import logging
 import secrets
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from contextlib import asynccontextmanager, nullcontext
+from contextlib import asynccontextmanager, nullcontext, suppress
 from typing import Any, Literal, NamedTuple
 
 from aiohttp import web
@@ -21,9 +21,10 @@ from orderbook.addons.binance.errors import RETRY_MS, Code, SpotError, translate
 from orderbook.addons.binance.keys import ApiKey, Keys, check_timestamp
 from orderbook.addons.binance.market import Market
 from orderbook.addons.binance.parameters import Parameters
-from orderbook.addons.binance.rate_limits import Proxies, RateLimit, client_network
+from orderbook.addons.binance.rate_limits import Proxies, RateLimit, client_address
 from orderbook.addons.binance.venue import Reader, Venue
 from raftgroup.groups.fair_queue import Budgets
+from raftgroup.network.connection_slots import network_of
 from raftgroup.network.http_server import mark_authenticated
 from raftgroup.sessions.errors import GroupError, Unavailable
 
@@ -149,8 +150,10 @@ class Dispatcher:
                 if signer is not None:
                     client = f"{'trader' if 'trade' in signer.rights else 'reader'} {signer.trader}"
                     trader = signer.trader
-                elif self.keys.has_name(request.key_name):
-                    client, trader = f"key {request.key_name}", self.keys.named(request.key_name).trader
+                elif request.key_name:
+                    with suppress(SpotError):  # a public request needs no valid key
+                        trader = self.usable(self.keys.named(request.key_name), request.http).trader
+                        client = f"key {request.key_name}"
             finally:  # a failed attempt counts for the address, so that it cannot use up a trader's limit
                 self._weight.charge(lane + client, endpoint.weight, now)
             self._orders.charge(client, endpoint.orders, now)
@@ -173,7 +176,12 @@ class Dispatcher:
 
     def address(self, request: web.Request) -> str:
         """Return the name under which a request without a key counts."""
-        return f"address {client_network(request, self._proxies)}"
+        return f"address {network_of(client_address(request, self._proxies))}"
+
+    def usable(self, key: ApiKey, request: web.Request) -> ApiKey:
+        """Return the key. Raises SpotError if it has expired, or does not allow the address of the request."""
+        key.check_use(client_address(request, self._proxies) if key.addresses else "", self._venue.runtime.wall_ms())
+        return key
 
     async def turn(self, request: web.Request) -> None:
         """Wait for a turn among the strangers, or disconnect the client if too many of its address wait."""
@@ -235,7 +243,7 @@ class Dispatcher:
             check_timestamp(parameters, now_ms)
         if endpoint.access == "public":
             return None, default_id
-        key = session or self.keys.named(request.key_name)
+        key = self.usable(session or self.keys.named(request.key_name), request.http)
         key.require("trade" if endpoint.access == "trade" else "read")
         mark_authenticated(request.http, key.trader)
         return key, default_id

@@ -1,22 +1,21 @@
 """API keys, and the signatures of requests. This module has no I/O and no clock.
 
-A key file is TOML:
-
-    [[keys]]
-    key = "Jx0mVq3Zr8TbN5wK"
-    secret = "..."              # for HMAC-SHA256; for Ed25519, set public_key (PEM) instead
-    trader = "alice"
-    rights = ["read", "trade"]
+A key file has one JSON object on each line, with the fields of ``ApiKey``. A key works only while the file has exactly
+one valid line for it. Each line is parsed alone, so a mistake neither keeps a removed key nor affects another key.
 """
 
 from __future__ import annotations
 
 import base64
+import hashlib
 import hmac
-import tomllib
-from collections.abc import Iterable, Iterator
+import re
+from collections import Counter
+from collections.abc import Iterator
+from datetime import datetime
 from functools import cached_property
-from typing import Annotated, Literal
+from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
+from typing import Annotated, Literal, NamedTuple
 
 import msgspec
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
@@ -34,26 +33,40 @@ MAX_AHEAD_MS = 1_000
 _TOO_EARLY = "Timestamp for this request was 1000ms ahead of the server's time."
 _TOO_LATE = "Timestamp for this request is outside of the recvWindow."
 
+_KEY = "[A-Za-z0-9_-]{16,128}"
+
 Right = Literal["read", "trade"]
 
 
-class ApiKey(msgspec.Struct, forbid_unknown_fields=True, dict=True):
-    """A key of a trader. ``read`` allows queries and user data; ``trade`` allows placing and cancelling orders."""
+class ApiKey(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True, dict=True):
+    """A key of a trader. ``read`` allows queries and user data; ``trade`` allows placing and cancelling orders.
 
-    key: Annotated[str, msgspec.Meta(pattern=r"\A[A-Za-z0-9_-]{16,128}\Z")]
+    ``secret`` is for HMAC-SHA256, and ``public_key`` for Ed25519. Without ``addresses``, all addresses are allowed.
+    """
+
+    key: Annotated[str, msgspec.Meta(pattern=rf"\A{_KEY}\Z")]
     trader: str
     secret: Annotated[str, msgspec.Meta(min_length=16)] | None = None
     public_key: str | None = None
-    rights: frozenset[Right] = frozenset({"read"})
+    rights: tuple[Right, ...] = ("read",)
+    label: str = ""
+    expires: Annotated[datetime, msgspec.Meta(tz=True)] | None = None
+    addresses: tuple[str, ...] | None = None
 
     def __post_init__(self) -> None:
         if (self.secret is None) == (self._verifier is None):
             raise ValueError("a key needs either secret or public_key")
         if subject_problem(self.trader):
             raise ValueError("trader must have 1 to 256 bytes of printable characters, and must not be @fees")
+        if self.addresses is not None and not self._networks:
+            raise ValueError("addresses must not be empty; omit the field to allow all addresses")
 
     def __repr__(self) -> str:
         return f"<API key of {self.trader}>"
+
+    @cached_property
+    def _networks(self) -> list[IPv4Network | IPv6Network]:
+        return [ip_network(address) for address in self.addresses or ()]
 
     @cached_property
     def _verifier(self) -> Ed25519PublicKey | None:
@@ -93,35 +106,79 @@ class ApiKey(msgspec.Struct, forbid_unknown_fields=True, dict=True):
         if right not in self.rights:
             raise SpotError(Code.KEY_REJECTED, f"the API key does not have the right {right!r}", 401)
 
+    def has_expired(self, now_ms: int) -> bool:
+        return self.expires is not None and now_ms >= self.expires.timestamp() * 1000
 
-class _KeyFile(msgspec.Struct, forbid_unknown_fields=True):
-    keys: tuple[ApiKey, ...] = ()
+    def check_use(self, address: str, now_ms: int) -> None:
+        """Raise SpotError if the key has expired, or does not allow the client's address."""
+        if self.has_expired(now_ms):
+            raise SpotError(Code.KEY_REJECTED, f"the API key expired at {self.expires}", 401)
+        if self._networks:
+            client = ip_address(address) if address else None
+            if client is None or not any(client in network for network in self._networks):
+                raise SpotError(Code.KEY_REJECTED, f"the API key does not allow the address {address}", 401)
+
+
+def key_id(key: str) -> str:
+    """Return the name of a key in lists. The key itself is confidential, because it opens the user data stream."""
+    return hashlib.sha256(key.encode()).hexdigest()[:12]
+
+
+class Line(NamedTuple):
+    """A line of a key file, with a key or with a problem. An empty line and a comment have neither."""
+
+    text: bytes
+    key: ApiKey | None = None
+    problem: str = ""
+
+    def names(self, key_or_id: str) -> bool:
+        """Whether the line has this key. Invalid lines count too, because a repair would bring the key back."""
+        words = [self.key.key] if self.key else re.findall(_KEY, self._invalid_text)
+        return any(key_or_id in (word, key_id(word)) for word in words)
+
+    def belongs_to(self, trader: str) -> bool:
+        if self.key:
+            return self.key.trader == trader
+        return bool(re.search(rf'"trader"\W+{re.escape(msgspec.json.encode(trader).decode())}', self._invalid_text))
+
+    @property
+    def _invalid_text(self) -> str:
+        return self.text.decode(errors="replace") if self.problem else ""
+
+
+def read_lines(content: bytes) -> list[Line]:
+    """Parse a key file. A problem contains no secret."""
+    lines = [_read_line(text) for text in content.splitlines()]
+    counts = Counter(line.key.key for line in lines if line.key)
+    repeated = "another line has the same key"
+    return [Line(line.text, None, repeated) if line.key and counts[line.key.key] > 1 else line for line in lines]
+
+
+def _read_line(text: bytes) -> Line:
+    if text.lstrip()[:1] in (b"", b"#"):
+        return Line(text)
+    try:
+        return Line(text, msgspec.json.decode(text, type=ApiKey))
+    except ValueError as error:
+        return Line(text, None, str(error))
 
 
 class Keys:
-    """The keys of one version of the key file."""
+    """The valid keys of one version of the key file, and the problems of its other lines."""
 
-    def __init__(self, keys: Iterable[ApiKey] = ()) -> None:
-        self._by_name: dict[str, ApiKey] = {}
-        for position, key in enumerate(keys):
-            if self._by_name.setdefault(key.key, key) is not key:
-                raise ValueError(f"keys[{position}] repeats an earlier key")
+    def __init__(self, content: bytes = b"") -> None:
+        lines = read_lines(content)
+        self.content = content
+        self.problems = [f"line {number}: {line.problem}" for number, line in enumerate(lines, 1) if line.problem]
+        self._by_name = {line.key.key: line.key for line in lines if line.key}
         self._by_listen_key = {key.listen_key: key for key in self._by_name.values()}
-
-    @classmethod
-    def parse(cls, text: str) -> Keys:
-        """Parse a key file. Raises ValueError, which names the position and contains no secret."""
-        return cls(msgspec.convert(tomllib.loads(text), _KeyFile).keys)
 
     def __iter__(self) -> Iterator[ApiKey]:
         return iter(self._by_name.values())
 
     def __contains__(self, key: ApiKey) -> bool:
-        """Whether the key exists with the same secret, trader and rights."""
+        """Whether the key exists, and none of its fields has changed."""
         return self._by_name.get(key.key) == key
-
-    def has_name(self, name: str | None) -> bool:
-        return name in self._by_name
 
     def named(self, name: str | None) -> ApiKey:
         if not name:

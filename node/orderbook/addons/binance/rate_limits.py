@@ -13,7 +13,6 @@ from typing import Any, Literal
 from aiohttp import hdrs, web
 
 from orderbook.addons.binance.errors import Code, SpotError
-from raftgroup.network.connection_slots import network_of
 
 Proxies = Sequence[IPv4Network | IPv6Network]
 _MAX_PROXIES = 8  # in a row
@@ -55,14 +54,14 @@ class RateLimit:
         self._used[client] = max(0, self._used[client] - amount)  # a new window may have begun
 
 
-def client_network(request: web.Request, proxies: Proxies) -> str:
-    """Return the IPv4 address or the IPv6 /64 of a client.
+def client_address(request: web.Request, proxies: Proxies) -> str:
+    """Return the IP address of a client.
 
     Each proxy appends its peer to X-Forwarded-For, and the client can write what precedes that. So the header is read
     from its end, up to the first address that is no proxy. If a proxy has written no address, its own one counts.
     """
     if not proxies or not request.remote:
-        return network_of(request.remote or "")
+        return request.remote or ""
     address = ip_address(request.remote)
     hops = ",".join(request.headers.getall(hdrs.X_FORWARDED_FOR, ())).rsplit(",", _MAX_PROXIES)
     while hops and any(address in network for network in proxies):
@@ -71,4 +70,4 @@ def client_network(request: web.Request, proxies: Proxies) -> str:
         except ValueError:
             break
         address = getattr(address, "ipv4_mapped", None) or address
-    return network_of(str(address))
+    return str(address)

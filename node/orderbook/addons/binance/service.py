@@ -37,7 +37,7 @@ from raftgroup.network.sockets import DialledSocket
 from raftgroup.network.tls import ReplaceableContext, client_listener_context
 from raftgroup.runtime import Runtime
 
-RELOAD_SECONDS = 2.0
+RELOAD_SECONDS = 1.0
 CONNECTIONS = 4096  # of clients; each can need another one to a node
 logger = logging.getLogger("orderbook.gateway")
 
@@ -68,22 +68,19 @@ class _Watched:
     """Passes the content of files to ``load``, at once and after each change. Raises InvalidFile at first."""
 
     def __init__(self, load: Callable[..., None], *files: Path) -> None:
-        self.problem = ""
+        self.name = " and ".join(map(str, files))
         self._load = load
         self._files = files
-        self._name = " and ".join(map(str, files))
         self._contents: list[str] = []
         self._read()
 
-    def reload(self) -> None:
+    def reload(self) -> str:
+        """Return the problem of the files, or "" if they are valid."""
         try:
             self._read()
         except InvalidFile as error:
-            if self.problem != str(error):
-                logger.error("%s; the last valid content stays in use", error)
-            self.problem = str(error)
-        else:
-            self.problem = ""
+            return f"{error}; the last valid content stays in use"
+        return ""
 
     def _read(self) -> None:
         try:
@@ -91,9 +88,9 @@ class _Watched:
             if contents != self._contents:
                 self._load(*contents)
                 self._contents = contents
-                logger.info("loaded %s", self._name)
+                logger.info("loaded %s", self.name)
         except (OSError, ValueError) as error:
-            raise InvalidFile(f"{self._name}: {getattr(error, 'strerror', None) or error}") from error
+            raise InvalidFile(f"{self.name}: {getattr(error, 'strerror', None) or error}") from error
 
 
 class Gateway:
@@ -106,13 +103,20 @@ class Gateway:
         self._sockets: set[ClientSocket] = set()
         self._registry = CollectorRegistry()
         self._files: list[_Watched] = []
+        self._problems: dict[str, str] = {}  # by file
+        self._invalid = Gauge(
+            "orderbook_gateway_invalid_file", "1 if a file is invalid or unreadable.", ["file"], registry=self._registry
+        )
         self._venue = Venue(runtime, http, settings.nodes, settings.trust, self._issuer(), settings.patience)
         self._market = Market(self._venue)
         self._user_data = UserData(self._venue)
         self._dispatcher = Dispatcher(
             self._venue, self._market, settings.request_weight, settings.orders, self._registry, settings.proxies
         )
-        self._files.append(_Watched(self._load_keys, settings.keys))
+        try:
+            self._load_keys(settings.keys.read_bytes())
+        except OSError as error:
+            raise InvalidFile(f"{settings.keys}: {error.strerror}") from error
         application = rest.application(self._dispatcher)
         for path in ("/ws-api/v3", "/ws", "/ws/{names:.*}", "/stream", "/stream/{names:.*}"):
             application.router.add_get(path, self._serve_socket, allow_head=False)
@@ -171,13 +175,43 @@ class Gateway:
         while True:
             await asyncio.sleep(RELOAD_SECONDS)
             for watched in self._files:
-                watched.reload()
+                self._report(watched.name, watched.reload())
+            self._reload_keys()
+            self._close_sockets_of_ended_keys()
 
-    def _load_keys(self, text: str) -> None:
-        keys = self._dispatcher.keys = Keys.parse(text)
+    def _report(self, file: str, problem: str) -> None:
+        if problem and problem != self._problems.get(file):
+            logger.error("%s", problem)
+        self._problems[file] = problem
+        self._invalid.labels(file).set(bool(problem))
+
+    def _reload_keys(self) -> None:
+        """Never keep earlier keys, because the change that has damaged the file may also have removed one."""
+        file = self._settings.keys
+        try:
+            self._load_keys(file.read_bytes())
+        except OSError as error:
+            self._dispatcher.keys = Keys()
+            self._report(str(file), f"{file}: {error.strerror}; no API key works")
+
+    def _load_keys(self, content: bytes) -> None:
+        file = self._settings.keys
+        if content != self._dispatcher.keys.content:
+            self._dispatcher.keys = Keys(content)
+            logger.info("loaded %s", file)
+        problems = self._dispatcher.keys.problems
+        self._report(
+            str(file), f"{file}: {problems[0]}; invalid lines are ignored: {len(problems)}" if problems else ""
+        )
+
+    def _close_sockets_of_ended_keys(self) -> None:
+        now_ms = self._runtime.wall_ms()
         for socket in self._sockets:
-            if not all(key in keys for key in socket.keys.values()):
-                socket.close("the API key was changed or removed")
+            for key in socket.keys.values():
+                if key not in self._dispatcher.keys:
+                    socket.close("the API key was changed or removed")
+                elif key.has_expired(now_ms):
+                    socket.close("the API key has expired")
 
     def _issuer(self) -> Issuer | None:
         if self._settings.signing_key is None:
@@ -204,7 +238,6 @@ class Gateway:
         gauges: dict[str, tuple[str, Callable[[], float]]] = {
             "connected": ("1 if the gateway reaches a leader and receives events.", lambda: self._market.is_live),
             "websockets": ("Open WebSockets of clients.", lambda: len(self._sockets)),
-            "invalid_files": ("Files that failed to reload.", lambda: sum(bool(one.problem) for one in self._files)),
         }
         for name, (meaning, read) in gauges.items():
             Gauge(f"orderbook_gateway_{name}", meaning, registry=self._registry).set_function(read)

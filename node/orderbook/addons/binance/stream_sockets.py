@@ -95,7 +95,7 @@ class StreamConnection:
             if key is None:
                 self._join(name, subscriber)
             else:
-                current = self._dispatcher.keys.with_listen_key(name)  # keys can change while this loop waits
+                current = self._key_of(name)  # keys can change while this loop waits
                 await self._user_data.subscribe(current, subscriber)
                 self._subscriptions[name] = partial(self._user_data.unsubscribe, current.trader, subscriber)
 
@@ -113,7 +113,7 @@ class StreamConnection:
     def _check(self, name: str) -> ApiKey | None:
         """Return the key of a user data stream, or None for market data. Raises SpotError for an unknown name."""
         if "@" not in name:
-            return self._dispatcher.keys.with_listen_key(name)
+            return self._key_of(name)
         if name not in summaries.ALL_SYMBOL_STREAMS:
             prefix, _, kind = name.partition("@")
             symbol = self._venue.symbols.named(prefix.upper())
@@ -121,6 +121,9 @@ class StreamConnection:
                 example = symbol.stream("trade")
                 raise SpotError(Code.INVALID_PARAMETER, f"unknown stream {name!a:.100}; a valid one is {example}")
         return None
+
+    def _key_of(self, listen_key: str) -> ApiKey:
+        return self._dispatcher.usable(self._dispatcher.keys.with_listen_key(listen_key), self._socket.request)
 
     def _unsubscribe(self, names: Iterable[str]) -> None:
         for name in names:

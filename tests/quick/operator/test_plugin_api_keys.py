@@ -1,0 +1,69 @@
+"""``kubectl orderbook api-keys`` on the Secret of the gateway."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from orderbook_operator.api import names
+from orderbook_operator.plugin.api_keys import KEYS_VERSION, KeySecret
+from orderbook_operator.plugin.options import Location
+from support.operator.api_server import Faults
+from support.operator.plugin_cluster import PluginCluster, plugin_cluster
+from support.operator.refusals import EXCHANGE
+from support.operator.resources import NAMESPACE
+
+OBJECTS = f"/api/v1/namespaces/{NAMESPACE}"
+
+
+@pytest.fixture
+def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[PluginCluster]:
+    with plugin_cluster(tmp_path) as made:
+        monkeypatch.setenv("KUBECONFIG", str(made.kubeconfig))
+        made.group(spec=EXCHANGE)
+        yield made
+
+
+def gateway_pod(cluster: PluginCluster, secret: str) -> None:
+    metadata = {"name": "gateway", "namespace": NAMESPACE, "labels": names.addon_selector("eth", names.GATEWAY)}
+    spec = {"volumes": [{"name": "keys", "secret": {"secretName": secret}}]}
+    cluster.server.put({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}, "pods")
+
+
+def test_the_first_key_creates_the_secret_and_each_change_says_when_it_arrives(cluster: PluginCluster) -> None:
+    gateway_pod(cluster, "api-keys")
+    assert "within seconds" in cluster.run("api-keys", "add", "eth", "alice").stderr
+    secret, pod = (
+        cluster.server.objects[f"{OBJECTS}/{one}"]["metadata"] for one in ("secrets/api-keys", "pods/gateway")
+    )
+    assert (secret["labels"], pod["annotations"]) == (
+        {names.MOUNTABLE: "true"},
+        {KEYS_VERSION: secret["resourceVersion"]},
+    )
+    gateway_pod(cluster, "previous")
+    assert "still mounts another Secret" in cluster.run("api-keys", "add", "eth", "bob").stderr
+    cluster.server.fail("", Faults(refused=403, part="pods"))
+    revoked = cluster.run("api-keys", "revoke", "eth", "--trader=alice")
+    assert revoked.exit_code == 0 and "takes up to about 90 s" in revoked.stderr
+    assert [row.split()[1] for row in cluster.run("api-keys", "list", "eth").stdout.splitlines()] == ["trader", "bob"]
+
+
+def test_a_concurrent_change_is_not_overwritten(cluster: PluginCluster) -> None:
+    others = [b"second\n", b"first\n"]  # one meets the creation, and one the replacement
+
+    def change(content: bytes) -> bytes:
+        if others:
+            cluster.secret("api-keys", {names.API_KEYS: content + others.pop()})
+        return content + b"own\n"
+
+    keys = KeySecret(Location(), "eth")
+    keys.update(change)
+    assert keys.read() == b"first\nsecond\nown\n"
+
+
+def test_a_secret_with_other_data_does_not_become_mountable(cluster: PluginCluster) -> None:
+    cluster.secret("api-keys", {"password": b"x"})
+    result = cluster.run("api-keys", "add", "eth", "alice")
+    assert (result.exit_code, result.stdout, "has other data" in result.stderr) == (1, "", True)
