@@ -34,7 +34,7 @@ def spot_api(
     keys: Annotated[Path, typer.Option(envvar="ORDERBOOK_GATEWAY_KEYS", help="The file of orderbook api-keys.")],
     signing_key: Annotated[
         Path | None,
-        typer.Option(envvar="ORDERBOOK_GATEWAY_SIGNING_KEY", help="Private key (PEM) that signs the traders' tokens."),
+        typer.Option(envvar="ORDERBOOK_GATEWAY_SIGNING_KEY", help="Signs the traders' tokens; see orderbook keys."),
     ] = None,
     audience: Annotated[
         str, typer.Option(envvar="ORDERBOOK_GATEWAY_AUDIENCE", help="The nodes' setting auth.audience.")
@@ -63,9 +63,9 @@ def spot_api(
 
     The group needs accounts and a history. All files are read again when they change. See docs/clients.md.
 
-    Exit codes: 0 stopped, 1 a port is taken or the group is unsuitable, 2 invalid arguments or files.
+    Exit codes: 0 stopped, 1 a port is taken or the group or the key is unsuitable, 2 invalid arguments or files.
 
-    Example: orderbook gateway spot-api --keys keys.jsonl --signing-key signing.pem
+    Example: orderbook gateway spot-api --keys keys.jsonl --signing-key gateway.pem
     """
     if (tls_cert is None) != (tls_key is None):
         raise typer.BadParameter("--tls-cert and --tls-key must be set together")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 from functools import partial
 from pathlib import Path
@@ -20,9 +19,6 @@ from raftgroup.archive.bucket import Bucket
 DatabaseName = Annotated[
     str,
     typer.Option(envvar="ORDERBOOK_DATABASE", metavar="FILE|URL", help="SQLite file, or postgresql://USER@HOST/NAME."),
-]
-KeyFile = Annotated[
-    Path | None, typer.Option(envvar="ORDERBOOK_KEY_FILE", help="File with the group's key, instead of ORDERBOOK_KEY.")
 ]
 ArchiveCredentials = Annotated[
     list[Path] | None,
@@ -48,7 +44,6 @@ RetentionDays = Annotated[
 
 def history(
     database: DatabaseName = "history.sqlite",
-    key_file: KeyFile = None,
     archive_credentials: ArchiveCredentials = None,
     skip_archive: SkipArchive = None,
     retention_days: RetentionDays = 0,
@@ -56,34 +51,32 @@ def history(
     port: Annotated[int, typer.Option(help="Port for the queries of nodes.", min=0, max=65535)] = 7480,
     probe_port: Annotated[int, typer.Option(help="Port for probes and metrics.", min=0, max=65535)] = 9465,
     tls_certificate: Annotated[
-        Path | None, typer.Option(envvar="ORDERBOOK_TLS__CERTIFICATE", help="Certificate of a peer, for mutual TLS.")
+        Path | None, typer.Option(envvar="ORDERBOOK_TLS__CERTIFICATE", help="Certificate for the host in history.url.")
     ] = None,
     tls_key: Annotated[Path | None, typer.Option(envvar="ORDERBOOK_TLS__KEY", help="Its private key.")] = None,
-    tls_ca: Annotated[Path | None, typer.Option(envvar="ORDERBOOK_TLS__CA", help="CA certificates of peers.")] = None,
     node: Nodes = DEFAULT_NODES,
 ) -> None:
     """Write trades, orders, candles and transfers into a database.
 
-    It needs the group's key and the role admin. Nodes with its address in history.url serve /v1/history. It reads
+    It needs a token with the role auditor. Nodes with its address in history.url serve /v1/history. It reads
     older entries from the archives that the group names.
 
     Exit codes: 0 stopped, 1 failed, 2 invalid arguments.
 
-    Example: ORDERBOOK_KEY=secret-of-the-group orderbook history --database history.sqlite
+    Example: orderbook history --database history.sqlite
     """
     # Importing SQLAlchemy would delay the help of all commands.
     from orderbook.addons.history.archives import Archives
     from orderbook.addons.history.database import Database, DatabaseError
     from orderbook.addons.history.process import HistorySetup, run
 
-    tls = CredentialFiles(tls_certificate, tls_key, tls_ca)
-    if any(tls) and not (tls_certificate and tls_key and tls_ca):
-        raise typer.BadParameter("--tls-certificate, --tls-key and --tls-ca must be set together")
-    nodes, key = parse_nodes(node), _group_key(key_file)
+    if (tls_certificate is None) != (tls_key is None):
+        raise typer.BadParameter("--tls-certificate and --tls-key must be set together")
+    nodes, tls = parse_nodes(node), CredentialFiles(client_certificate=tls_certificate, client_key=tls_key)
     stores = [partial(_bucket, directory) for directory in archive_credentials or (None,)]
     archives = Archives(stores, [_archive_url(url) for url in skip_archive or ()])
     try:
-        parts = nodes, used_credentials(), Database(database), archives, key, tls
+        parts = nodes, used_credentials(), Database(database), archives, tls
         setup = HistorySetup(*parts, host, port, probe_port, retention_days * DAY)
         succeeded = uvloop.run(run(setup))
     except (CredentialError, DatabaseError) as error:
@@ -91,16 +84,6 @@ def history(
     except OSError as error:
         raise typer.BadParameter(f"can't listen on ports {port} and {probe_port} of {host}: {error}") from error
     raise typer.Exit(0 if succeeded else EXIT_REJECTED)
-
-
-def _group_key(file: Path | None) -> str:
-    try:
-        key = (os.environ.get("ORDERBOOK_KEY", "") if file is None else file.read_text()).strip()
-    except (OSError, UnicodeDecodeError) as error:
-        raise typer.BadParameter(f"can't read --key-file: {error}") from error
-    if not key:
-        raise typer.BadParameter("the group's key is missing: set ORDERBOOK_KEY or --key-file")
-    return key
 
 
 def _archive_url(url: str) -> str:

@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from orderbook.cli.connection import EXIT_REJECTED, EXIT_USAGE
 from orderbook.cli.output import OutputError
-from orderbook.protocol.tokens import mint, new_private_key, public_jwks, read_private_key
+from orderbook.protocol.tokens import KeyLimits, SigningKey, mint, public_jwks
 from orderbook.server.local_tls import write_private
 
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
@@ -31,19 +31,24 @@ def token(
     key: Annotated[Path, typer.Option(help="Private key (PEM) that signs the token; see orderbook keys.")],
     subject: Annotated[str, typer.Option(metavar="NAME", help="Name of the user or trader.")],
     role: Annotated[RoleName, typer.Option(help="Permissions.")] = RoleName.TRADER,
-    ttl: Annotated[str, typer.Option(metavar="DURATION", help="Lifetime, such as 90s, 15m, 1h or 7d.")] = "1h",
+    ttl: Annotated[
+        str | None,
+        typer.Option(metavar="DURATION", help="Lifetime, such as 90s, 15m or 7d; by default 1h, if the key allows it."),
+    ] = None,
     audience: Annotated[str, typer.Option(help="The nodes' setting auth.audience.")] = "orderbook",
 ) -> None:
     """Create an access token for a client.
 
-    The nodes accept it if auth.keys contains the public key of --key.
+    The nodes accept it if auth.keys contains the public key of --key. The key limits the role and the lifetime.
 
     Exit codes: 0 created, 2 invalid key or arguments.
 
     Example: orderbook token --key signing.pem --subject alice --role trader --ttl 1h
     """
+    signer = _signing_key(key)
     try:
-        print(mint(_private_key(key), subject, role.value, audience, parse_duration(ttl, "--ttl"), time.time()))
+        lifetime = min(_UNITS["h"], signer.limits.max_ttl) if ttl is None else parse_duration(ttl, "--ttl")
+        print(mint(signer, subject, role.value, audience, lifetime, time.time()))
     except ValueError as error:
         _usage_error(str(error))
 
@@ -51,28 +56,41 @@ def token(
 def keys(
     files: Annotated[
         list[Path],
-        typer.Argument(metavar="FILE", help="Private keys (PEM). Give the old and the new one during a rotation."),
+        typer.Argument(metavar="FILE", help="All private keys that the nodes should trust."),
     ],
     new: Annotated[bool, typer.Option("--new", help="Create the first file with a new key.")] = False,
+    role: Annotated[
+        list[RoleName] | None, typer.Option(help="With --new: a role for which the key may sign; repeatable.")
+    ] = None,
+    max_ttl: Annotated[
+        str | None, typer.Option(metavar="DURATION", help="With --new: the longest lifetime of its tokens, such as 1h.")
+    ] = None,
 ) -> None:
     """Print public keys for the nodes' setting auth.keys.
 
-    The output is a JSON Web Key Set (JWKS).
+    The output is a JSON Web Key Set (JWKS). The nodes enforce the roles and the longest lifetime of each key in it. A
+    gateway needs a key with --role observer --role trader --max-ttl 10m.
 
     Exit codes: 0 printed, 1 the file of a --new key already exists, 2 invalid key or arguments.
 
-    Example: orderbook keys --new signing.pem > tokens.json
+    Example: orderbook keys --new signing.pem --role trader --max-ttl 1d > tokens.json
     """
-    known = [_private_key(file) for file in files[new:]]
-    if new:
+    if not (new == bool(role) == (max_ttl is not None)):
+        _usage_error("--new, --role and --max-ttl must be set together, as in --new --role trader --max-ttl 1d")
+    known = [_signing_key(file) for file in files[new:]]
+    if role and max_ttl is not None:
+        try:
+            limits = KeyLimits.of([one.value for one in role], parse_duration(max_ttl, "--max-ttl"))
+        except ValueError as error:
+            _usage_error(str(error))
+        known.append(SigningKey(Ed25519PrivateKey.generate(), limits))
         if files[0].exists():
             typer.echo(f"Error: {files[0]} already exists", err=True)
             raise typer.Exit(EXIT_REJECTED)
         try:
-            write_private(files[0], new_private_key())
+            write_private(files[0], known[-1].text())
         except OSError as error:
             _usage_error(f"{files[0]}: {error.strerror}")
-        known.insert(0, _private_key(files[0]))
     try:
         print(public_jwks(known), end="", flush=True)
     except OutputError:
@@ -81,9 +99,9 @@ def keys(
         raise
 
 
-def _private_key(file: Path) -> Ed25519PrivateKey:
+def _signing_key(file: Path) -> SigningKey:
     try:
-        return read_private_key(file.read_text())
+        return SigningKey.parse(file.read_text())
     except OSError as error:
         _usage_error(f"{file}: {error.strerror}")
     except ValueError as error:

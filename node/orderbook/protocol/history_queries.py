@@ -1,12 +1,13 @@
 """What a node asks the history for. It posts a ``Request`` as JSON to ``PATH``.
 
 The node has authenticated its client and validated the parameters. The history answers only requests with the header
-that ``authorization`` derives from the group's key.
+that ``authorization`` derives from the group's key. It has neither: it compares the ``digest`` in /v1/group.
 """
 
 from __future__ import annotations
 
 import hmac
+from hashlib import sha256
 
 from msgspec import Struct
 
@@ -107,3 +108,7 @@ class Request(Struct, frozen=True):
 
 def authorization(group_key: str) -> str:
     return "Bearer " + hmac.digest(group_key.encode(), b"orderbook history", "sha256").hex()
+
+
+def digest(header: str) -> str:
+    return sha256(header.encode(errors="replace")).hexdigest()

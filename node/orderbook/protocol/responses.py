@@ -469,8 +469,15 @@ class VersionRaise(f.Document):
     in_ms: Annotated[int, Field(ge=0, description="remaining time; it starts again when the leader changes")]
 
 
+class TokenKey(f.Document):
+    """What this node accepts from the key that has signed the client's token."""
+
+    roles: list[str]
+    max_ttl: Annotated[int, Field(description="the longest lifetime of a token, in seconds")]
+
+
 class GroupResponse(f.Document):
-    """The status of this member. `state_hash` is that of the state at `index` in hexadecimal; only admins get it."""
+    """The status of this member. `state_hash` is of the state at `index`; only admins and auditors get it."""
 
     index: f.Index
     name: str
@@ -516,6 +523,8 @@ class GroupResponse(f.Document):
     ]
     auth: Annotated[Literal["none", "tokens"], Field(description="with `none`, every client is an admin")]
     credentials: GroupCredentials
+    token_key: TokenKey | None = None
+    history_digest: Annotated[str, Field(description="by which the history recognizes nodes; not public")] = ""
     name_refused: Annotated[str, Field(description="why peers reject this node: another process uses its name")]
     name_conflicts: Annotated[list[NameConflict], Field(description="detected by this node in the last minute")]
     archive: GroupArchive | None

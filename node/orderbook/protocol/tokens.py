@@ -11,7 +11,10 @@ Tokens are JWTs signed with Ed25519 (``alg`` EdDSA). The public keys are a JWKS 
     nbf        optional; at most ``LEEWAY_SECONDS`` in the future
 
 ``kid`` in the header is the thumbprint of the key (RFC 7638), so a key has the same id everywhere. No other algorithm
-is accepted, whatever the header contains. A key with a list ``roles`` in the JWKS may sign only for these roles.
+is accepted, whatever the header contains.
+
+Each key in the JWKS has ``roles``, for which it may sign, and ``max_ttl``, the most seconds from ``iat`` to ``exp``.
+The file of a private key repeats both in a line of JSON before its PEM. That copy only prevents mistakes.
 
 This module has no I/O and no clock. The nodes, the command line and other issuers of tokens use it.
 """
@@ -20,7 +23,7 @@ from __future__ import annotations
 
 import base64
 import json
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from enum import StrEnum
 from hashlib import sha256
 from typing import Any, NamedTuple
@@ -80,9 +83,55 @@ class Claims(NamedTuple):
     issued: float
 
 
+class KeyLimits(NamedTuple):
+    """The roles for which a key may sign, in the order of ``ROLES``, and the longest lifetime in seconds."""
+
+    roles: tuple[str, ...]
+    max_ttl: int
+
+    @classmethod
+    def of(cls, roles: Any, max_ttl: Any) -> KeyLimits:
+        """Validate the values. Raises ValueError."""
+        if not isinstance(roles, list) or not roles or not all(isinstance(one, str) and one in ROLES for one in roles):
+            raise ValueError(f'"roles" must be a list of one or more of {", ".join(ROLES)}')
+        if type(max_ttl) is not int or not 1 <= max_ttl <= MAX_LIFETIME_SECONDS:
+            raise ValueError('"max_ttl" must be a whole number of seconds between 1 second and ten years')
+        return cls(tuple(role for role in ROLES if role in roles), max_ttl)
+
+    def problem(self, role: str, lifetime: float) -> str:
+        """Return why the key may not sign such a token, or "" if it may."""
+        if role not in self.roles:
+            return f"the key may sign only for {', '.join(self.roles)}, not for {role}"
+        if lifetime > self.max_ttl:
+            return f"the key may sign only for a lifetime of up to {self.max_ttl} s, not {lifetime:.0f} s"
+        return ""
+
+
+GATEWAY_LIMITS = KeyLimits(("observer", "trader"), 600)
+
+
+class SigningKey(NamedTuple):
+    private: Ed25519PrivateKey
+    limits: KeyLimits
+
+    @classmethod
+    def parse(cls, text: str) -> SigningKey:
+        """Parse the form that ``text`` returns. Raises ValueError."""
+        private = read_private_key(text)
+        try:
+            limits = json.loads(text.partition("\n")[0])
+            roles, max_ttl = limits["roles"], limits["max_ttl"]
+        except (ValueError, LookupError, TypeError) as error:
+            raise ValueError('the first line lacks "roles" and "max_ttl"; use a key of orderbook keys --new') from error
+        return cls(private, KeyLimits.of(roles, max_ttl))
+
+    def text(self) -> str:
+        return f"{json.dumps(self.limits._asdict())}\n{private_pem(self.private)}"
+
+
 class TrustedKey(NamedTuple):
     public: Ed25519PublicKey
-    roles: Collection[str]
+    limits: KeyLimits
 
 
 class TokenKeys:
@@ -108,11 +157,17 @@ class TokenKeys:
             id, key = _key_from(row, f"keys[{position}]")
             if id in keys:
                 raise ValueError(f"keys[{position}]: the kid {id!r} is repeated")
+            if any(key.public == other.public for other in keys.values()):  # it would have two sets of limits
+                raise ValueError(f"keys[{position}]: the key is repeated with another kid")
             keys[id] = key
         return cls(keys)
 
     def __contains__(self, key: str) -> bool:
         return key in self._keys
+
+    def limits(self, key: str) -> KeyLimits | None:
+        """Return the limits of the key with this id, or None if it is not trusted."""
+        return self._keys[key].limits if key in self._keys else None
 
     @property
     def ids(self) -> tuple[str, ...]:
@@ -140,8 +195,8 @@ class TokenKeys:
         except jwt.InvalidTokenError as error:
             raise TokenRefused(Refusal.MALFORMED, "the token isn't a JWT") from error
         checked = _checked(claims, str(id), audience, now)
-        if claims["role"] not in key.roles:
-            raise TokenRefused(Refusal.WRONG_CLAIMS, f"the token's key may sign only for {', '.join(key.roles)}")
+        if problem := key.limits.problem(claims["role"], checked.expires - checked.issued):
+            raise TokenRefused(Refusal.WRONG_CLAIMS, problem)
         return checked
 
 
@@ -186,7 +241,7 @@ def subject_problem(subject: Any) -> str:
     return "" if subject.isprintable() else "sub must have only printable characters"
 
 
-def mint(private_key: Ed25519PrivateKey, subject: str, role: str, audience: str, lifetime: float, now: float) -> str:
+def mint(key: SigningKey, subject: str, role: str, audience: str, lifetime: float, now: float) -> str:
     """Create a token that is valid for ``lifetime`` seconds from ``now`` (seconds since the epoch).
 
     ``role`` is a key of ``ROLES``. ``audience`` is the group's name, which is the network's name by default.
@@ -199,29 +254,25 @@ def mint(private_key: Ed25519PrivateKey, subject: str, role: str, audience: str,
         raise ValueError(f"role must be one of {', '.join(ROLES)}, not {role!r}")
     if not audience:
         raise ValueError("aud must be the name of the group")
-    if not 1 <= lifetime <= MAX_LIFETIME_SECONDS:
-        raise ValueError(f"the lifetime must be between 1 second and ten years, not {lifetime:g} s")
+    if not lifetime >= 1:
+        raise ValueError(f"the lifetime must be at least 1 second, not {lifetime:g} s")
+    if problem := key.limits.problem(role, lifetime):
+        raise ValueError(problem)
     claims = {
         "sub": subject,
         "role": role,
         "aud": audience,
         "iat": int(now),
-        "exp": int(now + lifetime),
+        "exp": min(int(now + lifetime), int(now) + key.limits.max_ttl),  # the sum may be rounded up
     }
-    return jwt.encode(claims, private_key, algorithm=ALGORITHM, headers={"kid": key_id(private_key.public_key())})
+    return jwt.encode(claims, key.private, algorithm=ALGORITHM, headers={"kid": key_id(key.private.public_key())})
 
 
-def public_jwks(
-    keys: Iterable[Ed25519PublicKey | Ed25519PrivateKey],
-    limited: Iterable[tuple[Ed25519PrivateKey, Collection[str]]] = (),
-) -> str:
-    """Return the JWKS of these keys, sorted by id, so that equal sets give equal text.
-
-    ``limited`` are more keys, each with the roles for which it may sign.
-    """
+def public_jwks(keys: Iterable[SigningKey]) -> str:
+    """Return the JWKS of these keys, sorted by id, so that equal sets give equal text."""
     rows = {}
-    for key, roles in (*((key, None) for key in keys), *limited):
-        public = key.public_key() if isinstance(key, Ed25519PrivateKey) else key
+    for key in keys:
+        public = key.private.public_key()
         rows[key_id(public)] = {
             "kty": "OKP",
             "crv": "Ed25519",
@@ -229,7 +280,7 @@ def public_jwks(
             "alg": ALGORITHM,
             "kid": key_id(public),
             "x": _base64url(public.public_bytes_raw()),
-            **({"roles": sorted(roles)} if roles is not None else {}),
+            **key.limits._asdict(),
         }
     return json.dumps({"keys": [rows[id] for id in sorted(rows)]}, indent=1) + "\n"
 
@@ -277,10 +328,10 @@ def _key_from(row: Any, where: str) -> tuple[str, TrustedKey]:
     id = row.get("kid", key_id(key))
     if not isinstance(id, str) or not 1 <= len(id) <= 256:
         raise ValueError(f'{where}: "kid" must have 1 to 256 characters')
-    roles = row.get("roles", list(ROLES))
-    if not isinstance(roles, list) or not roles or not all(isinstance(one, str) and one in ROLES for one in roles):
-        raise ValueError(f'{where}: "roles" must be a list of one or more of {", ".join(ROLES)}')
-    return id, TrustedKey(key, roles)
+    try:
+        return id, TrustedKey(key, KeyLimits.of(row.get("roles"), row.get("max_ttl")))
+    except ValueError as error:
+        raise ValueError(f"{where}: {error}") from error
 
 
 def _base64url(data: bytes) -> str:

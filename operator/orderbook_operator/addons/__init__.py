@@ -44,7 +44,7 @@ def secret(observed: Observation, random_bytes: credentials.RandomBytes) -> Plan
         if found is None or observed.resource.spec.paused:  # a pause keeps the Deployments
             return NOTHING
         return do(DeleteObject(ObjectKey("v1", "Secret", name), found.uid, objects.UNUSED))
-    data = history.secret_data(observed, authority)
+    data = history.secret_data(observed, authority, random_bytes)
     if observed.resource.spec.gateway is not None:
         data |= gateway.secret_data(observed, authority, random_bytes)
     action = credentials.write_secret(name, found, data)

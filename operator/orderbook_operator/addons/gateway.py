@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from orderbook.protocol import tokens
 from orderbook_operator.addons.workload import (
     SECRETS,
     Workload,
@@ -49,19 +48,9 @@ def secret_data(
     observed: Observation, authority: ObservedSecret, random_bytes: credentials.RandomBytes
 ) -> dict[str, bytes]:
     """Return the certificate and the key that signs tokens, by their keys in the Secret. Raises UnreadableSecret."""
-    stored = observed.addon_credentials.data if observed.addon_credentials is not None else {}
-    certificate = credentials.server_certificate(
-        authority,
-        observed.credentials,
-        stored,
-        _TLS_FILES,
-        subject=f"{observed.name} gateway",
-        hosts=names.all_hosts(names.addon(observed.name, names.GATEWAY), observed.resource.namespace),
-        now=observed.now,
-        random_bytes=random_bytes,
-    )
+    certificate = credentials.addon_certificate(observed, authority, names.GATEWAY, _TLS_FILES, random_bytes)
     signing_key = credentials.read_authority(authority).signing_keys[0].for_gateway
-    return {**certificate, names.GATEWAY_SIGNING_KEY: tokens.private_pem(signing_key).encode()}
+    return {**certificate, names.GATEWAY_SIGNING_KEY: signing_key.text().encode()}
 
 
 def held_back(observed: Observation) -> Iterator[ObjectKey]:

@@ -19,19 +19,18 @@ from orderbook_operator.policy.decision import NOTHING, Plan, do
 from orderbook_operator.policy.observation import Observation, ObservedSecret
 
 TOKEN_RENEWED = credentials.DAY
+_TLS_FILES = names.HISTORY_CERTIFICATE, names.HISTORY_KEY
 
 
 def workload(group: OrderBookGroup, history: History) -> Workload:
     """Describe the history. Only the members may connect to it."""
-    variables = {**connection(group), "KEY_FILE": f"{SECRETS}/identity/{names.IDENTITY_KEY}"}
-    secrets = {"identity": secret_volume(names.identity_secret(group.name), names.IDENTITY_KEY), **trust_volume(group)}
+    variables, secrets = {**connection(group)}, {**trust_volume(group)}
     if group.spec.auth.mode == "tokens":
         secrets["token"] = secret_volume(names.addon_secret(group.name), names.HISTORY_TOKEN)
         variables["TOKEN_FILE"] = f"{SECRETS}/token/{names.HISTORY_TOKEN}"
     if group.spec.tls.auto:
-        files = {"TLS__CERTIFICATE": names.PEER_CERTIFICATE, "TLS__KEY": names.PEER_KEY, "TLS__CA": names.TRUST}
-        secrets["tls"] = secret_volume(names.credentials_secret(group.name), *files.values())
-        variables |= {name: f"{SECRETS}/tls/{file}" for name, file in files.items()}
+        secrets["tls"] = secret_volume(names.addon_secret(group.name), *_TLS_FILES)
+        variables["TLS__CERTIFICATE"], variables["TLS__KEY"] = (f"{SECRETS}/tls/{file}" for file in _TLS_FILES)
     places = {"archive": group.spec.archive, "bootstrap": group.spec.bootstrap and group.spec.bootstrap.source}
     if stores := {name: {**secret_volume(place.secret), "optional": True} for name, place in places.items() if place}:
         secrets |= stores
@@ -55,12 +54,15 @@ def workload(group: OrderBookGroup, history: History) -> Workload:
     )
 
 
-def secret_data(observed: Observation, authority: ObservedSecret) -> dict[str, bytes]:
-    """Return the token by its key in the Secret. It is the same for ``TOKEN_RENEWED``. Raises UnreadableSecret."""
+def secret_data(
+    observed: Observation, authority: ObservedSecret, random_bytes: credentials.RandomBytes
+) -> dict[str, bytes]:
+    """Return the certificate, and a token that is the same for ``TOKEN_RENEWED``. Raises UnreadableSecret."""
     audience = names.audience(observed.name, observed.resource.namespace)
     issued_at = (observed.now - credentials.SKEW) // TOKEN_RENEWED * TOKEN_RENEWED
-    token = credentials.token(authority, names.HISTORY, "admin", audience, credentials.TOKEN_LIFETIME, issued_at)
-    return {names.HISTORY_TOKEN: token.encode()}
+    token = credentials.token(authority, names.HISTORY, "auditor", audience, credentials.TOKEN_LIFETIME, issued_at)
+    certificate = credentials.addon_certificate(observed, authority, names.HISTORY, _TLS_FILES, random_bytes)
+    return {**certificate, names.HISTORY_TOKEN: token.encode()}
 
 
 def plan_claim(observed: Observation, *, may_create: bool) -> Plan:

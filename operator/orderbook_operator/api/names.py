@@ -82,6 +82,8 @@ GATEWAY_CERTIFICATE = "tls.crt"
 GATEWAY_KEY = "tls.key"
 GATEWAY_SIGNING_KEY = "gateway.key"
 HISTORY_TOKEN = "history.token"
+HISTORY_CERTIFICATE = "history.crt"
+HISTORY_KEY = "history.key"
 
 # Keys of the user's Secrets for the add-ons.
 API_KEYS = "keys.jsonl"

@@ -33,14 +33,14 @@ A new token key signs when all nodes have it. The old one is then retired, and r
 signed has expired.
 
 A third Secret is derived from these two for the add-ons (``addons.secret``). The gateway's signing key is derived from
-the token key and rotates with it. Nodes always trust it, so that a new gateway works at once, but only for
-``GATEWAY_ROLES``.
+the token key and rotates with it. Nodes always trust it, so that a new gateway works at once, but only within
+``tokens.GATEWAY_LIMITS``.
 """
 
 from __future__ import annotations
 
 import hmac
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from hashlib import sha256
 from typing import NamedTuple
@@ -67,8 +67,6 @@ TOKEN_LIFETIME = 30 * DAY  # maximum
 MAX_TOKEN_KEYS = 8
 ADMIN_TOKEN_LIFETIME = 300
 SKEW = 60  # tolerated clock difference between the operator and a node, in seconds
-
-GATEWAY_ROLES = ("observer", "trader")
 
 OPERATOR = "orderbook-operator"
 _ROTATED, _ROTATED_AT = "rotated", "rotated-at"
@@ -99,8 +97,13 @@ class TokenKey(NamedTuple):
     retired: int | None = None
 
     @property
-    def for_gateway(self) -> Ed25519PrivateKey:
-        return Ed25519PrivateKey.from_private_bytes(hmac.digest(self.key.private_bytes_raw(), b"gateway", "sha256"))
+    def for_all_roles(self) -> tokens.SigningKey:
+        return tokens.SigningKey(self.key, tokens.KeyLimits(tuple(tokens.ROLES), TOKEN_LIFETIME))
+
+    @property
+    def for_gateway(self) -> tokens.SigningKey:
+        seed = hmac.digest(self.key.private_bytes_raw(), b"gateway", "sha256")
+        return tokens.SigningKey(Ed25519PrivateKey.from_private_bytes(seed), tokens.GATEWAY_LIMITS)
 
 
 @dataclass(frozen=True)
@@ -236,7 +239,7 @@ def token(authority: ObservedSecret, subject: str, role: str, audience: str, lif
     if lifetime > TOKEN_LIFETIME:
         raise ValueError(f"the lifetime of a token is at most {TOKEN_LIFETIME // DAY} days, not {lifetime / DAY:g}")
     signer = read_authority(authority).signing_keys[0]
-    return tokens.mint(signer.key, subject, role, audience, lifetime, now)
+    return tokens.mint(signer.for_all_roles, subject, role, audience, lifetime, now)
 
 
 def admin_token(authority: ObservedSecret, audience: str, now: float) -> str:
@@ -518,28 +521,24 @@ def _trust(signers: Authority, current: Credentials, loaded: Mapping[str, Loaded
 
 
 def _jwks(signers: Authority) -> bytes:
-    limited = [(key.for_gateway, GATEWAY_ROLES) for key in signers.token_keys]
-    return tokens.public_jwks((key.key for key in signers.token_keys), limited).encode()
+    return tokens.public_jwks(
+        one for key in signers.token_keys for one in (key.for_all_roles, key.for_gateway)
+    ).encode()
 
 
-def server_certificate(
-    authority: ObservedSecret,
-    credentials: ObservedSecret | None,
-    stored: Mapping[str, bytes],
-    files: tuple[str, str],
-    *,
-    subject: str,
-    hosts: Sequence[str],
-    now: float,
-    random_bytes: RandomBytes,
+def addon_certificate(
+    observed: Observation, authority: ObservedSecret, addon: str, files: tuple[str, str], random_bytes: RandomBytes
 ) -> dict[str, bytes]:
-    """Return a certificate for ``hosts`` from the CA that the nodes use, and its key, by the names in ``files``.
+    """Return a certificate for the Service of an add-on from the CA that the nodes use, and its key, by ``files``.
 
-    Those in ``stored`` are kept until they have to be renewed. Raises UnreadableSecret.
+    Those in the Secret of the add-ons are kept until they have to be renewed. Raises UnreadableSecret.
     """
+    stored = observed.addon_credentials.data if observed.addon_credentials is not None else {}
+    hosts, now = names.all_hosts(names.addon(observed.name, addon), observed.resource.namespace), observed.now
     signers = read_authority(authority)
-    signer = _issuer(signers, read(credentials)) or signers.authorities[0]
+    signer = _issuer(signers, read(observed.credentials)) or signers.authorities[0]
     if _may_keep(_read_pair(stored, *files), signer, hosts, now):
         return {file: stored[file] for file in files}
+    subject = f"{observed.name} {addon}"
     issued = certificates.issue_server(signer.issued, subject, hosts, now, CERTIFICATE_LIFETIME, random_bytes)
     return {files[0]: issued.certificate.encode(), files[1]: issued.key.encode()}

@@ -19,7 +19,7 @@ from orderbook.addons.binance.symbols import Symbols
 from orderbook.addons.binance.venue import Issuer
 from orderbook.book import CommandResult, Order, PlaceOrder, Rejected, RejectReason
 from orderbook.client.errors import ApiRejected, CommandRejected, Unreachable
-from orderbook.protocol.tokens import TokenKeys, private_pem
+from orderbook.protocol.tokens import TokenKeys
 from raftgroup.roles import Role
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
 from support.book.market import Market
@@ -225,11 +225,11 @@ def test_the_translated_reasons_exist() -> None:
 def test_tokens_are_renewed_before_they_expire_and_after_a_new_signing_key() -> None:
     runtime, old, new = Mock(), Minter(), Minter()
     issuer = Issuer(runtime, old.audience)
-    issuer.load(private_pem(old.key))
+    issuer.load(old.key.text())
     for now in range(0, 3600, 100):
         runtime.wall_ms.return_value = now * 1000
         claims = TokenKeys.parse(old.jwks).verify(issuer.token("alice"), old.audience, now + 60)
         assert (claims.subject, claims.role) == ("alice", Role.WRITER)
     issuer.token(None)
-    issuer.load(private_pem(new.key))
+    issuer.load(new.key.text())
     assert TokenKeys.parse(new.jwks).verify(issuer.token(None), new.audience, 3600).role == Role.OBSERVER

@@ -22,7 +22,9 @@ from orderbook.addons.history.process import probe_application, query_applicatio
 from orderbook.addons.history.source import Source
 from orderbook.client.credentials import ClientCredentials
 from orderbook.client.errors import ApiRejected
+from orderbook.protocol.history_queries import Request, Status
 from orderbook.server.api.application import client_application
+from orderbook.server.api.errors import ApiError
 from orderbook.server.api.history import HISTORY_ROUTES
 from orderbook.server.api.history_link import HistoryLink
 from orderbook.server.feeds.publisher import FeedOptions, Feeds
@@ -57,6 +59,7 @@ class Venue(Members):
         self.options = self.options._replace(unarchived_entries=10_000, unarchived_bytes=1 << 20)
         self._stack = stack
         self._port = free_ports(1)
+        self.history_url = f"http://127.0.0.1:{self._port}"
         stack.push_async_callback(self.close)
 
     async def open(self, name: str, size: int = 3, **options: Any) -> GroupMember:
@@ -65,7 +68,7 @@ class Venue(Members):
         return group
 
     async def serve(self, name: str, bucket: FaultyBucket | None = None) -> None:
-        group, link = self.groups[name], HistoryLink(f"http://127.0.0.1:{self._port}", KEY)
+        group, link = self.groups[name], HistoryLink(self.history_url, KEY)
         self._stack.push_async_callback(link.close)
         self.link = link
         if bucket is not None:
@@ -105,15 +108,14 @@ class Venue(Members):
         database: Database,
         *stores: FaultyBucket,
         skipped: Sequence[str] = (),
-        role: str = "admin",
-        key: str = KEY,
+        role: str = "auditor",
         retention_ms: int = 0,
     ) -> AsyncIterator[Follower]:
         http, nodes, credentials = self.connection(role)
         client = AsyncClient(nodes, credentials=credentials, http=http)
         archives = Archives([store.at for store in stores], skipped)
         follower = Follower(self.runtime, Source(self.runtime, client, archives), database, retention_ms)
-        async with TestServer(query_application(self.runtime, follower, database, key), port=self._port):
+        async with TestServer(query_application(self.runtime, follower, database, client), port=self._port):
             task = self.runtime.spawn(follower.run(), "follow")
             try:
                 yield follower
@@ -220,8 +222,12 @@ async def test_each_client_sees_only_its_own_data(tmp_path: Path, stack: AsyncEx
         await venue.http.call("GET", "/v1/history/fills", expect=401)
     assert venue.http.seen >= {("GET", route.path, 200) for route in HISTORY_ROUTES}
     assert (await get("admin", "root", "", 503))["error"]["reason"] == "history"
-    async with venue.following(database, key="the key of another group"):
-        assert "group key" in (await get("admin", "root", "", 503))["error"]["message"]
+    stranger = HistoryLink(venue.history_url, "the key of another group")
+    stack.push_async_callback(stranger.close)
+    async with venue.following(database):
+        with pytest.raises(ApiError, match="only nodes of a group that it can follow"):
+            await stranger.ask(Request(Status(), ""))
+        await get("auditor", "olga", "")
 
 
 async def test_only_an_admin_can_scan_all_trades(tmp_path: Path, stack: AsyncExitStack, database: Database) -> None:
@@ -337,7 +343,7 @@ async def test_the_queries_of_a_stranger_leave_room_for_a_trader(
 async def test_the_token_of_a_trader_is_reported(tmp_path: Path, stack: AsyncExitStack, database: Database) -> None:
     venue = await alone(tmp_path, stack)
     async with venue.following(database, role="trader") as follower:
-        await until(lambda: "role admin" in follower.problem, "the problem")
+        await until(lambda: "role auditor" in follower.problem, "the problem")
         probes = await stack.enter_async_context(TestServer(probe_application(venue.runtime, follower, database)))
         async with venue.http.client.session.get(probes.make_url("/metrics")) as response:
             metrics = dict(line.rsplit(" ", 1) for line in (await response.text()).splitlines())

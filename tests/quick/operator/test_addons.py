@@ -166,13 +166,29 @@ def test_the_gateway_can_act_for_traders_but_not_as_an_administrator() -> None:
     observed = deployed(exchange())
     assert observed.credentials is not None and observed.addon_credentials is not None
     trusted = tokens.TokenKeys.parse(observed.credentials.data[names.TOKEN_KEYS].decode())
-    key = tokens.read_private_key(observed.addon_credentials.data[names.GATEWAY_SIGNING_KEY].decode())
+    key = tokens.SigningKey.parse(observed.addon_credentials.data[names.GATEWAY_SIGNING_KEY].decode())
     assert trusted.verify(tokens.mint(key, "alice", "trader", "g", 60, 0), "g", 0).subject == "alice"
-    with pytest.raises(tokens.TokenRefused, match="may sign only for observer, trader"):
-        trusted.verify(tokens.mint(key, "alice", "admin", "g", 60, 0), "g", 0)
+    assert trusted.limits(tokens.key_id(key.private.public_key())) == tokens.GATEWAY_LIMITS
 
 
-@pytest.mark.parametrize(("days", "renewed"), [(1, {"history.token"}), (61, {"history.token", "tls.crt", "tls.key"})])
+def test_the_history_is_an_auditor_without_the_keys_of_a_member() -> None:
+    observed = deployed(exchange())
+    assert observed.credentials is not None and observed.addon_credentials is not None
+    trusted = tokens.TokenKeys.parse(observed.credentials.data[names.TOKEN_KEYS].decode())
+    token = observed.addon_credentials.data[names.HISTORY_TOKEN].decode()
+    assert trusted.verify(token, names.audience("eth", NAMESPACE), observed.now).role is tokens.ROLES["auditor"]
+    volumes = addons.deployment(observed.resource, "history", "image")["spec"]["template"]["spec"]["volumes"]
+    secrets = [one["secret"] for one in volumes if "secret" in one]
+    assert {f"{one['secretName']}/{item['key']}" for one in secrets for item in one["items"]} == {
+        "eth-credentials/ca.crt",
+        *(f"eth-addons/history.{part}" for part in ("token", "crt", "key")),
+    }
+
+
+@pytest.mark.parametrize(
+    ("days", "renewed"),
+    [(1, {"history.token"}), (61, {"history.token", "history.crt", "history.key", "tls.crt", "tls.key"})],
+)
 def test_the_token_and_the_certificate_are_renewed(days: int, renewed: set[str]) -> None:
     observed = deployed(exchange())
     [action] = addons.secret(replace(observed, now=observed.now + days * credentials.DAY), seeded(2)).actions

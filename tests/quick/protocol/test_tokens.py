@@ -17,17 +17,28 @@ from hypothesis import strategies as st
 
 from orderbook.book import FEE_ACCOUNT
 from orderbook.protocol import tokens
-from orderbook.protocol.tokens import ROLES, Refusal, TokenKeys, TokenRefused, key_id, mint, public_jwks
+from orderbook.protocol.tokens import (
+    ROLES,
+    KeyLimits,
+    Refusal,
+    SigningKey,
+    TokenKeys,
+    TokenRefused,
+    key_id,
+    mint,
+    public_jwks,
+)
 from raftgroup.roles import Role
+from support.server.tokens import UNLIMITED, Minter
 
 NOW = 1_800_000_000.0
-KEY, OTHER = (Ed25519PrivateKey.from_private_bytes(bytes([n]) * 32) for n in (1, 2))
+KEY, OTHER = (SigningKey(Ed25519PrivateKey.from_private_bytes(bytes([n]) * 32), UNLIMITED) for n in (1, 2))
 KEYS = TokenKeys.parse(public_jwks([KEY]))
 CLAIMS = {"sub": "alice", "role": "trader", "aud": "g", "iat": NOW, "exp": NOW + 60}
 
 
-def signed(claims: dict[str, Any], key: Any = KEY, algorithm: str = "EdDSA", **headers: Any) -> str:
-    return jwt.encode(claims, key, algorithm=algorithm, headers={"kid": key_id(KEY.public_key()), **headers})
+def signed(claims: dict[str, Any], key: Any = KEY.private, algorithm: str = "EdDSA", **headers: Any) -> str:
+    return jwt.encode(claims, key, algorithm=algorithm, headers={"kid": key_id(KEY.private.public_key()), **headers})
 
 
 def refused(token: str, keys: TokenKeys = KEYS) -> Refusal:
@@ -37,17 +48,25 @@ def refused(token: str, keys: TokenKeys = KEYS) -> Refusal:
     return raised.value.reason
 
 
-@pytest.mark.parametrize("role", ["trader", "observer", "admin"])
+@pytest.mark.parametrize("role", ROLES)
 def test_a_minted_token_is_accepted(role: str) -> None:
     claims = KEYS.verify(mint(KEY, "alice", role, "g", 60, NOW), "g", NOW)
-    assert claims == ("alice", ROLES[role], NOW + 60, key_id(KEY.public_key()))
+    assert claims == ("alice", ROLES[role], NOW + 60, key_id(KEY.private.public_key()), NOW)
 
 
-def test_a_key_with_roles_signs_only_for_them() -> None:
-    keys = TokenKeys.parse(public_jwks([KEY], [(OTHER, ["trader"])]))
-    assert keys.verify(mint(OTHER, "alice", "trader", "g", 60, NOW), "g", NOW).role is Role.WRITER
-    assert keys.verify(mint(KEY, "alice", "admin", "g", 60, NOW), "g", NOW).role is Role.ADMIN
-    assert refused(mint(OTHER, "alice", "admin", "g", 60, NOW), keys) is Refusal.WRONG_CLAIMS
+@pytest.mark.parametrize(
+    ("changed", "refusal"),
+    [
+        ({"role": "admin"}, Refusal.WRONG_CLAIMS),
+        ({"exp": NOW + 61}, Refusal.WRONG_CLAIMS),
+        ({"iat": NOW - 1}, Refusal.WRONG_CLAIMS),
+        ({"iat": NOW + 3600, "exp": NOW + 3660}, Refusal.NOT_YET_VALID),
+    ],
+)
+def test_nodes_enforce_the_limits_of_a_key(changed: dict[str, Any], refusal: Refusal) -> None:
+    keys = TokenKeys.parse(public_jwks([KEY._replace(limits=KeyLimits(("trader",), 60))]))
+    assert keys.verify(signed(CLAIMS), "g", NOW).role is Role.WRITER
+    assert refused(signed(CLAIMS | changed), keys) is refusal
 
 
 @pytest.mark.parametrize("roles", [[], "trader", ["root"], [[]], None])
@@ -100,7 +119,7 @@ def test_the_error_contains_the_limit_of_the_subject() -> None:
     assert KEYS.verify(signed({**CLAIMS, "sub": "é" * 128}), "g", NOW).subject == "é" * 128
 
 
-@pytest.mark.parametrize("changed", [{"nbf": NOW + 10}, {"iat": NOW + 10}, {"iat": 0}, {"aud": ["x", "g"]}])
+@pytest.mark.parametrize("changed", [{"nbf": NOW + 10}, {"iat": NOW + 10}, {"iat": NOW - 86400}, {"aud": ["x", "g"]}])
 def test_valid_claims_are_accepted(changed: dict[str, Any]) -> None:
     assert KEYS.verify(signed({**CLAIMS, **changed}), "g", NOW).subject == "alice"
 
@@ -113,19 +132,21 @@ def test_other_algorithms_are_rejected() -> None:
 
 def confused(algorithm: str) -> str:
     """Return a token with an HMAC of the public key."""
-    kid = key_id(KEY.public_key())
+    kid = key_id(KEY.private.public_key())
     parts = [json.dumps({"alg": algorithm, "kid": kid, "typ": "JWT"}).encode(), json.dumps(CLAIMS).encode()]
     body = b".".join(base64.urlsafe_b64encode(part).rstrip(b"=") for part in parts)
-    mac = hmac.new(KEY.public_key().public_bytes_raw(), body, sha256).digest()
+    mac = hmac.new(KEY.private.public_key().public_bytes_raw(), body, sha256).digest()
     return (body + b"." + base64.urlsafe_b64encode(mac).rstrip(b"=")).decode()
 
 
 def test_only_the_key_in_kid_is_used() -> None:
     both = TokenKeys.parse(public_jwks([KEY, OTHER]))
-    assert refused(signed(CLAIMS, OTHER), both) is Refusal.BAD_SIGNATURE
-    assert refused(signed(CLAIMS, OTHER, kid=key_id(OTHER.public_key()))) is Refusal.UNKNOWN_KEY
+    assert refused(signed(CLAIMS, OTHER.private), both) is Refusal.BAD_SIGNATURE
+    assert refused(signed(CLAIMS, OTHER.private, kid=key_id(OTHER.private.public_key()))) is Refusal.UNKNOWN_KEY
     assert refused(signed(CLAIMS, kid="")) is Refusal.UNKNOWN_KEY
-    assert both.verify(signed(CLAIMS, OTHER, kid=key_id(OTHER.public_key())), "g", NOW).subject == "alice"
+    assert (
+        both.verify(signed(CLAIMS, OTHER.private, kid=key_id(OTHER.private.public_key())), "g", NOW).subject == "alice"
+    )
 
 
 @given(st.text(max_size=200) | st.binary(max_size=200).map(lambda data: data.decode("latin-1")))
@@ -154,9 +175,9 @@ def test_a_long_token_is_rejected() -> None:
     [
         (("", "trader", "g", 60), "sub must be the trader's name"),
         (("a" * 257, "trader", "g", 60), "at most 256 bytes"),
-        (("a", "root", "g", 60), "role must be one of trader, observer, admin, not 'root'"),
+        (("a", "root", "g", 60), "role must be one of observer, trader, wallet, auditor, admin, not 'root'"),
         (("a", "trader", "", 60), "aud must be the name"),
-        (("a", "trader", "g", 0), "between 1 second and ten years, not 0 s"),
+        (("a", "trader", "g", 0), "at least 1 second, not 0 s"),
     ],
 )
 def test_invalid_arguments_of_mint_are_rejected(arguments: tuple[Any, ...], message: str) -> None:
@@ -168,11 +189,11 @@ def test_invalid_arguments_of_mint_are_rejected(arguments: tuple[Any, ...], mess
 
 
 def test_the_order_of_keys_does_not_change_a_key_set() -> None:
-    assert public_jwks([KEY, OTHER]) == public_jwks([OTHER.public_key(), KEY])
+    assert public_jwks([KEY, OTHER]) == public_jwks([OTHER, KEY])
 
 
 def test_the_thumbprint_matches_rfc_8037() -> None:
-    text = json.dumps({"keys": [{"kty": "OKP", "crv": "Ed25519", "x": "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]})
+    text = json.dumps({"keys": [row(kid=None, x="11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo")]})
     assert TokenKeys.parse(text).ids == ("kPrK_qmxVWaYVA9wwBF6Iuo3vVzz7TxHCTwXBygrS4k",)
 
 
@@ -189,6 +210,9 @@ def row(**changed: Any) -> dict[str, Any]:
         ("[]", "a JWKS is"),
         ('{"keys": []}', "1 to 16 keys"),
         (json.dumps({"keys": [row(), row()]}), r"keys\[1\]: the kid .* is repeated"),
+        (json.dumps({"keys": [row(), row(kid="b")]}), "the key is repeated with another kid"),
+        (json.dumps({"keys": [row(roles=None)]}), r'keys\[0\]: "roles" must be'),
+        *((json.dumps({"keys": [row(max_ttl=ttl)]}), '"max_ttl" must be') for ttl in (None, 0, True, "1h", 1 << 40)),
         (json.dumps({"keys": [row(kty="RSA")]}), r"keys\[0\]: expected an Ed25519 key"),
         (json.dumps({"keys": [row(crv="Ed448")]}), r"keys\[0\]: expected an Ed25519 key"),
         (json.dumps({"keys": [row(d="secret")]}), "this is a private key"),
@@ -221,7 +245,7 @@ def test_a_private_key_of_another_curve_is_rejected() -> None:
 
 
 def test_a_key_set_has_up_to_16_keys_with_ids_of_up_to_256_characters() -> None:
-    rows = [row(kid="k" * size) for size in (*range(1, 16), 256)]
+    rows = [row(kid="k" * size, x=json.loads(Minter().jwks)["keys"][0]["x"]) for size in (*range(1, 16), 256)]
     assert len(TokenKeys.parse(json.dumps({"keys": rows})).ids) == 16
     with pytest.raises(ValueError, match="1 to 16 keys"):
         TokenKeys.parse(json.dumps({"keys": [*rows, row()]}))

@@ -18,19 +18,19 @@ from orderbook.cli.match.lobster import read_lobster
 from orderbook.cli.match.matcher import InvalidLine, Line
 from orderbook.protocol.tokens import (
     ROLE_NAMES,
+    KeyLimits,
+    SigningKey,
     TokenKeys,
     TokenRefused,
     mint,
-    private_pem,
     public_jwks,
-    read_private_key,
 )
 from orderbook.server.configuration import ConfigurationError, NodeConfiguration, load
 from support.book.market import Market
 from support.mutation import ANYTHING, mutated, with_memory_limit
 
 NOW = 1_700_000_000.0
-KEY = Ed25519PrivateKey.from_private_bytes(bytes(range(32)))
+KEY = SigningKey(Ed25519PrivateKey.from_private_bytes(bytes(range(32))), KeyLimits(("trader", "admin"), 600))
 JWKS = public_jwks([KEY])
 TOKENS = [mint(KEY, subject, role, "group", 600, NOW).encode() for subject, role in (("bob", "trader"), ("x", "admin"))]
 SUPPRESSED_CHECKS = [HealthCheck.function_scoped_fixture]
@@ -56,10 +56,10 @@ def test_a_mutated_key_file_is_rejected_or_contains_keys(data: bytes) -> None:
 
 
 @settings(max_examples=60, deadline=None)
-@given(mutated([private_pem(KEY).encode()]))
+@given(mutated([KEY.text().encode()]))
 def test_a_mutated_private_key_is_rejected_or_usable(data: bytes) -> None:
     with suppress(ValueError):
-        read_private_key(data.decode("latin-1")).public_key()
+        SigningKey.parse(data.decode("latin-1")).private.public_key()
 
 
 COMMANDS = [

@@ -29,7 +29,7 @@ from orderbook.book import CancelOrder, PlaceOrder
 from orderbook.client.credentials import ClientCredentials, trusting
 from orderbook.client.feed import Feed
 from orderbook.protocol.market_data import Gap
-from orderbook.protocol.tokens import new_private_key, private_pem, read_private_key
+from orderbook.protocol.tokens import GATEWAY_LIMITS, new_private_key, public_jwks, read_private_key
 from orderbook.server import local_tls
 from orderbook.server.local_group import LocalGroup
 from raftgroup.asyncio_runtime import AsyncioRuntime
@@ -42,6 +42,7 @@ pytestmark = pytest.mark.asyncio(loop_scope="module")
 
 SECONDS = 120.0
 MINTER = Minter("orderbook")
+GATEWAY_KEY = Minter(limits=GATEWAY_LIMITS).key
 PRIVATE_KEY = new_private_key()
 _numbers = count()
 
@@ -49,9 +50,9 @@ _numbers = count()
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
 async def group(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[LocalGroup]:
     root = tmp_path_factory.mktemp("group")
-    (root / "tokens.json").write_text(MINTER.jwks)
+    (root / "tokens.json").write_text(public_jwks([MINTER.key, GATEWAY_KEY]))
     nodes = LocalGroup(AsyncioRuntime(print), root, 1, ["--accounts=spot", "--auth=tokens"], history=True)
-    access = {"ORDERBOOK_AUTH__KEYS": f"{root}/tokens.json", "ORDERBOOK_TOKEN": MINTER.token("admin", "history")}
+    access = {"ORDERBOOK_AUTH__KEYS": f"{root}/tokens.json", "ORDERBOOK_TOKEN": MINTER.token("auditor", "history")}
     try:
         await nodes.start({"ORDERBOOK_KEY": os.urandom(16).hex(), **access})
         yield nodes
@@ -75,7 +76,7 @@ class Spot:
         entries = [key_entry(trader, name) for name, trader in self.traders.items()]
         entries += [key_entry(self.traders["alice"], right, right) for right in ("read", "trade")]
         self.keys.write_bytes(b"".join(entries) + key_entry(self.traders["alice"], "ed25519", private_key=PRIVATE_KEY))
-        (root / "signing.pem").write_text(private_pem(MINTER.key))
+        (root / "signing.pem").write_text(GATEWAY_KEY.text())
         self._settings = service.Settings(
             group.addresses(), self.keys, signing_key=root / "signing.pem", patience=SECONDS
         )

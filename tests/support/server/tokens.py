@@ -4,17 +4,20 @@ from __future__ import annotations
 
 import time
 
-from orderbook.protocol.tokens import TokenKeys, mint, new_private_key, public_jwks, read_private_key
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
+from orderbook.protocol.tokens import MAX_LIFETIME_SECONDS, ROLES, KeyLimits, SigningKey, TokenKeys, mint, public_jwks
 from orderbook.server.api.access import TokenAccess
 
 AUDIENCE = "the exchange"
+UNLIMITED = KeyLimits(tuple(ROLES), MAX_LIFETIME_SECONDS)
 
 
 class Minter:
     """Creates tokens with a new key. ``jwks`` is the public key for the node."""
 
-    def __init__(self, audience: str = AUDIENCE) -> None:
-        self.key = read_private_key(new_private_key())
+    def __init__(self, audience: str = AUDIENCE, limits: KeyLimits = UNLIMITED) -> None:
+        self.key = SigningKey(Ed25519PrivateKey.generate(), limits)
         self.jwks = public_jwks([self.key])
         self.audience = audience
 

@@ -42,7 +42,7 @@ class Market:
         await self.kill_wallet()
         sites = self._sites
         nodes = ",".join(address for site in sites.added for address in site.addresses)
-        variables = {"ORDERBOOK_NODES": nodes, "ORDERBOOK_TOKEN": sites.token, "ORDERBOOK_CA": str(sites.ca)}
+        variables = {"ORDERBOOK_NODES": nodes, "ORDERBOOK_TOKEN": sites.wallet_token, "ORDERBOOK_CA": str(sites.ca)}
         with self.log_file.open("a") as log:
             self._wallet = await asyncio.create_subprocess_exec(
                 sys.executable, example.__file__, "run", cwd=sites.root, env=os.environ | variables, stderr=log

@@ -44,7 +44,7 @@ class Sites:
         (root / "tokens.json").write_text(minter.jwks)
         local_tls.write_certificates(root, time.time())
         self.root, self.store, self.ca = root, store, root / local_tls.CA_FILE
-        self.token = minter.token("admin", "wallet")
+        self.token, self.wallet_token = minter.token("admin", "root"), minter.token("wallet", "wallet")
         own = {"ORDERBOOK_ACCOUNTS": "spot", "ORDERBOOK_AUTH__AUDIENCE": AUDIENCE}
         self.variables = {**ENVIRONMENT, **local_tls.environment(root), **own, **variables}
         self.added: list[Site] = []

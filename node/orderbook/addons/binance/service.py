@@ -134,17 +134,25 @@ class Gateway:
         self.probes = HttpServer(runtime, self._probe_application(), unauthenticated=64)
 
     async def start(self, cleanup: AsyncExitStack) -> None:
-        """Wait for the group, and listen. Raises OSError."""
+        """Wait for the group, and listen. Raises OSError and UnsuitableGroup."""
         cleanup.push_async_callback(self.probes.close)
         await self.probes.start(self._settings.host, self._settings.probe_port)
         summaries = Summaries(self._venue, self._market)
         for job in (self._market.run, self._market.close_stale_streams, summaries.run, self._watch_files):
             cleanup.callback(self._runtime.spawn(job(), job.__qualname__).cancel)
         await self._market.is_loaded.wait()
+        await self._venue.check_key()
+        cleanup.callback(self._runtime.spawn(self._watch_key(), "watch the limits of the key").cancel)
         cleanup.push_async_callback(self._stop_serving)
         await self.server.start(self._settings.host, self._settings.port)
         self.is_ready = True
         logger.info("ready", extra={"fields": {"clients": self.server.url, "probes": self.probes.url}})
+
+    async def _watch_key(self) -> None:
+        """End the gateway if its key gains rights, because its file or the keys of a node have changed."""
+        while True:
+            await asyncio.sleep(RELOAD_SECONDS)
+            await self._venue.check_key()
 
     async def _stop_serving(self) -> None:
         self.is_ready = False
@@ -257,7 +265,7 @@ class Gateway:
 
 @asynccontextmanager
 async def running(runtime: Runtime, settings: Settings) -> AsyncIterator[Gateway]:
-    """Run a gateway. Raises InvalidFile and OSError. The runtime receives UnsuitableGroup as a failure."""
+    """Run a gateway. Raises InvalidFile, OSError and UnsuitableGroup, which the runtime can also receive."""
     connector = aiohttp.TCPConnector(limit=0)  # the feeds of traders must not use up the connections for orders
     async with (
         aiohttp.ClientSession(connector=connector, ws_response_class=DialledSocket) as http,

@@ -24,7 +24,7 @@ from raftgroup.sessions.errors import GroupError, Unavailable
 
 OBSERVER = "@gateway"
 STREAM_OBSERVER = "@gateway-streams"  # its queries don't wait behind the requests of clients without a key
-TOKEN_SECONDS = 600
+TOKEN_SECONDS = tokens.GATEWAY_LIMITS.max_ttl
 # Together below the 10 s after which most clients give up, so that they receive the reason of a failure.
 PATIENCE_SECONDS = 6.0
 ATTEMPT_SECONDS = 3.0
@@ -54,8 +54,8 @@ class Issuer:
         self._issued: dict[str | None, tuple[str, float]] = {}
 
     def load(self, pem: str) -> None:
-        """Use another signing key. Raises ValueError."""
-        self._key = tokens.read_private_key(pem)
+        """Use another signing key. The limits in its file don't count; see ``Venue.check_key``. Raises ValueError."""
+        self._key = tokens.SigningKey(tokens.read_private_key(pem), tokens.GATEWAY_LIMITS)
         self._issued.clear()
 
     def token(self, trader: str | None) -> str:
@@ -151,6 +151,20 @@ class Venue:
         self.symbols = Symbols(pairs_of(found), found["decimals"], found["halted"])
         if self.symbols.ambiguous:
             logger.warning("not offered, because their symbols are equal: %s", ", ".join(self.symbols.ambiguous))
+
+    async def check_key(self) -> None:
+        """Raise UnsuitableGroup unless each node that answers has exactly the needed limits for the signing key."""
+        if self._issuer is None:
+            return
+        needed = tokens.GATEWAY_LIMITS
+        for node, status in (await self.client(STREAM_OBSERVER).statuses()).items():
+            key = None if isinstance(status, GroupError) else status.token_key
+            if key is not None and (tuple(key.roles), key.max_ttl) != needed:
+                options = " ".join(f"--role {role}" for role in needed.roles)
+                raise UnsuitableGroup(
+                    f"{node} accepts the signing key for {', '.join(key.roles)} and tokens of up to {key.max_ttl} s; "
+                    f"give the gateway its own key: orderbook keys --new FILE {options} --max-ttl {needed.max_ttl}s"
+                )
 
     async def last_prices(self) -> dict[str, int]:
         """Return the price of the last trade of each pair, or 0."""

@@ -109,15 +109,15 @@ class Follower:
         status = await self._source.client.status(consistency="strong")
         if not status.incarnation:
             raise Unavailable("standby")
-        await self._require_admin()
+        await self._require_auditor()
         return status
 
-    async def _require_admin(self) -> None:
-        """Try a read that only admins may make. The feed accepts other roles too, but leaves out private events."""
+    async def _require_auditor(self) -> None:
+        """Try a read that traders and observers may not make. The feed accepts them, but omits private events."""
         try:
             await self._source.client.query(Assets())
         except ApiRejected as error:
-            raise GroupError(f"the history needs a token with the role admin: {error}") from error
+            raise GroupError(f"the history needs a token with the role auditor: {error}") from error
 
     async def _change_incarnation(self, status: GroupResponse) -> None:
         old = self.position

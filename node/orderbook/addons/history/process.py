@@ -6,7 +6,6 @@ It keeps running while the group, the database or the archive is unavailable. It
 from __future__ import annotations
 
 import asyncio
-import hmac
 import logging
 import signal
 from collections.abc import Iterator
@@ -32,6 +31,9 @@ from orderbook.server.credentials import CredentialFiles, CredentialWatcher, loa
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.network.http_server import HttpServer, JsonResponse, mark_authenticated
 from raftgroup.runtime import Runtime
+from raftgroup.sessions.errors import GroupError
+
+ASK_SECONDS = 1.0  # between the requests that wrong secrets cause
 
 logger = logging.getLogger("orderbook.history")
 
@@ -41,7 +43,6 @@ class HistorySetup(NamedTuple):
     credentials: ClientCredentials
     database: Database
     archives: Archives
-    group_key: str
     tls: CredentialFiles
     host: str
     port: int
@@ -49,9 +50,31 @@ class HistorySetup(NamedTuple):
     retention_ms: int
 
 
-def query_application(runtime: Runtime, follower: Follower, database: Database, group_key: str) -> web.Application:
+class NodeCheck:
+    """Recognizes the nodes of the followed group by the digest of their secret, which their status contains."""
+
+    def __init__(self, runtime: Runtime, client: AsyncClient) -> None:
+        self._runtime = runtime
+        self._client = client
+        self._digest = ""
+        self._ask_at = 0.0
+        self._asking = asyncio.Lock()
+
+    async def is_node(self, authorization: str) -> bool:
+        """After a mismatch, ask the group again, because a successor may have another key."""
+        digest = queries.digest(authorization)
+        if digest != self._digest:
+            async with self._asking:
+                if digest != self._digest and self._runtime.monotonic() >= self._ask_at:
+                    with suppress(GroupError):  # the follower reports it
+                        self._digest = (await self._client.status()).history_digest or self._digest
+                    self._ask_at = self._runtime.monotonic() + ASK_SECONDS
+        return digest == self._digest
+
+
+def query_application(runtime: Runtime, follower: Follower, database: Database, client: AsyncClient) -> web.Application:
     """Return the application for nodes. Its errors are plain text."""
-    expected = queries.authorization(group_key).encode()
+    nodes = NodeCheck(runtime, client)
     turns = QueryTurns(runtime, database)
 
     async def answer(request: queries.Request) -> reader.Document:
@@ -65,8 +88,8 @@ def query_application(runtime: Runtime, follower: Follower, database: Database, 
             return await turns.answer(request)
 
     async def serve(request: web.Request) -> web.StreamResponse:
-        if not hmac.compare_digest(request.headers.get(hdrs.AUTHORIZATION, "").encode(errors="replace"), expected):
-            return web.Response(status=403, text="it answers only nodes that have the same group key")
+        if not await nodes.is_node(request.headers.get(hdrs.AUTHORIZATION, "")):
+            return web.Response(status=403, text="it answers only nodes of a group that it can follow; see its log")
         mark_authenticated(request)
         try:
             document = await answer(msgspec.json.decode(await request.read(), type=queries.Request))
@@ -149,9 +172,7 @@ async def run(setup: HistorySetup) -> bool:
         client = await stack.enter_async_context(AsyncClient(setup.nodes, credentials=setup.credentials))
         follower = Follower(runtime, Source(runtime, client, setup.archives), database, setup.retention_ms)
         logs.set_up("auto", "history", lambda: {"index": follower.position.log_index})
-        nodes = HttpServer(
-            runtime, query_application(runtime, follower, database, setup.group_key), certificates.peer_server
-        )
+        nodes = HttpServer(runtime, query_application(runtime, follower, database, client), certificates.clients)
         probes = HttpServer(runtime, probe_application(runtime, follower, database))
         for server, port in ((nodes, setup.port), (probes, setup.probe_port)):
             stack.push_async_callback(server.close)

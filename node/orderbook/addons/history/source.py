@@ -41,7 +41,7 @@ logger = logging.getLogger("orderbook.history")
 
 
 class Source:
-    """A group, as an admin sees it, and its archives."""
+    """A group, as an auditor sees it, and its archives."""
 
     def __init__(self, runtime: Runtime, client: AsyncClient, archives: Archives) -> None:
         self.client = client

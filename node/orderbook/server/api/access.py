@@ -22,7 +22,7 @@ from aiohttp import hdrs, web
 
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL
 from orderbook.protocol.order_frames import SUBPROTOCOL
-from orderbook.protocol.tokens import Refusal, TokenKeys, TokenRefused
+from orderbook.protocol.tokens import KeyLimits, Refusal, TokenKeys, TokenRefused
 from orderbook.server.api.errors import ApiError
 from raftgroup.network.http_server import mark_authenticated
 from raftgroup.roles import Role
@@ -49,6 +49,7 @@ class Grant(NamedTuple):
     expires: float | None = None
     key: str = ""
     issued: float = 0
+    limits: KeyLimits | None = None  # of the key
 
 
 class Access(Protocol):
@@ -219,7 +220,7 @@ class TokenAccess:
         claims = self._keys.verify(token, self._audience, self._now())
         if len(self._verified) >= _MAX_CACHED_TOKENS:
             self._verified.clear()
-        grant = self._verified[token] = Grant(claims.subject, claims.role, claims.expires, claims.key, claims.issued)
+        grant = self._verified[token] = Grant(*claims, self._keys.limits(claims.key))
         return grant
 
 

@@ -78,6 +78,10 @@ async def get_group(call: Call[NoParameters, GroupReading, None]) -> Response:
     document = group_document(status) | book | security | names | archive_fields(call.group, call.node.archiver)
     if not call.principal.role.reads_everything:  # with two hashes, a client could test guesses about a hidden order
         document["state_hash"] = ""
+    elif call.node.history is not None:
+        document["history_digest"] = call.node.history.digest
+    if (limits := call.principal.limits) is not None:
+        document["token_key"] = limits._asdict()
     return Response(document | {"nodes": call.node.nodes}, headers={INDEX_HEADER: str(status.applied)})
 
 

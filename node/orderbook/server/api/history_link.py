@@ -14,7 +14,6 @@ from orderbook.protocol.candles import SECOND
 from orderbook.server.api.errors import RETRY_AFTER, ApiError
 from raftgroup.groups.fair_queue import Budgets
 from raftgroup.groups.member import GroupMember
-from raftgroup.network.tls import PEER_NAME
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Request
 from raftgroup.sessions.errors import GroupError, Unavailable
@@ -57,13 +56,13 @@ class LogClock:
 
 
 class HistoryLink:
-    """``tls`` is the node's context for connections to peers."""
+    """``tls`` is the node's context for connections to peers. The history needs a certificate for its own name."""
 
     def __init__(self, url: str, group_key: str, tls: ssl.SSLContext | None = None) -> None:
         self.clock = LogClock()
         self._budgets = Budgets(MAX_QUERIES)
         self._url = url
-        self._server_name = None if tls is None else PEER_NAME
+        self.digest = queries.digest(queries.authorization(group_key))
         self._is_reachable = True
         self._http = aiohttp.ClientSession(
             connector=aiohttp.TCPConnector(ssl=tls or True, limit=0),
@@ -78,7 +77,7 @@ class HistoryLink:
             message = "too many queries of this principal wait for the history; safe to retry later"
             raise ApiError(429, "too_many_requests", message, RETRY_AFTER, reason="over_budget")
         try:
-            async with self._http.post(url, data=data, server_hostname=self._server_name) as response:
+            async with self._http.post(url, data=data) as response:
                 body = await response.read()
         except (aiohttp.ClientError, OSError) as error:
             if self._is_reachable:

@@ -246,7 +246,7 @@ ROUTES: tuple[Route, ...] = (
         "List all assets and their supply",
         accounts.list_assets,
         {200: responses.AssetsResponse},
-        roles=AUDITORS,
+        roles=AUDITORS | WALLETS,
         query_model=fields.Reading,
         missing=_NO_ACCOUNTS,
     ),

@@ -35,8 +35,9 @@ EXAMPLE = SimpleNamespace(**runpy.run_path(str(ROOT / "examples" / "wallet.py"))
 class Connection:
     """The methods of ``AsyncClient`` that the wallet uses, for one machine and without HTTP."""
 
-    def __init__(self, machine: Machine) -> None:
+    def __init__(self, machine: Machine, role: Role = Role.ADMIN) -> None:
         self._machine = machine
+        self._role = role
         self._laws = machine.site.world.laws
 
     async def execute(self, *commands: Any) -> tuple[list[book.CommandResult[int]], str]:
@@ -48,7 +49,7 @@ class Connection:
             body, incarnation = group.machine.encode(commands), group.identity.incarnation.hex()
             answer = asyncio.get_running_loop().create_future()
             request = Request(EntryType.PLAIN_COMMANDS, body, len(commands))
-            replica.submit("admin", Role.ADMIN, request, lambda *both: answer.set_result(both))
+            replica.submit("admin", self._role, request, lambda *both: answer.set_result(both))
             result, error = await answer
             if error is not None or result.outcome is not Outcome.OK:
                 raise error or RequestRejected(result.outcome, result.detail)
@@ -193,7 +194,7 @@ class Users:
         while True:
             await asyncio.sleep(0.1)
             if members := self._world.members():
-                connection = Connection(self._random.choice(members))
+                connection = Connection(self._random.choice(members), Role.SERVICE)
                 with suppress(GroupError):
                     while True:
                         self.report = await self._wallet.step(connection)
