@@ -8,7 +8,7 @@ machine                       ``OrderBook``: apply, tick, query, snapshot, resto
 events, results, enums        the events of commands, ``CommandResult``, and the enums of their fields
 raw_events                    events as tuples and as JSON, and their public part
 levels, visibility            the sum of events by price, and the events that a trader may see
-queries, order_state          queries and their results
+queries, lists, order_state   queries and their results; the lists of the whole venue
 
 command_reader                reads the bytes of a batch into integers
 command_fields                the positions of the fields of each command
@@ -28,7 +28,7 @@ order_table                   finished orders in a compact form
 stops, timers                 waiting stops; the deadlines of "cancel all after"
 ledger, references            assets and open withdrawals; the digests of other transfers
 amounts, minimum_tree         exact arithmetic; a search tree
-pending_cancels               the remaining work of mass cancels
+pending_cancels, directory    the remaining work of mass cancels; the names of traders, sorted
 state_hash, snapshots         the state as a number, and as bytes (with ``order_rows``)
 constants, _compiled          limits and codes; the choice of the compiled or interpreted form
 ============================  =================================================================
@@ -44,6 +44,7 @@ from orderbook.book.commands import (
     CancelAllAfter,
     CancelOrder,
     ChangePair,
+    CloseAccount,
     Command,
     Configure,
     DefineAsset,
@@ -54,6 +55,7 @@ from orderbook.book.commands import (
     HaltPair,
     Move,
     Movement,
+    OpenAccount,
     Order,
     PairSpec,
     PlaceOco,
@@ -83,6 +85,8 @@ from orderbook.book.enums import (
 )
 from orderbook.book.events import (
     Accepted,
+    AccountClosed,
+    AccountOpened,
     AccountsEnabled,
     Amended,
     AssetDefined,
@@ -109,6 +113,7 @@ from orderbook.book.events import (
     Transferred,
     TransferRepeated,
 )
+from orderbook.book.lists import OpenOrders, Traders
 from orderbook.book.machine import OrderBook
 from orderbook.book.order_state import OrderState
 from orderbook.book.queries import (
@@ -120,6 +125,7 @@ from orderbook.book.queries import (
     FindOrder,
     FindTransfer,
     FinishedOrders,
+    HasAccount,
     Limits,
     MemoryUsed,
     OrderCount,
@@ -156,6 +162,8 @@ __all__ = [
     "Suspend",
     "Reinstate",
     "EnableAccounts",
+    "OpenAccount",
+    "CloseAccount",
     "DefineAsset",
     "Deposit",
     "RequestWithdrawal",
@@ -195,6 +203,8 @@ __all__ = [
     "Suspended",
     "Reinstated",
     "AccountsEnabled",
+    "AccountOpened",
+    "AccountClosed",
     "AssetDefined",
     "Transferred",
     "TransferRepeated",
@@ -224,6 +234,9 @@ __all__ = [
     "FinishedOrders",
     "Assets",
     "Balances",
+    "HasAccount",
+    "Traders",
+    "OpenOrders",
     "Withdrawals",
     "FindTransfer",
     "References",

@@ -35,6 +35,7 @@ COMPILED = (
     "command_fields",
     "command_reader",
     "constants",
+    "directory",
     "endings",
     "event_writer",
     "execution",

@@ -27,22 +27,28 @@ def change_balance(book: Book, trader: Trader, asset: i64, free: i64, held: i64)
         book.touch(trader)
 
 
+def open_account(book: Book, trader: Trader) -> None:
+    trader.has_account = True
+    book.touch(trader)
+    book.directory.catch_up(2)  # this name, and one that was dropped
+
+
 def _extend_account(book: Book, trader: Trader, asset: i64) -> None:
-    book.register(trader)
+    if not trader.has_account:
+        open_account(book, trader)
     while trader.count_assets() <= asset:
         trader.balances = append(append(append(trader.balances, 0), 0), 0)
         book.size += c.BALANCE_BYTES
 
 
-def close_if_empty(book: Book, trader: Trader) -> None:
-    """Free the memory of an account if all its balances are 0. This drops its carries, each of less than a unit."""
+def shrink_if_empty(book: Book, trader: Trader) -> None:
+    """Free the memory of a trader's balances if all are 0. This drops its carries, each of less than a unit."""
     for asset in range(trader.count_assets()):
         free, held = trader.balance(asset)
         if free or held:
             return
     book.size -= trader.count_assets() * c.BALANCE_BYTES
     trader.balances = vec[i64]()
-    book.forget_idle(trader)
 
 
 def free_for(order: LiveOrder) -> i64:
@@ -107,7 +113,7 @@ def settle(book: Book, order: LiveOrder, quantity: i64, value: i64, is_maker: bo
         details.fee = capped_sum(details.fee, fee)
         change_balance(book, book.trader_of(book.fee_account), asset, fee, 0)
         if fee == received:
-            close_if_empty(book, trader)
+            shrink_if_empty(book, trader)
     return fee
 
 

@@ -21,7 +21,7 @@ from mypy_extensions import i64
 
 from orderbook.book import command_fields as at
 from orderbook.book import constants as c
-from orderbook.book.assets import connect_assets, define_asset, enable_accounts, is_asset_name
+from orderbook.book.assets import connect_assets, define_asset, enable_accounts, is_asset_name, open_or_close_account
 from orderbook.book.command_reader import ABSENT, NO, YES, CommandReader
 from orderbook.book.mass_cancel import cancel_of_trader, clear_pair
 from orderbook.book.orders import Trader
@@ -48,7 +48,7 @@ _DECISIONS = {c.SETTLE_WITHDRAWAL: c.SETTLED, c.VOID_WITHDRAWAL: c.VOIDED}
 
 def administer(book: Book, operation: i64, command: CommandReader) -> i64:
     if book.role != c.ADMIN and not (book.role == c.WALLET and c.DEPOSIT <= operation <= c.MOVE):
-        return c.NOT_PERMITTED if c.DEFINE_PAIR <= operation <= c.RESUME_AFTER_TAKEOVER else c.MALFORMED
+        return c.NOT_PERMITTED if c.DEFINE_PAIR <= operation <= c.CLOSE_ACCOUNT else c.MALFORMED
     if operation == c.DEFINE_PAIR:
         return _define_pair(book, command)
     if operation == c.CHANGE_PAIR:
@@ -67,6 +67,8 @@ def administer(book: Book, operation: i64, command: CommandReader) -> i64:
         return _suspend(book, command, is_suspended=operation == c.SUSPEND)
     if operation == c.ENABLE_ACCOUNTS:
         return enable_accounts(book, command)
+    if operation in (c.OPEN_ACCOUNT, c.CLOSE_ACCOUNT):
+        return open_or_close_account(book, command, opens=operation == c.OPEN_ACCOUNT)
     if operation == c.DEFINE_ASSET:
         return define_asset(book, command)
     if operation in _TRANSFER_TYPES:
@@ -251,6 +253,7 @@ def _suspend(book: Book, command: CommandReader, is_suspended: bool) -> i64:
         return c.INVALID_TRADER
     trader = book.trader_of(name)
     trader.is_suspended = is_suspended
+    book.directory.note_suspension(trader)
     book.touch(trader)
     book.events.write(c.SUSPENDED if is_suspended else c.REINSTATED, trader.name)
     if cancels == YES:

@@ -1,4 +1,4 @@
-"""Commands of admins that enable accounts and define assets. Repeating them changes nothing."""
+"""Commands of admins that enable, open and close accounts, and define assets. Repeating them changes nothing."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from mypy_extensions import i64
 
 from orderbook.book import command_fields as at
 from orderbook.book import constants as c
+from orderbook.book.accounts import open_account
 from orderbook.book.command_reader import NO, YES, CommandReader
 from orderbook.book.pairs import Pair
 from orderbook.book.state import Book
@@ -34,6 +35,30 @@ def enable_accounts(book: Book, command: CommandReader) -> i64:
         return c.ACCOUNTS_FIXED
     book.events.write(c.ACCOUNTS_ENABLED, not book.has_accounts)
     book.has_accounts = True
+    return c.OK
+
+
+def open_or_close_account(book: Book, command: CommandReader, opens: bool) -> i64:
+    if not command.ends_at(at.ACCOUNT_TRADER):
+        return c.MALFORMED
+    if not book.has_accounts:
+        return c.NO_ACCOUNTS
+    name = command.name(at.ACCOUNT_TRADER)
+    if name is None or not name.is_valid_trader:
+        return c.INVALID_TRADER
+    trader = book.trader_of(name)
+    is_new = trader.has_account != opens
+    if is_new and opens:
+        if book.size >= book.room:
+            return c.BOOK_FULL
+        open_account(book, trader)
+    elif is_new:
+        if trader.count_assets() or trader.open_orders:
+            return book.explain(c.ACCOUNT_NOT_EMPTY, "first cancel its orders, and move or withdraw its balances")
+        trader.has_account = False
+        book.touch(trader)
+        book.forget_idle(trader)
+    book.events.write(c.ACCOUNT_OPENED if opens else c.ACCOUNT_CLOSED, trader.name, is_new)
     return c.OK
 
 

@@ -354,6 +354,26 @@ class EnableAccounts:
 
 
 @dataclass(frozen=True, slots=True)
+class OpenAccount:
+    """Give a trader an empty account. A deposit or a move to a new name opens one too."""
+
+    trader: str
+
+    def encoded(self) -> Row:
+        return (c.OPEN_ACCOUNT, self.trader)
+
+
+@dataclass(frozen=True, slots=True)
+class CloseAccount:
+    """Remove an account without balances and open orders. The limits and the suspension of its trader stay."""
+
+    trader: str
+
+    def encoded(self) -> Row:
+        return (c.CLOSE_ACCOUNT, self.trader)
+
+
+@dataclass(frozen=True, slots=True)
 class DefineAsset:
     """Define an asset whose unit is 10^-``decimals``. A new pair defines its unknown assets with the default.
 

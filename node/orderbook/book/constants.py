@@ -94,6 +94,8 @@ SETTLE_WITHDRAWAL: Final = 23
 VOID_WITHDRAWAL: Final = 24
 MOVE: Final = 25
 RESUME_AFTER_TAKEOVER: Final = 26
+OPEN_ACCOUNT: Final = 31
+CLOSE_ACCOUNT: Final = 32
 
 # The values of raftgroup.roles.Role that may send commands
 TRADER: Final = 2
@@ -172,6 +174,8 @@ TRANSFERRED: Final = 21
 TRANSFER_REPEATED: Final = 22
 TAKEN_OVER: Final = 23
 TAKEOVER_RESUMED: Final = 24
+ACCOUNT_OPENED: Final = 29
+ACCOUNT_CLOSED: Final = 30
 
 # Reasons for a cancellation. From IOC_REMAINDER on, the order was not resting.
 REQUESTED: Final = 1
@@ -266,7 +270,8 @@ DECISION_CONFLICT: Final = 71
 AWAITS_RESUME: Final = 72
 QUANTITY_BELOW_LIMIT: Final = 73
 HAS_FILLS: Final = 74
-LAST_REASON: Final = 74
+ACCOUNT_NOT_EMPTY: Final = 75
+LAST_REASON: Final = 75
 
 # The first byte of a msgpack value, with the names of its specification
 MAX_FIXINT: Final = 0x7F  # up to here, the byte is the integer

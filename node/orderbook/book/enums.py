@@ -212,6 +212,7 @@ class RejectReason(CodedEnum):
     DECISION_CONFLICT = "decision_conflict", c.DECISION_CONFLICT
     AWAITS_RESUME = "awaits_resume", c.AWAITS_RESUME
     HAS_FILLS = "has_fills", c.HAS_FILLS
+    ACCOUNT_NOT_EMPTY = "account_not_empty", c.ACCOUNT_NOT_EMPTY
 
 
 class EventKind(IntEnum):
@@ -241,3 +242,5 @@ class EventKind(IntEnum):
     TRANSFER_REPEATED = c.TRANSFER_REPEATED
     TAKEN_OVER = c.TAKEN_OVER
     TAKEOVER_RESUMED = c.TAKEOVER_RESUMED
+    ACCOUNT_OPENED = c.ACCOUNT_OPENED
+    ACCOUNT_CLOSED = c.ACCOUNT_CLOSED

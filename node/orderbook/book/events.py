@@ -370,6 +370,26 @@ class AccountsEnabled(BaseEvent):
 
 
 @dataclass(slots=True)
+class AccountOpened(BaseEvent):
+    """``is_new`` is false if the trader had an account. One that a transfer opens has no such event."""
+
+    kind = EventKind.ACCOUNT_OPENED
+
+    trader: str
+    is_new: bool
+
+
+@dataclass(slots=True)
+class AccountClosed(BaseEvent):
+    """``is_new`` is false if the trader had no account."""
+
+    kind = EventKind.ACCOUNT_CLOSED
+
+    trader: str
+    is_new: bool
+
+
+@dataclass(slots=True)
 class AssetDefined(BaseEvent):
     kind = EventKind.ASSET_DEFINED
 
@@ -457,6 +477,8 @@ Event: TypeAlias = (
     | Suspended
     | Reinstated
     | AccountsEnabled
+    | AccountOpened
+    | AccountClosed
     | AssetDefined
     | Transferred[Number]
     | TransferRepeated

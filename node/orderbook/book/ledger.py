@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Final, NamedTuple, final
+from typing import Any, Final, NamedTuple, final
 from zlib import crc32
 
 from mypy_extensions import i64
+from sortedcontainers import SortedList
 
 from orderbook.book.constants import DEFAULT_REFERENCE_DAYS
 from orderbook.book.references import ReferenceTable
@@ -41,12 +42,13 @@ class Asset:
 
 @final
 class Ledger:
-    __slots__ = ("_hash", "assets", "reference_days", "references", "requests", "requests_of")
+    __slots__ = ("_hash", "assets", "reference_days", "references", "requests", "requests_of", "sequences")
 
     def __init__(self) -> None:
         self.assets: Final[dict[str, Asset]] = {}
         self.requests: Final[dict[str, Request]] = {}  # by reference, oldest first
-        self.requests_of: Final[dict[str, int]] = {}  # their number, by trader
+        self.requests_of: Final[dict[str, list[Request]]] = {}  # by trader
+        self.sequences: Final[Any] = SortedList()  # (log index, ordinal, reference) of each request
         self.references: Final = ReferenceTable()  # of all other transfers
         self.reference_days: i64 = DEFAULT_REFERENCE_DAYS
         self._hash: i64 = 0  # of the requests
@@ -67,13 +69,15 @@ class Ledger:
 
     def open(self, request: Request) -> None:
         self.requests[request.reference] = request
-        self.requests_of[request.trader] = self.requests_of.get(request.trader, 0) + 1
+        self.requests_of.setdefault(request.trader, []).append(request)
+        self.sequences.add((request.log_index, request.ordinal, request.reference))
         self._hash = (self._hash + _mix_request(request)) & HASH_MASK
 
     def close(self, request: Request) -> None:
         del self.requests[request.reference]
-        self.requests_of[request.trader] -= 1
-        if self.requests_of[request.trader] == 0:
+        self.sequences.remove((request.log_index, request.ordinal, request.reference))
+        self.requests_of[request.trader].remove(request)
+        if not self.requests_of[request.trader]:
             del self.requests_of[request.trader]
         self._hash = (self._hash - _mix_request(request)) & HASH_MASK
 

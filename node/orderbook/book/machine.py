@@ -22,6 +22,7 @@ from orderbook.book.codec import encode_commands, holds_commands
 from orderbook.book.commands import Command, DefineAsset, DefinePair, EnableAccounts, PairSpec
 from orderbook.book.constants import NEVER, VERSION
 from orderbook.book.finished import kept_objects
+from orderbook.book.lists import OpenOrders, Traders, page_of
 from orderbook.book.mass_cancel import clear_session
 from orderbook.book.orders import LiveOrder, release
 from orderbook.book.queries import Statistics, answer, statistics
@@ -125,7 +126,9 @@ class OrderBook:
         return book.end()
 
     def query(self, query: Any) -> Any:
-        """Answer one of ``queries``. Raises ValueError for anything else."""
+        """Answer one of ``queries`` or ``lists``. Raises ValueError for anything else."""
+        if isinstance(query, Traders | OpenOrders):
+            return page_of(self._book, query)
         return answer(self._book, query)
 
     def statistics(self) -> Statistics:
@@ -174,4 +177,10 @@ def _release(book: Book) -> Iterator[None]:
     while book.orders or book.expiries:
         release(book.orders.take(_RELEASED_PER_SLICE))
         del book.expiries[-_RELEASED_PER_SLICE:]
+        yield
+    while book.directory.discard(_RELEASED_PER_SLICE):
+        yield
+    while book.traders:
+        for _ in range(min(len(book.traders), _RELEASED_PER_SLICE)):
+            book.traders.popitem()
         yield

@@ -53,10 +53,35 @@ class Trader:
     """The orders, balances, limits and timers of a trader. The book removes idle traders."""
 
     __slots__ = (
-        "balances", "by_client_id", "contribution", "deadline", "detailed", "dropped", "finished", "first",
-        "first_finished", "is_dirty", "is_registered", "is_suspended", "last", "last_finished", "last_row",
-        "max_open_orders", "max_stops", "name", "open_orders", "packed_name", "rate_commands", "rate_window_ms",
-        "reserved", "stops", "text", "window_count", "window_end",
+        "balances",
+        "by_client_id",
+        "contribution",
+        "deadline",
+        "detailed",
+        "dropped",
+        "finished",
+        "first",
+        "first_finished",
+        "has_account",
+        "is_dirty",
+        "is_registered",
+        "is_suspended",
+        "last",
+        "last_finished",
+        "last_row",
+        "max_open_orders",
+        "max_stops",
+        "name",
+        "open_orders",
+        "packed_name",
+        "rate_commands",
+        "rate_window_ms",
+        "reserved",
+        "slot",
+        "stops",
+        "text",
+        "window_count",
+        "window_end",
     )  # fmt: skip
 
     def __init__(self, name: str) -> None:
@@ -64,6 +89,7 @@ class Trader:
         self.is_registered = False
         self.is_suspended = False
         self.is_dirty = False
+        self.has_account = False  # from OPEN_ACCOUNT or its first balance, until CLOSE_ACCOUNT
         self.name: Final = name
         self.packed_name: Final = pack_text(name)
         self.text: i64 = mix_text(name, _TRADER_SEED)
@@ -88,6 +114,7 @@ class Trader:
         self.reserved: i64 = 0  # see ``reservations``
         self.by_client_id: Final[dict[str, LiveOrder]] = {}  # open and kept orders
         self.contribution: i64 = 0  # to the state hash
+        self.slot: i64 = 0  # see ``directory``
 
     def digest_of(self, client_order_id: str) -> tuple[i64, i64]:
         """Return 124 bits of a cryptographic hash of the trader and the id, as two halves."""
@@ -101,7 +128,7 @@ class Trader:
         return self.max_stops >= 0 or self.is_suspended or self.deadline != 0
 
     def is_idle(self) -> bool:
-        if self.open_orders or self.finished or self.reserved or len(self.balances):
+        if self.open_orders or self.finished or self.reserved or self.has_account:
             return False
         return self.window_end == 0 and not self.has_limits() and not self.has_controls()
 
@@ -131,6 +158,8 @@ class Trader:
     def mixed(self) -> i64:
         """Return the trader's part of the state hash, without its orders."""
         total = self._mix_limits()
+        if self.has_account:
+            total = stir(total, self.text)
         for asset in range(self.count_assets()):
             free, held = self.balance(asset)
             carry = self.carry(asset)

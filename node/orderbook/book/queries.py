@@ -13,10 +13,10 @@ from orderbook.book.enums import (
     TransferType,
 )
 from orderbook.book.finished import find_kept, kept_orders
-from orderbook.book.ledger import Request
+from orderbook.book.ledger import Asset, Request
 from orderbook.book.order_reader import is_client_order_id
 from orderbook.book.order_state import state_of
-from orderbook.book.orders import LiveOrder
+from orderbook.book.orders import LiveOrder, Trader
 from orderbook.book.pairs import BookSide, FillRing, Pair
 from orderbook.book.raw_events import typed
 from orderbook.book.references import status_of, time_of, type_of
@@ -106,6 +106,12 @@ class Balances(NamedTuple):
     trader: str
 
 
+class HasAccount(NamedTuple):
+    """Get whether a trader has an account, or None if the book has no accounts. That for fees always counts."""
+
+    trader: str
+
+
 class Withdrawals(NamedTuple):
     """Get the open requests of one or all traders as a list of Withdrawal, oldest first.
 
@@ -152,6 +158,7 @@ class MemoryUsed(NamedTuple):
 Query = (
     TopOfBook | PackedLevels | Fills | KeptFills | OrderCount | Orders | Pairs | Limits | Expiries | MemoryUsed
     | FindOrder | FinishedOrders | Assets | Balances | Withdrawals | FindTransfer | References | BrokenLaws
+    | HasAccount
 )  # fmt: skip
 
 
@@ -335,7 +342,7 @@ def answer(book: Book, query: Any) -> Any:
     if isinstance(query, FindOrder):
         order = _find_order(book, query)
         return state_of(order) if isinstance(order, LiveOrder) else order
-    if isinstance(query, Assets | Balances | BrokenLaws):
+    if isinstance(query, Assets | Balances | HasAccount | BrokenLaws):
         return _about_accounts(book, query)
     if isinstance(query, Withdrawals):
         return _withdrawals(book, query)
@@ -375,18 +382,24 @@ def _count_orders(book: Book) -> int:
     return len(book.orders) - sum(pair.stops.count for pair in book.pairs.values())
 
 
-def _about_accounts(book: Book, query: Assets | Balances | BrokenLaws) -> Any:
+def _about_accounts(book: Book, query: Assets | Balances | HasAccount | BrokenLaws) -> Any:
     if isinstance(query, BrokenLaws):
         return broken_laws(book)
     if not book.has_accounts:
         return None
+    if isinstance(query, HasAccount):
+        return query.trader == c.FEE_ACCOUNT or book.trader_named(query.trader).has_account
     assets = list(book.ledger.assets.values())
     if isinstance(query, Assets):
         return [AssetView(asset.name, asset.decimals, asset.supply) for asset in assets]
-    trader = book.trader_named(query.trader)
-    views = (BalanceView(asset.name, asset.decimals, *trader.balance(asset.place)) for asset in assets)
-    balances = [view for view in views if view.free or view.held]
-    return AccountView(query.trader, sorted(balances))
+    return AccountView(query.trader, balances_of(book.trader_named(query.trader), assets))
+
+
+def balances_of(trader: Trader, assets: list[Asset]) -> list[BalanceView]:
+    """Return the balances that are not 0, sorted by asset. ``assets`` are all those of the book."""
+    counted = assets[: trader.count_assets()]
+    views = (BalanceView(asset.name, asset.decimals, *trader.balance(asset.place)) for asset in counted)
+    return sorted(view for view in views if view.free or view.held)
 
 
 def _references(book: Book) -> ReferencesView:
@@ -396,13 +409,13 @@ def _references(book: Book) -> ReferencesView:
 
 
 def _withdrawals(book: Book, query: Withdrawals) -> list[Withdrawal]:
-    after = tuple(query.after or ())
-    requests = (
-        request
-        for request in book.ledger.requests.values()
-        if query.trader in ("", request.trader) and (request.log_index, request.ordinal) > after
-    )
-    return [_withdrawal(book, request) for request in islice(requests, _checked_limit(query.limit))]
+    ledger, (index, ordinal) = book.ledger, query.after or (0, -1)
+    if query.trader:
+        own = ledger.requests_of.get(query.trader, [])
+        requests = (request for request in own if (request.log_index, request.ordinal) > (index, ordinal))
+    else:
+        requests = (ledger.requests[reference] for _, _, reference in ledger.sequences.irange((index, ordinal + 1)))
+    return [_withdrawal(book, request) for request in islice(requests, checked_limit(query.limit))]
 
 
 def _withdrawal(book: Book, request: Request) -> Withdrawal:
@@ -465,14 +478,14 @@ def _has_gap(ring: FillRing, since: tuple[int, int]) -> bool:
     return (last_index, last_ordinal + 1) < (index, ordinal)
 
 
-def _checked_limit(limit: int | None) -> int:
+def checked_limit(limit: int | None) -> int:
     if limit is not None and (type(limit) is not int or limit < 1):
         raise ValueError(f"limit must be an integer from 1, not {limit!r}")
     return c.MAX_INTEGER if limit is None else min(limit, c.MAX_INTEGER)
 
 
 def _orders(book: Book, query: Orders | FinishedOrders) -> list[LiveOrder]:
-    limit = _checked_limit(query.limit)
+    limit = checked_limit(query.limit)
     if isinstance(query, FinishedOrders):
         kept = reversed(kept_orders(book, book.trader_named(query.trader)))
         return [order for order in kept if query.pair in (None, order.side.pair.name)][:limit]

@@ -11,8 +11,8 @@ p    pairs: name, tick, lot, fills kept, max quantity, min price, max price, is 
 f    the place of a pair, and its fills, oldest first: log index, ordinal, event
 u    busy pairs, in turn: pair, id of the unfinished order, lowest and highest price that triggered stops
 q    the place of a pair, and the fills that triggered its stops: trade id, price
-t    traders: name, max open orders, rate commands, rate window, window end, window count, max stops, is suspended,
-     deadline
+t    traders, by name: name, has account, max open orders, rate commands, rate window, window end, window count,
+     max stops, is suspended, deadline
 m    balances: trader, asset, free, held, carry
 w    open withdrawals: the fields of a ``Request``
 d    runs of records, see ``references``
@@ -76,9 +76,10 @@ def dump(book: Book) -> Iterator[bytes]:
     yield from _chunks("u", [], [_busy_row(book, pair) for pair in book.busy.values()], _SHORT_ROWS_PER_CHUNK)
     for pair in book.busy.values():
         yield from _chunks("q", [pair.place], pair.stops.fills, _SHORT_ROWS_PER_CHUNK)
-    yield from _chunks("t", [], _trader_rows(book), _TRADERS_PER_CHUNK)
-    places = {name: place for place, name in enumerate(book.traders)}
-    yield from _chunks("m", [], _balance_rows(book), _SHORT_ROWS_PER_CHUNK)
+    traders = [book.traders[name] for name in sorted(book.traders)]  # a restore then only appends to the directory
+    yield from _chunks("t", [], _trader_rows(traders), _TRADERS_PER_CHUNK)
+    places = {trader.name: place for place, trader in enumerate(traders)}
+    yield from _chunks("m", [], _balance_rows(traders), _SHORT_ROWS_PER_CHUNK)
     yield from _chunks("w", [], book.ledger.requests.values(), _REQUESTS_PER_CHUNK)
     yield from _chunks("d", [], book.ledger.references.runs(_RECORDS_PER_RUN), _RUNS_PER_CHUNK)
     yield from _chunks("o", [], _order_rows(book.orders.by_arrival(), places), _ORDERS_PER_CHUNK)
@@ -212,8 +213,8 @@ def _order_rows(orders: list[LiveOrder], places: dict[str, int]) -> Iterator[tup
         yield to_row(order, places)
 
 
-def _balance_rows(book: Book) -> Iterator[tuple[Any, ...]]:
-    for place, trader in enumerate(book.traders.values()):
+def _balance_rows(traders: list[Trader]) -> Iterator[tuple[Any, ...]]:
+    for place, trader in enumerate(traders):
         for asset in range(trader.count_assets()):
             yield (place, asset, *trader.balance(asset), trader.carry(asset))
 
@@ -311,18 +312,19 @@ def _check_pair(pair: Pair) -> None:
         raise _contradiction(f"{pair.name} keeps {fills.capacity} of {fills.count} fills, but has {len(fills.items)}")
 
 
-def _trader_rows(book: Book) -> Iterator[tuple[Any, ...]]:
-    for trader in book.traders.values():
+def _trader_rows(traders: list[Trader]) -> Iterator[tuple[Any, ...]]:
+    for trader in traders:
         limits = [trader.max_open_orders, trader.rate_commands, trader.rate_window_ms]
         controls = (trader.max_stops, trader.is_suspended, trader.deadline)
-        yield (trader.name, *limits, trader.window_end, trader.window_count, *controls)
+        yield (trader.name, trader.has_account, *limits, trader.window_end, trader.window_count, *controls)
 
 
 def _load_trader(book: Book, row: Any) -> Trader:
-    name, max_open_orders, rate_commands, rate_window_ms, window_end, window_count, *controls = row
+    name, has_account, max_open_orders, rate_commands, rate_window_ms, window_end, window_count, *controls = row
     if name in book.traders:
         raise _contradiction(f"it contains trader {name} twice")
     trader = Trader(name)
+    trader.has_account = has_account
     trader.max_open_orders = max_open_orders
     trader.rate_commands = rate_commands
     trader.rate_window_ms = rate_window_ms
@@ -331,6 +333,9 @@ def _load_trader(book: Book, row: Any) -> Trader:
     trader.max_stops, trader.is_suspended, deadline = controls
     book.timers.set(trader, deadline)
     book.touch(trader)
+    book.directory.catch_up(1)
+    if trader.is_suspended:
+        book.directory.note_suspension(trader)
     if trader.window_end:
         heappush(book.windows, (window_end, name))
     return trader

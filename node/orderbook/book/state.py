@@ -19,6 +19,7 @@ from mypy_extensions import i64
 from orderbook.book import constants as c
 from orderbook.book.amounts import exceeds_share, is_little
 from orderbook.book.command_reader import CommandReader, Name
+from orderbook.book.directory import Directory
 from orderbook.book.event_writer import EventWriter
 from orderbook.book.ledger import Ledger
 from orderbook.book.order_index import OrderIndex
@@ -39,7 +40,8 @@ class Book:
     """The replicated state, followed by the context of the batch that is being applied."""
 
     __slots__ = (
-        "arrivals", "awaits_resume", "base", "busy", "commands", "dirty", "duplicate", "duplicate_id", "elapsed",
+        "arrivals", "awaits_resume", "base", "busy", "commands", "directory", "dirty", "duplicate", "duplicate_id",
+        "elapsed",
         "events", "expiries", "fee_account", "finished", "finished_hash", "finished_kept", "has_accounts",
         "has_run_batch", "index", "is_halted", "keepers", "ledger", "matches_left", "matches_limit",
         "max_open_orders", "max_stops", "message", "next_id", "now", "orders", "orders_hash", "overdue", "pairs",
@@ -52,6 +54,7 @@ class Book:
         self.pairs: Final[dict[str, Pair]] = {}
         self.orders: Final = OrderIndex()
         self.traders: Final[dict[str, Trader]] = {}
+        self.directory: Final = Directory()
         self.sessions: dict[i64, Session] = {}
         self.expiries: list[tuple[int, int, LiveOrder]] = []  # heap of (expiry, arrival, order)
         self.stale: i64 = 0  # items of ``expiries`` for removed or moved orders; never the first item
@@ -429,6 +432,7 @@ class Book:
             trader.is_registered = True
             self.size += c.TRADER_BYTES
             self.traders[trader.name] = trader
+            self.directory.add(trader)
 
     def set_timer(self, trader: Trader, deadline: i64) -> None:
         self.timers.set(trader, deadline)
@@ -449,6 +453,7 @@ class Book:
             trader.is_registered = False
             self.size -= c.TRADER_BYTES
             del self.traders[trader.name]
+            self.directory.drop(trader)
 
     def check_capacity(self, trader: Trader, companions: i64) -> i64:
         """Return OK if the trader may have another open order after ``companions`` more, and otherwise the reason."""

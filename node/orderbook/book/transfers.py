@@ -13,7 +13,7 @@ from mypy_extensions import i64
 
 from orderbook.book import command_fields as at
 from orderbook.book import constants as c
-from orderbook.book.accounts import change_balance, close_if_empty
+from orderbook.book.accounts import change_balance, shrink_if_empty
 from orderbook.book.amounts import exceeds_share
 from orderbook.book.assets import supply_limit
 from orderbook.book.command_reader import ABSENT, CommandReader
@@ -187,7 +187,7 @@ def _check_room(book: Book, transfer: _Transfer) -> i64:
     ledger = book.ledger
     if type_of(transfer.record) == c.TYPE_WITHDRAWAL:
         of_one, of_all = c.MAX_WITHDRAWALS_OF_ONE, book.room // c.ROOM_PER_WITHDRAWAL
-        own, used = ledger.requests_of.get(transfer.postings[0].trader, 0), len(ledger.requests)
+        own, used = len(ledger.requests_of.get(transfer.postings[0].trader, [])), len(ledger.requests)
         if own >= of_one or used >= of_all or exceeds_share(own, used, of_all):
             limits = f"a trader can have at most {of_one} open requests, and its share of the {of_all} of all"
             return book.explain(c.TOO_MANY_WITHDRAWALS, limits)
@@ -218,7 +218,7 @@ def _post(book: Book, transfer: _Transfer) -> None:
         change: i64 = posting.amount if posting.is_credit else -posting.amount
         _change(book, transfer, posting, change, 0)
     for posting in transfer.postings:
-        close_if_empty(book, book.trader_named(posting.trader))
+        shrink_if_empty(book, book.trader_named(posting.trader))
 
 
 def _hold(book: Book, transfer: _Transfer) -> None:
@@ -236,7 +236,7 @@ def _release(book: Book, transfer: _Transfer) -> None:
     book.ledger.references.add(transfer.record)
     posting = _Posting(request.trader, book.ledger.assets[request.asset], request.amount, False)
     _change(book, transfer, posting, request.amount if status_of(transfer.record) == c.VOIDED else 0, -request.amount)
-    close_if_empty(book, book.trader_named(request.trader))
+    shrink_if_empty(book, book.trader_named(request.trader))
 
 
 def _change(book: Book, transfer: _Transfer, posting: _Posting, free: i64, held: i64) -> None:

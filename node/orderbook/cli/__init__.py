@@ -38,7 +38,10 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
         ("orders", ("cancel", "cancel-after", "amend", "orders")),
         ("replay.command", ("replay",)),
     ),
-    "Accounts": (("accounts", ("balances", "deposit", "withdraw", "withdrawals", "move", "transfer", "assets")),),
+    "Accounts": (
+        ("traders", ("traders",)),
+        ("accounts", ("balances", "deposit", "withdraw", "withdrawals", "move", "transfer", "assets")),
+    ),
     "Market data": (("market", ("book", "fills", "pairs")), ("watch.command", ("watch",))),
     "Administer a group": (
         ("status", ("status",)),
@@ -58,6 +61,7 @@ _CLIENTS = (
     "place",
     "orders",
     "accounts",
+    "traders",
     "market",
     "watch.command",
     "status",

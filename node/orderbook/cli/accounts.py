@@ -13,6 +13,7 @@ from orderbook.book.constants import MAX_AMOUNT
 from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
 from orderbook.cli.options import TraderName
 from orderbook.cli.tables import PlainTable, print_json, print_result, show
+from orderbook.cli.traders import confirm_new_account, doubt_about
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.errors import ApiRejected
 from orderbook.client.pairs import Listing, plain
@@ -25,6 +26,7 @@ Reference = Annotated[
     str | None, typer.Option(help="Id of the payment; needs --time-ms. A repeat with both changes nothing.")
 ]
 Time = Annotated[int | None, typer.Option(help="Time of the payment, in milliseconds since 1970.", min=1)]
+NewAccount = Annotated[bool, typer.Option("--new-account", help="Do not ask if the receiver has no account yet.")]
 Reason = Annotated[str, typer.Option(help="Text for the record. The trader can read it.")]
 
 
@@ -40,6 +42,8 @@ def balances(
 
     async def job(client: AsyncClient) -> list[Any]:
         await _query_accounts(client, Balances(trader or ""))
+        if trader and (doubt := await doubt_about(client, trader)):
+            typer.echo(doubt, err=True)
         return list((await client.balances(trader=trader or "")).values())
 
     rows = run(node, job, patience=patience, as_json=as_json)
@@ -59,11 +63,14 @@ def deposit(
     reference: Reference = None,
     time_ms: Time = None,
     reason: Reason = "",
+    new_account: NewAccount = False,
     node: Nodes = DEFAULT_NODES,
     patience: Patience = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Add an amount to the balance of a trader. Without --reference, each call is a new payment.
+
+    If the trader has no account, this asks first. Without a terminal it then needs --new-account.
 
     Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
@@ -73,6 +80,8 @@ def deposit(
     def send(client: AsyncClient) -> Awaitable[Transfer]:
         return client.deposit(trader, amount, asset, reference=reference, time_ms=time_ms, reason=reason)
 
+    if not new_account:
+        confirm_new_account(trader, node, patience, as_json)
     _transfer(send, node, patience, as_json)
 
 
@@ -138,11 +147,14 @@ def move(
     reason: Reason,
     reference: Reference = None,
     time_ms: Time = None,
+    new_account: NewAccount = False,
     node: Nodes = DEFAULT_NODES,
     patience: Patience = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Move an amount from the free balance of one trader to another.
+
+    If the receiver has no account, this asks first. Without a terminal it then needs --new-account.
 
     Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
@@ -153,6 +165,8 @@ def move(
         movement = (from_trader, to_trader, amount, asset)
         return client.move([movement], reason=reason, reference=reference, time_ms=time_ms)
 
+    if not new_account:
+        confirm_new_account(to_trader, node, patience, as_json)
     _transfer(send, node, patience, as_json)
 
 

@@ -20,6 +20,9 @@ def _parse_key(text: str) -> str:
 PairArgument = Annotated[str, typer.Argument(help="Pair, such as ETH/USDC.")]
 PairFilter = Annotated[str | None, typer.Argument(help="Show only this pair, such as ETH/USDC.")]
 PairOption = Annotated[str | None, typer.Option("--pair", help="The same as the argument.", hidden=True)]
+After = Annotated[
+    str, typer.Option(metavar="CURSOR", help="Continue the list where an earlier call has ended.", show_default=False)
+]
 TraderName = Annotated[str | None, typer.Option(metavar="NAME", help="Trader; by default the caller.")]
 Key = Annotated[
     str | None,

@@ -9,13 +9,15 @@ import typer
 
 from orderbook.book import FindOrder, OrderState
 from orderbook.book.constants import MAX_TIMEOUT_MS
+from orderbook.book.lists import MAX_PAGE
 from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
-from orderbook.cli.options import Key, PairFilter, PairOption, TraderName, new_key, one_pair
+from orderbook.cli.options import After, Key, PairFilter, PairOption, TraderName, new_key, one_pair
 from orderbook.cli.order_text import Pairs, finished_table, open_table, print_events
-from orderbook.cli.tables import print_json, print_result, show
+from orderbook.cli.tables import print_json, print_next, print_result, show
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.backend import Result
 from orderbook.client.errors import ApiRejected, OutcomeUnknown
+from orderbook.client.records import Page
 
 FINISHED = ("filled", "cancelled", "expired")
 
@@ -143,11 +145,15 @@ def orders(
     client_id: ClientId = None,
     finished: Annotated[bool, typer.Option("--finished", help="Show the last finished orders, newest first.")] = False,
     limit: Annotated[int | None, typer.Option(help="Show at most this many orders.", min=1)] = None,
+    every: Annotated[
+        bool, typer.Option("--all", help=f"Show the open orders of all traders, by default {MAX_PAGE} at a time.")
+    ] = False,
+    after: After = "",
     node: Nodes = DEFAULT_NODES,
     patience: Patience = 15.0,
     as_json: AsJson = False,
 ) -> None:
-    """List the open or finished orders of a trader.
+    """List the open or finished orders of a trader, or the open orders of all.
 
     Open orders and waiting stops are sorted by arrival, oldest first.
 
@@ -157,6 +163,13 @@ def orders(
     """
     pair = one_pair(pair, pair_option)
     order = _one_id(id, client_id)
+    if every and (trader or finished or order is not None):
+        raise typer.BadParameter("--all excludes --trader, --finished, --id and --client-id")
+    if every:
+        _show_all_orders(pair, limit or MAX_PAGE, after, node, patience, as_json)
+        return
+    if after:
+        raise typer.BadParameter("--after requires --all")
 
     async def job(client: AsyncClient) -> tuple[list[OrderState[Decimal]], Pairs]:
         if order is None:
@@ -177,6 +190,18 @@ def orders(
     show((finished_table if finished else open_table)(shown, pairs))
     if more:
         typer.echo(f"there are more orders than the limit of {limit}", err=True)
+
+
+def _show_all_orders(pair: str | None, limit: int, after: str, node: str, patience: float, as_json: bool) -> None:
+    async def job(client: AsyncClient) -> tuple[Page[OrderState[Decimal]], Pairs]:
+        return await client.open_orders(pair, limit=limit, after=after), await client.pairs()
+
+    page, pairs = run(node, job, patience=patience, as_json=as_json)
+    if as_json:
+        print_json({"orders": page, "next": page.next})
+        return
+    show(open_table(page, pairs))
+    print_next(page.next)
 
 
 async def _require_known(client: AsyncClient, id: int | str, trader: str | None) -> None:

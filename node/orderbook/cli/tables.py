@@ -9,6 +9,7 @@ rich is imported on first use, because commands that print no table start faster
 from __future__ import annotations
 
 import json
+import shlex
 from collections.abc import Mapping
 from dataclasses import fields, is_dataclass
 from datetime import UTC, datetime
@@ -73,6 +74,12 @@ def print_result(result: Any, text: str, as_json: bool) -> None:
         print_json(result)
     else:
         typer.echo(printable(text))
+
+
+def print_next(cursor: str | None) -> None:
+    """Tell how to continue a list, unless it has ended."""
+    if cursor is not None:
+        typer.echo(printable(f"there may be more; continue with --after {shlex.quote(cursor)}"), err=True)
 
 
 def _json_of(value: Any) -> Any:

@@ -2,6 +2,7 @@
 
 =====================  ===============================================================================
 trading, backend       the methods that all clients share; they convert decimals, and call a backend
+transfers, traders     those of them for money, and for the accounts and lists of the whole venue
 async_client           ``AsyncClient``, with the methods that concern nodes
 blocking               ``Client``
 pairs, records         decimals and ticks; the results

@@ -11,10 +11,18 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from decimal import Decimal
 from html import escape
-from typing import Any, Generic, NamedTuple
+from typing import Any, Generic, NamedTuple, TypeVar
 
 from orderbook.book import Number, Side, TransferStatus, TransferType
 from orderbook.client.pairs import EXACT, Pair, plain
+
+T = TypeVar("T")
+
+
+class Page(list[T]):
+    """A part of a list. ``next`` is the argument ``after`` that continues it, or None at its end."""
+
+    next: str | None = None
 
 
 class Level(NamedTuple, Generic[Number]):
@@ -94,6 +102,17 @@ class Balance(Generic[Number]):
 
     def __str__(self) -> str:
         return f"{plain(Decimal(self.free))} {self.asset} free, {plain(Decimal(self.held))} held"
+
+
+@dataclass(slots=True)
+class Trader:
+    """A row of the list of traders. ``open_orders`` includes waiting stops. ``balances`` are those that are not 0."""
+
+    trader: str
+    has_account: bool
+    open_orders: int
+    suspended: bool
+    balances: dict[str, Balance[Decimal]]
 
 
 @dataclass(slots=True)

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 import aiohttp
 
-from orderbook.book import Command, CommandResult, Fills, FinishedOrders, Orders
+from orderbook.book import Command, CommandResult, Fills, FinishedOrders, OpenOrders, Orders
 from orderbook.client import routes
 from orderbook.client.backend import Consistency, Start
 from orderbook.client.batches import Batches
@@ -113,7 +113,7 @@ class Remote:
         try:
             answer = await self.connection.call(method, path, query={**(parameters or {}), "consistency": consistency})
         except ApiRejected as error:
-            if error.code not in _ABSENT:
+            if error.code not in _ABSENT or isinstance(query, OpenOrders):
                 raise
             return [] if isinstance(query, _LISTS) else error.document.get("order_id"), error.document["index"]
         found = read(answer)

@@ -10,6 +10,7 @@ from urllib.parse import quote
 import msgspec
 
 from orderbook import book
+from orderbook.book.lists import MAX_PAGE, Page, TraderView
 from orderbook.book.queries import AccountView, AssetView, BalanceView, BookView, PairView
 from orderbook.book.raw_events import AMOUNT_FIELDS
 from orderbook.client.records import Trade
@@ -66,6 +67,8 @@ _POSTED: dict[type, str] = {  # commands whose fields are the body
     book.Halt: "/v1/halt",
     book.Suspend: "/v1/suspend",
     book.Reinstate: "/v1/reinstate",
+    book.OpenAccount: "/v1/accounts",
+    book.CloseAccount: "/v1/accounts/close",
     book.DefineAsset: "/v1/assets",
     book.Deposit: "/v1/deposits",
     book.RequestWithdrawal: "/v1/withdrawals",
@@ -105,6 +108,14 @@ def request_of_query(query: Any) -> tuple[Request, Callable[[Document], Any]]:
             return get("/v1/assets"), lambda answer: _views(AssetView, answer["assets"])
         case book.Balances():
             return get("/v1/balances"), _account
+        case book.HasAccount():
+            return get("/v1/account"), lambda answer: answer["has_account"]
+        case book.Traders():
+            suspended = "true" if query.suspended else None
+            return get("/v1/traders", suspended=suspended, asset=query.asset, **_paging(query)), _traders
+        case book.OpenOrders():
+            request = get("/v1/open_orders", pair=query.pair, **_paging(query))
+            return request, lambda answer: Page(_orders(answer), answer["next"])
     raise ValueError(f"a client can't send the query {query!r}")
 
 
@@ -145,6 +156,14 @@ def _body(command: Any, *in_path: str) -> Document:
     return body
 
 
+def _paging(query: book.Traders | book.OpenOrders) -> Document:
+    return {
+        "prefix": query.prefix or None,
+        "limit": min(query.limit or MAX_PAGE, MAX_PAGE),
+        "after": query.after or None,
+    }
+
+
 def _order_at(id: int | str) -> tuple[str, Document]:
     """Return the path and the parameters of an order."""
     return ("/v1/client_order", {"id": id}) if isinstance(id, str) else (f"/v1/orders/{id}", {})
@@ -169,6 +188,11 @@ def _fills(answer: Document) -> list[Any]:
 
 def _orders(answer: Document) -> list[Any]:
     return [*map(order_of, answer["orders"])]
+
+
+def _traders(answer: Document) -> Page:
+    rows = [row | {"balances": _views(BalanceView, row["balances"])} for row in answer["traders"]]
+    return Page([TraderView._make(row[name] for name in TraderView._fields) for row in rows], answer["next"])
 
 
 def _account(answer: Document) -> AccountView:

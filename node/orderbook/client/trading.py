@@ -49,6 +49,7 @@ from orderbook.client.pairs import MILLIONTH, Amount, Pair, Step, decimal_of
 from orderbook.client.records import Balance, Book, Candle, Trade
 from orderbook.client.routes import order_of, trade_of, transferred_of
 from orderbook.client.streams import AsyncStream, LiveBook
+from orderbook.client.traders import AsyncTraders
 from orderbook.client.transfers import AsyncTransfers
 from orderbook.protocol.candles import INTERVALS
 from orderbook.protocol.feed_frames import FeedKind
@@ -62,7 +63,7 @@ MAX_DEPTH = 1000
 MARKET = "market"  # not None, because an empty book has that as its best price
 
 
-class AsyncTrading(AsyncTransfers):
+class AsyncTrading(AsyncTransfers, AsyncTraders):
     """Orders, market data, accounts and the administration of a market.
 
     Prices, quantities and amounts are a ``Decimal``, a string or an int, in the units that people use. One that is not
@@ -334,7 +335,8 @@ class AsyncTrading(AsyncTransfers):
     async def query(self, query: Any, *, consistency: Consistency = "strong") -> Any:
         """Answer a query of ``orderbook.book`` in ticks, lots and units.
 
-        These are possible: TopOfBook, Fills, FindOrder, Orders, FinishedOrders, Pairs, Assets, Balances.
+        These are possible: TopOfBook, Fills, FindOrder, Orders, FinishedOrders, Pairs, Assets, Balances, HasAccount,
+        Traders, OpenOrders.
         """
         return (await self._ask(query, consistency))[0]
 

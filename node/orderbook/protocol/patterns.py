@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from orderbook.book.constants import MAX_AMOUNT
+from orderbook.book.lists import ORDER_CURSOR
 
 
 def up_to(largest: int) -> str:
@@ -49,6 +50,7 @@ MEANINGS = {
     CLIENT_ORDER_ID: "expected 1 to 36 characters from A-Z a-z 0-9 . : / _ -",
     REFERENCE: "expected 1 to 128 ASCII characters from space to ~",
     CURSOR: "expected id,arrival",
+    ORDER_CURSOR: "expected the value of next from the previous page",
     SEQUENCE: "expected a sequence, index,ordinal",
     NODE_NAME: "expected lower-case letters, digits, - and ., with a letter or digit at both ends",
     HOST_NAME: "expected a host name without a port",

@@ -35,6 +35,7 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
     ),
     "Trade": (("client_commands", ("place", "oco", "cancel", "cancel-after", "amend", "orders")),),
     "Accounts": (
+        ("client_commands", ("traders",)),
         ("client_commands", ("balances", "deposit", "withdraw", "withdrawals", "move", "transfer", "assets")),
     ),
     "Market data": (("client_commands", ("book", "fills", "pairs", "watch")),),

@@ -37,6 +37,7 @@ _COMMANDS = {
     "cancel-after": ("orders", "admin", "eth 60 --trader bob"),
     "amend": ("orders", "admin", "eth 17 --price 3004.50 --quantity 2"),
     "orders": ("orders", "admin", "eth ETH/USDC --trader bob"),
+    "traders": ("traders", "admin", "eth al --asset USDC"),
     "balances": ("accounts", "admin", "eth --trader bob"),
     "deposit": ("accounts", "admin", "eth bob 2500.50 USDC"),
     "withdraw": ("accounts", "admin", "eth bob 0.5 ETH"),

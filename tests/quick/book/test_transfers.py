@@ -106,7 +106,7 @@ def test_a_move_executes_all_of_its_movements_or_none():
         ("bob", False, 0, "root", "why"),
         ("eve", True, 10, "root", "why"),
     ]
-    assert list(market.machine._book.traders) == [FEE_ACCOUNT], "an empty account costs no memory"
+    assert market.machine.statistics().size == 3 * c.TRADER_BYTES + 2 * c.BALANCE_BYTES, "empty accounts have no assets"
 
 
 def test_a_forgotten_transfer_is_never_executed_again():

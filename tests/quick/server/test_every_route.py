@@ -71,6 +71,7 @@ async def use_accounts(root: Path) -> set[tuple[str, str, int]]:
         move = {"reference": "move", "time_ms": now_ms, "movements": [movement], "reason": "gift"}
         for status in (201, 200):
             await http.call("POST", "/v1/assets", {"asset": "SOL"}, status)
+            await http.call("POST", "/v1/accounts", {"trader": "eve"}, status)
             await http.call("POST", "/v1/deposits", {**transfer, "amount": "900000000", "reference": "in"}, status)
             await http.call("POST", "/v1/moves", move, status)
             for decision in ("settle", "void"):
@@ -86,6 +87,9 @@ async def use_accounts(root: Path) -> set[tuple[str, str, int]]:
         await http.call("POST", "/v1/cancel_all_after", {"timeout_ms": 0})
         await http.call("POST", "/v1/suspend", {"trader": "bob"})
         await http.call("POST", "/v1/reinstate", {"trader": "bob"})
+        await http.call("POST", "/v1/accounts/close", {"trader": "eve"})
+        for name in ("account", "traders", "open_orders"):
+            await http.call("GET", f"/v1/{name}")
         for name in ("orders", "finished_orders", "balances", "withdrawals", "assets", "laws", "pairs"):
             await http.call("GET", f"/v1/{name}")
     finally:

@@ -47,6 +47,8 @@ COMMANDS: list[book.Command] = [
     book.Resume(),
     book.Suspend("alice", True),
     book.Reinstate("alice"),
+    book.OpenAccount("eve"),
+    book.CloseAccount("eve"),
     book.EnableAccounts(),
     book.DefineAsset("BTC", 2),
     book.Deposit("new", 1, "bob", "ETH", 5, "why"),

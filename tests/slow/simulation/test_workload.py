@@ -35,6 +35,7 @@ BEYOND_SMALL_WORLDS = {  # these need huge books or unusual values; the streams 
     RejectReason.TOO_MANY_WITHDRAWALS,
     RejectReason.REFERENCES_FULL,
     RejectReason.HAS_FILLS,
+    RejectReason.ACCOUNT_NOT_EMPTY,
 }
 RARE_REJECTIONS = {  # to save time, these commands are more frequent until their rejections were seen
     Trading._malformed: [f"invalid_{name}" for name in ("side", "pair", "trader", "expiry", "self_trade")],

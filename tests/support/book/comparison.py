@@ -16,7 +16,7 @@ from orderbook.book import Command, EventKind, OrderBook, typed
 from raftgroup.state_machine import RawEvent
 from support.book.invariants import check_structure
 from support.book.laws import Audit, name_of
-from support.book.market import Context, restored
+from support.book.market import Context, all_rows, restored
 from support.book.market_data import MarketData
 from support.book.model.machine import Model
 from support.book.model.state import ASSIGNED_IDS, MAX_AMOUNT, Order, Transfer
@@ -112,6 +112,7 @@ class Comparison:
             check_structure(engine)
             self._compare_pairs(engine)
             self._compare_references(engine)
+            self._compare_lists(engine)
             for trader in sorted(self.model.state.traders().union(traders)):
                 self._compare_orders(engine, trader, ids)
                 self._compare_account(engine, trader)
@@ -164,6 +165,16 @@ class Comparison:
         _same("account", engine.query(book.Balances(trader)), account if state.has_accounts else None)
         requests = [self._withdrawal(each) for each in state.requests if each.legs[0].trader == trader]
         _same(f"withdrawals of {trader}", engine.query(book.Withdrawals(trader)), requests)
+
+    def _compare_lists(self, engine: OrderBook) -> None:
+        state = self.model.state
+        names = sorted(state.traders())
+        traders = [(name, name in state.accounts, len(state.orders_of(name))) for name in names]
+        _same("traders", [row[:3] for row in all_rows(engine, book.Traders(limit=3))], traders)
+        suspended = all_rows(engine, book.Traders(suspended=True))
+        _same("suspended traders", [row.trader for row in suspended], sorted(state.suspended))
+        orders = [order.id for name in names for order in state.orders_of(name)]
+        _same("open orders", [row.id for row in all_rows(engine, book.OpenOrders(limit=7))], orders)
 
     def _compare_references(self, engine: OrderBook) -> None:
         state = self.model.state

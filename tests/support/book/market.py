@@ -227,3 +227,12 @@ def restored(machine: OrderBook) -> OrderBook:
 
 def fills(reported: Sequence[str]) -> list[str]:
     return [line for line in reported if line.startswith("fill")]
+
+
+def all_rows(machine: OrderBook, query: Any) -> list[Any]:
+    """Return the rows of all pages of a list."""
+    rows: list[Any] = []
+    while query.after is not None:
+        page = machine.query(query)
+        rows, query = rows + page.rows, query._replace(after=page.next)
+    return rows

@@ -26,6 +26,8 @@ class Transfers:
         return self._comparison.model.state
 
     def command(self) -> Command:
+        if self._random.random() < 0.06:
+            return self._pick(book.OpenAccount, book.CloseAccount, book.CloseAccount)(self._pick(*self._traders, ""))
         if self._sent and self._random.random() < 0.45:
             return self._pick(self._repeat, self._decision)()
         deposits = [self._deposit] * (6 if self._state.is_share_full() else 1)  # they fail least often

@@ -184,6 +184,31 @@ class TradingContract:
         venue.reinstate(bob)
         venue.place("bid", pair, "1", "3000", trader=bob)
 
+    def test_accounts_and_orders_are_listed_in_pages(self, venue: Trading, market: Market) -> None:
+        pair, _, quote, _, bob = market
+        first, second, empty = (f"{bob} &é/{number}" for number in "123")
+        assert (venue.has_account(empty), venue.open_account(empty), venue.open_account(empty)) == (False, True, False)
+        for name in (second, first):
+            venue.deposit(name, "30.5", quote)
+            venue.place("bid", pair, "1", "10", trader=name)
+        page = venue.traders(f"{bob} ", limit=2)
+        assert [(row.trader, row.open_orders, row.balances[quote].free) for row in page] == [
+            (name, 1, Decimal("20.5")) for name in (first, second)
+        ]
+        rest = venue.traders(f"{bob} ", after=page.next or "")
+        assert ([(row.trader, row.has_account, row.balances) for row in rest], rest.next) == ([(empty, True, {})], None)
+        assert venue.traders(f"{bob} ", asset=quote) == page
+        orders = venue.open_orders(pair, limit=1)
+        orders += venue.open_orders(pair, after=orders.next or "")
+        assert [(order.trader, order.price) for order in orders] == [(first, 10), (second, 10)]
+        with pytest.raises(CommandRejected, match="account not empty"):
+            venue.close_account(first)
+        assert (venue.close_account(empty), venue.close_account(empty), venue.has_account(empty)) == (
+            True,
+            False,
+            False,
+        )
+
     def test_a_transfer_with_its_reference_happens_once(self, venue: Trading, market: Market) -> None:
         _, _, quote, alice, bob = market
         payment = {"reference": f"bank/{bob}&1", "time_ms": venue.time_ms()}

@@ -18,6 +18,7 @@ from orderbook.book import (
     CancelAllAfter,
     CancelOrder,
     ChangePair,
+    CloseAccount,
     Command,
     Configure,
     DefineAsset,
@@ -28,6 +29,7 @@ from orderbook.book import (
     HaltPair,
     Move,
     Movement,
+    OpenAccount,
     Order,
     OrderBook,
     OrderType,
@@ -230,7 +232,8 @@ class Trading:
         return ChangePair(PAIR, maker_fee=self._random.randrange(50_000), taker_fee=self._random.randrange(90_000))
 
     def _define_an_asset(self, earlier: int) -> Command:
-        return self._random.choice((EnableAccounts(), DefineAsset("ETH", 1), DefineAsset("SOL", 0)))
+        accounts = (OpenAccount("guest"), CloseAccount("guest"))
+        return self._random.choice((EnableAccounts(), DefineAsset("ETH", 1), DefineAsset("SOL", 0), *accounts))
 
     def _transfer(self, earlier: int) -> Command:
         """The number of a payment gives all of its content but the amount. So it is new, a repeat or a conflict."""

@@ -44,6 +44,8 @@ _AUDITED_IF_NEW = {
     EventKind.PAIR_DEFINED,
     EventKind.ASSET_DEFINED,
     EventKind.ACCOUNTS_ENABLED,
+    EventKind.ACCOUNT_OPENED,
+    EventKind.ACCOUNT_CLOSED,
     EventKind.TAKEOVER_RESUMED,
 }
 

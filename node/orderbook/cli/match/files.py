@@ -73,6 +73,8 @@ _COMMANDS: dict[str, tuple[int, tuple[str, ...]]] = {
     "cancel_all": (c.CANCEL_ALL, ("trader", "pair")),
     "cancel_all_after": (c.CANCEL_ALL_AFTER, ("timeout_ms", "trader")),
     "enable_accounts": (c.ENABLE_ACCOUNTS, ()),
+    "open_account": (c.OPEN_ACCOUNT, ("trader",)),
+    "close_account": (c.CLOSE_ACCOUNT, ("trader",)),
     "define_asset": (c.DEFINE_ASSET, ("asset", "decimals", "small_supply")),
     "define_pair": (c.DEFINE_PAIR, _keys(PairSpec)),
     "change_pair": (c.CHANGE_PAIR, _keys(ChangePair)),

@@ -142,33 +142,33 @@ async def list_withdrawals(call: Call[NoParameters, WithdrawalsReading, None]) -
     wanted = call.query
     trader = call.trader(wanted.trader) if call.principal.role is Role.WRITER else wanted.trader or ""
     index, _, ordinal = (wanted.after or "0,0").partition(",")
-    found, read_index = await _ask(call, Withdrawals(trader, wanted.limit + 1, (int(index), int(ordinal))))
+    found, read_index = await ask_accounts(call, Withdrawals(trader, wanted.limit + 1, (int(index), int(ordinal))))
     rows = [withdrawal_document(each, call.group.safe_index) for each in found[: wanted.limit]]
     return read_at(read_index, incarnation=_incarnation(call), withdrawals=rows, more=len(found) > wanted.limit)
 
 
 async def get_transfer(call: Call[NoParameters, TransferReading, None]) -> Response:
     group, query = call.group, FindTransfer(call.query.reference)
-    found, index = await _ask(call, query)
+    found, index = await ask_accounts(call, query)
     if call.query.wait_ms and found and found.withdrawal and not is_payable(found.withdrawal, group.safe_index):
         await _wait_until_payable(group, found.withdrawal.sequence[0], call.query.wait_ms / 1000)
-        found, index = await _ask(call, query)
+        found, index = await ask_accounts(call, query)
     return read_at(index, incarnation=_incarnation(call), transfer=transfer_document(found, group.safe_index))
 
 
 async def list_assets(call: Call[NoParameters, Reading, None]) -> Response:
-    assets, index = await _ask(call, Assets())
+    assets, index = await ask_accounts(call, Assets())
     return read_at(index, assets=list(map(document_of, assets)))
 
 
 async def get_balances(call: Call[NoParameters, TraderReading, None]) -> Response:
-    account, index = await _ask(call, Balances(call.trader(call.query.trader)))
+    account, index = await ask_accounts(call, Balances(call.trader(call.query.trader)))
     balances = list(map(document_of, account.balances))
     return read_at(index, trader=account.trader, balances=balances)
 
 
 async def check_laws(call: Call[NoParameters, Reading, None]) -> Response:
-    violations, index = await _ask(call, BrokenLaws())
+    violations, index = await ask_accounts(call, BrokenLaws())
     return read_at(index, violations=violations)
 
 
@@ -195,7 +195,7 @@ def _incarnation(call: Call[Any, Any, Any]) -> str:
     return call.group.identity.incarnation.hex()
 
 
-async def _ask(call: Call[Any, Any, Any], query: Any) -> QueryResult:
+async def ask_accounts(call: Call[Any, Any, Any], query: Any) -> QueryResult:
     """Query the accounts. Raises ApiError if the group has none."""
     result = await call.ask(query, call.query)
     found, index = result

@@ -15,6 +15,7 @@ from orderbook.server.api.permissions import (
     TRADERS,
     WALLETS,
 )
+from orderbook.server.api.traders import TRADER_ROUTES
 
 _NO_ORDER = "The order is neither open nor among the finished orders that are kept."
 _NO_ACCOUNTS = "The group has no accounts."
@@ -165,6 +166,7 @@ ROUTES: tuple[Route, ...] = (
         query_model=fields.TraderReading,
         missing=_NO_ACCOUNTS,
     ),
+    *TRADER_ROUTES,
     Route(
         "POST",
         "/v1/deposits",

@@ -141,6 +141,23 @@ def enable_accounts(state: State) -> None:
     state.has_accounts = True
 
 
+def open_account(state: State, trader: str) -> None:
+    require(state.has_accounts, "no_accounts")
+    require(1 <= len(trader) <= 256, "invalid_trader")
+    require(trader in state.accounts or state.size() < state.room, "book_full")
+    state.emit("account_opened", trader, trader not in state.accounts)
+    state.accounts.add(trader)
+
+
+def close_account(state: State, trader: str) -> None:
+    require(state.has_accounts, "no_accounts")
+    require(1 <= len(trader) <= 256, "invalid_trader")
+    is_empty = not state.orders_of(trader) and not any(state.owned[trader, asset] for asset in state.decimals)
+    require(is_empty or trader not in state.accounts, "account_not_empty")
+    state.emit("account_closed", trader, trader in state.accounts)
+    state.accounts.discard(trader)
+
+
 def define_asset(state: State, asset: str, decimals: int, small_supply: bool) -> None:
     require(state.has_accounts, "no_accounts")
     require(ASSET.fullmatch(asset) and 0 <= decimals <= 18, "invalid_asset")
@@ -163,5 +180,7 @@ COMMANDS = {
     "Suspend": suspend,
     "Reinstate": reinstate,
     "EnableAccounts": enable_accounts,
+    "OpenAccount": open_account,
+    "CloseAccount": close_account,
     "DefineAsset": define_asset,
 }

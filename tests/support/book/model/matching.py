@@ -241,6 +241,7 @@ def _receive(state: State, order: Order, other: Order, fill: Fill, is_maker: boo
         state.owned[account] += order.received(fill) - fee
         if fee:
             state.owned[FEES, other.gives] += fee
+            state.accounts.add(FEES)
     return fee
 
 

@@ -325,6 +325,7 @@ class State:
         self.suspended: set[str] = set()
         self.has_accounts = False
         self.decimals: dict[str, int] = {}
+        self.accounts: set[str] = set()
         self.owned: Counter[tuple[str, str]] = Counter()  # free and held units, by trader and asset
         self.unpaid: dict[tuple[str, str], Fraction] = {}  # of fees, by trader and asset
         self.references: dict[str, Transfer] = {}
@@ -466,7 +467,7 @@ class State:
 
     def traders(self) -> set[str]:
         """Return the traders of which the book has any state."""
-        owners = {order.trader for order in (*self.orders, *self.reserved)} | {trader for trader, _ in self.owned}
+        owners = {order.trader for order in (*self.orders, *self.reserved)} | self.accounts
         return owners.union(self.kept, self.limits, self.windows, self.timers, self.suspended) - {""}
 
     def size(self) -> int:
