@@ -54,8 +54,8 @@ async def own_trades(group: GroupUnderTest, bot: ClientPod) -> Any:
 
 
 async def trade(group: GroupUnderTest, bot: ClientPod) -> None:
-    await answer(group, "deposit", "alice", "5000", "USDC")
-    await bot.run("orderbook", "deposit", "bob", "1", "ETH")
+    await answer(group, "deposit", "alice", "5000", "USDC", "--new-account")
+    await bot.run("orderbook", "deposit", "bob", "1", "ETH", "--new-account")
     await bot.run("orderbook", "place", "ask", "ETH/USDC", "1", "3000", "--trader", "bob")
     assert await own_trades(group, bot) == []
     await bot.run(*request(group, "POST", "order", "&side=BUY&type=LIMIT&timeInForce=GTC&price=3000&quantity=1"))

@@ -1,4 +1,4 @@
-"""The names of the traders in sorted order, for ``lists``. This index never affects events, snapshots or the state hash.
+"""The sorted names of the traders, for ``lists``. This index never affects events, snapshots or the state hash.
 
 An order can make the book register or forget a trader, and must not pay for sorting its name. So ``add`` and ``drop``
 only note the change, and ``catch_up`` sorts it in later: when an account is opened, a snapshot is restored, or a list

@@ -153,7 +153,7 @@ def changed(chunks: list[bytes], letter: str, change: Callable[[list[Any]], obje
         ("o", lambda rows: rows[1].__setitem__(3, 999), "ETH/USDC has a bid at 999 and an ask at 310"),
         ("b", lambda rows: rows.__setitem__(2, 8), "an order has arrival number 9, of 8 that were given"),
         ("p", lambda rows: rows.append(rows[1]), "contains pair ETH/USDC twice"),
-        ("t", lambda rows: rows.append(rows[1]), "contains trader carol twice"),
+        ("t", lambda rows: rows.append(rows[1]), "contains trader alice twice"),
         ("f", lambda rows: rows.pop(), "ETH/USDC keeps 3 of 7 fills, but has 2"),
         ("c", lambda rows: rows[1].__setitem__(1, "carol"), "a mass cancel of carol continues at order 3"),
         ("c", lambda rows: rows.pop(1), "unexpected mass cancel of kind 'm'"),
