@@ -1,8 +1,6 @@
 """The ``orderbook`` command. Each module or folder here is a command, or a group of related ones.
 
-=========  ===============================================================================================
 exit code  meaning
-=========  ===============================================================================================
 0          done
 1          rejected by the group, or failed; nothing changed
 2          invalid arguments or input files
@@ -10,7 +8,6 @@ exit code  meaning
 4          outcome unknown: the request may or may not have been executed
 5          the output could not be written (``output.py``)
 130        interrupted
-=========  ===============================================================================================
 
 ``orderbook node`` has its own exit codes.
 
@@ -42,6 +39,7 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
         ("traders", ("traders",)),
         ("accounts", ("balances", "deposit", "withdraw", "withdrawals", "move", "transfer", "assets")),
     ),
+    "End of day": (("reports", ("statement", "report")),),
     "Market data": (("market", ("book", "fills", "pairs")), ("watch.command", ("watch",))),
     "Administer a group": (
         ("status", ("status",)),
@@ -62,6 +60,7 @@ _CLIENTS = (
     "orders",
     "accounts",
     "traders",
+    "reports",
     "market",
     "watch.command",
     "status",

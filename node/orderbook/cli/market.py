@@ -10,7 +10,7 @@ import typer
 from rich.table import Table
 
 from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
-from orderbook.cli.options import PairArgument, PairFilter, PairOption, one_pair
+from orderbook.cli.options import PairArgument, PairFilter, PairOption, Weak, one_pair
 from orderbook.cli.tables import PlainTable, print_json, show, time_of
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.backend import Consistency, Document
@@ -35,8 +35,6 @@ _OPTIONAL_SETTINGS = (
 )
 _SETTINGS = ("max_quantity", "min_price", "max_price", *_OPTIONAL_SETTINGS, "prevent_self_trade")
 _READERS: dict[str, Any] = {"collar_bps": whole_number, "prevent_self_trade": true_or_false}
-
-Weak = Annotated[bool, typer.Option("--weak", help="Read the node's own state, which may be stale.")]
 
 
 def book(

@@ -24,6 +24,10 @@ After = Annotated[
     str, typer.Option(metavar="CURSOR", help="Continue the list where an earlier call has ended.", show_default=False)
 ]
 TraderName = Annotated[str | None, typer.Option(metavar="NAME", help="Trader; by default the caller.")]
+Day = Annotated[str | None, typer.Option(metavar="YYYY-MM-DD", help="The day, or the first day; by default today.")]
+LastDay = Annotated[str | None, typer.Option(metavar="YYYY-MM-DD", help="The last day of a longer period.")]
+Zone = Annotated[str, typer.Option(envvar="ORDERBOOK_ZONE", metavar="NAME", help="Time zone, such as Europe/Berlin.")]
+Weak = Annotated[bool, typer.Option("--weak", help="Accept an answer that may be stale.")]
 Key = Annotated[
     str | None,
     typer.Option(

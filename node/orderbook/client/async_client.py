@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from datetime import date
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self
 
@@ -16,7 +17,7 @@ from orderbook.client.credentials import ClientCredentials
 from orderbook.client.errors import GroupError, OutcomeUnknown
 from orderbook.client.feed import Feed
 from orderbook.client.http import ANSWER_BYTES
-from orderbook.client.remote import Remote, Settings
+from orderbook.client.remote import HISTORY_ROWS, Remote, Settings
 from orderbook.client.trading import AsyncTrading
 from orderbook.protocol.feed_frames import FeedKind
 from raftgroup.sessions.client import SessionClient
@@ -24,6 +25,7 @@ from raftgroup.tracing import Tracer
 
 if TYPE_CHECKING:
     from orderbook.protocol.archive_responses import Demotion, PromotionResponse
+    from orderbook.protocol.reports import Report, Statement
     from orderbook.protocol.responses import ConfigurationResponse, GroupResponse, LogTimeResponse, RecoveryResponse
 
 SESSION_TIMEOUT_MS = 30_000
@@ -101,6 +103,47 @@ class AsyncClient(AsyncTrading):
 
     async def __aexit__(self, *error: object) -> None:
         await self.close()
+
+    # --- the end of a day; results are the models of /openapi.json, and have the method ``csv`` -----------------------
+
+    async def statement(
+        self,
+        day: date | str | None = None,
+        last_day: date | str | None = None,
+        *,
+        zone: str = "UTC",
+        trader: str = "",
+        lines: bool = True,
+        consistency: Consistency = "strong",
+    ) -> Statement:
+        """Return the balances of a trader before and after a day or a period, and with ``lines`` each change.
+
+        The default is today. Check ``reconciled`` and ``notes`` of the result. It needs a history (docs/history.md).
+        """
+        query = _period(day, last_day, zone, consistency) | {"trader": trader or self._trader or None}
+        query["limit"] = HISTORY_ROWS if lines else 0
+        while True:
+            first = page = _read("Statement", await self.request("GET", "/v1/history/statement", query))
+            found = list(first.lines)
+            while page.more and page.incarnation == first.incarnation:
+                later = query | page.next_page() | {"before": first.next_page()["before"]}
+                later["min_index"] = first.index if consistency == "weak" else None
+                page = _read("Statement", await self.request("GET", "/v1/history/statement", later))
+                found += page.lines
+            if (page.incarnation, page.kept_from_ms) == (first.incarnation, first.kept_from_ms):  # else lines are gone
+                return first.model_copy(update={"lines": found, "more": False})  # type: ignore[no-any-return]
+
+    async def report(
+        self,
+        day: date | str | None = None,
+        last_day: date | str | None = None,
+        *,
+        zone: str = "UTC",
+        consistency: Consistency = "strong",
+    ) -> Report:
+        """Return the volume, the fees and the supply of the venue, to an admin or an auditor. See ``statement``."""
+        answer = await self.request("GET", "/v1/history/report", _period(day, last_day, zone, consistency))
+        return _read("Report", answer)  # type: ignore[no-any-return]
 
     # --- the group; results are the models of /openapi.json -----------------------------------------------------------
 
@@ -269,16 +312,19 @@ class AsyncClient(AsyncTrading):
         return self._remote.open_session(**options)
 
 
+def _period(day: date | str | None, last_day: date | str | None, zone: str, consistency: Consistency) -> Document:
+    return {"day": day and str(day), "last_day": last_day and str(last_day), "zone": zone, "consistency": consistency}
+
+
 def _read(model: str, answer: Document, failure: type[GroupError] = GroupError) -> Any:
     """Read an answer. The models are imported here, because pydantic doubles the start time of a program."""
     from pydantic import ValidationError
 
-    from orderbook.protocol import archive_responses, responses
+    from orderbook.protocol import archive_responses, reports, responses
 
     try:
-        return getattr(responses if hasattr(responses, model) else archive_responses, model).model_validate(
-            answer, extra="ignore"
-        )
+        module = next(each for each in (reports, responses, archive_responses) if hasattr(each, model))
+        return getattr(module, model).model_validate(answer, extra="ignore")
     except ValidationError as error:
         field = ".".join(map(str, error.errors()[0]["loc"]))
         raise failure(f"can't read {field} in the answer; the node may have another version") from error

@@ -196,6 +196,8 @@ class Client(Trading):
     statuses = _blocking(AsyncClient.statuses)
     configuration = _blocking(AsyncClient.configuration)
     configure = _blocking(AsyncClient.configure)
+    statement = _blocking(AsyncClient.statement)
+    report = _blocking(AsyncClient.report)
     check_laws = _blocking(AsyncClient.check_laws)
     transfer_leadership = _blocking(AsyncClient.transfer_leadership)
     change_members = _blocking(AsyncClient.change_members)

@@ -8,8 +8,11 @@ from __future__ import annotations
 
 import hmac
 from hashlib import sha256
+from typing import NamedTuple
 
 from msgspec import Struct
+
+from orderbook.protocol.periods import Period
 
 PATH = "/v1/query"
 WAIT_SECONDS = 2.0  # for ``min_index``
@@ -82,7 +85,38 @@ class Transfers(Struct, frozen=True, tag=True):
     reference: str | None = None
 
 
-Query = Status | Fills | Aggregates | Candles | Statistics | Orders | Transfers
+class Steps(NamedTuple):
+    """The tick and the lot of a pair, and the units in a lot and in a tick times a lot."""
+
+    tick: str
+    lot: str
+    base_units: int
+    quote_units: int
+
+
+class OfPeriod(Struct, frozen=True, tag=True):
+    """The figures of the group are those at ``Request.node``. With ``as_csv``, the answer has the key "csv"."""
+
+    period: Period
+    pairs: dict[str, Steps]
+    decimals: dict[str, int]
+    balances: dict[str, int]  # free and held together
+    as_csv: bool
+
+
+class Statement(OfPeriod, frozen=True):
+    trader: str
+    page: Page
+
+
+class Report(OfPeriod, frozen=True):
+    """``balances`` are those of the fee account."""
+
+    supply: dict[str, int]
+
+
+RowQuery = Status | Fills | Aggregates | Candles | Statistics | Orders | Transfers
+Query = RowQuery | Statement | Report
 
 
 class NodePosition(Struct, frozen=True):

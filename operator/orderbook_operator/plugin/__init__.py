@@ -38,6 +38,7 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
         ("client_commands", ("traders",)),
         ("client_commands", ("balances", "deposit", "withdraw", "withdrawals", "move", "transfer", "assets")),
     ),
+    "End of day": (("client_commands", ("statement", "report")),),
     "Market data": (("client_commands", ("book", "fills", "pairs", "watch")),),
     "Administer a group": (("client_commands", ("admin",)),),
     "Access": (("token", ("token",)), ("connect", ("connect",)), ("api_keys", ("api-keys",))),

@@ -45,6 +45,8 @@ _COMMANDS = {
     "move": ("accounts", "admin", "eth @fees bob 3 USDC --reason rebate"),
     "transfer": ("accounts", "admin", "eth payout-17 --wait 30"),
     "assets": ("accounts", "admin", "eth"),
+    "statement": ("reports", "auditor", "eth --trader bob --day 2026-03-29 --zone Europe/Berlin"),
+    "report": ("reports", "auditor", "eth --day 2026-03-29 --zone Europe/Berlin --csv"),
     "book": ("market", "observer", "eth ETH/USDC --depth 5"),
     "fills": ("market", "observer", "eth ETH/USDC --limit 20"),
     "pairs": ("market", "admin", "eth --define SOL/USDC --tick 0.01 --lot 0.1"),

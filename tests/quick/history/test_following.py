@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import csv
 import threading
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, closing
@@ -228,6 +229,38 @@ async def test_each_client_sees_only_its_own_data(tmp_path: Path, stack: AsyncEx
         with pytest.raises(ApiError, match="only nodes of a group that it can follow"):
             await stranger.ask(Request(Status(), ""))
         await get("auditor", "olga", "")
+
+
+async def test_statements_and_reports_reconcile_with_the_group(
+    tmp_path: Path, stack: AsyncExitStack, database: Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("orderbook.client.async_client.HISTORY_ROWS", 2)
+    venue, period = await alone(tmp_path, stack, accounts=True), "day=2020-01-01&last_day=2999-01-01&zone=Asia/Tokyo"
+    await venue.fund("=cmd")
+    http, nodes, credentials = venue.connection("auditor")
+    async with venue.following(database), AsyncClient(nodes, credentials=credentials, http=http) as client:
+        await venue.history.status(min_index=(index := await venue.trade(100, 101, 102)))
+        statement = await client.statement("2020-01-01", "2999-01-01", zone="Asia/Tokyo", trader="bob")
+        balances, report = await client.balances(trader="bob"), await client.report("2020-01-01", "2999-01-01")
+        assert {row.asset: row.closing for row in statement.balances} == {a: b.total for a, b in balances.items()}
+        assert [line.type for line in statement.lines] == ["deposit", *["buy"] * 6]
+        assert statement.reconciled and report.reconciled and statement.closing_index == index
+        assert (report.pairs[0].trades, [note.code for note in report.notes]) == (3, ["open"])
+
+        bob, url = MINTER.header("trader", "bob"), f"/v1/history/statement?{period}&format=csv&limit=3"
+        *first, more = csv.reader((await (await venue.http.client.get(url, headers=bob)).text()).splitlines())
+        assert more[0] == "more" and "'=cmd bob" in first[-5]
+        rest = await venue.http.client.get(f"{url.replace(period, more[-1])}&zone=Asia/Tokyo", headers=bob)
+        assert rest.content_type == "text/csv" and statement.csv().endswith(await rest.text())
+        for role, query, status in (
+            ("trader", "statement", 200),
+            ("trader", "statement?trader=alice", 403),
+            ("trader", "report", 403),
+            ("observer", "statement", 403),
+            ("auditor", "report", 200),
+            ("auditor", "report?zone=Berlin", 400),
+        ):
+            await venue.http.call("GET", f"/v1/history/{query}", None, status, headers=MINTER.header(role, "bob"))
 
 
 async def test_only_an_admin_can_scan_all_trades(tmp_path: Path, stack: AsyncExitStack, database: Database) -> None:

@@ -4,6 +4,7 @@ import pytest
 
 from orderbook.addons.history.database import Database, DatabaseError
 from support.history.database_contract import *  # noqa: F403 - its tests
+from support.history.report_contract import *  # noqa: F403
 
 
 @pytest.mark.parametrize("url", ["mysql://me:secret@host/name", "postgresql://me:secret@host:port/name"])

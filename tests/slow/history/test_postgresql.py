@@ -7,6 +7,7 @@ import pytest
 
 from orderbook.addons.history.database import Database
 from support.history.database_contract import *  # noqa: F403 - its tests
+from support.history.report_contract import *  # noqa: F403
 from support.process.postgresql import PostgreSql, running_postgresql
 
 

@@ -15,13 +15,11 @@ from orderbook.addons.history import reader, records, writer
 from orderbook.addons.history.database import POSITION, TABLES, Database, DatabaseError
 from orderbook.addons.history.records import Batch
 from orderbook.book import (
-    Balances,
     CancelOrder,
     Deposit,
     Move,
     Movement,
     Order,
-    Pairs,
     PlaceOrder,
     RequestWithdrawal,
     SettleWithdrawal,
@@ -31,7 +29,7 @@ from orderbook.book import (
 from orderbook.protocol import history_queries as queries
 from orderbook.protocol.candles import DAY, INTERVALS, MINUTE
 from orderbook.protocol.history_queries import Aggregates, Candles, Fills, Orders, Page, Statistics, Transfers
-from support.history.logs import PAIRS, START_MS, TRADERS, Log, check_candles, figures, period_start, random_log
+from support.history.logs import PAIRS, START_MS, Log, check_candles, figures, period_start, random_log
 
 PAIR = PAIRS[0]
 
@@ -302,29 +300,11 @@ async def test_retention_keeps_what_statements_and_charts_need(
     assert await expire(database, 20, START_MS) == 0
     assert await expire(database, 20, 2 * START_MS) > 2
     after, fills = await database.read(content), log.fills()
-    assert all(after[table] == before[table] for table in ("candles", "transfers"))
+    assert all(after[table] == before[table] for table in ("candles", "transfers", "running_totals"))
     assert min(time_ms for _, time_ms, _ in after["entries"]) >= kept_ms
     assert after["trades"] == {row for row in before["trades"] if row[4] >= kept_ms} != set()
     orders = {row: records.Order(*row) for row in before["orders"]}
     assert after["orders"] == {row for row, one in orders.items() if not one.finished or one.updated_ms >= kept_ms}
-
-    for trader in TRADERS:  # the balance of the quote asset follows from transfers, totals and the remaining trades
-        moved = [
-            (side, pair, value, fee)
-            for name, pair, side, _, _, value, fee, _ in after["daily_totals"]
-            if name == trader
-        ]
-        for trade in map(records.Trade._make, after["trades"]):
-            sides = ("bid", trade.bid_trader, trade.bid_fee), ("ask", trade.ask_trader, trade.ask_fee)
-            moved += [
-                (side, trade.pair, trade.price * trade.quantity, fee) for side, name, fee in sides if name == trader
-            ]
-        units = {view.pair: view.quote_units for view in log.book.query(Pairs())}
-        change = sum(
-            value * units[pair] - fee if side == "ask" else -value * units[pair] for side, pair, value, fee in moved
-        )
-        [balance] = (one for one in log.book.query(Balances(trader)).balances if one.asset == "Q")
-        assert balance.free + balance.held == 10**17 + change
 
     for trader in None, "bob":
         own = [

@@ -7,6 +7,8 @@
 ``database``     the tables, and all that differs between SQLite and PostgreSQL
 ``writer``       the transactions that write each entry exactly once
 ``reader``       the answers to queries
+``totals``       running totals of trades and transfers, for any quarter of an hour
+``reports``      statements and reports, and their comparison with the group
 ``query_turns``  shares the readers between clients
 ``archives``     finds the objects for an index, also at the places of earlier groups
 ``source``       the events of whole entries, from the feed of a node or from the archives

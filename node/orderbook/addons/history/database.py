@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 from typing import Any, TypeVar, TypeVarTuple, get_args, get_type_hints
@@ -16,7 +16,8 @@ from sqlalchemy.dialects import postgresql, sqlite
 from orderbook.addons.history.records import Order, Position, Trade, Transfer
 from orderbook.protocol.candles import Candle
 
-SCHEMA_VERSION = 2
+SCHEMA_VERSION = 3
+CHUNK = 1000  # rows in memory, or parameters of a statement
 READERS = 4  # threads, each with a connection
 READ_SECONDS = 10.0  # ends a query that no index serves
 LOCK_SECONDS = 30  # SQLite waits this long for another writer; PostgreSQL ends a transaction that is idle this long
@@ -92,10 +93,13 @@ LOST_TRADES = _table("lost_trades", {"incarnation": str, **get_type_hints(Trade)
 TRANSFERS = _table("transfers", get_type_hints(Transfer), key=2)
 LOST_TRANSFERS = _table("lost_transfers", {"incarnation": str, **get_type_hints(Transfer)}, key=0)
 ORDERS = _table("orders", get_type_hints(Order), key=2, sums=["value", "fee", "ticks"])
-# What retention keeps of the trades that it deletes. ``value`` is the sum of ticks times lots.
-DAILY_TOTALS = _table(
-    "daily_totals",
-    {"trader": str, "pair": str, "side": str} | dict.fromkeys(("day_ms", "quantity", "value", "fee", "last_id"), int),
+# The last trade id that retention has deleted.
+EXPIRED_TRADES = _table("expired_trades", {"trader": str, "pair": str, "last_id": int}, key=2)
+# ``totals`` describes these two.
+QUARTERS = _table("quarters", {"start_ms": int, "first_index": int, "last_index": int}, key=1)
+RUNNING_TOTALS = _table(
+    "running_totals",
+    {"trader": str, "item": str, "kind": str} | dict.fromkeys(("before_ms", "events", "quantity", "value", "fee"), int),
     key=4,
     sums=["quantity", "value", "fee"],
 )
@@ -120,6 +124,7 @@ for _rows, *_names in (
     (TRANSFERS, "time_ms"),
 ):
     Index("_".join([_rows.name, "by", *_names]), *_rows.c[(*_names, "log_index", "ordinal")])
+Index("running_totals_by_time", *RUNNING_TOTALS.c["trader", "before_ms"])
 _LINKED = ORDERS.c.linked_order_id.is_not(None)
 Index("linked_orders", *ORDERS.c["trader", "log_index", "ordinal"], sqlite_where=_LINKED, postgresql_where=_LINKED)
 Index("unfinished_orders", ORDERS.c.id, sqlite_where=~ORDERS.c.finished, postgresql_where=~ORDERS.c.finished)
@@ -136,6 +141,10 @@ def store(connection: Connection, table: Table, rows: Iterable[Sequence[Any]], *
     names = table.c.keys()
     if values := [dict(zip(names, row, strict=True)) for row in rows]:
         connection.execute(_upsert(connection.dialect.name, table) if replace else table.insert(), values)
+
+
+def chunks(items: Sequence[T]) -> Iterator[Sequence[T]]:
+    return (items[start : start + CHUNK] for start in range(0, len(items), CHUNK))
 
 
 @cache

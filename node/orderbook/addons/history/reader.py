@@ -7,9 +7,20 @@ from functools import reduce
 from operator import attrgetter
 from typing import Any
 
+from msgspec.structs import replace
 from sqlalchemy import ColumnElement, Connection, Select, Table, func, select, tuple_, union_all
 
-from orderbook.addons.history.database import CANDLES, DAILY_TOTALS, ENTRIES, GAPS, ORDERS, POSITION, TRADES, TRANSFERS
+from orderbook.addons.history import reports, totals
+from orderbook.addons.history.database import (
+    CANDLES,
+    ENTRIES,
+    EXPIRED_TRADES,
+    GAPS,
+    ORDERS,
+    POSITION,
+    TRADES,
+    TRANSFERS,
+)
 from orderbook.addons.history.records import Order, Position, Trade, Transfer
 from orderbook.protocol import history_queries as queries
 from orderbook.protocol.candles import END_OF_TIME, INTERVALS, SECOND, Candle, cover, series
@@ -51,6 +62,11 @@ def answer(connection: Connection, request: queries.Request) -> Document:
     node = request.node if at.log_index >= request.node.last_event_index else queries.NodePosition()
     index, now_ms = max(at.log_index, node.index), max(last_time_ms(connection), node.time_ms)
     gaps = connection.execute(GAPS.select().order_by(GAPS.c.first)).all() if at.gaps else []
+    if isinstance(request.query, queries.Statement | queries.Report):
+        is_current = node is request.node  # the history may be further, but the group's balances are of this index
+        end = (node.index, node.time_ms) if is_current else (index, now_ms)
+        reach = reports.Reach(at.incarnation, *end, is_current, gaps, at.kept_from_ms)
+        return _of_period(connection, request.query, reach)
     if isinstance(request.query, queries.Fills | queries.Aggregates | queries.Orders):
         _reject_gaps(request.query.page, gaps, now_ms)
     known = {"index": index, "time_ms": now_ms, "gaps": at.gaps, "kept_from_ms": at.kept_from_ms}
@@ -78,13 +94,13 @@ def _reaches_before(connection: Connection, query: queries.Query, kept_from_ms: 
     if page.from_id is None or isinstance(query, queries.Orders):  # the ids of orders have no order
         return False
     if isinstance(query, queries.Fills) and (query.trader is not None or query.pair is None):
-        deleted = select(func.max(DAILY_TOTALS.c.last_id)).where(*_equal(DAILY_TOTALS, query, "trader", "pair"))
+        deleted = select(func.max(EXPIRED_TRADES.c.last_id)).where(*_equal(EXPIRED_TRADES, query, "trader", "pair"))
         return page.from_id <= (connection.scalar(deleted) or -1)
     last = _last_second(connection, query.pair or "", kept_from_ms)
     return last is not None and page.from_id <= last.last_id
 
 
-def _answer(connection: Connection, query: queries.Query, now_ms: int, gaps: Rows) -> Document:
+def _answer(connection: Connection, query: queries.RowQuery, now_ms: int, gaps: Rows) -> Document:
     match query:
         case queries.Status():
             return {
@@ -116,8 +132,27 @@ def _answer(connection: Connection, query: queries.Query, now_ms: int, gaps: Row
             return {"start_ms": start_ms, "statistics": [each for each in found if each is not None]}
 
 
+def _of_period(connection: Connection, query: queries.Statement | queries.Report, reach: reports.Reach) -> Document:
+    if isinstance(query, queries.Report):
+        report = reports.report(connection, query, reach)
+        return {"index": reach.index, "csv": report.csv()} if query.as_csv else report.model_dump(mode="json")
+    page, trader, start_ms, end_ms = query.page, query.trader, query.period.start_ms, query.period.end_ms
+    first, last = totals.index_range(connection, start_ms, end_ms)
+    since, before = (first, -1), (min(last, reach.index) + 1, 0)
+    since, before = max(since, page.since or since), min(before, page.before or before)
+    page = queries.Page(page.limit + 1, since, before, None, start_ms, end_ms - 1)
+    trades, _ = _page(connection, TRADES, page, [[TRADES.c.bid_trader == trader], [TRADES.c.ask_trader == trader]])
+    transfers, _ = _page(connection, TRANSFERS, page, [[TRANSFERS.c.trader == trader]])
+    rows: list[Trade | Transfer] = [*map(Trade._make, trades), *map(Transfer._make, transfers)]
+    rows.sort(key=attrgetter("log_index", "ordinal"))
+    statement = reports.statement(connection, query, reach, rows[: query.page.limit], 0 < query.page.limit < len(rows))
+    if query.as_csv:
+        return {"index": reach.index, "csv": statement.csv(only_lines=query.page.since is not None)}
+    return statement.model_dump(mode="json")
+
+
 def _fills(connection: Connection, query: queries.Fills) -> Document:
-    alternatives = [_equal(TRADES, query, "pair")]
+    page, alternatives = query.page, [_equal(TRADES, query, "pair")]
     if query.trader is not None:
         # No index matches an expression. So the database reads the fills of the trader, and not all of the pair.
         of_pair = [] if query.pair is None else [TRADES.c.pair + "" == query.pair]
@@ -126,7 +161,11 @@ def _fills(connection: Connection, query: queries.Fills) -> Document:
             bids.append(TRADES.c.bid_order_id == query.order_id)
             asks.append(TRADES.c.ask_order_id == query.order_id)
         alternatives = [bids, asks]
-    rows, more = _page(connection, TRADES, query.page, alternatives)
+        if page.start_ms is not None and (page.since, page.before, page.from_id) == (None, None, None):
+            end_ms = END_OF_TIME if page.end_ms is None else page.end_ms + 1
+            first, last = totals.index_range(connection, page.start_ms, min(end_ms, END_OF_TIME))
+            page = replace(page, since=(first, -1), before=(last + 1, 0))  # no index has both trader and time
+    rows, more = _page(connection, TRADES, page, alternatives)
     return {"fills": [Trade(*row).document(query.viewer) for row in rows], "more": more}
 
 

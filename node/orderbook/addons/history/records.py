@@ -205,6 +205,12 @@ class Transfer(NamedTuple):
     author: str
     reason: str
 
+    def changes(self) -> tuple[int, int]:
+        """Return what this step adds to the whole balance, and to the amount in open requests for withdrawals."""
+        if self.type != "withdrawal":
+            return self.amount if self.is_credit else -self.amount, 0
+        return -self.amount if self.status == "settled" else 0, self.amount if self.status == "held" else -self.amount
+
     def document(self) -> dict[str, Any]:
         document = self._asdict()
         sequence = [document.pop("log_index"), document.pop("ordinal")]

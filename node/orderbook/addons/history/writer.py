@@ -7,20 +7,19 @@ any number of writers, and also if a writer never learns whether its commit succ
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
-from operator import eq
-from typing import Any, TypeVar
+from collections.abc import Iterable, Iterator
+from typing import Any
 
 import msgspec
 from msgspec.structs import astuple
 from sqlalchemy import Connection, Table, func, literal, select
 
-from orderbook.addons.history import records
+from orderbook.addons.history import records, totals
 from orderbook.addons.history.database import (
     CANDLES,
-    DAILY_TOTALS,
+    CHUNK,
     ENTRIES,
+    EXPIRED_TRADES,
     GAPS,
     LOST_TRADES,
     LOST_TRANSFERS,
@@ -31,6 +30,7 @@ from orderbook.addons.history.database import (
     TRADES,
     TRANSFERS,
     DatabaseError,
+    chunks,
     store,
 )
 from orderbook.addons.history.reader import last_time_ms
@@ -39,10 +39,7 @@ from orderbook.book import Fill
 from orderbook.protocol.candles import DAY, END_OF_TIME, STORED, Candle
 from raftgroup.state_machine import RawEvent
 
-CHUNK = 1000  # rows in memory, or parameters of a statement
 EXPIRY_BYTES = 100_000  # of the stored events that a transaction of ``expire`` deletes
-
-T = TypeVar("T")
 
 
 def prepare(connection: Connection) -> Position:
@@ -78,7 +75,10 @@ def append(connection: Connection, incarnation: str, batch: Batch) -> Position:
     trades = [trade for entry in entries for trade in records.trades_of(entry)]
     store(connection, TRADES, trades)
     _add_to_candles(connection, trades)
-    store(connection, TRANSFERS, (transfer for entry in entries for transfer in records.transfers_of(entry)))
+    transfers = [transfer for entry in entries for transfer in records.transfers_of(entry)]
+    store(connection, TRANSFERS, transfers)
+    totals.add(connection, [*trades, *transfers])
+    totals.add_quarters(connection, entries)
     orders = _open_orders(connection, records.earlier_order_ids(entries))
     store(connection, ORDERS, map(astuple, records.apply(orders, entries)), replace=True)
     return _move(connection, position._replace(log_index=batch.last, gaps=position.gaps + bool(batch.missing)))
@@ -107,7 +107,7 @@ def _moved(position: Position) -> DatabaseError:
 def _open_orders(connection: Connection, ids: set[int]) -> dict[int, Order]:
     """Return the newest order of each id. Clients may use the id of a finished order again."""
     found = {}
-    for some in _chunks(list(ids)):
+    for some in chunks(list(ids)):
         unfinished = ORDERS.select().where(ORDERS.c.id.in_(some), ~ORDERS.c.finished)
         for row in sorted(connection.execute(unfinished), key=lambda row: (row.log_index, row.ordinal)):
             found[row.id] = Order(*row)
@@ -117,17 +117,13 @@ def _open_orders(connection: Connection, ids: set[int]) -> dict[int, Order]:
 def _add_to_candles(connection: Connection, trades: Iterable[Trade]) -> None:
     changed: list[tuple[Any, ...]] = []
     for pair, candles in records.candles_of(trades).items():
-        for starts in _chunks(list({start_ms for _, start_ms in candles})):
+        for starts in chunks(list({start_ms for _, start_ms in candles})):
             where = CANDLES.c.pair == pair, CANDLES.c.length_ms.in_(STORED), CANDLES.c.start_ms.in_(starts)
             for _, length_ms, start_ms, *stored in connection.execute(CANDLES.select().where(*where)):
                 if added := candles.get((length_ms, start_ms)):
                     candles[length_ms, start_ms] = Candle(*stored).followed_by(added)
         changed += [(pair, *key, *candle) for key, candle in candles.items()]
     store(connection, CANDLES, changed, replace=True)
-
-
-def _chunks(items: Sequence[T]) -> Iterator[Sequence[T]]:
-    return (items[start : start + CHUNK] for start in range(0, len(items), CHUNK))
 
 
 # --- retention --------------------------------------------------------------------------------------------------------
@@ -149,26 +145,14 @@ def expire(connection: Connection, retention_ms: int, wall_ms: int) -> bool:
         last, size = index, size + length
     if not last:
         return False
-    _add_to_totals(connection, map(Trade._make, connection.execute(TRADES.select().where(TRADES.c.log_index <= last))))
+    expired = select(*TRADES.c["id", "pair", "bid_trader", "ask_trader"]).where(TRADES.c.log_index <= last)
+    ids = {(name, pair): id for id, pair, *names in sorted(connection.execute(expired)) for name in names}
+    store(connection, EXPIRED_TRADES, [(*key, id) for key, id in ids.items()], replace=True)
     connection.execute(TRADES.delete().where(TRADES.c.log_index <= last))
     connection.execute(ORDERS.delete().where(ORDERS.c.finished, ORDERS.c.updated_index <= last))
     connection.execute(ENTRIES.delete().where(ENTRIES.c.log_index <= last))
     _move(connection, position._replace(kept_from_ms=before_ms))
     return True
-
-
-def _add_to_totals(connection: Connection, trades: Iterable[Trade]) -> None:
-    parts: defaultdict[tuple[Any, ...], list[tuple[int, ...]]] = defaultdict(list)
-    for trade in trades:
-        for side, trader, fee in ("bid", trade.bid_trader, trade.bid_fee), ("ask", trade.ask_trader, trade.ask_fee):
-            key = trader, trade.pair, side, trade.time_ms // DAY * DAY
-            parts[key].append((trade.quantity, trade.price * trade.quantity, fee, trade.id))
-    totals = []
-    for key, figures in parts.items():
-        stored = DAILY_TOTALS.select().where(*map(eq, DAILY_TOTALS.primary_key, key))
-        *sums, ids = zip(*figures, *(row[len(key) :] for row in connection.execute(stored)), strict=True)
-        totals.append((*key, *map(sum, sums), max(ids)))
-    store(connection, DAILY_TOTALS, totals, replace=True)
 
 
 # --- a new incarnation ------------------------------------------------------------------------------------------------
@@ -211,6 +195,7 @@ def rewind(connection: Connection, old: str, new: str, shared: int) -> Position:
         raise DatabaseError(
             f"incarnation {new} branches off before the rows that retention has kept; use an empty database"
         )
+    totals.rewind(connection, shared)
     _rewind_trades(connection, old, shared)
     _move_aside(connection, TRANSFERS, LOST_TRANSFERS, old, shared)
     _rewind_orders(connection, shared)

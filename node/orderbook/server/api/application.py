@@ -185,7 +185,7 @@ def _dispatch(route: Route, group: GroupMember, node: NodeParts, body_seconds: f
     lane = "\ncancels" if route.method == "DELETE" else ""  # a share of their own; no name contains a line break
     has_path, has_query = route.path_model is not NoParameters, route.query_model is not NoParameters
 
-    async def serve(request: web.Request) -> JsonResponse:
+    async def serve(request: web.Request) -> web.StreamResponse:
         grant = access.grant(request)
         require(route.roles, grant.role, access)
         holder = grant.name + lane
@@ -209,6 +209,8 @@ def _dispatch(route: Route, group: GroupMember, node: NodeParts, body_seconds: f
             response = await route.handler(call)
         finally:
             turns.leave(holder)
+        if response.csv is not None:  # never for a direct route, because its URL has no parameters
+            return web.Response(text=response.csv, content_type="text/csv", headers=response.headers)
         encoded = JsonResponse(msgspec.json.encode(response.document), response.status, response.headers)
         if turns.in_progress:  # creating all responses of a turn and then sending all is faster than alternating
             await asyncio.sleep(0)

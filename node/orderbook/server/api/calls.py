@@ -69,6 +69,7 @@ class Response(Struct, frozen=True):
     document: Mapping[str, Any]
     status: int = 200
     headers: Mapping[str, str] = {}
+    csv: str | None = None  # is sent instead of the document
 
 
 class Outcomes(Struct, frozen=True):

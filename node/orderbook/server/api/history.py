@@ -16,6 +16,7 @@ from orderbook.protocol.fields import NoParameters
 from orderbook.protocol.strict import whole_number
 from orderbook.server.api.calls import INDEX_HEADER, Call, Response, Route
 from orderbook.server.api.errors import ApiError, invalid
+from orderbook.server.api.history_link import HistoryLink
 from orderbook.server.api.permissions import ACCOUNT_READERS, MARKET_READERS, require
 from raftgroup.roles import Role
 
@@ -40,7 +41,9 @@ class SequencePaging(TimeRange):
     before: Annotated[f.QuerySequence | None, Field(description="end before this sequence, index,ordinal")] = None
 
     def page(self) -> queries.Page:
-        return queries.Page(self.limit, _sequence(self.since), _sequence(self.before), None, self.start_ms, self.end_ms)
+        return queries.Page(
+            self.limit, parse_sequence(self.since), parse_sequence(self.before), None, self.start_ms, self.end_ms
+        )
 
 
 class Paging(SequencePaging):
@@ -138,14 +141,24 @@ async def list_past_transfers(call: Call[NoParameters, PastTransfersReading, Non
 async def _ask(call: Call[NoParameters, Any, None], query: queries.Query, pair: str | None = None) -> Response:
     """Read the node's state with the requested consistency, and then the history with the same."""
     reading: f.Reading = call.query
-    if (history := call.node.history) is None or call.group.standby_state is not None:
-        raise ApiError(404, "no_history", "this node has no history: history.url is not set, or it is a standby")
-    is_strong = reading.consistency == "strong"
-    if is_strong and isinstance(query, queries.Candles | queries.Statistics):
+    history = history_of(call)
+    if reading.consistency == "strong" and isinstance(query, queries.Candles | queries.Statistics):
         await history.clock.advance(call.group)
     _, index = await call.ask(OrderCount(), reading)
     call.check_pair(pair, index)
-    state = call.group.state
+    return await ask_history(call, query, index)
+
+
+def history_of(call: Call[NoParameters, Any, None]) -> HistoryLink:
+    if call.node.history is None or call.group.standby_state is not None:
+        raise ApiError(404, "no_history", "this node has no history: history.url is not set, or it is a standby")
+    return call.node.history
+
+
+async def ask_history(call: Call[NoParameters, Any, None], query: queries.Query, index: int) -> Response:
+    """Ask the history. The node must have just read its own state, at ``index``."""
+    reading: f.Reading = call.query
+    history, state, is_strong = history_of(call), call.group.state, reading.consistency == "strong"
     assert state is not None
     node = queries.NodePosition(index, state.now_ms, state.last_event_index)
     min_index = min(index if is_strong else reading.min_index or 0, node.last_event_index)
@@ -167,7 +180,7 @@ def _require_index(call: Call[NoParameters, Any, None]) -> None:
         raise invalid([(given[0], "requires pair or own=true")])
 
 
-def _sequence(text: str | None) -> tuple[int, int] | None:
+def parse_sequence(text: str | None) -> tuple[int, int] | None:
     if text is None:
         return None
     index, ordinal = text.split(",")

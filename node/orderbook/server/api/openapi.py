@@ -167,6 +167,8 @@ def _response(route: Route, status: int) -> Document:
         if status in (429, 503):
             response["headers"] = {"Retry-After": _RETRY}
     response["content"] = {"application/json": {"schema": {"$ref": _REFERENCE.format(model=model.__name__)}}}
+    if status == 200 and "format" in route.query_model.model_fields:
+        response["content"]["text/csv"] = {"schema": {"type": "string"}}
     return response
 
 

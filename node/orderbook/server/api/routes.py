@@ -15,6 +15,7 @@ from orderbook.server.api.permissions import (
     TRADERS,
     WALLETS,
 )
+from orderbook.server.api.reports import REPORT_ROUTES
 from orderbook.server.api.traders import TRADER_ROUTES
 
 _NO_ORDER = "The order is neither open nor among the finished orders that are kept."
@@ -295,6 +296,7 @@ ROUTES: tuple[Route, ...] = (
         missing="The pair is not defined.",
     ),
     *HISTORY_ROUTES,
+    *REPORT_ROUTES,
     Route(
         "GET",
         "/v1/pairs",

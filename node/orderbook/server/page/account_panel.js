@@ -1,9 +1,10 @@
-// The tabs under the chart: the user's open orders, order history, fills and balances.
+// The tabs under the chart: the user's open orders, order history, fills, balances and statement.
 
 import { FIRST_ROWS, MOST_ROWS } from "./account.js";
 import { amount, OffIncrement } from "./decimals.js";
 import { byId, element, labelledCells, mark, moment, Rows, write, writeCells } from "./elements.js";
 import { typeOf, TYPES } from "./new_order.js";
+import { StatementPanel } from "./statement.js";
 import { CANCEL_REASONS, capitalised, conditions, describeOpen, fundsOf, HISTORY_NOTES, SIDES } from "./words.js";
 
 const CLOSED_MS = 3000; // how long the row of a finished order stays
@@ -23,6 +24,7 @@ export class AccountPanel {
     };
     this.balances = rowsOf("balances", showBalance);
     this.assets = rowsOf("assets", showBalance);
+    this.statement = new StatementPanel(session);
     this.limit = FIRST_ROWS;
     byId("this-pair").addEventListener("change", redraw);
     byId("cancel-all").addEventListener("click", () => commands.cancelAll(this.open.account, this.open.pair));
@@ -47,6 +49,7 @@ export class AccountPanel {
     const list = Object.keys(this.lists).find((name) => !byId(`${name}-panel`).hidden);
     account.followHistory(list === undefined ? null : { list, pair, limit: this.limit });
     if (list !== undefined) this.drawHistory(list, account, shown, missing);
+    this.statement.draw(account, missing);
     const balances = account.balances ?? [];
     this.balances.draw(balances);
     const of = (asset) => balances.find((balance) => balance.asset === asset) ?? { asset, decimals: 0, free: 0, held: 0 };

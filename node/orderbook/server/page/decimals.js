@@ -88,7 +88,7 @@ export function parseExact(text) {
   return JSON.parse(/[0-9]{16}/.test(text) ? text.replace(STRING_OR_NUMBER, quoted) : text);
 }
 
-function separated(text) {
+export function separated(text) {
   return text.replace(/[0-9]+/, (whole) => whole.replace(/\B(?=([0-9]{3})+$)/g, ","));
 }
 

@@ -175,7 +175,7 @@ class Page {
     mark(byId("state"), "state", state);
     mark(document.body, "live", String(isLive));
     mark(document.body, "accounts", String(pairs.hasAccounts));
-    byId("balances-tab").hidden = !pairs.hasAccounts;
+    byId("balances-tab").hidden = byId("statement-tab").hidden = !pairs.hasAccounts;
     byId("stale").hidden = isLive || market === NO_MARKET;
     write(byId("history-state"), HISTORY_NOTES[session.historyState]);
     this.members.draw(this.admitted ? this.group.seen.members : [], this.group.leaders);

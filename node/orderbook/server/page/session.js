@@ -75,7 +75,7 @@ export class Session {
   }
 
   /** Send a request to a node and return the answer. Throws ApiError, Unreachable. */
-  async ask(origin, path, { method = "GET", body, key, token = this.token } = {}) {
+  async ask(origin, path, { method = "GET", body, key, token = this.token, asText = false } = {}) {
     const headers = {};
     if (token !== null) headers.Authorization = `Bearer ${token}`;
     if (body !== undefined) headers["Content-Type"] = "application/json";
@@ -85,7 +85,8 @@ export class Session {
     try {
       const signal = AbortSignal.timeout(ANSWER_MS);
       answer = await fetch(origin + path, { method, headers, body: sent, signal, cache: "no-store" });
-      document = parseExact(await answer.text());
+      const text = await answer.text();
+      document = asText && answer.ok ? text : parseExact(text);
     } catch (error) {
       throw new Unreachable(`${origin} does not answer.`, { cause: error });
     }

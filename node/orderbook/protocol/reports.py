@@ -1,0 +1,159 @@
+"""The statement of a trader and the report of the venue: the answers of the API, and their form as CSV.
+
+People read these documents, so their amounts are decimals, unlike those of the other routes.
+"""
+
+from __future__ import annotations
+
+import csv
+import io
+import re
+from collections.abc import Iterable, Iterator
+from decimal import Decimal
+from typing import Annotated, Any, Literal
+
+from pydantic import Field, PlainSerializer
+
+from orderbook.protocol import fields as f
+
+Money = Annotated[Decimal, Field(strict=False), PlainSerializer("{:f}".format, return_type=str, when_used="json")]
+NoteCode = Literal["open", "behind", "began_late", "gap", "derived", "mismatch", "takeover", "expired"]
+
+# In many countries, spreadsheets split lines at semicolons, and then ignore the quotes around a cell.
+_FORMULA = re.compile(r'(^|[;\t\r\n])(?=[\s"]*[-+=@\uff0d\uff0b\uff1d\uff20])')
+
+
+class Note(f.Document):
+    """A reason why the figures are not final, not complete, or not checked."""
+
+    code: NoteCode
+    message: str
+
+
+class AssetTotals(f.Document):
+    """A balance, free and held together. `opening` plus the five signed changes is `closing`."""
+
+    asset: str
+    opening: Money
+    deposits: Money
+    withdrawals: Annotated[Money, Field(description="those that were settled")]
+    moves: Money
+    trades: Annotated[Money, Field(description="before fees")]
+    fees: Annotated[Money, Field(description="negative if paid; the fee account receives them")]
+    closing: Money
+    withdrawing: Annotated[Money | None, Field(description="the part of `closing` in open requests; null after a gap")]
+    in_group: Annotated[Money | None, Field(description="the balance in the group at `index`; null if not compared")]
+    difference: Annotated[Money | None, Field(description="`in_group` minus the sum of the history at `index`")]
+
+
+class PairTotals(f.Document):
+    """The trades of a pair. `quantity` and `base_fees` are in its base asset, the others in its quote asset."""
+
+    pair: str
+    trades: int
+    quantity: Money
+    value: Money
+    base_fees: Money
+    quote_fees: Money
+
+
+class Line(f.Document):
+    """A change of a balance by `amount` plus `fee`. A trade has a line for each of its assets."""
+
+    type: Literal["deposit", "withdrawal_held", "withdrawal_voided", "withdrawal", "move", "buy", "sell"]
+    time: Annotated[str, Field(description="log time in the zone, as ISO 8601 with its offset")]
+    sequence: f.Sequence
+    asset: str
+    amount: Money
+    fee: Money = Decimal(0)
+    withdrawing: Annotated[Money, Field(description="the change of the amount in open requests")] = Decimal(0)
+    pair: str = ""
+    price: Money | None = None
+    reference: Annotated[str, Field(description="that of the transfer, or the id of the trade")]
+    detail: Annotated[str, Field(description="the reason of the transfer, or the id of the order")]
+
+
+class PeriodDocument(f.Document):
+    index: Annotated[f.Index, Field(description="the log index at which history and group were compared")]
+    time_ms: Annotated[int, Field(description="log time at that index")]
+    gaps: int
+    kept_from_ms: int
+    incarnation: str
+    day: str
+    last_day: str
+    zone: str
+    start_ms: int
+    end_ms: Annotated[int, Field(description="the first time after the period")]
+    closing_index: Annotated[f.Index, Field(description="the closing balances are those after this log entry")]
+    reconciled: Annotated[bool, Field(description="the history has no gap, and no `difference` to the group")]
+    notes: list[Note]
+
+    def heading(self) -> Iterator[tuple[str, str]]:
+        """Yield the period, the result of the comparison and the notes, each with a name."""
+        days = self.day if self.day == self.last_day else f"{self.day} to {self.last_day}"
+        yield "period", f"{days} in {self.zone}, through log index {self.closing_index}"
+        result = "reconciled" if self.reconciled else "NOT reconciled"
+        yield "check", f"{result} with the group at log index {self.index} of incarnation {self.incarnation}"
+        yield from (("note", note.message) for note in self.notes)
+
+
+class Statement(PeriodDocument):
+    """The balances of a trader in a period, and their changes, oldest first."""
+
+    trader: str
+    balances: list[AssetTotals]
+    lines: list[Line]
+    more: bool
+
+    def next_page(self) -> dict[str, str]:
+        """Return the parameters for the lines after these. They end with this page's closing balances."""
+        since = "{},{}".format(*self.lines[-1].sequence)
+        return {"day": self.day, "last_day": self.last_day, "since": since, "before": f"{self.closing_index + 1},0"}
+
+    def csv(self, *, only_lines: bool = False) -> str:
+        """Return one table: heading, balances and lines. If there are more, a last row has ``next_page``."""
+        rows: list[dict[str, Any]] = []
+        if not only_lines:
+            rows.append({name: name for name in Line.model_fields})
+            rows += [{"type": name, "detail": text} for name, text in (("trader", self.trader), *self.heading())]
+            for asset, figure, amount in _figures(self.balances):
+                rows.append({"type": f"balance_{figure}", "asset": asset, "amount": amount})
+        rows += [dict(line) | {"sequence": "{}:{}".format(*line.sequence)} for line in self.lines]
+        if self.more:
+            rows.append({"type": "more", "detail": "&".join(map("=".join, self.next_page().items()))})
+        return _csv(map(row.get, Line.model_fields) for row in rows)
+
+
+class Report(PeriodDocument):
+    """The volume and the fees of a period, the sum of all balances, and the balances of the fee account."""
+
+    pairs: list[PairTotals]
+    supply: list[AssetTotals]
+    fee_account: list[AssetTotals]
+
+    def csv(self) -> str:
+        """Return one table with a row for each figure."""
+        rows: list[Iterable[Any]] = [("section", "name", "figure", "value")]
+        rows += [("report", "", *each) for each in self.heading()]
+        for section in "pairs", "supply", "fee_account":
+            rows += [(section, *each) for each in _figures(getattr(self, section))]
+        return _csv(rows)
+
+
+def safe_cell(text: str) -> str:
+    """Put an apostrophe before text that a spreadsheet would run as a formula."""
+    return _FORMULA.sub(r"\1'", text)
+
+
+def _figures(rows: Iterable[AssetTotals | PairTotals]) -> Iterator[tuple[str, str, Any]]:
+    for (_, name), *figures in map(list, rows):
+        yield from ((name, *figure) for figure in figures)
+
+
+def _csv(rows: Iterable[Iterable[Any]]) -> str:
+    def written(cell: Any) -> Any:
+        return f"{cell:f}" if isinstance(cell, Decimal) else safe_cell(cell) if isinstance(cell, str) else cell
+
+    text = io.StringIO()
+    csv.writer(text).writerows(map(written, row) for row in rows)
+    return text.getvalue()
