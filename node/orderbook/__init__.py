@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 __all__ = [
     "Client", "AsyncClient", "Exchange", "Trading", "Stream", "AsyncStream", "ResumeToken", "ClientCredentials",
     "Balance", "Book", "Candle", "CommandResult", "Fill", "Level", "OrderState", "Pair", "Trade", "Transfer",
-    "Withdrawal", "Page", "Trader",
+    "Withdrawal", "Page", "Trader", "AuditRecord",
     "GroupError", "RequestRejected", "CommandRejected", "ApiRejected", "NotAuthorized", "Unavailable", "OutcomeUnknown",
     "Unreachable", "Gap", "Reset", "SubscriptionRejected",
 ]  # fmt: skip
@@ -36,7 +36,18 @@ if TYPE_CHECKING:
         Unreachable,
     )
     from orderbook.client.pairs import Pair
-    from orderbook.client.records import Balance, Book, Candle, Level, Page, Trade, Trader, Transfer, Withdrawal
+    from orderbook.client.records import (
+        AuditRecord,
+        Balance,
+        Book,
+        Candle,
+        Level,
+        Page,
+        Trade,
+        Trader,
+        Transfer,
+        Withdrawal,
+    )
     from orderbook.client.streams import AsyncStream
     from orderbook.exchange import Exchange
     from orderbook.protocol.market_data import Gap, Reset, ResumeToken, SubscriptionRejected

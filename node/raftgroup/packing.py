@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import re
 from abc import ABCMeta
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 from io import BytesIO
 from itertools import islice
@@ -32,6 +32,7 @@ _SHORT.maxlevel, _SHORT.maxstring, _SHORT.maxother = 3, 80, 80
 _type_info: Final = cache(type_info)  # takes milliseconds
 
 Number = Annotated[int, msgspec.Meta(ge=0, le=(1 << 63) - 1)]
+_CHUNK_BYTES = 64 << 10
 
 
 class DecoderDiffers(Exception):
@@ -110,6 +111,20 @@ class PackedEvents(msgspec.Struct, Sequence[tuple[Any, ...]], metaclass=_Abstrac
 
     def __repr__(self) -> str:
         return f"PackedEvents({list(self)})"
+
+
+def in_chunks(kind: bytes, rows: Iterable[tuple[list[Any], int]]) -> Iterator[bytes]:
+    """Pack rows, given with their approximate sizes, into chunks of about _CHUNK_BYTES or one row."""
+    chunk: list[list[Any]] = []
+    total = 0
+    for row, size in rows:
+        if chunk and total + size > _CHUNK_BYTES:
+            yield kind + msgpack.packb(chunk)
+            chunk, total = [], 0
+        chunk.append(row)
+        total += size
+    if chunk:
+        yield kind + msgpack.packb(chunk)
 
 
 def shown(value: Any) -> str:

@@ -44,6 +44,7 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
     "Administer a group": (
         ("status", ("status",)),
         ("admin", ("admin",)),
+        ("audit", ("audit",)),
         ("archive.command", ("archive",)),
     ),
     "Test and measure": (
@@ -64,6 +65,7 @@ _CLIENTS = (
     "market",
     "watch.command",
     "status",
+    "audit",
     "soak",
     "history",
     "population",

@@ -17,6 +17,7 @@ from orderbook.client.credentials import ClientCredentials
 from orderbook.client.errors import GroupError, OutcomeUnknown
 from orderbook.client.feed import Feed
 from orderbook.client.http import ANSWER_BYTES
+from orderbook.client.records import AuditRecord
 from orderbook.client.remote import HISTORY_ROWS, Remote, Settings
 from orderbook.client.trading import AsyncTrading
 from orderbook.protocol.feed_frames import FeedKind
@@ -195,6 +196,30 @@ class AsyncClient(AsyncTrading):
     async def check_laws(self, node: str | None = None, *, consistency: Consistency = "strong") -> list[str]:
         """Check the laws of accounts on one node, and return a sentence for each violation."""
         return list((await self.request("GET", "/v1/laws", {"consistency": consistency}, node=node))["violations"])
+
+    async def audit_trail(
+        self,
+        *,
+        principal: str | None = None,
+        event: str | None = None,
+        trader: str | None = None,
+        start_ms: int | None = None,
+        end_ms: int | None = None,
+        limit: int | None = None,
+    ) -> list[AuditRecord]:
+        """Return who changed what in a period of log time, oldest first. It needs a history, and an admin or auditor.
+
+        ``principal`` selects the author, ``event`` a kind such as "halted", and ``trader`` the account concerned.
+        """
+        wanted = {"principal": principal, "event": event, "trader": trader}
+        records = []
+        for row in await self._history("audit", None, start_ms, end_ms, limit, wanted):
+            detail = row["detail"]
+            if row["event"] == "transferred":
+                unit = await self._asset(detail["asset"])
+                detail |= {name: unit.times(int(detail[name])) for name in ("amount", "free", "held")}
+            records.append(AuditRecord(tuple(row["sequence"]), row["time_ms"], row["principal"], row["event"], detail))
+        return records
 
     async def transfer_leadership(self, to: str) -> str:
         """Make the voter with the name ``to`` the leader, and return the name of the new leader."""

@@ -198,6 +198,7 @@ class Client(Trading):
     configure = _blocking(AsyncClient.configure)
     statement = _blocking(AsyncClient.statement)
     report = _blocking(AsyncClient.report)
+    audit_trail = _blocking(AsyncClient.audit_trail)
     check_laws = _blocking(AsyncClient.check_laws)
     transfer_leadership = _blocking(AsyncClient.transfer_leadership)
     change_members = _blocking(AsyncClient.change_members)

@@ -102,6 +102,7 @@ class Feed(Generic[T]):
         pair: str | None = None,
         start: ResumeToken | EventSequence | None = None,
         trader: str | None = None,
+        audit: bool = False,
         patience: float = 10.0,
         ahead: int = 10_000,
     ) -> None:
@@ -113,6 +114,7 @@ class Feed(Generic[T]):
         self._kind = kind
         self._pair = pair
         self._trader = trader
+        self._audit = audit
         self._patience = patience
         self._ahead = ahead
 
@@ -244,9 +246,8 @@ class Feed(Generic[T]):
             self._put(error, self._next)
 
     def _request(self) -> FeedRequest:
-        return FeedRequest(
-            self._kind, self._pair, self._next, self._incarnation, oldest=bool(self._oldest_at), trader=self._trader
-        )
+        wanted = self._kind, self._pair, self._next, self._incarnation
+        return FeedRequest(*wanted, oldest=bool(self._oldest_at), trader=self._trader, audit=self._audit)
 
     async def _read(self, address: str, connection: FeedConnection) -> None:
         try:

@@ -198,3 +198,17 @@ class Candle(Generic[Number]):
             trades=period["trades"],
             complete=period.get("complete", True),  # an Exchange has no gaps
         )
+
+
+@dataclass(slots=True)
+class AuditRecord:
+    """A change of the venue or the group by ``principal``, the name in a token. It is empty for the group itself.
+
+    ``detail`` has the fields of the event. Amounts of a transfer are decimals. Limits are in ticks, lots and units.
+    """
+
+    sequence: tuple[int, int]
+    time_ms: int
+    principal: str
+    event: str
+    detail: dict[str, Any]

@@ -138,7 +138,7 @@ class Remote:
         while True:
             size = HISTORY_ROWS if limit is None else min(HISTORY_ROWS, limit - len(rows))
             answer = await self.connection.call("GET", f"/v1/history/{table}", query=query | {"limit": size})
-            page = answer[table]
+            page = answer["records" if table == "audit" else table]
             wanted = [row for row in page if table == "candles" or _is_within(row, parameters)]
             rows = rows + wanted if is_forwards else wanted + rows
             if len(wanted) < size or len(rows) == limit:

@@ -119,4 +119,6 @@ def _query_of(request: FeedRequest) -> dict[str, str]:
         query["pair"] = request.pair
     if request.trader is not None:
         query["trader"] = request.trader
+    if request.audit:
+        query["audit"] = "true"
     return query

@@ -20,6 +20,8 @@ A *sequence* is (log index, ordinal of the event in its entry). It is the same o
 sends the incarnation and the first sequence that it has not received. An observer's feed of events counts only
 public events, so its ordinals are not those of other feeds and of answers.
 
+With ``audit``, the records of the audit trail follow the events of their entry, as ``[AUDITED, -1, *Audited]``.
+
 Compatibility: a later version may append fields and add kinds. Receivers ignore both.
 
 Browsers receive the same frames as JSON objects, see ``encode_feed_frame``.
@@ -42,6 +44,7 @@ from raftgroup.packing import shown
 MSGPACK_SUBPROTOCOL = SUBPROTOCOL
 JSON_SUBPROTOCOL = "orderbook.v1.json"
 OLDEST = "oldest"  # requests all events that the node has, instead of a sequence
+AUDITED = 0  # no event of the book has this kind
 _JSON = json.JSONEncoder(separators=(",", ":"), default=str)
 _PACKER = msgpack.Packer()
 _SIDE_NAMES = {side.code: side.value for side in Side}
@@ -54,6 +57,15 @@ class FeedKind(StrEnum):
     BOOK = "book"
 
 
+class Audited(NamedTuple):
+    """A record of the audit trail within its entry. ``principal`` is empty for the group itself."""
+
+    ordinal: int
+    principal: str
+    event: str
+    detail: dict[str, Any]
+
+
 class FeedRequest(NamedTuple):
     """The parameters of a subscription.
 
@@ -62,6 +74,7 @@ class FeedRequest(NamedTuple):
     text: send JSON instead of msgpack.
     oldest: start with the oldest event that the node has, and ignore ``start``. Not for books.
     trader: send an admin what this trader would get.
+    audit: add the audit trail to a feed of all events. Not in JSON.
     """
 
     kind: FeedKind
@@ -71,6 +84,7 @@ class FeedRequest(NamedTuple):
     text: bool = False
     oldest: bool = False
     trader: str | None = None
+    audit: bool = False
 
     @property
     def needs_current_state(self) -> bool:

@@ -85,6 +85,13 @@ class Transfers(Struct, frozen=True, tag=True):
     reference: str | None = None
 
 
+class Audit(Struct, frozen=True, tag=True):
+    page: Page
+    principal: str | None = None
+    event: str | None = None
+    trader: str | None = None
+
+
 class Steps(NamedTuple):
     """The tick and the lot of a pair, and the units in a lot and in a tick times a lot."""
 
@@ -115,7 +122,7 @@ class Report(OfPeriod, frozen=True):
     supply: dict[str, int]
 
 
-RowQuery = Status | Fills | Aggregates | Candles | Statistics | Orders | Transfers
+RowQuery = Status | Fills | Aggregates | Candles | Statistics | Orders | Transfers | Audit
 Query = RowQuery | Statement | Report
 
 

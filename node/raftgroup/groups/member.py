@@ -28,7 +28,7 @@ from raftgroup.groups.recovery import (
 from raftgroup.groups.replica import Phase, Replica
 from raftgroup.groups.source import Source
 from raftgroup.groups.state import Applied, ReplicatedState
-from raftgroup.raft import Configuration, HardState, Member, encode_configuration
+from raftgroup.raft import Configuration, Entry, HardState, Member, encode_configuration
 from raftgroup.runtime import Conditions, run_on
 from raftgroup.sessions.client import SessionClient
 from raftgroup.sessions.errors import (
@@ -72,6 +72,7 @@ class GroupMember:
     def __init__(self, setup: GroupSetup) -> None:
         self.setup = setup
         self.on_applied: list[Callable[[Applied], None]] = []
+        self.on_skipped: list[Callable[[Entry], None]] = []  # after a no-op or a configuration
         self.on_change: list[Callable[[], None]] = []
         self.archiver: Archiving | None = None
         self._runtime = setup.runtime
@@ -262,7 +263,7 @@ class GroupMember:
     def _entered(self, replica: Replica) -> None:
         replica.on_applied.append(self._applied)
         replica.on_change.append(self._changed)
-        replica.on_turn = self._turned
+        replica.on_skipped, replica.on_turn = self._skipped, self._turned
         self._changed()
 
     def _turned(self, replica: Replica) -> None:
@@ -514,6 +515,10 @@ class GroupMember:
     def _applied(self, applied: Applied) -> None:
         for listener in self.on_applied:
             listener(applied)
+
+    def _skipped(self, entry: Entry) -> None:
+        for listener in self.on_skipped:
+            listener(entry)
 
     def _changed(self) -> None:
         for listener in self.on_change:

@@ -97,6 +97,7 @@ class Replica:
         self.phase = Phase.MEMBER
         self.statistics = Statistics(runtime.monotonic())
         self.on_applied: list[Callable[[Applied], None]] = []
+        self.on_skipped: Callable[[Entry], None] = lambda _entry: None  # after an entry of Raft itself
         self.on_change: list[Callable[[], None]] = []  # the phase or the leader changed
         self.on_turn: Callable[[Replica], None] = lambda replica: None  # a turn ended
         self._store = store
@@ -416,6 +417,7 @@ class Replica:
             self._commit_notifier.applied(0)
             self.state.skip(index)
             self._update_names()
+            self.on_skipped(entry)
             return
         began = self.runtime.monotonic()
         applied = self.state.begin(index, payload)

@@ -38,7 +38,7 @@ from raftgroup.groups.archive_state import (
     encode_record,
 )
 from raftgroup.groups.settings import Settings, changed, restored, shares
-from raftgroup.packing import PackedEvents, concatenated, shown, unpack
+from raftgroup.packing import PackedEvents, concatenated, in_chunks, shown, unpack
 from raftgroup.roles import READ_ONLY, Role
 from raftgroup.sessions.envelope import EntryType, Proposal, Request, UnknownFormat, decode_entry
 from raftgroup.sessions.idempotency_keys import MAX_DIGEST_BYTES, MAX_KEY_BYTES, IdempotencyKeys
@@ -61,8 +61,10 @@ RECOVERY_SHIFT = 43  # session id = recovery number << 43 | log index of the OPE
 MAX_RECOVERY_NUMBER = (1 << 20) - 1
 MAX_MARKS = 256  # of present and former members; the lowest ones are dropped
 KEPT_CHECKS = 16
-_CHUNK_BYTES = 64 << 10
+_WRITER = Role.WRITER
 _SET_MACHINE_VERSION = EntryType.SET_MACHINE_VERSION
+
+Sender = tuple[int, str, Role]  # the ordinal at which the events of a proposal begin, its principal and its role
 
 
 class Applied(Struct, gc=False):
@@ -75,6 +77,7 @@ class Applied(Struct, gc=False):
     proposals: Sequence[Proposal] = ()
     metadata: dict[str, str] | None = None  # the trace context
     closed: tuple[int, ...] = ()  # ids of the sessions that ended
+    senders: list[Sender] | None = None  # from the first proposal on that is not a writer's
 
 
 class CheckResult(NamedTuple):
@@ -198,6 +201,9 @@ class ReplicatedState:
         """Execute the next proposal of the entry. Yield the result of each request."""
         context = self._context
         context.principal, context.role = proposal.principal, proposal.role
+        if proposal.role != _WRITER or self._entry.senders:
+            self._entry.senders = senders = self._entry.senders or []
+            senders.append((self._event_count, proposal.principal, proposal.role))
         for request in proposal.requests:
             context.session = request.session
             if proposal.role in READ_ONLY or (request.type in _FOR_ADMINS and proposal.role != Role.ADMIN):
@@ -455,9 +461,9 @@ class ReplicatedState:
                 self._contents_hash(),
             ]
         )
-        yield from _in_chunks(b"s", self.sessions.dump())
-        yield from _in_chunks(b"r", self.sessions.dump_kept())
-        yield from _in_chunks(b"k", self.keys.dump())
+        yield from in_chunks(b"s", self.sessions.dump())
+        yield from in_chunks(b"r", self.sessions.dump_kept())
+        yield from in_chunks(b"k", self.keys.dump())
         if self.archive is not NO_ARCHIVE:
             yield b"a" + encode_record(self.archive)
         for chunk in self.machine.snapshot():
@@ -532,20 +538,6 @@ class ReplicatedState:
         if {type(value) for value in numbers} != {int}:
             raise ValueError(f"the first chunk of the snapshot has values that are not integers: {shown(fields)}")
         return int(contents_hash)
-
-
-def _in_chunks(kind: bytes, rows: Iterable[tuple[list[Any], int]]) -> Iterator[bytes]:
-    """Pack rows, given with their approximate sizes, into chunks of about _CHUNK_BYTES or one row."""
-    chunk: list[list[Any]] = []
-    total = 0
-    for row, size in rows:
-        if chunk and total + size > _CHUNK_BYTES:
-            yield kind + msgpack.packb(chunk)
-            chunk, total = [], 0
-        chunk.append(row)
-        total += size
-    if chunk:
-        yield kind + msgpack.packb(chunk)
 
 
 def _machine_chunks(first: bytes | None, rest: Iterator[bytes]) -> Iterator[bytes]:

@@ -47,6 +47,7 @@ _COMMANDS = {
     "assets": ("accounts", "admin", "eth"),
     "statement": ("reports", "auditor", "eth --trader bob --day 2026-03-29 --zone Europe/Berlin"),
     "report": ("reports", "auditor", "eth --day 2026-03-29 --zone Europe/Berlin --csv"),
+    "audit": ("audit", "auditor", "eth --trader bob"),
     "book": ("market", "observer", "eth ETH/USDC --depth 5"),
     "fills": ("market", "observer", "eth ETH/USDC --limit 20"),
     "pairs": ("market", "admin", "eth --define SOL/USDC --tick 0.01 --lot 0.1"),

@@ -277,11 +277,11 @@ def test_the_audit_trail_has_what_administrators_did(archive):
         "pair_defined",
         "killed",
         "settings_changed",
+        "taken_over",
         "interrupted",
         "recovered",
-        "taken_over",
     ]
-    assert records[-2]["detail"] == {"forced": "no fence"}
+    assert records[-1]["detail"] == {"forced": "no fence"}
     assert [records[2][key] for key in ("time", "principal", "detail")] == [time_text(11_000), "root", {"max_keys": 5}]
 
 

@@ -181,6 +181,9 @@ class HistoryClient:
         """Return the open and the finished orders of a trader."""
         return await self._read("/orders", **parameters)
 
+    async def audit(self, **parameters: Any) -> Document:
+        return await self._read("/audit", **parameters)
+
     async def _read(self, path: str, **parameters: Any) -> Document:
         query = {name: _text(value) for name, value in parameters.items() if value is not None}
         return await self._api.call("GET", f"/v1/history{path}", query=query)

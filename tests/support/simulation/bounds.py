@@ -15,7 +15,7 @@ SMALL = {
     "raftgroup.groups.log_queue.JOINED_SECONDS": 0.004,
     "raftgroup.groups.proposals.JOINED_BYTES": 5_000,
     "raftgroup.groups.proposals.PROPOSE_BYTES": 300,
-    "raftgroup.groups.state._CHUNK_BYTES": 300,
+    "raftgroup.packing._CHUNK_BYTES": 300,
     "raftgroup.sessions.state.CLOSED_BYTES_PER_ENTRY": 500,
     "raftgroup.sessions.state.CLOSED_PER_ENTRY": 1,
     "raftgroup.sessions.state.MOST_CHANGED": 2,

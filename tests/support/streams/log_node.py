@@ -48,6 +48,7 @@ class GroupDouble:
         self.is_online = True
         self.identity = Identity("node", 1, INCARNATION, b"")
         self.on_applied: list[Callable[[Applied], None]] = []
+        self.on_skipped: list[Callable[[Any], None]] = []
         self.on_change: list[Callable[[], None]] = []
         self.tracer = tracer
 

@@ -13,7 +13,7 @@ import sqlalchemy as sql
 from sqlalchemy import Column, Connection, Dialect, Engine, Index, Table, exc
 from sqlalchemy.dialects import postgresql, sqlite
 
-from orderbook.addons.history.records import Order, Position, Trade, Transfer
+from orderbook.addons.history.records import AuditRecord, Order, Position, Trade, Transfer
 from orderbook.protocol.candles import Candle
 
 SCHEMA_VERSION = 3
@@ -71,7 +71,7 @@ class _AnyText(sql.TypeDecorator[str]):
 
 TABLES = sql.MetaData()
 _TYPES: dict[type, Any] = {int: sql.BigInteger, str: sql.Text, bool: sql.Boolean, bytes: sql.LargeBinary}
-_FROM_CLIENTS = ("trader", "bid_trader", "ask_trader", "author", "reason")
+_FROM_CLIENTS = ("trader", "bid_trader", "ask_trader", "author", "reason", "principal")
 
 
 def _table(name: str, fields: dict[str, Any], key: int, sums: Sequence[str] = ()) -> Table:
@@ -92,6 +92,8 @@ TRADES = _table("trades", get_type_hints(Trade), key=2, sums=["aggregate_quantit
 LOST_TRADES = _table("lost_trades", {"incarnation": str, **get_type_hints(Trade)}, key=0, sums=["aggregate_quantity"])
 TRANSFERS = _table("transfers", get_type_hints(Transfer), key=2)
 LOST_TRANSFERS = _table("lost_transfers", {"incarnation": str, **get_type_hints(Transfer)}, key=0)
+AUDIT = _table("audit_trail", get_type_hints(AuditRecord), key=2)
+LOST_AUDIT = _table("lost_audit_trail", {"incarnation": str, **get_type_hints(AuditRecord)}, key=0)
 ORDERS = _table("orders", get_type_hints(Order), key=2, sums=["value", "fee", "ticks"])
 # The last trade id that retention has deleted.
 EXPIRED_TRADES = _table("expired_trades", {"trader": str, "pair": str, "last_id": int}, key=2)
@@ -122,6 +124,7 @@ for _rows, *_names in (
     (TRANSFERS, "trader"),
     (TRANSFERS, "reference"),
     (TRANSFERS, "time_ms"),
+    *((AUDIT, name) for name in ("time_ms", "principal", "event", "trader")),
 ):
     Index("_".join([_rows.name, "by", *_names]), *_rows.c[(*_names, "log_index", "ordinal")])
 Index("running_totals_by_time", *RUNNING_TOTALS.c["trader", "before_ms"])

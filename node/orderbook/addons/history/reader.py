@@ -12,6 +12,7 @@ from sqlalchemy import ColumnElement, Connection, Select, Table, func, select, t
 
 from orderbook.addons.history import reports, totals
 from orderbook.addons.history.database import (
+    AUDIT,
     CANDLES,
     ENTRIES,
     EXPIRED_TRADES,
@@ -21,7 +22,7 @@ from orderbook.addons.history.database import (
     TRADES,
     TRANSFERS,
 )
-from orderbook.addons.history.records import Order, Position, Trade, Transfer
+from orderbook.addons.history.records import AuditRecord, Order, Position, Trade, Transfer
 from orderbook.protocol import history_queries as queries
 from orderbook.protocol.candles import END_OF_TIME, INTERVALS, SECOND, Candle, cover, series
 
@@ -121,6 +122,9 @@ def _answer(connection: Connection, query: queries.RowQuery, now_ms: int, gaps: 
         case queries.Transfers():
             rows, more = _page(connection, TRANSFERS, query.page, [_equal(TRANSFERS, query, "trader", "reference")])
             return {"transfers": [Transfer(*row).document() for row in rows], "more": more}
+        case queries.Audit():
+            rows, more = _page(connection, AUDIT, query.page, [_equal(AUDIT, query, "principal", "event", "trader")])
+            return {"records": [AuditRecord(*row).document() for row in rows], "more": more}
         case queries.Candles():
             return {"candles": _candles(connection, query, now_ms, gaps)}
         case queries.Statistics():

@@ -6,8 +6,9 @@ events lack its hidden quantity.
 
 from __future__ import annotations
 
+import json
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 from typing import Any, NamedTuple
 
@@ -19,6 +20,7 @@ from orderbook.book.enums import Execution, Side
 from orderbook.book.events import Accepted, Amended, Cancelled, Expired, Fill, Report, Transferred
 from orderbook.book.raw_events import position_of, typed
 from orderbook.protocol.candles import NO_TRADES, SECOND, STORED, Candle
+from orderbook.protocol.feed_frames import Audited
 from raftgroup.state_machine import RawEvent
 
 _OF_ONE_ORDER = {c.ACCEPTED, c.CANCELLED, c.AMENDED, c.EXPIRED, c.REPORT}  # the id follows kind and offset
@@ -48,6 +50,7 @@ class Entry(NamedTuple):
     log_index: int
     time_ms: int
     events: list[RawEvent]
+    audited: Sequence[Audited] = ()
 
 
 def stored_events(entry: Entry) -> dict[int, RawEvent]:
@@ -65,7 +68,7 @@ def entry_of(log_index: int, time_ms: int, stored: dict[int, RawEvent]) -> Entry
 
 
 class Batch(NamedTuple):
-    """The entries with events from index ``first`` to ``last``, or the reason why they are ``missing``."""
+    """The entries with events or audit records from ``first`` to ``last``, or the reason why they are ``missing``."""
 
     first: int
     last: int
@@ -224,6 +227,28 @@ def transfers_of(entry: Entry) -> Iterator[Transfer]:
             assert isinstance(step, Transferred)
             fields = {name: getattr(step, name) for name in Transfer._fields[2:]}
             yield Transfer(*step.sequence, **fields | {"type": step.type.value, "status": step.status.value})
+
+
+class AuditRecord(NamedTuple):
+    """``detail`` is a JSON object. ``trader`` repeats its field of that name, for searches."""
+
+    log_index: int
+    ordinal: int
+    time_ms: int
+    principal: str
+    event: str
+    trader: str
+    detail: str
+
+    def document(self) -> dict[str, Any]:
+        what = {"principal": self.principal, "event": self.event, "detail": json.loads(self.detail)}
+        return {"sequence": [self.log_index, self.ordinal], "time_ms": self.time_ms, **what}
+
+
+def audit_records_of(entry: Entry) -> Iterator[AuditRecord]:
+    for ordinal, principal, event, detail in entry.audited:
+        trader = detail.get("trader", "")
+        yield AuditRecord(entry.log_index, ordinal, entry.time_ms, principal, event, trader, json.dumps(detail))
 
 
 # --- trades and candles -----------------------------------------------------------------------------------------------

@@ -18,15 +18,18 @@ from orderbook.book import OrderBook
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.feed import Feed
 from orderbook.protocol.archive_responses import GroupArchive
-from orderbook.protocol.feed_frames import FeedKind
+from orderbook.protocol.feed_frames import AUDITED, Audited, FeedKind
 from orderbook.protocol.market_data import Gap, LoggedEvent, ResumeToken
+from orderbook.server.feeds.audit import Trail
 from raftgroup.archive.bucket import ArchiveError, Reason
 from raftgroup.archive.catalog import Chain
 from raftgroup.archive.objects import Damaged, LogName
 from raftgroup.archive.replay import Replay
 from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.raft import Entry as LogEntry
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.errors import GroupError
+from raftgroup.state_machine import RawEvent
 
 BATCH_EVENTS = 5000  # a batch ends with the entry that exceeds this
 GATHER_SECONDS = 0.02  # between small batches, because a transaction costs as much as many events
@@ -81,7 +84,7 @@ class Source:
         start = ResumeToken(bytes.fromhex(incarnation), (after + 1, 0))
         events: list[LoggedEvent] = []
         heartbeat_at = self._runtime.monotonic()
-        async with self.client.open_feed(FeedKind.EVENTS, start=start) as feed:
+        async with self.client.open_feed(FeedKind.EVENTS, start=start, audit=True) as feed:
             while True:
                 gap = await _receive(feed, events)
                 next_index = (feed.token or start).next[0]
@@ -134,13 +137,18 @@ class Source:
         if state.index > after:
             yield self._missing(stretch, after, min(state.index, dropped))
             return
-        applied: list[Applied | None] = []
+        applied: list[Entry] = []
+        trail = Trail(state)
+
+        def observe(entry: LogEntry, each: Applied | None, _results: object) -> None:
+            applied.append(Entry(entry.index, state.now_ms, list(each.events) if each else [], trail.of(entry, each)))
+
         for name in chain.logs_for(state.index, chain.last):
             if stretch.homes[name] is not home:
                 home = stretch.homes[name]
                 replay = Replay(self._runtime, home, OrderBook())
                 replay.state = state
-            replay.observer = lambda _entry, each, _results: applied.append(each)
+            replay.observer = observe
             await replay.follow([name])
             if (last := min(name.last, stretch.end)) > after:
                 for batch in _batches(applied, after, last):
@@ -164,11 +172,11 @@ def _require_no_changes(archive: GroupArchive, after: int, dropped: int) -> None
         raise ArchiveError(Reason.OUT_OF_RANGE, f"{entries}, and not yet archived")
 
 
-def _batches(applied: list[Applied | None], after: int, last: int) -> Iterator[Batch]:
+def _batches(applied: list[Entry], after: int, last: int) -> Iterator[Batch]:
     entries, size = [], 0
     for each in applied:
-        if each is not None and after < each.log_index <= last and each.events:
-            entries.append(Entry(each.log_index, each.now_ms, list(each.events)))
+        if after < each.log_index <= last and (each.events or each.audited):
+            entries.append(each)
             size += len(each.events)
             if size >= BATCH_EVENTS:
                 yield Batch(after + 1, each.log_index, entries)
@@ -192,4 +200,9 @@ async def _receive(feed: Feed[LoggedEvent], events: list[LoggedEvent]) -> Gap | 
 
 def _entries(events: list[LoggedEvent]) -> list[Entry]:
     by_entry = groupby(events, lambda event: (event.sequence[0], event.time_ms or 0))
-    return [Entry(index, time_ms, [event.fields for event in some]) for (index, time_ms), some in by_entry]
+    return [_entry(index, time_ms, [event.fields for event in some]) for (index, time_ms), some in by_entry]
+
+
+def _entry(index: int, time_ms: int, rows: list[RawEvent]) -> Entry:
+    events = [row for row in rows if row[0] != AUDITED]
+    return Entry(index, time_ms, events, [Audited(*row[2:]) for row in rows[len(events) :]])

@@ -16,11 +16,13 @@ from sqlalchemy import Connection, Table, func, literal, select
 
 from orderbook.addons.history import records, totals
 from orderbook.addons.history.database import (
+    AUDIT,
     CANDLES,
     CHUNK,
     ENTRIES,
     EXPIRED_TRADES,
     GAPS,
+    LOST_AUDIT,
     LOST_TRADES,
     LOST_TRANSFERS,
     ORDERS,
@@ -79,6 +81,7 @@ def append(connection: Connection, incarnation: str, batch: Batch) -> Position:
     store(connection, TRANSFERS, transfers)
     totals.add(connection, [*trades, *transfers])
     totals.add_quarters(connection, entries)
+    store(connection, AUDIT, (record for entry, _ in stored for record in records.audit_records_of(entry)))
     orders = _open_orders(connection, records.earlier_order_ids(entries))
     store(connection, ORDERS, map(astuple, records.apply(orders, entries)), replace=True)
     return _move(connection, position._replace(log_index=batch.last, gaps=position.gaps + bool(batch.missing)))
@@ -198,6 +201,7 @@ def rewind(connection: Connection, old: str, new: str, shared: int) -> Position:
     totals.rewind(connection, shared)
     _rewind_trades(connection, old, shared)
     _move_aside(connection, TRANSFERS, LOST_TRANSFERS, old, shared)
+    _move_aside(connection, AUDIT, LOST_AUDIT, old, shared)
     _rewind_orders(connection, shared)
     connection.execute(ENTRIES.delete().where(ENTRIES.c.log_index > shared))
     connection.execute(GAPS.delete().where(GAPS.c.first > shared))

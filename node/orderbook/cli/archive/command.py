@@ -233,7 +233,7 @@ def export(
         last = await index_of(archive, catalog, end)
         before = await index_of(archive, catalog, start) if after else catalog.chains[0].first
         with open_output(output) if output else nullcontext(sys.stdout.buffer) as file, writing(file) as write:
-            await exporting.export(runtime, archive, catalog, range(before + 1, last + 1), write, audit)
+            await exporting.export(runtime, archive, catalog, range(before + 1, last + 1), write, audit=audit)
 
     _read(_Location(url, public_key, unverified, credentials, incarnation), job, as_json=False)
 

@@ -55,8 +55,10 @@ def _route(
             grant = sockets.grant(request)
             wanted = feed_request(kind, request)
             require(MARKET_READERS, grant.role, sockets.access)
-            if wanted.trader not in (None, grant.name):
+            if wanted.audit or wanted.trader not in (None, grant.name):
                 require(AUDITORS, grant.role, sockets.access)
+            if wanted.audit and socket.can_prepare(request).protocol != MSGPACK_SUBPROTOCOL:
+                raise ValueError(f"audit requires the subprotocol {MSGPACK_SUBPROTOCOL}; see /v1/history/audit")
             feeds.check(wanted, grant.role)
         except Unavailable as error:
             return _problem(503, error.reason, f"this node can't serve feeds now ({error.reason}); try another one")
@@ -107,7 +109,7 @@ async def _serve(
 
 def feed_request(kind: FeedKind, request: web.Request) -> FeedRequest:
     """Parse the parameters of a feed. Raises ValueError, which names the parameter and what is allowed."""
-    query = _query(request, "from", "incarnation", "pair", "trader")
+    query = _query(request, "from", "incarnation", "pair", "trader", "audit")
     start = None
     oldest = query.get("from") == OLDEST
     if (text := query.get("from")) is not None and not oldest:
@@ -128,7 +130,10 @@ def feed_request(kind: FeedKind, request: web.Request) -> FeedRequest:
     trader = query.get("trader")
     if trader is not None and not 1 <= len(trader) <= MAX_TRADER:
         raise ValueError(f"trader must have 1 to {MAX_TRADER} characters, not {trader!r:.80}")
-    return FeedRequest(kind, pair, start, incarnation, oldest=oldest, trader=trader)
+    audit = "audit" in query
+    if audit and (query["audit"], kind, pair, trader) != ("true", FeedKind.EVENTS, None, None):
+        raise ValueError("audit must be true, and requires the feed of events without pair and trader")
+    return FeedRequest(kind, pair, start, incarnation, oldest=oldest, trader=trader, audit=audit)
 
 
 def _query(request: web.Request, *names: str) -> dict[str, str]:

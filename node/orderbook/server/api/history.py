@@ -17,7 +17,8 @@ from orderbook.protocol.strict import whole_number
 from orderbook.server.api.calls import INDEX_HEADER, Call, Response, Route
 from orderbook.server.api.errors import ApiError, invalid
 from orderbook.server.api.history_link import HistoryLink
-from orderbook.server.api.permissions import ACCOUNT_READERS, MARKET_READERS, require
+from orderbook.server.api.permissions import ACCOUNT_READERS, AUDITORS, MARKET_READERS, require
+from orderbook.server.feeds.audit import EVENTS
 from raftgroup.roles import Role
 
 Milliseconds = Annotated[int, Field(ge=0, le=f.MAX_MEMBER_ID), BeforeValidator(whole_number)]
@@ -93,6 +94,12 @@ class PastTransfersReading(SequencePaging):
     reference: f.Reference | None = None
 
 
+class AuditReading(SequencePaging):
+    principal: Annotated[f.QueryTrader | None, Field(description="only what this name in a token did")] = None
+    event: Annotated[Literal[EVENTS] | None, Field(description="only this kind")] = None  # type: ignore[valid-type]
+    trader: Annotated[f.QueryTrader | None, Field(description="only what concerns this trader")] = None
+
+
 async def get_history(call: Call[NoParameters, StatusReading, None]) -> Response:
     return await _ask(call, queries.Status())
 
@@ -138,6 +145,11 @@ async def list_past_transfers(call: Call[NoParameters, PastTransfersReading, Non
     return await _ask(call, queries.Transfers(query.page(), trader, query.reference))
 
 
+async def list_audit_records(call: Call[NoParameters, AuditReading, None]) -> Response:
+    query = call.query
+    return await _ask(call, queries.Audit(query.page(), query.principal, query.event, query.trader))
+
+
 async def _ask(call: Call[NoParameters, Any, None], query: queries.Query, pair: str | None = None) -> Response:
     """Read the node's state with the requested consistency, and then the history with the same."""
     reading: f.Reading = call.query
@@ -160,7 +172,8 @@ async def ask_history(call: Call[NoParameters, Any, None], query: queries.Query,
     reading: f.Reading = call.query
     history, state, is_strong = history_of(call), call.group.state, reading.consistency == "strong"
     assert state is not None
-    node = queries.NodePosition(index, state.now_ms, state.last_event_index)
+    needed = state.last_change_index if isinstance(query, queries.Audit) else state.last_event_index
+    node = queries.NodePosition(index, state.now_ms, needed)
     min_index = min(index if is_strong else reading.min_index or 0, node.last_event_index)
     client = f"{call.principal.name} {getattr(query, 'trader', None) or ''}"  # without tokens, all have one principal
     client = client if call.principal.role.reads_everything else call.principal.name
@@ -333,6 +346,21 @@ class PastTransfersResponse(FromHistory):
     more: bool
 
 
+class AuditRecord(f.Document):
+    sequence: f.Sequence
+    time_ms: int
+    principal: Annotated[str, Field(description="the name in the token; empty for the group itself")]
+    event: str
+    detail: Annotated[dict[str, Any], Field(description="for an event of the book, its fields as in the feed")]
+
+
+class AuditResponse(FromHistory):
+    """What administrators and the group itself have changed, oldest first."""
+
+    records: list[AuditRecord]
+    more: bool
+
+
 def _route(
     path: str, summary: str, handler: Any, query: Any, response: Any, roles: frozenset[Role] = MARKET_READERS
 ) -> Route:
@@ -344,6 +372,7 @@ def _route(
 
 HISTORY_ROUTES = (
     _route("", "Get the position and the gaps of the history", get_history, StatusReading, HistoryResponse),
+    _route("/audit", "List the audit trail", list_audit_records, AuditReading, AuditResponse, AUDITORS),
     _route("/fills", "List fills of any time", list_past_fills, PastFillsReading, PastFillsResponse),
     _route("/aggregates", "List fills by taker and price", list_aggregates, AggregatesReading, AggregatesResponse),
     _route("/candles", "List the candles of a pair", list_candles, CandlesReading, CandlesResponse),

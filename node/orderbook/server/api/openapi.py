@@ -62,6 +62,7 @@ _FEED_QUERY = {
     "incarnation": ("^[0-9a-f]{32}$", "the incarnation of the group to which the sequence belongs"),
     "pair": ("^[^/]+/[^/]+$", "by default all pairs"),
     "trader": ("^.{1,256}$", "for admins and auditors: send what this trader would get"),
+    "audit": ("^true$", "for admins and auditors: add the audit trail to all events; only in msgpack"),
 }
 _STREAM_QUERY: Mapping[str, Mapping[str, tuple[str, str]]] = {"/v1/streams/orders": {}}
 _MESSAGES: Mapping[str, Mapping[str, Any]] = {  # clients of a feed send no messages

@@ -81,8 +81,8 @@ class ChangesDraft:
         for level, (quantity, orders) in excerpt.changes.items():
             if self._view.pair in (None, level[0]):
                 add_change(self._changes, level, quantity, orders)
-        if excerpt.entries:
-            self._index, self._time_ms, _ = excerpt.entries[-1]
+        if last := next((entry for entry in reversed(excerpt.entries) if entry.events), None):
+            self._index, self._time_ms = last.log_index, last.time_ms
         self.needs = excerpt.end
         if self.needs[1]:
             return  # a sum covers whole entries

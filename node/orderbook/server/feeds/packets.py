@@ -6,23 +6,37 @@ different sequences soon need the same excerpts, and get the same packets.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import Protocol
 
 from sortedcontainers import SortedList
 
 from orderbook.book.raw_events import public
+from orderbook.protocol.feed_frames import AUDITED
 from orderbook.protocol.market_data import EventSequence
+from orderbook.server.feeds.audit import audited
 from orderbook.server.feeds.recent_events import EVENT_BYTES, AppliedEvents, RecentEvents
 from orderbook.server.feeds.view import Excerpt, Frame, ViewKey
 from raftgroup.network.sockets import websocket_frame
 from raftgroup.roles import Role
+from raftgroup.state_machine import RawEvent
 
 EXCERPT_EVENTS = 1000  # an excerpt ends with the entry that reaches this number
 PART_EVENTS = 2000  # an entry with more events is divided into several excerpts, to encode it in small steps
 _OVERHEAD_BYTES = 1000  # memory of an empty excerpt, and of each view's packets
 MAX_CACHED_BYTES = 16 << 20
+
+Shown = Callable[[AppliedEvents], list[RawEvent]]
+
+
+def public_events(entry: AppliedEvents) -> list[RawEvent]:
+    return [*filter(None, map(public, entry.events))]
+
+
+def with_audit_trail(entry: AppliedEvents) -> list[RawEvent]:
+    events = list(entry.events)
+    return events + [(AUDITED, -1, *record) for record in audited(events, entry.senders, entry.changes)]
 
 
 class Packet:
@@ -68,15 +82,15 @@ class _Cached:
 class PacketCache:
     """Encodes the events of ``recent`` as packets, and keeps the latest ones.
 
-    A packet has at most ``packet_bytes``, unless a single frame is larger. With ``is_public``, private events are
-    removed before the events of an entry are numbered.
+    A packet has at most ``packet_bytes``, unless a single frame is larger. ``shown`` replaces the events of an
+    entry before they are numbered.
     """
 
-    def __init__(self, recent: RecentEvents, packet_bytes: int, is_book: bool, is_public: bool = False) -> None:
+    def __init__(self, recent: RecentEvents, packet_bytes: int, is_book: bool, shown: Shown | None = None) -> None:
         self._recent = recent
         self._packet_bytes = packet_bytes
         self._is_book = is_book
-        self._is_public = is_public
+        self._events_of = shown
         self._filtered: AppliedEvents | None = None  # the last result of ``_shown``; a large entry is needed repeatedly
         self._cached: dict[EventSequence, _Cached] = {}  # by first sequence, in the order of creation
         self._starts = SortedList()  # the same keys
@@ -127,7 +141,7 @@ class PacketCache:
         for whole in self._recent.after(start[0]):
             if whole.log_index > last:
                 break
-            entry = self._shown(whole) if self._is_public else whole
+            entry = self._shown(whole)
             entries.append(entry)
             part = start[1] // PART_EVENTS if entry.log_index == start[0] else 0
             if len(entry.events) > (part + 1) * PART_EVENTS:
@@ -138,8 +152,10 @@ class PacketCache:
         return entries, (last + 1, 0)
 
     def _shown(self, entry: AppliedEvents) -> AppliedEvents:
+        if self._events_of is None:
+            return entry
         if self._filtered is None or self._filtered.log_index != entry.log_index:
-            self._filtered = AppliedEvents(entry.log_index, entry.time_ms, [*filter(None, map(public, entry.events))])
+            self._filtered = AppliedEvents(entry.log_index, entry.time_ms, self._events_of(entry))
         return self._filtered
 
     def _grow(self, cached: _Cached, size: int) -> None:

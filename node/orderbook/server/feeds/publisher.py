@@ -29,13 +29,15 @@ from typing import NamedTuple
 from orderbook.book import Pairs
 from orderbook.book.constants import FILL
 from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind, FeedRequest, encode_feed_frame
+from orderbook.server.feeds.audit import Change, GroupChanges, member_changes
 from orderbook.server.feeds.book_drafts import BookDrafts, ChangesDraft, SnapshotDraft
-from orderbook.server.feeds.packets import Packet, PacketCache, SubscriberConnection
+from orderbook.server.feeds.packets import Packet, PacketCache, SubscriberConnection, public_events, with_audit_trail
 from orderbook.server.feeds.recent_events import EVENT_BYTES, RecentEvents
 from orderbook.server.feeds.view import ViewKey
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica import Phase
 from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.raft import Entry
 from raftgroup.roles import Role
 from raftgroup.runtime import Runtime, Timer
 from raftgroup.sessions.errors import Unavailable
@@ -116,9 +118,11 @@ class Feeds:
         self._runtime = runtime
         self._group = group
         self._packets = PacketCache(self.recent, self.options.ahead_bytes, self.is_book)
-        self._public_packets = PacketCache(self.recent, self.options.ahead_bytes, self.is_book, is_public=True)
+        self._public_packets = PacketCache(self.recent, self.options.ahead_bytes, self.is_book, public_events)
+        self._audit_packets = PacketCache(self.recent, self.options.ahead_bytes, self.is_book, with_audit_trail)
         self._drafts = BookDrafts(self.recent, self._packets)
         self._state: ReplicatedState | None = None
+        self._changes: GroupChanges | None = None  # of this state
         self._live_at = 0  # the last log index of the last round
         self._unsent = 0  # number of events after it
         self._spans = _FillSpans(group.tracer, runtime.monotonic) if group.tracer is not None else None
@@ -131,6 +135,7 @@ class Feeds:
         self._led_at = runtime.monotonic()
         self._on_change()
         group.on_applied.append(self._on_applied)
+        group.on_skipped.append(self._on_skipped)
         group.on_change.append(self._on_change)
 
     # --- for the server -----------------------------------------------------------------------------------------------
@@ -164,7 +169,8 @@ class Feeds:
         """Send a feed to ``connection`` until it is closed. Raises what ``check`` raises."""
         self.check(request, connection.role)
         self._follow_state()
-        key = ViewKey(request.kind, request.pair, connection.principal, connection.role, request.text)
+        audit = request.audit and self.is_book
+        key = ViewKey(request.kind, request.pair, connection.principal, connection.role, request.text, audit)
         if request.trader is not None and connection.role.reads_everything and self.is_book:
             key = key._replace(principal=request.trader, role=Role.WRITER)
         position = (self.recent.last + 1, 0)
@@ -231,7 +237,15 @@ class Feeds:
 
     # --- changes of the group -----------------------------------------------------------------------------------------
 
+    def _on_skipped(self, entry: Entry) -> None:
+        assert self._state is not None
+        self._record(Applied(entry.index, self._state.now_ms), member_changes(entry))
+
     def _on_applied(self, applied: Applied) -> None:
+        assert self._changes is not None
+        self._record(applied, self._changes.of(applied))
+
+    def _record(self, applied: Applied, changes: Sequence[Change]) -> None:
         if applied.log_index <= self.recent.last:  # the member restarted and applies its log again
             self._disconnect_all("stopped")
             self.recent.restart(applied.log_index)
@@ -240,7 +254,7 @@ class Feeds:
             self._before_recording(applied)
             if self._spans is not None and self._live and applied.metadata is not None:
                 self._spans.begin(applied)
-        self.recent.record(applied.log_index, applied.now_ms, applied.events)
+        self.recent.record(applied.log_index, applied.now_ms, applied.events, applied.senders, changes)
 
     def _before_recording(self, applied: Applied) -> None:
         """Schedule sending. Send at once if ``recent`` might otherwise drop events that live subscribers still need."""
@@ -266,7 +280,7 @@ class Feeds:
         if replica is None or replica.state is self._state:
             return
         self._serve_live()
-        self._state = replica.state
+        self._state, self._changes = replica.state, GroupChanges(replica.state)
         if replica.state.index == self.recent.last:
             return  # no events are missing
         self.recent.restart(replica.state.index + 1)
@@ -280,7 +294,7 @@ class Feeds:
         self._live_at = self.recent.last
 
     def _clear_caches(self) -> None:
-        for cache in (self._packets, self._public_packets, self._drafts):
+        for cache in (self._packets, self._public_packets, self._audit_packets, self._drafts):
             cache.clear()
 
     # --- sending ------------------------------------------------------------------------------------------------------
@@ -351,9 +365,10 @@ class Feeds:
                 return
 
     def _send_events(self, subscription: Subscription, until: float) -> None:
-        cache = self._public_packets if subscription.view.is_public else self._packets
+        view = subscription.view
+        cache = self._public_packets if view.is_public else self._audit_packets if view.audit else self._packets
         while subscription.position[0] <= self._live_at and self._has_room(subscription):
-            packets = cache.packets(subscription.view, subscription.position, self._live_at)
+            packets = cache.packets(view, subscription.position, self._live_at)
             for number, packet in enumerate(packets):
                 if (number and not self._has_room(subscription)) or not self._send(subscription, packet):
                     return

@@ -13,6 +13,8 @@ from collections.abc import Iterator, Sequence
 from operator import itemgetter
 from typing import Any, NamedTuple
 
+from orderbook.server.feeds.audit import Change
+from raftgroup.groups.state import Sender
 from raftgroup.state_machine import RawEvent
 
 EVENT_BYTES = 256  # estimated size of an event in memory
@@ -20,11 +22,13 @@ _MIN_FREE_SLOTS = 1024  # before the list of entries is compacted
 
 
 class AppliedEvents(NamedTuple):
-    """The events of one log entry."""
+    """The events of one log entry, and what else the audit trail needs of it."""
 
     log_index: int
     time_ms: int
     events: Sequence[RawEvent]
+    senders: Sequence[Sender] | None = None
+    changes: Sequence[Change] = ()
 
 
 class RecentEvents:
@@ -50,11 +54,18 @@ class RecentEvents:
         self._entries = []
         self._start = 0
 
-    def record(self, index: int, time_ms: int, events: Sequence[RawEvent]) -> None:
+    def record(
+        self,
+        index: int,
+        time_ms: int,
+        events: Sequence[RawEvent],
+        senders: Sequence[Sender] | None = None,
+        changes: Sequence[Change] = (),
+    ) -> None:
         """Add an applied entry. The caller must not change ``events`` afterwards."""
         self.last = index
-        if events:
-            self._entries.append(AppliedEvents(index, time_ms, events))
+        if events or changes:
+            self._entries.append(AppliedEvents(index, time_ms, events, senders, changes))
             self.events += len(events)
             if self.events > self._max_events:
                 self._limit_bytes()
@@ -63,7 +74,7 @@ class RecentEvents:
             self._drop_through(oldest)
 
     def after(self, index: int) -> Iterator[AppliedEvents]:
-        """Yield the entries from ``index`` on that have events. Record nothing during the iteration."""
+        """Yield the entries from ``index`` on that have events or changes. Record nothing during the iteration."""
         start = bisect_left(self._entries, index, lo=self._start, key=itemgetter(0))
         for position in range(start, len(self._entries)):
             yield self._entries[position]

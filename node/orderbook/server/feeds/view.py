@@ -49,6 +49,7 @@ class ViewKey(NamedTuple):
     principal: str
     role: Role
     text: bool
+    audit: bool = False
 
     @property
     def is_public(self) -> bool:
@@ -129,7 +130,7 @@ class Excerpt:
     @cached_property
     def _rows(self) -> Rows:
         rows: Rows = []
-        for index, _, events in self.entries:
+        for index, _, events, _, _ in self.entries:
             first = self._start[1] if index == self._start[0] else 0
             end = self.end[1] if index == self.end[0] else None
             rows += [((index, ordinal), event) for ordinal, event in enumerate(events[first:end], first)]
@@ -149,7 +150,7 @@ class Excerpt:
         return {sequence: encode_event(sequence, event, text, is_book) for sequence, event in self._visible(view, rows)}
 
     def _visible(self, view: ViewKey, rows: Rows) -> Rows:
-        kind, pair, principal, role, _ = view
+        kind, pair, principal, role, *_ = view
         if kind is FeedKind.FILLS:
             rows = [row for row in rows if row[1][0] == FILL]
             if not role.reads_everything:

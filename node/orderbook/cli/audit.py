@@ -1,0 +1,58 @@
+"""``orderbook audit``: the audit trail, from the history."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+from typing import Annotated, Any
+
+import typer
+
+from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
+from orderbook.cli.tables import PlainTable, print_json, show
+from orderbook.client.async_client import AsyncClient
+from orderbook.client.pairs import plain
+from orderbook.client.records import AuditRecord
+from orderbook.client.routes import joined
+from raftgroup.archive.target import time_text
+
+LATEST = 100
+
+
+def audit(
+    principal: Annotated[str | None, typer.Option(metavar="NAME", help="Show only what this name did.")] = None,
+    event: Annotated[str | None, typer.Option(metavar="KIND", help="Show only this kind, such as halted.")] = None,
+    trader: Annotated[str | None, typer.Option(metavar="NAME", help="Show only what concerns this trader.")] = None,
+    limit: Annotated[int | None, typer.Option(help="Show at most this many records.", min=1)] = None,
+    node: Nodes = DEFAULT_NODES,
+    patience: Patience = 15.0,
+    as_json: AsJson = False,
+) -> None:
+    """Show who changed the venue or the group, and when.
+
+    It shows the latest 100 records, oldest first. It needs a history, and the role admin or auditor. Limits are in
+    ticks, lots and units.
+
+    Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable.
+
+    Example: orderbook audit --trader bob
+    """
+
+    async def job(client: AsyncClient) -> list[AuditRecord]:
+        return await client.audit_trail(principal=principal, event=event, trader=trader, limit=limit or LATEST)
+
+    records = run(node, job, patience=patience, as_json=as_json)
+    if as_json:
+        print_json({"records": records})
+        return
+    table = PlainTable("sequence", "time", "principal", "event", "detail")
+    for record in records:
+        detail = " ".join(f"{name}={_text(value)}" for name, value in record.detail.items() if value not in ("", None))
+        time = time_text(record.time_ms)
+        table.add_row(f"{joined(record.sequence)}", time, record.principal or "(group)", record.event, detail)
+    show(table)
+
+
+def _text(value: Any) -> str:
+    if isinstance(value, list):
+        return ",".join(map(str, value))
+    return plain(value) if isinstance(value, Decimal) else str(value).lower() if isinstance(value, bool) else str(value)
