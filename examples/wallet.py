@@ -131,8 +131,8 @@ class Wallet:
 
     async def _decide(self, client: AsyncClient) -> dict[str, str]:
         requests, conflicts = await client.withdrawals(), {}
-        if requests and not requests[-1].payable:
-            await client.wait_until_payable(requests[-1].reference, timeout=5)  # the group archives it early
+        if waiting := [request for request in requests if not request.payable and not request.frozen]:
+            await client.wait_until_payable(waiting[-1].reference, timeout=5)  # the group archives it early
             requests = await client.withdrawals()
         for request in requests:
             if self._checked(request).payable:

@@ -27,7 +27,9 @@ class ApplyContext:
     Several batches can share an entry. They have the same ``index`` and the same times.
     """
 
-    __slots__ = ("elapsed_ms", "index", "machine_bytes", "machine_version", "now_ms", "principal", "role", "session")
+    __slots__ = (
+        "elapsed_ms", "index", "issued", "machine_bytes", "machine_version", "now_ms", "principal", "role", "session",
+    )  # fmt: skip
 
     def __init__(self) -> None:
         self.index = 0
@@ -35,6 +37,7 @@ class ApplyContext:
         self.elapsed_ms = 0
         self.principal = ""
         self.role = 0
+        self.issued = 0  # of the principal's credential, see ``Request``; for a machine that revokes credentials
         self.session = 0
         self.machine_version = 1
         self.machine_bytes = 0  # limit on the memory for the machine's state, the same on every member

@@ -65,6 +65,7 @@ from orderbook.book.commands import (
     Resume,
     ResumeAfterTakeover,
     ResumePair,
+    Revoke,
     SettleWithdrawal,
     Suspend,
     VoidWithdrawal,
@@ -110,6 +111,7 @@ from orderbook.book.events import (
     TakenOver,
     TakeoverResumed,
     TimerSet,
+    TokensRevoked,
     Transferred,
     TransferRepeated,
 )
@@ -123,6 +125,7 @@ from orderbook.book.queries import (
     Expiries,
     Fills,
     FindOrder,
+    FindSuspension,
     FindTransfer,
     FinishedOrders,
     HasAccount,
@@ -136,6 +139,7 @@ from orderbook.book.queries import (
     Withdrawals,
 )
 from orderbook.book.raw_events import from_json, to_json, typed
+from orderbook.book.restrictions import Suspension
 from orderbook.book.results import CommandResult
 from raftgroup.roles import Role
 
@@ -161,6 +165,7 @@ __all__ = [
     "CancelAllAfter",
     "Suspend",
     "Reinstate",
+    "Revoke",
     "EnableAccounts",
     "OpenAccount",
     "CloseAccount",
@@ -202,6 +207,7 @@ __all__ = [
     "TimerSet",
     "Suspended",
     "Reinstated",
+    "TokensRevoked",
     "AccountsEnabled",
     "AccountOpened",
     "AccountClosed",
@@ -239,6 +245,8 @@ __all__ = [
     "OpenOrders",
     "Withdrawals",
     "FindTransfer",
+    "FindSuspension",
+    "Suspension",
     "References",
     "BrokenLaws",
 ]

@@ -54,6 +54,7 @@ COMPILED = (
     "pending_cancels",
     "references",
     "reservations",
+    "restrictions",
     "snapshots",
     "state",
     "state_hash",

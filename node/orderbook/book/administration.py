@@ -1,4 +1,4 @@
-"""Commands that need the admin role: pairs, limits, halts and suspensions. See also ``assets`` and ``transfers``.
+"""Commands that need the admin role: pairs, limits, halts and restrictions. See also ``assets`` and ``transfers``.
 
 Pairs and limits are replicated state, because nothing outside the log may affect the engine. In CHANGE_PAIR, nil leaves
 a limit unchanged. The *controls* of a pair are its settings from ``max_value`` on.
@@ -27,6 +27,7 @@ from orderbook.book.mass_cancel import cancel_of_trader, clear_pair
 from orderbook.book.orders import Trader
 from orderbook.book.pairs import Pair, maker_rate, taker_rate
 from orderbook.book.pending_cancels import EVERY_PAIR
+from orderbook.book.restrictions import Suspension
 from orderbook.book.state import Book
 from orderbook.book.transfers import decide_withdrawal, start_transfer
 
@@ -65,6 +66,8 @@ def administer(book: Book, operation: i64, command: CommandReader) -> i64:
         return _resume(book)
     if operation in (c.SUSPEND, c.REINSTATE):
         return _suspend(book, command, is_suspended=operation == c.SUSPEND)
+    if operation == c.REVOKE:
+        return _revoke(book, command)
     if operation == c.ENABLE_ACCOUNTS:
         return enable_accounts(book, command)
     if operation in (c.OPEN_ACCOUNT, c.CLOSE_ACCOUNT):
@@ -245,20 +248,51 @@ def _resume(book: Book) -> i64:
 def _suspend(book: Book, command: CommandReader, is_suspended: bool) -> i64:
     """Suspend or reinstate a trader."""
     cancels = command.field_or(at.SUSPEND_CANCEL, NO)
-    last: i64 = at.SUSPEND_CANCEL if is_suspended else at.SUSPEND_TRADER
-    if not command.ends_between(at.SUSPEND_TRADER, last) or cancels not in (NO, YES):
+    freezes = command.field_or(at.SUSPEND_FREEZE, NO)
+    last: i64 = at.SUSPEND_FREEZE if is_suspended else at.SUSPEND_TRADER
+    if not command.ends_between(at.SUSPEND_TRADER, last) or cancels not in (NO, YES) or freezes not in (NO, YES):
         return c.MALFORMED
     name = command.name(at.SUSPEND_TRADER)
     if name is None or not name.is_valid_trader:
         return c.INVALID_TRADER
+    suspension = _suspension_after(book, command, name.text) if is_suspended else None
+    if is_suspended and suspension is None:
+        return book.explain(c.INVALID_REASON, f"a reason has up to {c.MAX_SUSPENSION_REASON} characters")
     trader = book.trader_of(name)
     trader.is_suspended = is_suspended
     book.directory.note_suspension(trader)
+    book.size += book.suspensions.replace(trader.name, suspension)
     book.touch(trader)
-    book.events.write(c.SUSPENDED if is_suspended else c.REINSTATED, trader.name)
+    if suspension is None:
+        book.events.write(c.REINSTATED, trader.name)
+    else:
+        book.events.write(c.SUSPENDED, trader.name, suspension.reason, suspension.freeze_withdrawals)
     if cancels == YES:
         cancel_of_trader(book, trader, EVERY_PAIR, c.SUSPENSION)
     book.forget_idle(trader)
+    return c.OK
+
+
+def _suspension_after(book: Book, command: CommandReader, trader: str) -> Suspension | None:
+    """Return None if the reason is invalid. Omitted fields stay, so that a repeat with ``cancel`` ends no freeze."""
+    old = book.suspensions.by_trader.get(trader, Suspension("", False, book.now))
+    reason = old.reason if command.field(at.SUSPEND_REASON) == ABSENT else command.text(at.SUSPEND_REASON)
+    if reason is None or len(reason) > c.MAX_SUSPENSION_REASON:
+        return None
+    freezes = command.field_or(at.SUSPEND_FREEZE, YES if old.freeze_withdrawals else NO)
+    return Suspension(reason, freezes == YES, old.since_ms)
+
+
+def _revoke(book: Book, command: CommandReader) -> i64:
+    """Revoke the tokens of a name, including those from an issuer whose clock is ahead."""
+    if not command.ends_at(at.SUSPEND_TRADER):
+        return c.MALFORMED
+    name = command.name(at.SUSPEND_TRADER)
+    if name is None or not name.is_valid_trader:
+        return c.INVALID_TRADER
+    valid_from = book.now // 1000 + c.TOKEN_LEEWAY_SECONDS + 1
+    book.revocations.add(name.text, valid_from)
+    book.events.write(c.TOKENS_REVOKED, name.text, valid_from * 1000)
     return c.OK
 
 

@@ -95,9 +95,11 @@ CONFIGURE_REFERENCE_DAYS: Final = 7
 # HALT
 HALT_CANCEL: Final = 1
 
-# SUSPEND, and REINSTATE without the last field
+# SUSPEND. REINSTATE and REVOKE have only the first field.
 SUSPEND_TRADER: Final = 1
 SUSPEND_CANCEL: Final = 2
+SUSPEND_REASON: Final = 3
+SUSPEND_FREEZE: Final = 4
 
 # OPEN_ACCOUNT and CLOSE_ACCOUNT
 ACCOUNT_TRADER: Final = 1

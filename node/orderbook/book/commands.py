@@ -328,13 +328,19 @@ class ResumeAfterTakeover:
 
 @dataclass(frozen=True, slots=True)
 class Suspend:
-    """Reject the new orders and amends of a trader until it is reinstated. ``cancel`` also cancels its orders."""
+    """Reject the new orders and amends of a trader until it is reinstated. ``cancel`` also cancels its orders.
+
+    The trader can read ``reason``. docs/money.md has the rules of ``freeze_withdrawals``. If the trader is suspended
+    already, the defaults of these two leave them unchanged.
+    """
 
     trader: str
     cancel: bool = False
+    reason: str = ""
+    freeze_withdrawals: bool | None = None
 
     def encoded(self) -> Row:
-        return (c.SUSPEND, self.trader, *_trimmed((self.cancel or None,)))
+        return (c.SUSPEND, self.trader, *_trimmed((self.cancel or None, self.reason or None, self.freeze_withdrawals)))
 
 
 @dataclass(frozen=True, slots=True)
@@ -343,6 +349,16 @@ class Reinstate:
 
     def encoded(self) -> Row:
         return (c.REINSTATE, self.trader)
+
+
+@dataclass(frozen=True, slots=True)
+class Revoke:
+    """Revoke all tokens of a name that were issued until now, whatever their role."""
+
+    name: str
+
+    def encoded(self) -> Row:
+        return (c.REVOKE, self.name)
 
 
 @dataclass(frozen=True, slots=True)

@@ -39,6 +39,9 @@ RESERVED_MS: Final = 120000  # for the client order id of a finished order
 MAX_UNCONFIRMED_DECIMALS: Final = 9  # with more, the largest supply is below a billion
 MAX_REFERENCE: Final = 128  # characters
 MAX_TRANSFER_REASON: Final = 200  # characters
+MAX_SUSPENSION_REASON: Final = 200
+MAX_REVOCATIONS: Final = 65536  # names
+TOKEN_LEEWAY_SECONDS: Final = 10  # by which the clock of an issuer may be ahead
 MAX_MOVEMENTS: Final = 16
 MAX_WITHDRAWALS_OF_ONE: Final = 100  # open requests of one trader
 DAY_MS: Final = 86400000
@@ -53,6 +56,7 @@ ORDER_BYTES: Final = 300  # memory that is counted for a resting order,
 EXPIRY_BYTES: Final = 140  # in addition for its expiry,
 LEVEL_BYTES: Final = 180  # for a price level,
 TRADER_BYTES: Final = 230  # for a trader,
+SUSPENSION_BYTES: Final = 400  # for its suspension,
 DETAILS_BYTES: Final = 400  # for the details of an order,
 RESERVED_BYTES: Final = 56  # for a reserved client order id,
 BALANCE_BYTES: Final = 24  # and for each asset of an account
@@ -94,6 +98,7 @@ SETTLE_WITHDRAWAL: Final = 23
 VOID_WITHDRAWAL: Final = 24
 MOVE: Final = 25
 RESUME_AFTER_TAKEOVER: Final = 26
+REVOKE: Final = 29
 OPEN_ACCOUNT: Final = 31
 CLOSE_ACCOUNT: Final = 32
 
@@ -174,6 +179,7 @@ TRANSFERRED: Final = 21
 TRANSFER_REPEATED: Final = 22
 TAKEN_OVER: Final = 23
 TAKEOVER_RESUMED: Final = 24
+TOKENS_REVOKED: Final = 27
 ACCOUNT_OPENED: Final = 29
 ACCOUNT_CLOSED: Final = 30
 
@@ -271,7 +277,9 @@ AWAITS_RESUME: Final = 72
 QUANTITY_BELOW_LIMIT: Final = 73
 HAS_FILLS: Final = 74
 ACCOUNT_NOT_EMPTY: Final = 75
-LAST_REASON: Final = 75
+WITHDRAWALS_FROZEN: Final = 76
+TOKEN_REVOKED: Final = 77
+LAST_REASON: Final = 77
 
 # The first byte of a msgpack value, with the names of its specification
 MAX_FIXINT: Final = 0x7F  # up to here, the byte is the integer

@@ -213,6 +213,8 @@ class RejectReason(CodedEnum):
     AWAITS_RESUME = "awaits_resume", c.AWAITS_RESUME
     HAS_FILLS = "has_fills", c.HAS_FILLS
     ACCOUNT_NOT_EMPTY = "account_not_empty", c.ACCOUNT_NOT_EMPTY
+    WITHDRAWALS_FROZEN = "withdrawals_frozen", c.WITHDRAWALS_FROZEN
+    TOKEN_REVOKED = "token_revoked", c.TOKEN_REVOKED
 
 
 class EventKind(IntEnum):
@@ -242,5 +244,6 @@ class EventKind(IntEnum):
     TRANSFER_REPEATED = c.TRANSFER_REPEATED
     TAKEN_OVER = c.TAKEN_OVER
     TAKEOVER_RESUMED = c.TAKEOVER_RESUMED
+    TOKENS_REVOKED = c.TOKENS_REVOKED
     ACCOUNT_OPENED = c.ACCOUNT_OPENED
     ACCOUNT_CLOSED = c.ACCOUNT_CLOSED

@@ -63,6 +63,7 @@ _RULES = {
     "amount",
     RejectReason.UNKNOWN_REFERENCE: "nothing is held for it; the request was never made, was lost in a takeover, or "
     "was decided and then forgotten",
+    RejectReason.WITHDRAWALS_FROZEN: "an administrator has suspended the trader, and frozen its withdrawals",
     RejectReason.REFERENCES_FULL: "all kept references are of open requests or of the future; safe to retry",
     RejectReason.AWAITS_RESUME: "the group was recovered, restored or promoted, and an administrator has not resumed "
     "it yet; see the runbook OrderBookAwaitsResume",
@@ -353,6 +354,8 @@ class Suspended(BaseEvent):
     kind = EventKind.SUSPENDED
 
     trader: str
+    reason: str
+    freeze_withdrawals: bool
 
 
 @dataclass(slots=True)
@@ -360,6 +363,16 @@ class Reinstated(BaseEvent):
     kind = EventKind.REINSTATED
 
     trader: str
+
+
+@dataclass(slots=True)
+class TokensRevoked(BaseEvent):
+    """Tokens with the subject ``trader`` are valid only if they were issued at ``valid_from_ms`` or later."""
+
+    kind = EventKind.TOKENS_REVOKED
+
+    trader: str
+    valid_from_ms: int
 
 
 @dataclass(slots=True)
@@ -476,6 +489,7 @@ Event: TypeAlias = (
     | TimerSet
     | Suspended
     | Reinstated
+    | TokensRevoked
     | AccountsEnabled
     | AccountOpened
     | AccountClosed

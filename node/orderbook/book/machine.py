@@ -27,6 +27,7 @@ from orderbook.book.mass_cancel import clear_session
 from orderbook.book.orders import LiveOrder, release
 from orderbook.book.queries import Statistics, answer, statistics
 from orderbook.book.raw_events import typed
+from orderbook.book.restrictions import Revocations
 from orderbook.book.results import CommandResult
 from orderbook.book.snapshots import dump, load
 from orderbook.book.state import Book
@@ -60,6 +61,11 @@ class OrderBook:
         """A hash of all state that can affect later events, 1 .. 2^62 - 1."""
         return self._book.state_hash()
 
+    @property
+    def revocations(self) -> Revocations:
+        """The revoked tokens. Nodes read them for each request, which a query would slow down."""
+        return self._book.revocations
+
     def fresh(self) -> OrderBook:
         """Return an empty book with the same configuration."""
         return OrderBook(self.pairs, self.accounts, self.assets)
@@ -90,7 +96,7 @@ class OrderBook:
         return run_batch(
             self._book, body, count,
             context.index, context.now_ms, context.elapsed_ms,
-            context.principal, context.role, context.session, context.machine_bytes,
+            context.principal, context.role, context.issued, context.session, context.machine_bytes,
         )  # fmt: skip
 
     def tick(self, context: ApplyContext) -> Sequence[RawEvent]:

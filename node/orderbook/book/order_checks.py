@@ -78,7 +78,7 @@ def _check_halts(book: Book, order: LiveOrder) -> i64:
     if order.side.pair.is_halted:
         return c.PAIR_IS_HALTED
     if order.trader.is_suspended:
-        return c.TRADER_SUSPENDED
+        return book.explain(c.TRADER_SUSPENDED, book.suspensions.reason_of(order.trader.name))
     return c.OK
 
 

@@ -129,6 +129,12 @@ class FindTransfer(NamedTuple):
     reference: str
 
 
+class FindSuspension(NamedTuple):
+    """Get the Suspension of a trader, or None."""
+
+    trader: str
+
+
 class References(NamedTuple):
     """Get a ReferencesView."""
 
@@ -159,6 +165,7 @@ Query = (
     TopOfBook | PackedLevels | Fills | KeptFills | OrderCount | Orders | Pairs | Limits | Expiries | MemoryUsed
     | FindOrder | FinishedOrders | Assets | Balances | Withdrawals | FindTransfer | References | BrokenLaws
     | HasAccount
+    | FindSuspension
 )  # fmt: skip
 
 
@@ -226,7 +233,10 @@ class AccountView(NamedTuple):
 
 
 class Withdrawal(NamedTuple):
-    """An open request. ``sequence`` is that of its first event, and ``awaits_resume`` is the state of the book."""
+    """An open request. ``sequence`` is that of its first event, and ``awaits_resume`` is the state of the book.
+
+    ``frozen`` is True while the withdrawals of the trader are frozen.
+    """
 
     reference: str
     trader: str
@@ -235,6 +245,7 @@ class Withdrawal(NamedTuple):
     time_ms: int
     sequence: tuple[int, int]
     awaits_resume: bool
+    frozen: bool
 
 
 class TransferState(NamedTuple):
@@ -265,7 +276,6 @@ class LimitsView(NamedTuple):
     halted: bool
     max_stops: int = 0
     finished_kept: int = c.DEFAULT_FINISHED_KEPT
-    suspended: bool = False
     has_timer: bool = False
     reference_days: int = c.DEFAULT_REFERENCE_DAYS
     awaits_resume: bool = False
@@ -348,6 +358,8 @@ def answer(book: Book, query: Any) -> Any:
         return _withdrawals(book, query)
     if isinstance(query, FindTransfer):
         return _find_transfer(book, query.reference)
+    if isinstance(query, FindSuspension):
+        return book.suspensions.by_trader.get(query.trader)
     if isinstance(query, References):
         return _references(book)
     if isinstance(query, Pairs):
@@ -420,7 +432,8 @@ def _withdrawals(book: Book, query: Withdrawals) -> list[Withdrawal]:
 
 def _withdrawal(book: Book, request: Request) -> Withdrawal:
     reference, trader, asset, amount, index, ordinal, record = request
-    return Withdrawal(reference, trader, asset, amount, time_of(record), (index, ordinal), book.awaits_resume)
+    obstacles = (book.awaits_resume, book.suspensions.is_frozen(trader))
+    return Withdrawal(reference, trader, asset, amount, time_of(record), (index, ordinal), *obstacles)
 
 
 def _find_transfer(book: Book, reference: str) -> TransferState | None:
@@ -532,7 +545,6 @@ def _limits(book: Book, name: str) -> LimitsView:
         book.is_halted,
         chosen(trader.max_stops, book.max_stops),
         book.finished_kept,
-        trader.is_suspended,
         trader.deadline != 0,
         book.ledger.reference_days,
         book.awaits_resume,

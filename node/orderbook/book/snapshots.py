@@ -4,7 +4,8 @@ Each chunk is a msgpack array of a letter and rows. Chunks without rows are omit
 
 ===  ================================================================================================================
 b    once, without rows: format, arrivals, next id, is halted, max open orders, rate commands, rate window, max
-     stops, finished kept, hash of finished orders, has accounts, trade floor, awaits resume, reference days, horizon
+     stops, finished kept, hash of finished orders, has accounts, trade floor, awaits resume, reference days, horizon,
+     horizon of the revocations
 a    assets: name, decimals, supply
 p    pairs: name, tick, lot, fills kept, max quantity, min price, max price, is halted, the centre and the
      exhausted sides of its stops, fills, chain, last price, last trade id, controls
@@ -13,6 +14,8 @@ u    busy pairs, in turn: pair, id of the unfinished order, lowest and highest p
 q    the place of a pair, and the fills that triggered its stops: trade id, price
 t    traders, by name: name, has account, max open orders, rate commands, rate window, window end, window count,
      max stops, is suspended, deadline
+s    suspensions: trader, reason, whether withdrawals are frozen, since
+v    revocations, oldest first: name, first valid time of issue
 m    balances: trader, asset, free, held, carry
 w    open withdrawals: the fields of a ``Request``
 d    runs of records, see ``references``
@@ -47,6 +50,7 @@ from orderbook.book.order_rows import SESSION_AT, from_row, has_partner, to_row
 from orderbook.book.orders import LiveOrder, Trader
 from orderbook.book.pairs import Pair
 from orderbook.book.pending_cancels import TraderCancel
+from orderbook.book.restrictions import Suspension
 from orderbook.book.state import Book
 from raftgroup.packing import unpack
 
@@ -58,6 +62,7 @@ _SHORT_ROWS_PER_CHUNK = 600
 _ORDERS_PER_CHUNK = 180
 _CANCELS_PER_CHUNK = 50
 _REQUESTS_PER_CHUNK = 48
+_RESTRICTIONS_PER_CHUNK = 32
 _RECORDS_PER_RUN = 32
 _RUNS_PER_CHUNK = 60
 
@@ -67,7 +72,7 @@ def dump(book: Book) -> Iterator[bytes]:
     settings: list[int] = [book.max_open_orders, book.rate_commands, book.rate_window_ms]
     settings += [book.max_stops, book.finished_kept, book.finished_hash, book.has_accounts]
     settings += [book.trade_floor, book.awaits_resume, book.ledger.reference_days, book.ledger.references.horizon]
-    yield _packed("b", [FORMAT, book.arrivals, book.next_id, book.is_halted, *settings])
+    yield _packed("b", [FORMAT, book.arrivals, book.next_id, book.is_halted, *settings, book.revocations.horizon])
     assets = [(asset.name, asset.decimals, asset.supply) for asset in book.ledger.assets.values()]
     yield from _chunks("a", [], assets, _SHORT_ROWS_PER_CHUNK)
     yield from _chunks("p", [], [_pair_row(pair) for pair in book.pairs.values()], _PAIRS_PER_CHUNK)
@@ -78,6 +83,9 @@ def dump(book: Book) -> Iterator[bytes]:
         yield from _chunks("q", [pair.place], pair.stops.fills, _SHORT_ROWS_PER_CHUNK)
     traders = [book.traders[name] for name in sorted(book.traders)]  # a restore then only appends to the directory
     yield from _chunks("t", [], _trader_rows(traders), _TRADERS_PER_CHUNK)
+    suspensions = ((name, *suspension) for name, suspension in book.suspensions.by_trader.items())
+    yield from _chunks("s", [], suspensions, _RESTRICTIONS_PER_CHUNK)
+    yield from _chunks("v", [], book.revocations.by_name.items(), _RESTRICTIONS_PER_CHUNK)
     places = {trader.name: place for place, trader in enumerate(traders)}
     yield from _chunks("m", [], _balance_rows(traders), _SHORT_ROWS_PER_CHUNK)
     yield from _chunks("w", [], book.ledger.requests.values(), _REQUESTS_PER_CHUNK)
@@ -131,7 +139,7 @@ class _Loader:
             self.pairs[place].stops.fills.extend(fills)
         elif letter == "c":
             _load_cancels(self.book, rows)
-        elif letter in ("o", "k", "r", "t", "m", "w", "d", "p", "u", "a"):
+        elif letter in ("o", "k", "r", "t", "s", "v", "m", "w", "d", "p", "u", "a"):
             for row in rows:
                 self._load_row(letter, row)
         elif letter != "e" or rows != [len(self.book.orders)]:
@@ -148,6 +156,12 @@ class _Loader:
             reserve(book, self.traders[trader], (high, low), order_id, until)
         elif letter == "t":
             self.traders.append(_load_trader(book, row))
+        elif letter == "s":
+            name, reason, freezes, since = row
+            book.size += book.suspensions.replace(name, Suspension(reason, freezes, since))
+        elif letter == "v":
+            name, valid_from = row
+            book.revocations.add(name, valid_from)
         elif letter == "m":
             trader, asset, free, held, carry = row
             if not 0 <= asset < len(book.ledger.assets):
@@ -229,7 +243,8 @@ def _load_settings(book: Book, format: Any, *settings: Any) -> None:
         raise ValueError(f"the snapshot of the book has format {format!r}; this version supports {FORMAT}")
     book.arrivals, book.next_id, book.is_halted, book.max_open_orders, book.rate_commands, *rest = settings
     book.rate_window_ms, book.max_stops, book.finished_kept, book.finished_hash, book.has_accounts, *rest = rest
-    book.trade_floor, book.awaits_resume, book.ledger.reference_days, book.ledger.references.horizon = rest
+    book.trade_floor, book.awaits_resume, book.ledger.reference_days, book.ledger.references.horizon, *rest = rest
+    [book.revocations.horizon] = rest
 
 
 def _pair_row(pair: Pair) -> tuple[Any, ...]:

@@ -28,6 +28,7 @@ from orderbook.book.orders import Details, Level, LiveOrder, Session, Trader
 from orderbook.book.pairs import Pair
 from orderbook.book.pending_cancels import PendingCancels
 from orderbook.book.reservations import Reservations
+from orderbook.book.restrictions import Revocations, Suspensions
 from orderbook.book.state_hash import HASH_MASK, mix_integers
 from orderbook.book.timers import Timers
 
@@ -45,9 +46,9 @@ class Book:
         "events", "expiries", "fee_account", "finished", "finished_hash", "finished_kept", "has_accounts",
         "has_run_batch", "index", "is_halted", "keepers", "ledger", "matches_left", "matches_limit",
         "max_open_orders", "max_stops", "message", "next_id", "now", "orders", "orders_hash", "overdue", "pairs",
-        "pending", "principal", "rate_commands", "rate_window_ms", "rejected", "reserved", "role", "room",
-        "search_steps_left", "session", "sessions", "size", "stale", "table", "takers", "timers", "trade_floor",
-        "traders", "traders_hash", "unfinished", "windows",
+        "pending", "principal", "rate_commands", "rate_window_ms", "rejected", "reserved", "revocations", "role",
+        "room", "search_steps_left", "session", "sessions", "size", "stale", "suspensions", "table", "takers", "timers",
+        "trade_floor", "traders", "traders_hash", "unfinished", "windows",
     )  # fmt: skip
 
     def __init__(self) -> None:
@@ -64,6 +65,8 @@ class Book:
         self.has_accounts = False
         self.ledger: Final = Ledger()
         self.timers: Final = Timers()
+        self.suspensions: Final = Suspensions()
+        self.revocations: Final = Revocations()
         self.finished: i64 = 0  # kept orders of all traders; see ``finished``
         self.finished_kept: i64 = c.DEFAULT_FINISHED_KEPT
         self.finished_hash: i64 = 0  # of all orders that ever finished, including dropped ones
@@ -152,6 +155,7 @@ class Book:
         ]
         settings += [int(self.has_accounts), self.max_stops, self.finished_kept]
         counters += [self.finished, self.finished_hash, self.reserved.checksum, self.ledger.mixed()]
+        counters += [self.suspensions.checksum, self.revocations.checksum, self.revocations.horizon]
         counters += [pair.place for pair in self.busy.values()]
         total = (self.orders_hash + self.traders_hash) & HASH_MASK
         total = (total + mix_integers(settings + counters)) & HASH_MASK

@@ -51,12 +51,16 @@ _PAIR_FIELDS: Final = {
 def run_batch(
     book: Book, body: bytes, count: i64,
     index: i64, now_ms: i64, elapsed_ms: i64,
-    principal: str, role: i64, session: i64, room: i64,
+    principal: str, role: i64, issued: i64, session: i64, room: i64,
 ) -> Sequence[tuple[Any, ...]]:  # fmt: skip
-    """Execute a batch of ``count`` commands, and return its events. ``body`` may contain any bytes."""
+    """Execute a batch of ``count`` commands, and return its events. ``body`` may contain any bytes.
+
+    A node that lags can accept a revoked token. Its commands are rejected here, where the log gives the order.
+    """
+    is_revoked = issued != 0 and issued < book.revocations.valid_from(principal)
     book.begin(index, now_ms, elapsed_ms, room)
     book.renew_budgets()
-    book.act_for(principal, role, session)
+    book.act_for(principal, c.TRADER if is_revoked else role, session)  # a rejection must not count for another trader
     _do_due_work(book, count)
     if book.busy and not book.has_run_batch:
         continue_busy_pairs(book)
@@ -70,7 +74,7 @@ def run_batch(
         command.advance()
         book.events.offset = offset
         operation = command.field(at.OPERATION)
-        reason = _run(book, operation, command)
+        reason: i64 = c.TOKEN_REVOKED if is_revoked else _run(book, operation, command)
         if reason != c.OK:
             _reject(book, operation, command, reason)
     book.count_matches(is_busy=book.matches_left == 0)

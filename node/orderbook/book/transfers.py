@@ -64,7 +64,8 @@ def start_transfer(book: Book, command: CommandReader, type: i64) -> i64:
     known = book.ledger.find(transfer.reference)
     if known is not None:
         return _repeat(book, transfer, known) if is_same_transfer(known, transfer.record) else c.REFERENCE_CONFLICT
-    reason = _check_time(book, time_of(transfer.record)) or _check_funds(book, transfer) or _check_room(book, transfer)
+    reason = _check_time(book, time_of(transfer.record)) or _check_freeze(book, transfer)
+    reason = reason or _check_funds(book, transfer) or _check_room(book, transfer)
     if reason != c.OK:
         return reason
     _forget_old_references(book)
@@ -166,6 +167,16 @@ def _check_time(book: Book, time_ms: i64) -> i64:
         advice = "it may have been executed, so look it up in the history"
         return book.explain(c.TRANSFER_TOO_OLD, f"references up to time_ms {horizon} are forgotten; {advice}")
     return c.INVALID_TIME if time_ms > book.now + c.DAY_MS else c.OK
+
+
+def _check_freeze(book: Book, transfer: _Transfer) -> i64:
+    """Reject what takes from a frozen account. An admin can still move its funds, without ending the freeze."""
+    if type_of(transfer.record) == c.TYPE_MOVE and book.role == c.ADMIN:
+        return c.OK
+    for posting in transfer.postings:
+        if not posting.is_credit and book.suspensions.is_frozen(posting.trader):
+            return c.WITHDRAWALS_FROZEN
+    return c.OK
 
 
 def _check_funds(book: Book, transfer: _Transfer) -> i64:

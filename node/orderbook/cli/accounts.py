@@ -204,7 +204,7 @@ def transfer(
     found = run(node, job, patience=patience, as_json=as_json)
     text = f"{found.type} {found.reference}: {found.status}"
     if request := found.withdrawal:
-        payable = "payable" if request.payable else "not payable"
+        payable = "payable" if request.payable else "frozen" if request.frozen else "not payable"
         text += f", {plain(request.amount)} {request.asset} of {request.trader}, {payable}"
     print_result(found, text, as_json)
 
@@ -274,7 +274,6 @@ def _print_withdrawals(rows: list[Any], as_json: bool) -> None:
     table = PlainTable("reference", "time", "trader", "amount", "payable")
     for one in rows:
         time = datetime.fromtimestamp(one.time_ms // 1000, UTC).isoformat()
-        table.add_row(
-            one.reference, time, one.trader, f"{plain(one.amount)} {one.asset}", "yes" if one.payable else "no"
-        )
+        payable = "yes" if one.payable else "frozen" if one.frozen else "no"
+        table.add_row(one.reference, time, one.trader, f"{plain(one.amount)} {one.asset}", payable)
     show(table)

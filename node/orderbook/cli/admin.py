@@ -12,9 +12,10 @@ import typer
 
 from orderbook.book import Cancelled
 from orderbook.book.administration import is_pair_name
-from orderbook.cli.configuration import configuration, reinstate, suspend
+from orderbook.cli.configuration import configuration
 from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run, with_credentials
 from orderbook.cli.program import Subcommands
+from orderbook.cli.restrictions import reinstate, revoke, suspend
 from orderbook.cli.status import duration
 from orderbook.cli.tables import PlainTable, print_json, print_result, show
 from orderbook.client.async_client import AsyncClient
@@ -314,7 +315,7 @@ admin = Subcommands(
     [
         with_credentials(command)
         for command in (
-            halt, resume, suspend, reinstate, configuration,
+            halt, resume, suspend, reinstate, revoke, configuration,
             members, transfer_leadership, snapshot, set_log_time_back, recover,
         )
     ],

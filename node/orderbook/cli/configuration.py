@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
-from orderbook.cli.tables import print_json, print_result, show_values
+from orderbook.cli.tables import print_json, show_values
 from orderbook.client.async_client import AsyncClient
 from orderbook.protocol.responses import ConfigurationResponse
 from orderbook.protocol.strict import whole_number
@@ -50,42 +50,8 @@ def configuration(
         print_json(found)
         return
     document = found.model_dump()
-    show_values(document["limits"] | (document["settings"] if trader is None else {"suspended": found.suspended}))
-
-
-def suspend(
-    trader: Annotated[str, typer.Argument(help="Name of the trader.")],
-    cancel: Annotated[bool, typer.Option("--cancel", help="Also cancel its open orders.")] = False,
-    node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
-    as_json: AsJson = False,
-) -> None:
-    """Reject the new orders and amendments of a trader.
-
-    The trader can still cancel orders. Without --cancel, its open orders continue to trade.
-
-    Exit codes: 0 suspended, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
-
-    Example: orderbook admin suspend bob --cancel
-    """
-    result = run(node, lambda client: client.suspend(trader, cancel=cancel), patience=patience, as_json=as_json)
-    print_result(result, f"suspended {trader}" + (" and cancelled its orders" if cancel else ""), as_json)
-
-
-def reinstate(
-    trader: Annotated[str, typer.Argument(help="Name of the trader.")],
-    node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
-    as_json: AsJson = False,
-) -> None:
-    """End the suspension of a trader.
-
-    Exit codes: 0 reinstated, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
-
-    Example: orderbook admin reinstate bob
-    """
-    result = run(node, lambda client: client.reinstate(trader), patience=patience, as_json=as_json)
-    print_result(result, f"reinstated {trader}", as_json)
+    of_trader = {"suspended": found.suspension is not None} | (document["suspension"] or {})
+    show_values(document["limits"] | (document["settings"] if trader is None else of_trader))
 
 
 def _change(text: str) -> tuple[str, int]:

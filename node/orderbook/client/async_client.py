@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Self
 
 import aiohttp
 
+from orderbook.book import Revoke, TokensRevoked
 from orderbook.client.addresses import LOCAL_NODES, node_urls
 from orderbook.client.backend import Consistency, Document, Start
 from orderbook.client.credentials import ClientCredentials
@@ -192,6 +193,17 @@ class AsyncClient(AsyncTrading):
         changes = {name: dict(values) for name, values in (("settings", settings), ("limits", limits)) if values}
         answer = await self.request("PUT", "/v1/configuration", body=changes)
         return _read("ConfigurationResponse", answer, OutcomeUnknown)  # type: ignore[no-any-return]
+
+    async def revoke(self, name: str) -> int:
+        """Revoke all tokens of a name that were issued until now, and end their streams.
+
+        Return the time in ms since 1970 from which new tokens must be issued. It is about 11 seconds from now, because
+        the clock of an issuer may be ahead.
+        """
+        async with self._turn:
+            [event] = (await self._run_alone(Revoke(name), ". A repeat is safe")).events
+        assert isinstance(event, TokensRevoked)
+        return event.valid_from_ms
 
     async def check_laws(self, node: str | None = None, *, consistency: Consistency = "strong") -> list[str]:
         """Check the laws of accounts on one node, and return a sentence for each violation."""

@@ -98,6 +98,7 @@ class Trading:
     resume_after_takeover = _blocking(AsyncTrading.resume_after_takeover)
     suspend = _blocking(AsyncTrading.suspend)
     reinstate = _blocking(AsyncTrading.reinstate)
+    suspension = _blocking(AsyncTrading.suspension)
     sleep = _blocking(AsyncTrading.sleep)
 
     def execute_many(self, commands: Iterable[Command]) -> list[CommandResult[int]]:
@@ -199,6 +200,7 @@ class Client(Trading):
     statement = _blocking(AsyncClient.statement)
     report = _blocking(AsyncClient.report)
     audit_trail = _blocking(AsyncClient.audit_trail)
+    revoke = _blocking(AsyncClient.revoke)
     check_laws = _blocking(AsyncClient.check_laws)
     transfer_leadership = _blocking(AsyncClient.transfer_leadership)
     change_members = _blocking(AsyncClient.change_members)

@@ -54,6 +54,7 @@ class ClientCredentials:
         self._authorities = b""
         if ca is not None:
             self._load_authorities(ca)
+        self.on_rejected: Callable[[], None] = lambda: None  # a node has answered 401
         self._mint = token if callable(token) else None
         initial = token() if callable(token) else token
         self._token = _checked(initial, "the token") if initial is not None else None
@@ -80,10 +81,13 @@ class ClientCredentials:
         """Whether a later request can have another token, so that a retry after a rejection makes sense."""
         return self._file is not None or self._mint is not None
 
-    def with_token(self, mint: Callable[[], str]) -> ClientCredentials:
-        """Return credentials for another principal. They share the TLS context, and so the connections."""
+    def with_token(self, mint: Callable[[], str], forget: Callable[[], None]) -> ClientCredentials:
+        """Return credentials for another principal. They share the TLS context, and so the connections.
+
+        ``forget`` is called when a node has rejected the token, so that ``mint`` doesn't return it again.
+        """
         other = copy(self)
-        other._file, other._mint, other._token = None, mint, mint()
+        other._file, other._mint, other._token, other.on_rejected = None, mint, mint(), forget
         return other
 
     def request_options(self, headers: dict[str, str] | None = None) -> dict[str, Any]:

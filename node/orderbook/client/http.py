@@ -151,6 +151,7 @@ class HttpConnection:
                         why = f"{node}: {error}; an earlier attempt: {maybe_executed}"
                         raise _outcome_unknown(why, request) from error
                     raise
+                self._credentials.on_rejected()
                 unauthorized = error  # the token may be renewed soon, or this node doesn't have the new key yet
             else:
                 self.address = self.address if address else node

@@ -126,6 +126,7 @@ class Withdrawal(Generic[Number]):
     time_ms: int
     payable: bool
     incarnation: str
+    frozen: bool = False  # with the suspension of its trader
 
 
 @dataclass(slots=True)

@@ -69,6 +69,7 @@ _POSTED: dict[type, str] = {  # commands whose fields are the body
     book.Reinstate: "/v1/reinstate",
     book.OpenAccount: "/v1/accounts",
     book.CloseAccount: "/v1/accounts/close",
+    book.Revoke: "/v1/revoke",
     book.DefineAsset: "/v1/assets",
     book.Deposit: "/v1/deposits",
     book.RequestWithdrawal: "/v1/withdrawals",
@@ -116,6 +117,8 @@ def request_of_query(query: Any) -> tuple[Request, Callable[[Document], Any]]:
         case book.OpenOrders():
             request = get("/v1/open_orders", pair=query.pair, **_paging(query))
             return request, lambda answer: Page(_orders(answer), answer["next"])
+        case book.FindSuspension():
+            return get("/v1/configuration"), _suspension
     raise ValueError(f"a client can't send the query {query!r}")
 
 
@@ -193,6 +196,10 @@ def _orders(answer: Document) -> list[Any]:
 def _traders(answer: Document) -> Page:
     rows = [row | {"balances": _views(BalanceView, row["balances"])} for row in answer["traders"]]
     return Page([TraderView._make(row[name] for name in TraderView._fields) for row in rows], answer["next"])
+
+
+def _suspension(answer: Document) -> book.Suspension | None:
+    return _views(book.Suspension, [answer["suspension"]])[0] if answer["suspension"] else None
 
 
 def _account(answer: Document) -> AccountView:

@@ -31,13 +31,11 @@ from orderbook.book import (
     PairSpec,
     PlaceOco,
     PlaceOrder,
-    Reinstate,
     Resume,
     ResumeAfterTakeover,
     ResumePair,
     SelfTrade,
     Side,
-    Suspend,
     TimeInForce,
     TopOfBook,
     Transferred,
@@ -49,6 +47,7 @@ from orderbook.client.pairs import MILLIONTH, Amount, Pair, Step, decimal_of
 from orderbook.client.records import Balance, Book, Candle, Trade
 from orderbook.client.routes import order_of, trade_of, transferred_of
 from orderbook.client.streams import AsyncStream, LiveBook
+from orderbook.client.suspensions import AsyncSuspensions
 from orderbook.client.traders import AsyncTraders
 from orderbook.client.transfers import AsyncTransfers
 from orderbook.protocol.candles import INTERVALS
@@ -63,7 +62,7 @@ MAX_DEPTH = 1000
 MARKET = "market"  # not None, because an empty book has that as its best price
 
 
-class AsyncTrading(AsyncTransfers, AsyncTraders):
+class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
     """Orders, market data, accounts and the administration of a market.
 
     Prices, quantities and amounts are a ``Decimal``, a string or an int, in the units that people use. One that is not
@@ -539,14 +538,6 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
     async def resume_after_takeover(self) -> Result:
         """Allow orders and payouts again after a recovery, a restore or a promotion. Halts stay in place."""
         return await self._administer(ResumeAfterTakeover())
-
-    async def suspend(self, trader: str, *, cancel: bool = False) -> Result:
-        """Reject the new orders of a trader until ``reinstate``. ``cancel`` also cancels its open orders."""
-        return await self._administer(Suspend(trader, cancel))
-
-    async def reinstate(self, trader: str) -> Result:
-        """Undo ``suspend``."""
-        return await self._administer(Reinstate(trader))
 
     # --- time ---------------------------------------------------------------------------------------------------------
 

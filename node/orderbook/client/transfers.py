@@ -69,7 +69,8 @@ class AsyncTransfers(Converting):
     async def wait_until_payable(self, reference: str, timeout: float = 30.0) -> Withdrawal[Decimal]:
         """Wait until an open request survives every takeover, and return it.
 
-        Raises TimeoutError after ``timeout`` seconds, and ApiRejected with the code "not_held" if it is not open.
+        Raises TimeoutError after ``timeout`` seconds, and ApiRejected with the code "not_held" if it is not open, or
+        "withdrawals_frozen".
         """
         deadline_ms = self._backend.time_ms() + timeout * 1000
         while True:
@@ -81,6 +82,9 @@ class AsyncTransfers(Converting):
                 raise ApiRejected(404, {"code": "not_held", "message": message})
             if found.withdrawal.payable:
                 return found.withdrawal
+            if found.withdrawal.frozen:
+                message = f"{reference} is not payable, because the withdrawals of {found.withdrawal.trader} are frozen"
+                raise ApiRejected(409, {"code": "withdrawals_frozen", "message": message})
             if left == 0:
                 raise TimeoutError(f"the withdrawal {reference} is not payable after {timeout:g} s")
 
@@ -163,6 +167,5 @@ class AsyncTransfers(Converting):
 
     async def _withdrawal(self, row: Document, incarnation: str) -> Withdrawal[Decimal]:
         amount = (await self._asset(row["asset"])).times(int(row["amount"]))
-        return Withdrawal(
-            row["reference"], row["trader"], row["asset"], amount, row["time_ms"], row["payable"], incarnation
-        )
+        state = (row["payable"], incarnation, row["frozen"])
+        return Withdrawal(row["reference"], row["trader"], row["asset"], amount, row["time_ms"], *state)

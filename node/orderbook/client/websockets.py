@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import logging
 from collections.abc import Sequence
 from contextlib import suppress
 
@@ -16,6 +17,7 @@ from orderbook.protocol.market_data import SubscriptionRejected
 
 HANDSHAKE_SECONDS = 5.0  # a suspended node, or a machine without power, doesn't reject a connection
 FINAL_STATUSES = (400, 401, 403, 404)  # a retry gets the same answer, except that a token can be renewed
+_logger = logging.getLogger("orderbook.client")
 
 
 class WebSocketConnector:
@@ -32,6 +34,7 @@ class WebSocketConnector:
         self.addresses: Sequence[str] = list(addresses)
         self._http = http
         self._credentials = credentials
+        self._warning = ""  # the last one, so that it is logged once
 
     async def connect(self, address: str, path: str, query: dict[str, str]) -> WebSocketFeedConnection:
         """Open a stream of a node.
@@ -53,12 +56,20 @@ class WebSocketConnector:
             if error.status in FINAL_STATUSES:
                 code, message = await self._reason(address, path, query, error.status)
                 if error.status == 401 and self._credentials.renewable:
+                    self._on_token_rejected(message)
                     raise ConnectionError(message) from error
                 raise SubscriptionRejected(code, message) from error
             raise ConnectionError(str(error)) from error
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise ConnectionError(connection_problem(error, address) or "no answer") from error
         return WebSocketFeedConnection(socket)
+
+    def _on_token_rejected(self, message: str) -> None:
+        """Report why the stream stands still. It continues when the token is renewed."""
+        self._credentials.on_rejected()
+        if message != self._warning:
+            self._warning = message
+            _logger.warning("a node rejects the token of this client: %s", message)
 
     async def _reason(self, address: str, path: str, query: dict[str, str], status: int) -> tuple[str, str]:
         """Return the code and the message of a rejected handshake.

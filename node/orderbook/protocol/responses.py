@@ -255,6 +255,7 @@ class Withdrawal(f.Document):
     time_ms: int
     sequence: f.Sequence
     payable: Annotated[bool, Field(description="the request survives every takeover, so a wallet may pay it out")]
+    frozen: Annotated[bool, Field(description="not payable, because the withdrawals of the trader are frozen")]
 
 
 class WithdrawalsResponse(f.Document):
@@ -382,6 +383,14 @@ class Limits(f.Document):
     reference_days: int
 
 
+class Suspension(f.Document):
+    """The trader's new orders are rejected."""
+
+    reason: str
+    freeze_withdrawals: bool
+    since_ms: int
+
+
 class ConfigurationResponse(f.Document):
     """The settings of the group, and the limits of `trader` or the default limits."""
 
@@ -389,7 +398,7 @@ class ConfigurationResponse(f.Document):
     settings: dict[str, int]
     trader: str | None
     limits: Limits
-    suspended: bool
+    suspension: Suspension | None
     has_timer: Annotated[bool, Field(description="whether the timer of /v1/cancel_all_after is running")]
 
 

@@ -60,6 +60,7 @@ class Refusal(StrEnum):
     UNKNOWN_KEY = "token_key_unknown"  # unknown or removed key
     BAD_SIGNATURE = "token_signature"
     EXPIRED = "token_expired"
+    REVOKED = "token_revoked"
     NOT_YET_VALID = "token_not_yet_valid"
     WRONG_AUDIENCE = "token_audience"
     WRONG_CLAIMS = "token_claims"  # a claim is missing or invalid

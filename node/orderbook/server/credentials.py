@@ -5,7 +5,7 @@ certificate for clients if there is one. A part is loaded completely or not at a
 its key don't match, if the CA certificates don't verify the node's own certificate, or if a file is invalid. The node
 then keeps the previous version of this part, and the other part is not affected.
 
-``CredentialWatcher`` reads the files every two seconds in a thread. Kubernetes replaces all files of a volume at once,
+``CredentialWatcher`` reads the files every second in a thread. Kubernetes replaces all files of a volume at once,
 so files that change while they are read are read again. New credentials apply to new connections.
 """
 
@@ -37,10 +37,10 @@ from raftgroup.network.tls import (
 )
 from raftgroup.runtime import Runtime, run_on
 
-REFRESH_SECONDS = 2.0
+REFRESH_SECONDS = 1.0  # streams must end within two seconds after their key has lost a right
 MAX_FILE_BYTES = 1 << 20
 _MAX_READS = 3
-_CHECKS_BEFORE_RETRY = 15  # of rejected files that don't change: a certificate may have become valid since
+_CHECKS_BEFORE_RETRY = 30  # of rejected files that don't change: a certificate may have become valid since
 _logger = logging.getLogger("orderbook.credentials")
 
 

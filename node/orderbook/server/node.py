@@ -233,7 +233,7 @@ class Node:
             self._tracing.close()
 
     def _replace_token_keys(self, credentials: Credentials) -> None:
-        """Use the new token keys, and close the WebSockets of clients with a token of a removed key."""
+        """Use the new token keys, and close the WebSockets of clients whose token they no longer accept."""
         if isinstance(self._access, TokenAccess) and credentials.token_keys is not None:
             self._access.keys = credentials.token_keys
             self._sockets.check_grants()

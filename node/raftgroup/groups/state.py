@@ -205,7 +205,7 @@ class ReplicatedState:
             self._entry.senders = senders = self._entry.senders or []
             senders.append((self._event_count, proposal.principal, proposal.role))
         for request in proposal.requests:
-            context.session = request.session
+            context.session, context.issued = request.session, request.issued
             if proposal.role in READ_ONLY or (request.type in _FOR_ADMINS and proposal.role != Role.ADMIN):
                 yield self._result(Outcome.NOT_PERMITTED)
             elif self.archive.demotion is not None and request.type in _FROZEN:

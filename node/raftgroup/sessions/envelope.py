@@ -78,6 +78,7 @@ class Request(Struct, array_like=True, gc=False):
     session: Number = 0  # id of the session, or 0
     first: Number = 0  # number of the first command in the session
     acked: Number = 0  # highest command number whose result the client has
+    issued: Number = 0  # when the client's credential was issued, in seconds since 1970; 0 without one
 
 
 class Proposal(Struct, array_like=True, gc=False):

@@ -59,6 +59,7 @@ _ADMIN = {
     "resume": "eth ETH/USDC",
     "suspend": "eth bob --cancel",
     "reinstate": "eth bob",
+    "revoke": "eth bob",
     "configuration": "eth max_open_orders=500 --trader bob",
     "transfer-leadership": "eth eth-2",
     "snapshot": "eth --all",

@@ -83,7 +83,8 @@ def test_a_text_is_accepted_up_to_its_length(row, longest, why):
     [
         (BID, 22),
         ((c.CANCEL_ALL_AFTER, 1), 3),
-        ((c.SUSPEND, "bob"), 3),
+        ((c.SUSPEND, "bob"), 5),
+        ((c.REVOKE, "bob"), 2),
         ((c.REINSTATE, "bob"), 2),
         ((c.PLACE_OCO, *BID[1:], *[None] * 16, 200), 28),
         ((c.DEPOSIT, "r", None, 1, "bob", "A", 1), 7),

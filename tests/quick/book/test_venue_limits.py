@@ -127,7 +127,7 @@ def test_a_pair_can_prevent_self_trades_also_of_earlier_orders():
 def test_a_suspended_trader_can_only_cancel():
     market = RestartingMarket()
     market.buy(1, 5, at=100)
-    assert market.do(Suspend("bob")) == ["suspended bob"]
+    assert market.do(Suspend("bob")) == ["suspended bob False"]
     assert market.buy(1, 5, at=100) == market.amend(1, price=99) == ["rejected 1 trader_suspended"]
     assert market.cancel(1, 1) == ["cancelled 1 1 requested leaves 4"]
     assert market.do(Suspend("bob", cancel=True))[1] == "cancelled 1 4 suspension"

@@ -14,7 +14,8 @@ DOCUMENTED = {
     "pairs", "load-test", "match", "replay", "bench",
 }  # fmt: skip
 ADMIN = (
-    "halt", "resume", "suspend", "reinstate", "configuration", "members", "transfer-leadership", "snapshot",
+    "halt", "resume", "suspend", "reinstate", "revoke",
+    "configuration", "members", "transfer-leadership", "snapshot",
     "set-log-time-back", "recover",
 )  # fmt: skip
 

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import time
 from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack
 from dataclasses import replace
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -13,6 +15,7 @@ from aiohttp import web
 
 from orderbook import AsyncClient, CommandRejected, NotAuthorized
 from orderbook.client.credentials import ClientCredentials
+from orderbook.protocol.market_data import SubscriptionRejected
 from orderbook.protocol.tokens import TokenKeys
 from orderbook.server.api.application import client_application
 from orderbook.server.api.websockets import ClientSockets
@@ -106,6 +109,42 @@ async def test_requests_are_retried_while_the_token_can_be_renewed(guarded: Guar
     async with AsyncClient(guarded.url, token_file=file, patience=SECONDS) as client:
         guarded.members.runtime.call_later(0.2, file.write_text, MINTER.token("trader", "alice"))
         assert await client.pairs()
+
+
+async def test_a_revocation_ends_the_streams_and_requests_of_a_name(guarded: Guarded) -> None:
+    from_a_fast_clock = MINTER.token("trader", "alice", now=time.time() + 9)
+    root, bob = MINTER.token("admin", "root"), MINTER.token("trader", "bob")
+    async with AsyncExitStack() as stack:
+        root, alice, bob = [
+            await stack.enter_async_context(AsyncClient(guarded.url, token, patience=SECONDS))
+            for token in (root, from_a_fast_clock, bob)
+        ]
+        fills = await alice.fills()
+        await alice.place("bid", PAIR, 1, 5)
+        await bob.place("bid", PAIR, 1, 5)
+        await root.revoke("alice")
+        with pytest.raises(SubscriptionRejected, match="the token was revoked"):
+            await fills.next(SECONDS)
+        await until(lambda: len(guarded.sockets) == 1, "only the stream of bob is open")
+        for call in (alice.orders(), alice.cancel_all()):
+            with pytest.raises(NotAuthorized, match="the token was revoked"):
+                await call
+
+        guarded.access.valid_from = lambda name: 0  # like a node that has not applied the revocation
+        async with AsyncClient(guarded.url, from_a_fast_clock, patience=SECONDS) as late:
+            for key in (None, "over HTTP"):
+                with pytest.raises(CommandRejected, match="token revoked"):
+                    await late.place("bid", PAIR, 1, 5, key=key)
+
+
+async def test_an_issuer_replaces_its_cached_token_after_a_revocation(guarded: Guarded) -> None:
+    ahead = [0.0]
+    guarded.access._now = lambda: time.time() + ahead[0]
+    mint = cache(lambda: MINTER.token("admin", "root", now=guarded.access._now()))
+    credentials = ClientCredentials().with_token(mint, mint.cache_clear)
+    async with AsyncClient(guarded.url, credentials=credentials, patience=SECONDS) as root:
+        ahead[0] = await root.revoke("root") / 1000 - time.time()
+        assert await root.pairs()
 
 
 def test_the_last_token_is_used_while_its_file_is_missing(tmp_path: Path) -> None:

@@ -24,6 +24,7 @@ ADMIN = (
     "resume",
     "suspend",
     "reinstate",
+    "revoke",
     "configuration",
     "transfer-leadership",
     "snapshot",

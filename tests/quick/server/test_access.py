@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import time
 from collections.abc import AsyncIterator
 from contextlib import ExitStack
@@ -16,7 +17,7 @@ from aiohttp.test_utils import make_mocked_request
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL
 from orderbook.protocol.order_frames import SUBPROTOCOL
 from orderbook.protocol.tokens import Refusal, TokenKeys
-from orderbook.server.api.access import KEY_DROPPED, Grant, HostNames, OpenAccess, TokenAccess
+from orderbook.server.api.access import Grant, HostNames, OpenAccess, TokenAccess
 from orderbook.server.api.application import client_application
 from orderbook.server.api.errors import ApiError
 from orderbook.server.api.websockets import ClientSockets
@@ -180,11 +181,39 @@ async def test_the_sockets_of_a_removed_key_are_closed(api: tuple[ClientApi, Che
     new = await http.client.ws_connect("/v1/streams/fills", headers=newer.header("observer", "eve"))
     node.access.keys = TokenKeys.parse(newer.jwks)
     node.sockets.check_grants()
-    assert await closed(old) == (1008, KEY_DROPPED)
+    assert await closed(old) == (1008, "token_key_unknown")
     await http.call("GET", "/v1/pairs", expect=401, headers=MINTER.header("observer", "eve"))
     await http.call("GET", "/v1/pairs", headers=newer.header("observer", "eve"))
     assert not new.closed and len(node.sockets) == 1
     await new.close()
+
+
+@pytest.mark.parametrize("path", ["orders", "events"])
+@pytest.mark.parametrize("limit", [{"roles": ["trader"]}, {"max_ttl": 60}])
+async def test_a_socket_is_closed_when_its_key_may_no_longer_sign_the_token(
+    api: tuple[ClientApi, CheckedClient], path: str, limit: dict[str, object]
+) -> None:
+    node, http = api
+    socket = await http.client.ws_connect(f"/v1/streams/{path}", headers=MINTER.header("admin", "root"))
+    assert isinstance(node.access, TokenAccess)
+    node.access.keys = TokenKeys.parse(json.dumps({"keys": [json.loads(MINTER.jwks)["keys"][0] | limit]}))
+    node.sockets.check_grants()
+    assert await closed(socket) == (1008, "token_claims")
+
+
+async def test_a_body_that_arrives_after_a_revocation_is_rejected(api: tuple[ClientApi, CheckedClient]) -> None:
+    node, http = api
+    assert isinstance(node.access, TokenAccess)
+
+    async def body() -> AsyncIterator[bytes]:
+        yield b'{"settings":'
+        await until(lambda: bool(node.access._verified), "the token to be verified")
+        await http.call("POST", "/v1/revoke", {"name": "thief"}, headers=MINTER.header("admin", "root"))
+        yield b'{"max_sessions":1}}'
+
+    headers = MINTER.header("admin", "thief") | {"Content-Type": "application/json"}
+    reply = await http.call("PUT", "/v1/configuration", expect=401, data=body(), headers=headers)
+    assert reply.error["reason"] == "token_revoked"
 
 
 @pytest.mark.parametrize("path", ["orders", "fills"])

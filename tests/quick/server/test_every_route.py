@@ -90,6 +90,7 @@ async def use_accounts(root: Path) -> set[tuple[str, str, int]]:
         await http.call("POST", "/v1/accounts/close", {"trader": "eve"})
         for name in ("account", "traders", "open_orders"):
             await http.call("GET", f"/v1/{name}")
+        await http.call("POST", "/v1/revoke", {"name": "bob"})
         for name in ("orders", "finished_orders", "balances", "withdrawals", "assets", "laws", "pairs"):
             await http.call("GET", f"/v1/{name}")
     finally:

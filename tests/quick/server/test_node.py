@@ -16,7 +16,6 @@ from hypothesis import strategies as st
 from pydantic import ValidationError
 
 from orderbook.book import PairSpec
-from orderbook.server.api.access import KEY_DROPPED
 from orderbook.server.configuration import RaftSection, load
 from orderbook.server.credentials import CredentialFiles, CredentialWatcher
 from orderbook.server.credentials import load as load_credentials
@@ -129,4 +128,4 @@ async def test_removing_a_key_from_the_file_closes_its_sockets(tmp_path: Path, m
         header = minter.header("observer", "eve")
         async with http.ws_connect(f"{endpoints.clients}/v1/streams/fills", headers=header) as socket:
             keys.write_text(Minter().jwks)
-            assert await closed(socket) == (1008, KEY_DROPPED)
+            assert await closed(socket) == (1008, "token_key_unknown")

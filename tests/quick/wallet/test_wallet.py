@@ -88,6 +88,21 @@ async def test_it_credits_pays_voids_and_moves(venue: Venue) -> None:
         venue.wallet.move("gift", START_MS, [("alice", "bob", "8", "USDC")], "a gift")
 
 
+async def test_frozen_requests_wait_and_delay_no_others(venue: Venue) -> None:
+    await venue.credit("1", 100)
+    await venue.credit("2", 100, "bob")
+    await venue.request("of bob", 1, "bob")
+    await venue.request("of alice", 2)
+    await venue.client.suspend("alice", freeze_withdrawals=True)
+    assert await venue.step() == Report("a", False, {})
+    assert venue.payouts() == [("of bob", "bob", 1)]
+    with pytest.raises(ApiRejected, match="withdrawals of alice are frozen"):
+        await venue.client.wait_until_payable("of alice")
+    await venue.client.reinstate("alice")
+    await venue.step()
+    assert await venue.balance() == (98, 0)
+
+
 class Killed(BaseException):
     pass
 

@@ -81,6 +81,14 @@ async def test_the_page_follows_the_permissions_of_the_token(tmp_path: Path) -> 
 
             await load(page)
             await has_text(page, "#entry-who", "You act as alice.")
+            root = ApiClient(runtime, http, [url], ClientCredentials(minter.token("admin", "root")), patience=SECONDS)
+            await root.call(
+                "POST", "/v1/suspend", body={"trader": "alice", "reason": "<b>x</b>", "freeze_withdrawals": True}
+            )
+            await has_text(page, "#suspension", "frozen your withdrawals. Cancels still work. Reason: <b>x</b>")
+            assert await page.locator("#entry-send").is_disabled()
+            await root.call("POST", "/v1/revoke", body={"name": "alice"})
+            await has_text(page, "#state", "The token was revoked")
             await page.locator("#access-open").click()
             await page.click("#token-forget")
             await has_text(page, "#state", "This group requires a token")

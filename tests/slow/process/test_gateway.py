@@ -415,6 +415,14 @@ async def test_rate_limits_have_headers_and_spare_cancels(spot: Spot, monkeypatc
     check(await bob.limit("BUY", 1, 100, timestamp=now), status="NEW")
 
 
+async def test_a_suspended_trader_reads_the_reason(spot: Spot) -> None:
+    suspension = {"trader": spot.traders["alice"], "reason": "identity check", "freeze_withdrawals": True}
+    await spot.admin.call("POST", "/v1/suspend", body=suspension)
+    check(await spot.alice("GET account"), canTrade=False, canWithdraw=False, suspensionReason="identity check")
+    check(await spot.alice.limit("BUY", 1, 100), data={"detail": "rejected: trader suspended: identity check"})
+    check(await spot.client("bob")("GET account"), canTrade=True, canWithdraw=True, suspensionReason=None)
+
+
 async def test_a_removed_key_ends_whatever_else_is_wrong_with_the_file(spot: Spot) -> None:
     stream = await spot.user_data()
     spot.keys.write_bytes(b'{"key": "typo\n' + key_entry(spot.traders["alice"], "new"))

@@ -149,13 +149,15 @@ class Comparison:
     def _compare_account(self, engine: OrderBook, trader: str) -> None:
         state = self.model.state
         limits = {name: state.limit_of(trader, name) for name in state.limits[""]}
-        flags = {"halted": state.halted, "suspended": trader in state.suspended, "has_timer": trader in state.timers}
+        flags = {"halted": state.halted, "has_timer": trader in state.timers}
         expected = (
             limits
             | flags
             | {name: getattr(state, name) for name in ("finished_kept", "reference_days", "awaits_resume")}
         )
         _same("limits", engine.query(book.Limits(trader))._asdict(), expected)
+        _same("suspension", engine.query(book.FindSuspension(trader)), state.suspended.get(trader))
+        _same("revocation", engine.revocations.valid_from(trader), state.valid_from.get(trader, 0))
         balances = [
             (asset, decimals, state.free(trader, asset), state.held(trader, asset))
             for asset, decimals in sorted(state.decimals.items())
@@ -193,7 +195,8 @@ class Comparison:
 
     def _withdrawal(self, request: Transfer) -> tuple[Any, ...]:
         state, (trader, asset, amount, _) = self.model.state, request.legs[0]
-        return request.reference, trader, asset, amount, request.time_ms, state.requests[request], state.awaits_resume
+        obstacles = state.awaits_resume, state.is_frozen(trader)
+        return request.reference, trader, asset, amount, request.time_ms, state.requests[request], *obstacles
 
 
 def _compare_order(found: Any, order: Order) -> None:

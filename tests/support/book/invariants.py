@@ -14,6 +14,7 @@ from orderbook.book.constants import (
     NEVER,
     ORDER_BYTES,
     RESERVED_BYTES,
+    SUSPENSION_BYTES,
     TRADER_BYTES,
 )
 from orderbook.book.enums import Execution
@@ -38,6 +39,7 @@ def check_structure(machine: OrderBook) -> None:
     assert len(book.orders) == len(index) == len({order.arrival for order in index})
     assert book.orders_hash == sum(order.mixed() for order in found) & HASH_MASK, "the hash matches the orders"
     _check_traders(book)
+    assert {name for name, trader in book.traders.items() if trader.is_suspended} == set(book.suspensions.by_trader)
     _check_sessions(book)
     _check_expiries(book)
     _check_size(book)
@@ -134,6 +136,7 @@ def _check_size(book: Any) -> None:
         + sum(order.expiry != NEVER for order in orders) * EXPIRY_BYTES
         + (levels + len(book.unfinished)) * LEVEL_BYTES
         + len(book.traders) * TRADER_BYTES
+        + len(book.suspensions.by_trader) * SUSPENSION_BYTES
         + sum(order.details is not None for order in orders) * DETAILS_BYTES
         + book.reserved.count * RESERVED_BYTES
         + sum(trader.count_assets() for trader in book.traders.values()) * BALANCE_BYTES

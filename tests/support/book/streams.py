@@ -134,6 +134,7 @@ class Stream:
             for batch in range(self._pick(1, 1, 1, 2)):
                 context.role = self._random.choices(list(_ROLE_WEIGHTS), list(_ROLE_WEIGHTS.values()))[0]
                 context.principal = "root" if context.role is Role.ADMIN else self._pick(*TRADERS)
+                context.issued = 1 if context.index % 50 == 0 else 0  # an old token
                 self.comparison.batch([self.command() for _ in range(self._pick(1, 2, 4, 8))], joined=batch > 0)
 
     def _take_over(self) -> None:
@@ -308,7 +309,10 @@ class Stream:
         return self._pick(book.Resume(), book.ResumeAfterTakeover())
 
     def _suspend(self) -> Command:
-        return book.Suspend(self._pick(*TRADERS), self._chance(0.5))
+        if self._chance(0.1):
+            return book.Revoke(self._pick("root", *TRADERS))
+        reason, freezes = self._pick("", "", "why", "why not", "x" * 201), self._pick(None, False, True, True)
+        return book.Suspend(self._pick(*TRADERS), self._chance(0.5), reason, freezes)
 
     def _change_band(self) -> Command:
         width = self._pick(1, 5)

@@ -171,7 +171,8 @@ class Twins:
         return self._entry(lambda world: [command], SPY)
 
     def _suspend(self) -> bool:
-        suspend = [book.Suspend(VICTIM), book.Configure(max_stops=1000, trader=VICTIM)]
+        suspend = [book.Suspend(VICTIM, False, "why", True), book.Configure(max_stops=1000, trader=VICTIM)]
+        suspend.append(book.Revoke(VICTIM))
         self._entry(lambda world: [world.random.choice(suspend)], "root")
         return self._spy_acts() and self._entry(lambda world: [book.Reinstate(VICTIM)], "root")
 

@@ -179,9 +179,11 @@ class TradingContract:
         venue.halt(pair)
         assert (rejection("1", "3000"), venue.pair(pair).halted) == ("pair_halted (pair halted)", True)
         venue.resume(pair)
-        venue.suspend(bob)
-        assert rejection("1", "3000").startswith("trader_suspended")
+        venue.suspend(bob, reason="identity check", freeze_withdrawals=True)
+        assert rejection("1", "3000") == "trader_suspended (trader suspended: identity check)"
+        assert venue.suspension(trader=bob)[:2] == ("identity check", True)
         venue.reinstate(bob)
+        assert venue.suspension(trader=bob) is None
         venue.place("bid", pair, "1", "3000", trader=bob)
 
     def test_accounts_and_orders_are_listed_in_pages(self, venue: Trading, market: Market) -> None:

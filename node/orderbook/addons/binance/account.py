@@ -15,7 +15,7 @@ from orderbook.addons.binance.calls import Call
 from orderbook.addons.binance.errors import NO_HISTORY, Code, SpotError
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.symbols import Symbol
-from orderbook.book import Balances, FindOrder, Orders, OrderState
+from orderbook.book import Balances, FindOrder, FindSuspension, Orders, OrderState
 from orderbook.book.constants import MAX_INTEGER
 from orderbook.book.queries import AccountView
 from orderbook.client.backend import Document
@@ -93,6 +93,7 @@ async def status(call: Call) -> Document:
     symbols = call.venue.symbols
     also = {} if call.parameters.flag("omitZeroBalances") else symbols.units
     balances = balances_of(await call.venue.read(Balances(call.key.trader), call.key.trader), also)
+    suspension = await call.client.query(FindSuspension(call.key.trader))
     maker = max((symbol.settings.maker_fee for symbol in symbols.by_pair.values()), default=0)
     taker = max((symbol.settings.taker_fee for symbol in symbols.by_pair.values()), default=0)
     return {
@@ -101,9 +102,10 @@ async def status(call: Call) -> Document:
         "buyerCommission": 0,
         "sellerCommission": 0,
         "commissionRates": _NO_RATES | {"maker": MILLIONTH.text(maker), "taker": MILLIONTH.text(taker)},
-        "canTrade": "trade" in call.key.rights,
-        "canWithdraw": False,
-        "canDeposit": False,
+        "canTrade": "trade" in call.key.rights and suspension is None,
+        "canWithdraw": suspension is None or not suspension.freeze_withdrawals,  # through the venue's wallet
+        "canDeposit": True,
+        **({} if suspension is None else {"suspensionReason": suspension.reason}),
         "brokered": False,
         "preventSor": True,
         "updateTime": call.venue.runtime.wall_ms(),

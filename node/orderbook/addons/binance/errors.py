@@ -150,6 +150,8 @@ def translate(error: GroupError) -> SpotError:
         return unavailable(error.reason)
     if isinstance(error, RequestRejected) and error.outcome is Outcome.DEMOTED:
         return unavailable("demoted")
+    if isinstance(error, ApiRejected) and error.reason == "token_revoked":  # the gateway's next tokens are valid
+        return unavailable(error.reason)
     if isinstance(error, CommandRejected):
         return _rejection(error.reason, f"rejected: {error}")
     if isinstance(error, ApiRejected) and error.status == 422:
@@ -174,6 +176,7 @@ def _rejection(reason: str, message: str) -> SpotError:
         return SpotError(Code.CANCEL_REJECTED, RESTRICTED)
     if reason in ("rate_limited", "too_many_client_order_ids"):
         return SpotError(Code.TOO_MANY_ORDERS, message, 429, retry_ms=RETRY_MS)
-    if reason in ("pair_busy", "cancels_pending"):
+    if reason in ("pair_busy", "cancels_pending", "token_revoked"):
         return unavailable(reason)
-    return SpotError(Code.ORDER_REJECTED, _REJECTIONS.get(reason, message))
+    detail = {"detail": message} if reason == "trader_suspended" else None  # has the administrator's reason
+    return SpotError(Code.ORDER_REJECTED, _REJECTIONS.get(reason, message), data=detail)

@@ -58,6 +58,10 @@ class Issuer:
         self._key = tokens.SigningKey(tokens.read_private_key(pem), tokens.GATEWAY_LIMITS)
         self._issued.clear()
 
+    def forget(self, trader: str | None) -> None:
+        """Create a new token next time. After a revocation, an API key of the trader must work again."""
+        self._issued.pop(trader, None)
+
     def token(self, trader: str | None) -> str:
         now = self._runtime.wall_ms() / 1000
         if trader not in self._issued or not 0 <= now - self._issued[trader][1] < TOKEN_SECONDS / 2:
@@ -98,9 +102,11 @@ class Venue:
         """Return a trader's client. It needs no closing: it shares the pool, and commands with keys open no session."""
         if trader not in self._clients:
             trust, issuer = self._trust, self._issuer
+            if issuer is not None:
+                trust = trust.with_token(partial(issuer.token, trader), partial(issuer.forget, trader))
             self._clients[trader] = AsyncClient(
                 self.runtime.random.sample(self._nodes, len(self._nodes)),  # spreads the traders over the nodes
-                credentials=trust if issuer is None else trust.with_token(partial(issuer.token, trader)),
+                credentials=trust,
                 patience=self.patience,
                 attempt_timeout=ATTEMPT_SECONDS,
                 http=self._http,

@@ -82,7 +82,7 @@ _COMMANDS: dict[str, tuple[int, tuple[str, ...]]] = {
     "request_withdrawal": (c.REQUEST_WITHDRAWAL, _TRANSFER_KEYS),
     "settle_withdrawal": (c.SETTLE_WITHDRAWAL, ("reference", "reason")),
     "void_withdrawal": (c.VOID_WITHDRAWAL, ("reference", "reason")),
-    "suspend": (c.SUSPEND, ("trader", "cancel")),
+    "suspend": (c.SUSPEND, ("trader", "cancel", "reason", "freeze_withdrawals")),
     "reinstate": (c.REINSTATE, ("trader",)),
 }
 _POSITIONS = {op: _positions(keys) for op, (_, keys) in _COMMANDS.items()}
@@ -91,6 +91,7 @@ _USUAL_LENGTHS = {
     c.PLACE: 12,
     c.DEFINE_PAIR: 8,
     c.CHANGE_PAIR: 5,
+    c.SUSPEND: 3,
     c.DEFINE_ASSET: 3,
     c.SETTLE_WITHDRAWAL: 2,
     c.VOID_WITHDRAWAL: 2,

@@ -13,6 +13,7 @@ Both accept requests without a token only if the ``Host`` header has a known nam
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable
+from datetime import UTC, datetime
 from functools import lru_cache
 from ipaddress import ip_address
 from typing import Literal, NamedTuple, Protocol
@@ -30,7 +31,6 @@ from raftgroup.roles import Role
 BEARER_SUBPROTOCOL = "bearer."
 LOCAL_NAME = "localhost"
 ANONYMOUS = "anonymous"
-KEY_DROPPED = "token_key_dropped"
 _REALM = 'Bearer realm="orderbook"'
 _SUBPROTOCOLS = {SUBPROTOCOL, MSGPACK_SUBPROTOCOL, JSON_SUBPROTOCOL}
 _MAX_CACHED_TOKENS = 1024
@@ -40,16 +40,15 @@ _SAFE_METHODS = ("GET", "HEAD", "OPTIONS")
 class Grant(NamedTuple):
     """An authenticated client. ``name`` is the trader that it acts as.
 
-    ``issued`` and ``expires`` are in seconds since the epoch; None means never. ``key`` is the id of the key that
-    signed the token, or empty without a token.
+    ``issued`` and ``expires`` are in seconds since the epoch; without a token they are 0 and None.
     """
 
     name: str
     role: Role
     expires: float | None = None
-    key: str = ""
-    issued: float = 0
-    limits: KeyLimits | None = None  # of the key
+    token: str = ""
+    issued: int = 0
+    limits: KeyLimits | None = None  # of the key that signed the token
 
 
 class Access(Protocol):
@@ -155,7 +154,8 @@ class TokenAccess:
     """Requires a token that one of ``keys`` has signed for ``audience``.
 
     With ``anonymous="observer"``, clients without a token can read market data. ``now`` returns seconds since the
-    epoch. ``names`` are the names of this node. ``refused`` counts rejected tokens by reason.
+    epoch. ``names`` are the names of this node. ``refused`` counts rejected tokens by reason. ``valid_from``
+    returns the time before which the tokens of a name are revoked.
     """
 
     mode: Literal["none", "tokens"] = "tokens"
@@ -169,6 +169,7 @@ class TokenAccess:
         names: HostNames | None = None,
     ) -> None:
         self.refused = dict.fromkeys(Refusal, 0)
+        self.valid_from: Callable[[str], int] = lambda name: 0
         self._keys = keys
         self._audience = audience
         self._now = now
@@ -200,11 +201,13 @@ class TokenAccess:
         return grant
 
     def revocation_reason(self, grant: Grant) -> str:
-        if grant.expires is None:
-            return ""
-        if grant.expires <= self._now():
-            return Refusal.EXPIRED
-        return "" if grant.key in self._keys else KEY_DROPPED
+        """Verify the token again, so that a stream ends for every reason for which a request would be rejected."""
+        try:
+            if grant.token:
+                self._verify(grant.token)
+        except TokenRefused as refusal:
+            return refusal.reason
+        return ""
 
     def forbidden(self, message: str) -> ApiError:
         challenge = {"WWW-Authenticate": f'{_REALM}, error="insufficient_scope"'}
@@ -215,12 +218,15 @@ class TokenAccess:
         if token is None:
             raise TokenRefused(Refusal.MISSING, "this node requires a token: Authorization: Bearer <token>")
         grant = self._verified.get(token)
-        if grant is not None and grant.expires is not None and grant.expires > self._now():
-            return grant
-        claims = self._keys.verify(token, self._audience, self._now())
-        if len(self._verified) >= _MAX_CACHED_TOKENS:
-            self._verified.clear()
-        grant = self._verified[token] = Grant(*claims, self._keys.limits(claims.key))
+        if grant is None or grant.expires is None or grant.expires <= self._now():
+            claims = self._keys.verify(token, self._audience, self._now())
+            if len(self._verified) >= _MAX_CACHED_TOKENS:
+                self._verified.clear()
+            issued, limits = max(int(claims.issued), 1), self._keys.limits(claims.key)
+            grant = self._verified[token] = Grant(claims.subject, claims.role, claims.expires, token, issued, limits)
+        if grant.issued < (valid_from := self.valid_from(grant.name)):
+            moment = datetime.fromtimestamp(valid_from, UTC).isoformat()
+            raise TokenRefused(Refusal.REVOKED, f"the token was revoked; it needs an iat of {moment} or later")
         return grant
 
 

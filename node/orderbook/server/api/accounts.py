@@ -102,7 +102,11 @@ class TransferReading(Reading):
     reference: f.Reference
     wait_ms: Annotated[
         int,
-        Field(ge=0, le=MAX_WAIT_MS, description="if it is an open request, wait up to this long until it is payable"),
+        Field(
+            ge=0,
+            le=MAX_WAIT_MS,
+            description="wait so long until an open request that is not frozen is payable",
+        ),
         BeforeValidator(whole_number),
     ] = 0
 
@@ -150,8 +154,9 @@ async def list_withdrawals(call: Call[NoParameters, WithdrawalsReading, None]) -
 async def get_transfer(call: Call[NoParameters, TransferReading, None]) -> Response:
     group, query = call.group, FindTransfer(call.query.reference)
     found, index = await ask_accounts(call, query)
-    if call.query.wait_ms and found and found.withdrawal and not is_payable(found.withdrawal, group.safe_index):
-        await _wait_until_payable(group, found.withdrawal.sequence[0], call.query.wait_ms / 1000)
+    request = found and found.withdrawal
+    if call.query.wait_ms and request and not request.frozen and not is_payable(request, group.safe_index):
+        await _wait_until_payable(group, request.sequence[0], call.query.wait_ms / 1000)
         found, index = await ask_accounts(call, query)
     return read_at(index, incarnation=_incarnation(call), transfer=transfer_document(found, group.safe_index))
 

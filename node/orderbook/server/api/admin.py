@@ -11,6 +11,7 @@ from orderbook.book import (
     Configure,
     DefinePair,
     Expiries,
+    FindSuspension,
     Halt,
     HaltPair,
     Limits,
@@ -19,9 +20,16 @@ from orderbook.book import (
     Resume,
     ResumeAfterTakeover,
     ResumePair,
+    Revoke,
     Suspend,
 )
-from orderbook.book.constants import MAX_FILLS_KEPT, MAX_FINISHED_KEPT, MAX_INTEGER, MAX_REFERENCE_DAYS
+from orderbook.book.constants import (
+    MAX_FILLS_KEPT,
+    MAX_FINISHED_KEPT,
+    MAX_INTEGER,
+    MAX_REFERENCE_DAYS,
+    MAX_SUSPENSION_REASON,
+)
 from orderbook.protocol import fields as f
 from orderbook.protocol.fields import NoParameters, PairPath, Reading
 from orderbook.server.api.calls import INDEX_HEADER, Call, Response, read_at
@@ -84,11 +92,22 @@ class Reinstatement(f.Document):
     trader: f.Name
 
 
-class Suspension(f.Document):
-    """With `cancel`, the trader's open orders are cancelled too. Otherwise they can still trade."""
+class NewSuspension(f.Document):
+    """With `cancel`, the trader's open orders are cancelled too. Otherwise they can still trade.
+
+    If the trader is suspended already, an omitted `reason` or `freeze_withdrawals` stays as it is. Tokens stay valid.
+    """
 
     trader: f.Name
     cancel: bool = False
+    reason: Annotated[str, Field(max_length=MAX_SUSPENSION_REASON, description="the trader can read it")] = ""
+    freeze_withdrawals: Annotated[bool | None, Field(description="reject new withdrawals, hold back open ones")] = None
+
+
+class Revocation(f.Document):
+    """The subject of the tokens. Those issued from `valid_from_ms` of the event on are valid: about 11 s from now."""
+
+    name: f.Name
 
 
 class HaltOrders(f.Document):
@@ -176,12 +195,19 @@ async def resume_after_takeover(call: Call[NoParameters, NoParameters, None]) ->
     return await execute(call, ResumeAfterTakeover())
 
 
-async def suspend(call: Call[NoParameters, NoParameters, Suspension]) -> Response:
-    return await execute(call, Suspend(call.body.trader, call.body.cancel))
+async def suspend(call: Call[NoParameters, NoParameters, NewSuspension]) -> Response:
+    return await execute(call, Suspend(**call.body.model_dump()))
 
 
 async def reinstate(call: Call[NoParameters, NoParameters, Reinstatement]) -> Response:
     return await execute(call, Reinstate(call.body.trader))
+
+
+async def revoke(call: Call[NoParameters, NoParameters, Revocation]) -> Response:
+    response = await execute(call, Revoke(call.body.name))
+    if call.node.archiver is not None:
+        call.node.archiver.hurry(response.document["index"])  # a takeover loses what is not archived
+    return response
 
 
 async def get_configuration(call: Call[NoParameters, ConfigurationReading, None]) -> Response:
@@ -234,5 +260,6 @@ def _configuration(call: Call[Any, Any, Any], trader: str | None, index: int) ->
     assert state is not None  # it has just answered
     limits = state.machine.query(Limits(trader or ""))._asdict()
     del limits["halted"], limits["awaits_resume"]
-    flags = {name: limits.pop(name) for name in ("suspended", "has_timer")}
+    suspension = state.machine.query(FindSuspension(trader or ""))
+    flags = {"suspension": suspension and suspension._asdict(), "has_timer": limits.pop("has_timer")}
     return read_at(index, settings=state.settings._asdict(), trader=trader, limits=limits, **flags)

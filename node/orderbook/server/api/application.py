@@ -15,7 +15,7 @@ import json
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from functools import cache, partial
-from typing import Any
+from typing import Any, cast
 
 import msgspec
 from aiohttp import hdrs, web
@@ -23,10 +23,11 @@ from aiohttp.typedefs import Handler
 from multidict import MultiMapping
 from pydantic import BaseModel, TypeAdapter, ValidationError
 
+from orderbook.book import OrderBook
 from orderbook.protocol.fields import NoParameters, Parameters
 from orderbook.protocol.strict import RepeatedKey
 from orderbook.server.api import openapi
-from orderbook.server.api.access import Access, OpenAccess
+from orderbook.server.api.access import Access, OpenAccess, TokenAccess
 from orderbook.server.api.archive import marked_on_standby
 from orderbook.server.api.calls import (
     Call,
@@ -108,6 +109,8 @@ def client_application(
     """
     access = access if access is not None else OpenAccess()
     sockets = sockets if sockets is not None else ClientSockets(runtime, access)
+    if isinstance(access, TokenAccess):
+        _enforce_revocations(group, access, sockets)
     turns = RequestTurns(runtime)
     node = NodeParts(access, turns, credentials, names, archiver, history, tuple(page_nodes))
     statistics = HttpStatistics()
@@ -136,6 +139,24 @@ def client_application(
     application.router.add_get("/openapi.json", describe, allow_head=False)
     add_page_routes(application, page_nodes)
     return application
+
+
+def _enforce_revocations(group: GroupMember, access: TokenAccess, sockets: ClientSockets) -> None:
+    """Reject revoked tokens. Their streams end with the entry that revokes them, so they get no later event."""
+    checked = 0
+
+    def valid_from(name: str) -> int:
+        return cast("OrderBook", group.machine).revocations.valid_from(name)
+
+    def check(_applied: object = None) -> None:
+        nonlocal checked
+        if (checksum := cast("OrderBook", group.machine).revocations.checksum) != checked:
+            checked = checksum
+            sockets.check_grants()
+
+    access.valid_from = valid_from
+    group.on_applied.append(check)
+    group.on_change.append(check)  # a snapshot may have replaced the state
 
 
 @cache
@@ -183,6 +204,7 @@ def _dispatch(route: Route, group: GroupMember, node: NodeParts, body_seconds: f
     bodies = _BodyParser(route)
     access, turns = node.access, node.turns
     lane = "\ncancels" if route.method == "DELETE" else ""  # a share of their own; no name contains a line break
+    is_read = route.method == "GET"
     has_path, has_query = route.path_model is not NoParameters, route.query_model is not NoParameters
 
     async def serve(request: web.Request) -> web.StreamResponse:
@@ -191,7 +213,10 @@ def _dispatch(route: Route, group: GroupMember, node: NodeParts, body_seconds: f
         holder = grant.name + lane
         turns.enter(holder)
         try:
+            is_complete = request.content.is_eof()
             data = await _read_body(request, body_seconds)
+            if not is_complete:
+                access.grant(request)  # a client can hold its body back until it has lost its rights
             url = request.raw_path
             is_small = route.executes and len(url) + len(data) <= SMALL_REQUEST_BYTES
             if not (is_small and turns.start_at_once()):
@@ -207,6 +232,8 @@ def _dispatch(route: Route, group: GroupMember, node: NodeParts, body_seconds: f
                 _trace_context(request) if route.executes and group.tracer is not None else None,
             )
             response = await route.handler(call)
+            if is_read:
+                access.grant(request)  # the state that it has waited for may revoke the token
         finally:
             turns.leave(holder)
         if response.csv is not None:  # never for a direct route, because its URL has no parameters

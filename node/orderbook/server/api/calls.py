@@ -179,7 +179,8 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
             else:
                 future.set_result(result)
 
-        replica.submit(self.principal.name, self.principal.role, Request(entry_type, body, count), done, self.trace)
+        request = Request(entry_type, body, count, issued=self.principal.issued)
+        replica.submit(self.principal.name, self.principal.role, request, done, self.trace)
         return future
 
     def _outcomes(self, result: Result, count: int) -> Outcomes:

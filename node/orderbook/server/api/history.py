@@ -20,6 +20,7 @@ from orderbook.server.api.history_link import HistoryLink
 from orderbook.server.api.permissions import ACCOUNT_READERS, AUDITORS, MARKET_READERS, require
 from orderbook.server.feeds.audit import EVENTS
 from raftgroup.roles import Role
+from raftgroup.sessions.errors import Unavailable
 
 Milliseconds = Annotated[int, Field(ge=0, le=f.MAX_MEMBER_ID), BeforeValidator(whole_number)]
 RowLimit = Annotated[int, Field(ge=1, le=1000, description="maximum number of rows"), BeforeValidator(whole_number)]
@@ -178,7 +179,10 @@ async def ask_history(call: Call[NoParameters, Any, None], query: queries.Query,
     client = f"{call.principal.name} {getattr(query, 'trader', None) or ''}"  # without tokens, all have one principal
     client = client if call.principal.role.reads_everything else call.principal.name
     document = await history.ask(queries.Request(query, call.group.identity.incarnation.hex(), node, min_index, client))
-    return Response(document, headers={INDEX_HEADER: bytes(document["index"]).decode()})
+    answered_at = bytes(document["index"]).decode()
+    if call.principal.token and not call.group.is_online and int(answered_at) > index:
+        raise Unavailable("not_online")  # the entries that this node lacks may revoke the token
+    return Response(document, headers={INDEX_HEADER: answered_at})
 
 
 def _require_index(call: Call[NoParameters, Any, None]) -> None:

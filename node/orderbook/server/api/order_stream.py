@@ -55,7 +55,7 @@ def order_stream(
         connection = WebSocketConnection(request, socket, grant.name, grant.role, max_queued_bytes, text=is_text)
         as_json = JsonOrders(connection) if is_text else None
         client = as_json if as_json is not None else connection
-        on_frame = OrderEntry(group, client, statistics).on_message
+        on_frame = OrderEntry(group, client, statistics, grant.issued).on_message
         on_text = as_json.taking(on_frame) if as_json is not None else None
         writing = runtime.spawn(connection.write(), "write order stream")
         statistics.open += 1
@@ -95,7 +95,8 @@ async def _read(
             if used > BYTES_A_TURN:
                 used = 0
                 await turn()
-            take(data)
+            if connection.reason is None:  # otherwise its grant may have ended
+                take(data)
         elif kind in CLOSED_TYPES:
             return
         else:

@@ -4,7 +4,7 @@
 reason                 what the client does
 =====================  =============================================================================================
 ``token_expired``      connect to any node with a new token; sessions and sequences continue
-``token_key_dropped``  the same: the node no longer trusts the key that signed the token
+another ``Refusal``    the same: the token was revoked, or its key was removed or may no longer sign it
 ``going_away``         connect to another node at once, because this one stops (close code 1001)
 =====================  =============================================================================================
 
@@ -77,7 +77,7 @@ class WebSocketConnection:
         self._wake = asyncio.Event()
         self._idle = False  # ``write`` waits for messages
         self._has_packets = False
-        self._reason: str | None = None
+        self.reason: str | None = None  # of ``close``
         self._abort_timer: asyncio.TimerHandle | None = None
 
     @property
@@ -91,7 +91,7 @@ class WebSocketConnection:
     def send_packet(self, packet: Packet) -> bool:
         """Write the frames of a feed directly to the transport. Don't use ``send`` on the same connection."""
         transport = self._transport
-        if self._reason is not None or transport is None or transport.is_closing() or self._socket.closed:
+        if self.reason is not None or transport is None or transport.is_closing() or self._socket.closed:
             return False
         if transport.get_write_buffer_size() + packet.size > self._max_queued:
             self.close("slow_consumer")
@@ -101,7 +101,7 @@ class WebSocketConnection:
         return True
 
     def send(self, data: bytes) -> bool:
-        if self._reason is not None:
+        if self.reason is not None:
             return False
         if self._queued_bytes + len(data) > self._max_queued:
             self._queue.clear()
@@ -116,8 +116,8 @@ class WebSocketConnection:
         return True
 
     def close(self, reason: str) -> None:
-        if self._reason is None:
-            self._reason = reason
+        if self.reason is None:
+            self.reason = reason
             self._wake.set()
             self._abort_timer = asyncio.get_running_loop().call_later(CLOSE_SECONDS, self._abort)
 
@@ -151,15 +151,15 @@ class WebSocketConnection:
                     else:
                         await self._socket.send_bytes(data)
                     self._queued_bytes -= len(data)
-                if self._reason is not None:
+                if self.reason is not None:
                     break
                 self._wake.clear()
                 self._idle = True
                 await self._wake.wait()
                 self._idle = False
-        code = _CODES.get(self._reason or "", WSCloseCode.POLICY_VIOLATION)
+        code = _CODES.get(self.reason or "", WSCloseCode.POLICY_VIOLATION)
         with suppress(ConnectionError):
-            await self._socket.close(code=code, message=(self._reason or "").encode()[:120])
+            await self._socket.close(code=code, message=(self.reason or "").encode()[:120])
 
 
 class ClientSockets:
@@ -224,7 +224,7 @@ class ClientSockets:
                 timer.cancel()
 
     def check_grants(self) -> None:
-        """Close all connections without a valid grant. Call this after the token keys have changed."""
+        """Close all connections without a valid grant. Call this after token keys or revocations have changed."""
         for connection in list(self._open):
             self._check(connection)
 

@@ -36,6 +36,7 @@ _AUDITED = {
     EventKind.CONFIGURED,
     EventKind.SUSPENDED,
     EventKind.REINSTATED,
+    EventKind.TOKENS_REVOKED,
     EventKind.TAKEN_OVER,
 }
 # Each new leader repeats the definitions, and an administrator may repeat a resume.

@@ -48,13 +48,18 @@ class OrderStreamStatistics:
 
 
 class OrderEntry:
-    """The order stream of one client."""
+    """The order stream of one client. ``issued`` is that of its ``Grant``."""
 
     def __init__(
-        self, group: GroupMember, connection: ClientConnection, statistics: OrderStreamStatistics | None = None
+        self,
+        group: GroupMember,
+        connection: ClientConnection,
+        statistics: OrderStreamStatistics | None = None,
+        issued: int = 0,
     ) -> None:
         self._statistics = statistics if statistics is not None else OrderStreamStatistics()
         self._group = group
+        self._issued = issued
         self.connection = connection
         self.is_disconnected = False
         self._unanswered = 0
@@ -83,7 +88,9 @@ class OrderEntry:
                 partial(self.reply_without_events, frame.request),
             )
         elif replica.state.machine.holds(frame.body, frame.commands):
-            request = Request(_COMMANDS, frame.body, frame.commands, frame.session, frame.first, frame.acked)
+            request = Request(
+                _COMMANDS, frame.body, frame.commands, frame.session, frame.first, frame.acked, self._issued
+            )
             done = _SubmittedBatch(self, replica.state, frame.request).ended
             context = None if replica.spans is None else frame.trace_context()
             replica.submit(connection.principal, connection.role, request, done, context)

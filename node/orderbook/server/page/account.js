@@ -39,11 +39,13 @@ export class Account {
   async read() {
     const open = await this.session.get("/v1/orders", { limit: MOST_ROWS });
     const later = { consistency: "weak", min_index: open.index };
-    const [finished, money] = await Promise.all([
+    const [finished, money, { suspension }] = await Promise.all([
       this.session.get("/v1/finished_orders", { ...later, limit: FIRST_ROWS }),
       this.hasBalances ? this.session.get("/v1/balances", later) : null,
+      this.session.get("/v1/configuration", { ...later, trader: this.name }),
     ]);
     this.balances = money?.balances ?? null;
+    this.suspension = suspension;
     this.hasMoreOrders = open.more;
     this.changed({ orders: this.orders.load(open.orders, finished.orders) });
   }
@@ -79,7 +81,7 @@ export function freeOf({ balances }, asset) {
 
 function nothing(name) {
   const stored = { orders: { rows: [], more: false }, fills: { rows: [], more: false } };
-  return { name, orders: new OwnOrders(), fills: new OwnFills(name), balances: null, hasMoreOrders: false, stored };
+  return { name, orders: new OwnOrders(), fills: new OwnFills(name), balances: null, suspension: null, hasMoreOrders: false, stored };
 }
 
 /** The data of a user who cannot trade. */

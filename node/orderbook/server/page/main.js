@@ -14,7 +14,7 @@ import { Frames } from "./pacing.js";
 import { Nodes, Session } from "./session.js";
 import { Members, Tape } from "./tables.js";
 import { drawLastPrice, drawStatistics, PairSearch } from "./ticker.js";
-import { fillNews, HISTORY_NOTES, inWords, orderNews, percent, since } from "./words.js";
+import { fillNews, HISTORY_NOTES, inWords, orderNews, percent, since, suspensionNotice } from "./words.js";
 
 const PANELS = { Book: 100, Trades: 100, Chart: 250, Statistics: 500, Account: 100, State: 0 }; // least ms between two draws
 const CLOCK_EVERY_MS = 1000;
@@ -106,7 +106,7 @@ class Page {
 
   onAccount({ orders = [], fills = [] }) {
     for (const sentence of [...fillNews(fills, this.pairs.units), ...orderNews(orders, this.pairs.units)]) notify(sentence);
-    this.redraw("Account", "Book", "Chart");
+    this.redraw("Account", "Book", "Chart", "State");
   }
 
   redraw(...panels) {
@@ -179,11 +179,13 @@ class Page {
     byId("stale").hidden = isLive || market === NO_MARKET;
     write(byId("history-state"), HISTORY_NOTES[session.historyState]);
     this.members.draw(this.admitted ? this.group.seen.members : [], this.group.leaders);
+    write(byId("suspension"), suspensionNotice(this.account.suspension));
     const { name, role } = this.who;
     const obstacle = [
       [role !== "trader" && role !== "admin", "To trade, use the token of a trader."],
       [market === NO_MARKET, "No pair is selected."],
       [this.group.seen?.awaitsResume, "Trading waits for an administrator."],
+      [this.account.suspension, "Your trading is suspended."],
       [pairs.halted, "Trading is halted."],
       [market.pair.halted, "Trading in this pair is halted."],
     ].find(([holds]) => holds);

@@ -138,9 +138,18 @@ export function warning(order, seen, far, { tick, lot, base, book }) {
   return reasons.length === 0 ? null : reasons.join(" ");
 }
 
+/** Return the text of the banner for a trader's suspension, or "" without one. */
+export function suspensionNotice(suspension) {
+  if (suspension === null) return "";
+  const frozen = suspension.freeze_withdrawals ? " and frozen your withdrawals" : "";
+  const reason = suspension.reason && ` Reason: ${suspension.reason}`;
+  return `An administrator has suspended your trading${frozen}. Cancels still work.${reason}`;
+}
+
 const REASONS = {
   token_missing: "This group requires a token: press Token.",
   token_expired: "The token has expired: press Token and give a new one.",
+  token_revoked: "The token was revoked: press Token and give a new one.",
   awaits_resume: "Trading waits for an administrator after a takeover.",
   halted: "Trading is halted in all pairs.",
   pair_halted: "Trading in this pair is halted.",

@@ -121,18 +121,27 @@ def configure(
     state.emit("configured", trader, *values)
 
 
-def suspend(state: State, trader: str, cancel: bool) -> None:
+def suspend(state: State, trader: str, cancel: bool, reason: str, freeze_withdrawals: bool | None) -> None:
     require(1 <= len(trader) <= 256, "invalid_trader")
-    state.suspended.add(trader)
-    state.emit("suspended", trader)
+    require(len(reason) <= 200, "invalid_reason")
+    old_reason, was_frozen, since = state.suspended.get(trader, ("", False, state.now))
+    terms = (reason or old_reason, was_frozen if freeze_withdrawals is None else freeze_withdrawals)
+    state.suspended[trader] = (*terms, since)
+    state.emit("suspended", trader, *terms)
     if cancel:
         matching.cancel_trader(state, trader, None, "suspension")
 
 
 def reinstate(state: State, trader: str) -> None:
     require(1 <= len(trader) <= 256, "invalid_trader")
-    state.suspended.discard(trader)
+    state.suspended.pop(trader, None)
     state.emit("reinstated", trader)
+
+
+def revoke(state: State, name: str) -> None:
+    require(1 <= len(name) <= 256, "invalid_trader")
+    state.valid_from[name] = state.now // 1000 + 11
+    state.emit("tokens_revoked", name, state.valid_from[name] * 1000)
 
 
 def enable_accounts(state: State) -> None:
@@ -179,6 +188,7 @@ COMMANDS = {
     "Configure": configure,
     "Suspend": suspend,
     "Reinstate": reinstate,
+    "Revoke": revoke,
     "EnableAccounts": enable_accounts,
     "OpenAccount": open_account,
     "CloseAccount": close_account,

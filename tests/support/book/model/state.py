@@ -322,7 +322,8 @@ class State:
         self.limits = {"": {"max_open_orders": 0, "rate_commands": 0, "rate_window_ms": 1000, "max_stops": 0}}
         self.windows: dict[str, tuple[int, int]] = {}  # end, count
         self.timers: dict[str, int] = {}
-        self.suspended: set[str] = set()
+        self.suspended: dict[str, tuple[str, bool, int]] = {}  # reason, whether withdrawals are frozen, since
+        self.valid_from: dict[str, int] = {}  # the first time of issue of a name's tokens that is not revoked
         self.has_accounts = False
         self.decimals: dict[str, int] = {}
         self.accounts: set[str] = set()
@@ -465,6 +466,9 @@ class State:
         assets = list(self.decimals)
         return {(trader, place) for trader, asset in self.owned for place in range(assets.index(asset) + 1)}
 
+    def is_frozen(self, trader: str) -> bool:
+        return trader in self.suspended and self.suspended[trader][1]
+
     def traders(self) -> set[str]:
         """Return the traders of which the book has any state."""
         owners = {order.trader for order in (*self.orders, *self.reserved)} | self.accounts
@@ -478,5 +482,6 @@ class State:
             + 140 * sum(order.expires is not None for order in self.orders)
             + 180 * (len(levels) + sum(order.phase == "unfinished" for order in self.orders))
             + 230 * len(self.traders())
+            + 400 * len(self.suspended)
             + 24 * len(self.slots())
         )

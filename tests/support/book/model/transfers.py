@@ -24,6 +24,7 @@ def deposit(state: State, reference: str, time_ms: int, trader: str, asset: str,
 def request(state: State, reference: str, time_ms: int, trader: str, asset: str, amount: int, reason: str) -> None:
     new = Transfer(reference, "withdrawal", time_ms, [Leg(trader, asset, amount, False)], "held")
     if _is_new(state, new, reason):
+        require(not state.is_frozen(trader), "withdrawals_frozen")
         require(amount <= state.free(trader, asset), "insufficient_funds")
         require(len(state.requests_of(trader)) < 100, "too_many_withdrawals")
         require(
@@ -42,6 +43,8 @@ def move(state: State, reference: str, time_ms: int, movements: list[dict[str, A
     ]
     new = Transfer(reference, "move", time_ms, legs)
     if _is_new(state, new, reason):
+        is_frozen = any(state.is_frozen(each["from_trader"]) for each in movements)
+        require(state.role == "admin" or not is_frozen, "withdrawals_frozen")
         changes: Counter[tuple[str, str]] = Counter()
         for leg in legs:
             changes[leg.trader, leg.asset] += leg.change

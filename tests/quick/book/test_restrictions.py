@@ -1,0 +1,68 @@
+"""Frozen withdrawals and revoked tokens. The driver continues from a snapshot after every entry."""
+
+from orderbook import book
+from orderbook.book import constants as c
+from orderbook.protocol.payable import is_payable
+from orderbook.protocol.tokens import LEEWAY_SECONDS
+from raftgroup.roles import Role
+from support.book.market import RestartingMarket, restored
+
+
+def reasons(market, *commands):
+    market.do(*commands)
+    return [event.reason for event in market.events if isinstance(event, book.Rejected)]
+
+
+def request(reference):
+    return book.RequestWithdrawal(reference, 1, "bob", "USDC", 1)
+
+
+def move(reference, sender, receiver):
+    return book.Move(reference, 1, [book.Movement(sender, receiver, "USDC", 1)], "why")
+
+
+def test_a_freeze_stops_new_payouts_but_not_those_that_a_wallet_has_decided():
+    market = RestartingMarket(assets={"ETH": 0, "USDC": 0})
+    market.do(book.Deposit("in", 1, "bob", "USDC", 9), request("paid"), request("dropped"), request("open"))
+    market.context.now_ms = 5
+    market.do(book.Suspend("bob", reason="a court order", freeze_withdrawals=True))
+    market.context.now_ms = 6
+    assert reasons(market, book.Suspend("bob", cancel=True), move("seized", "bob", "eve"), request("new")) == [
+        "withdrawals_frozen"
+    ]
+    assert market.machine.query(book.FindSuspension("bob")) == ("a court order", True, 5)
+
+    market.context.role = Role.SERVICE
+    assert reasons(market, request("new"), move("out", "bob", "eve")) == ["withdrawals_frozen"] * 2
+    decisions = book.SettleWithdrawal("paid"), book.VoidWithdrawal("dropped")
+    assert reasons(market, request("paid"), *decisions, move("back", "eve", "bob")) == []
+    assert not is_payable(*market.machine.query(book.Withdrawals()), 99)
+
+    market.context.role = Role.ADMIN
+    market.do(book.Suspend("bob", freeze_withdrawals=False))
+    assert is_payable(*market.machine.query(book.Withdrawals()), 99)
+
+
+def test_no_command_of_a_revoked_token_is_executed_after_the_revocation():
+    market = RestartingMarket()
+    market.context.now_ms, market.context.issued = 1_000_999, 1000 + LEEWAY_SECONDS
+    assert market.do(book.Revoke("root")) == ["tokens_revoked root 1011000"]
+    market.take_over()
+    assert reasons(market, book.Halt(), book.CancelAll("bob")) == ["token_revoked"] * 2
+    assert {event.trader for event in market.events} == {"root"}
+    market.context.issued += 1
+    assert reasons(market, book.Halt()) == []
+
+
+def test_the_oldest_of_too_many_revocations_applies_to_all_names():
+    revocations = (machine := book.OrderBook()).revocations
+    revocations.by_name.update(dict.fromkeys(map(str, range(c.MAX_REVOCATIONS)), 7))
+    revocations.add("0", 8)
+    assert revocations.valid_from("bob") == 0
+    revocations.add("eve", 9)
+    assert len(revocations.by_name) == c.MAX_REVOCATIONS
+    assert [revocations.valid_from(name) for name in ("0", "1", "bob", "eve")] == [8, 7, 7, 9]
+    revocations.by_name.clear()
+    revocations.checksum = 0
+    assert restored(machine).revocations.horizon == 7
+    assert machine.state_hash != book.OrderBook().state_hash
