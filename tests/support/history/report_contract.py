@@ -172,6 +172,8 @@ async def test_a_history_that_differs_from_the_group_says_so(database: Database)
     assert (behind.reconciled, codes(behind), behind.index) == (False, ["behind"], 9)
     assert column(behind.balances, "closing") == log.balances[7]["bob"] and behind.balances[0].difference is None
     await database.write(writer.append, "one", log.batch())
+    log.balances[-1]["bbo"] = {}
+    assert codes(await log.statement(database, log.period(7), "bbo")) == ["empty"]
     log.balances[-1]["bob"]["Q"] += 1
     for found in await log.statement(database, log.period(7), "bob"), await log.report(database, log.period(7)):
         assert (found.reconciled, codes(found)) == (False, ["mismatch"])

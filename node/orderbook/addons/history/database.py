@@ -124,6 +124,8 @@ for _rows, *_names in (
     (TRANSFERS, "trader"),
     (TRANSFERS, "reference"),
     (TRANSFERS, "time_ms"),
+    (LOST_TRADES, "time_ms"),
+    (LOST_TRANSFERS, "time_ms"),
     *((AUDIT, name) for name in ("time_ms", "principal", "event", "trader")),
 ):
     Index("_".join([_rows.name, "by", *_names]), *_rows.c[(*_names, "log_index", "ordinal")])

@@ -139,10 +139,10 @@ def _answer(connection: Connection, query: queries.RowQuery, now_ms: int, gaps: 
 def _of_period(connection: Connection, query: queries.Statement | queries.Report, reach: reports.Reach) -> Document:
     if isinstance(query, queries.Report):
         report = reports.report(connection, query, reach)
-        return {"index": reach.index, "csv": report.csv()} if query.as_csv else report.model_dump(mode="json")
+        return {"index": reach.log_index, "csv": report.csv()} if query.as_csv else report.model_dump(mode="json")
     page, trader, start_ms, end_ms = query.page, query.trader, query.period.start_ms, query.period.end_ms
     first, last = totals.index_range(connection, start_ms, end_ms)
-    since, before = (first, -1), (min(last, reach.index) + 1, 0)
+    since, before = (first, -1), (min(last, reach.log_index) + 1, 0)
     since, before = max(since, page.since or since), min(before, page.before or before)
     page = queries.Page(page.limit + 1, since, before, None, start_ms, end_ms - 1)
     trades, _ = _page(connection, TRADES, page, [[TRADES.c.bid_trader == trader], [TRADES.c.ask_trader == trader]])
@@ -151,7 +151,7 @@ def _of_period(connection: Connection, query: queries.Statement | queries.Report
     rows.sort(key=attrgetter("log_index", "ordinal"))
     statement = reports.statement(connection, query, reach, rows[: query.page.limit], 0 < query.page.limit < len(rows))
     if query.as_csv:
-        return {"index": reach.index, "csv": statement.csv(only_lines=query.page.since is not None)}
+        return {"index": reach.log_index, "csv": statement.csv(only_lines=query.page.since is not None)}
     return statement.model_dump(mode="json")
 
 

@@ -29,10 +29,10 @@ _NONE = None, None
 
 
 class Reach(NamedTuple):
-    """What the history has for an answer. If it ``is_current``, ``index`` is that of the group's balances."""
+    """What the history has for an answer. If it ``is_current``, ``log_index`` is that of the group's balances."""
 
     incarnation: str
-    index: int
+    log_index: int
     time_ms: int
     is_current: bool
     gaps: Sequence[Any]
@@ -44,8 +44,11 @@ def statement(
 ) -> Statement:
     """Return a statement with the lines of ``rows``."""
     traders = [query.trader, VENUE] if query.trader == FEE_ACCOUNT else [query.trader]
-    balances = _balances(query, reach, _totals(connection, query, reach, traders), query.trader, query.balances)
+    sums = _totals(connection, query, reach, traders)
+    balances = _balances(query, reach, sums, query.trader, query.balances)
     head = _head(connection, query.period, reach, query.trader, balances)
+    if not sums[-1] and not query.balances:
+        head["notes"].append(Note(code="empty", message="the history has no trade or transfer of this name at all"))
     if query.period.start_ms < reach.kept_from_ms:
         kept = _time(reach.kept_from_ms, query.period)
         message = f"retention has deleted the lines of trades before {kept}; the balances include these trades"
@@ -68,7 +71,9 @@ def report(connection: Connection, query: queries.Report, reach: Reach) -> Repor
     supply = _balances(query, reach, sums, VENUE, query.supply) if query.decimals else []
     fee_account = _balances(query, reach, sums, FEE_ACCOUNT, query.balances) if query.decimals else []
     head = _head(connection, query.period, reach, VENUE, supply + fee_account)
-    head["reconciled"] &= bool(query.decimals)  # without accounts, there is nothing to compare
+    if not query.decimals:
+        head["reconciled"] = False
+        head["notes"].append(Note(code="empty", message="the group has no accounts or assets to compare"))
     return Report(**head, pairs=pairs, supply=supply, fee_account=fee_account)
 
 
@@ -76,7 +81,9 @@ def report(connection: Connection, query: queries.Report, reach: Reach) -> Repor
 
 
 def _totals(connection: Connection, query: queries.OfPeriod, reach: Reach, traders: list[str]) -> list[Totals]:
-    return totals.before(connection, traders, (query.period.start_ms, query.period.end_ms, END_OF_TIME), reach.index)
+    return totals.before(
+        connection, traders, (query.period.start_ms, query.period.end_ms, END_OF_TIME), reach.log_index
+    )
 
 
 def _by_asset(query: queries.OfPeriod, sums: Totals, trader: str) -> defaultdict[str, Counter[str]]:
@@ -129,13 +136,15 @@ def _is_derived(period: Period, reach: Reach) -> bool:
 
 def _head(connection: Connection, period: Period, reach: Reach, trader: str, rows: list[AssetTotals]) -> dict[str, Any]:
     differing = sorted({row.asset for row in rows if row.difference})
+    has_gap = any(gap.start_ms < period.end_ms and gap.end_ms >= period.start_ms for gap in reach.gaps)
     notes = [*_notes(period, reach, differing), *_takeover_notes(connection, period, trader)]
     return {
         **period._asdict(),
-        **{name: getattr(reach, name) for name in ("incarnation", "index", "time_ms", "kept_from_ms")},
+        **{name: getattr(reach, name) for name in ("incarnation", "time_ms", "kept_from_ms")},
+        "index": reach.log_index,
         "gaps": len(reach.gaps),
-        "closing_index": min(totals.index_range(connection, period.start_ms, period.end_ms)[1], reach.index),
-        "reconciled": reach.is_current and not reach.gaps and not differing,
+        "closing_index": min(totals.index_range(connection, period.start_ms, period.end_ms)[1], reach.log_index),
+        "reconciled": reach.is_current and not has_gap and not differing,
         "notes": notes,
     }
 

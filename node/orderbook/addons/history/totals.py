@@ -75,8 +75,8 @@ def add(connection: Connection, rows: Iterable[Trade | Transfer], sign: int = 1)
             table.c.item.in_({key.item for key in keys}),
             table.c.before_ms >= min(min(changes[key]) for key in keys),
         )
-        for trader, item, kind, before_ms, *sums in connection.execute(later):
-            stored.get(Key(trader, item, kind), {})[before_ms] = Sums(*sums)
+        for trader, item, kind, before_ms, *figures in connection.execute(later):
+            stored.get(Key(trader, item, kind), {})[before_ms] = Sums(*figures)
     changed = []
     for key, by_quarter in changes.items():
         times, added, new = sorted(stored[key]), _NOTHING, {}
