@@ -12,8 +12,8 @@ spec:
     quote: USDC
     tickSize: "0.01"
     lotSize: "0.001"
-    fees: {maker: 1000, taker: 2000}                    # 0.1 % and 0.2 %
-    limits: {maxValue: 1000000000000, collarBps: 500}   # 1,000,000 USDC, and 5 % around the last trade
+    fees: {maker: 0.1%, taker: 0.2%}
+    limits: {maxValue: 1000000 USDC, collar: 5%}        # prices within 5% of the last trade
   history: {}
   gateway:
     keysSecret: api-keys

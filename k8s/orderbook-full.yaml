@@ -15,23 +15,24 @@ spec:
   assets:                         # can be added but not changed; unlisted assets have 8 decimals
   - {name: USDC, decimals: 6, smallSupply: false}   # 10 or more decimals need smallSupply: true
 
-  pairs:                          # can be added but not removed; tickSize and lotSize are immutable
+  pairs:                          # removing one does not delist it; tickSize and lotSize are immutable
   - base: ETH
     quote: USDC
     tickSize: "0.01"              # a price of 1 is 0.01 USDC
     lotSize: "0.001"              # a quantity of 1 is 0.001 ETH
     fillsKept: 1000               # default; 0 to 100000, immutable
-    limits:                       # in lots and ticks; default: none
-      maxQuantity: 1000000
-      minPrice: 1
-      maxPrice: 10000000
-      maxValue: 1000000000000     # in units of the quote asset: 1,000,000 USDC
-      minValue: 1000000           # 1 USDC
-      minQuantity: 1              # in lots
+    startHalted: false            # default; with true it trades only after `kubectl orderbook resume`
+    limits:                       # default: none
+      maxQuantity: 1000 ETH
+      minPrice: 0.01 USDC
+      maxPrice: 100000 USDC
+      maxValue: 1000000 USDC
+      minValue: 1 USDC
+      minQuantity: 0.001 ETH
       preventSelfTrade: true      # an order cancels its trader's resting orders instead of trading with them
-      collarBps: 500              # prices within 5 % of the last trade
-      referencePrice: 300000      # stands for the last trade until there is one
-    fees: {maker: 1000, taker: 2000}   # in millionths; default: none
+      collar: 5%                  # around the last trade
+      referencePrice: 3000 USDC   # stands for the last trade until there is one
+    fees: {maker: 0.1%, taker: 0.2%}   # default: none
 
   storage:
     size: 8Gi                     # default 4Gi; cannot be reduced

@@ -231,7 +231,8 @@ class _Engine:
         return self.machine.query(query), len(self.entries)
 
     async def listing(self, consistency: Consistency) -> Listing:
-        decimals = {asset.asset: asset.decimals for asset in self.machine.query(Assets()) or ()}
+        assets = self.machine.query(Assets())
+        decimals = None if assets is None else {asset.asset: asset.decimals for asset in assets}
         return Listing(self.machine.query(Pairs()), decimals, self.machine.query(Limits()).halted)
 
     async def history(self, table: str, parameters: Mapping[str, Any], limit: int | None) -> list[Document]:
@@ -289,6 +290,9 @@ class _History:
             for trade in records.trades_of(entry):
                 self._trades[trade.pair].append(trade)
             self._orders |= {order.sequence: order for order in records.apply(self._by_id, [entry])}
+            for _, ordinal, pair in records.revisions_of([entry]):  # earlier orders count in other ticks and lots
+                since = index, ordinal
+                self._orders = {at: order for at, order in self._orders.items() if order.pair != pair or at > since}
             self._transfers += records.transfers_of(entry)
         self._index = len(entries)
 

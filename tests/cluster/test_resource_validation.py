@@ -75,7 +75,7 @@ async def test_a_value_out_of_bounds_is_rejected_by_name(dry_runs: Groups, bound
         {"replicas": 7},
         {"pairs": [ETH, BTC, {**ETH, "base": "SOL"}]},
         {"pairs": [BTC, ETH]},
-        {"pairs": [{**ETH, "limits": {"maxQuantity": 10, "minPrice": 5, "maxPrice": 5}}, BTC]},
+        {"pairs": [{**ETH, "limits": {"maxQuantity": "no limit", "minPrice": "5", "maxPrice": "5 USDC"}}, BTC]},
         {"storage": {"size": "8Gi"}},
         {"storage": {"size": 4 << 30}},
         {"storage": {"retention": "Delete"}},

@@ -150,8 +150,9 @@ spec:
                       type: string
                       maxLength: 32
                       x-kubernetes-validations:
-                      - message: 'must be the name of an asset: 1 to 32 letters, digits, ''.'', ''-'' and ''_'''
-                        rule: self.matches('^[A-Za-z0-9._-]{1,32}$')
+                      - message: 'must be the name of an asset: 1 to 32 letters, digits, ''.'', ''-'' and ''_'', the first
+                          a letter or digit'
+                        rule: self.matches('^[A-Za-z0-9][A-Za-z0-9._-]{0,31}$')
                     decimals:
                       description: Number of digits after the point in a balance. With 6, the unit of the asset is 0.000001.
                       type: integer
@@ -175,7 +176,8 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               pairs:
-                description: Trading pairs. Pairs can be added at any time but not removed; halt a pair instead.
+                description: Trading pairs. A pair that is removed here keeps trading with its last settings; to close it,
+                  halt and delist it with `kubectl orderbook`. The operator never defines a delisted pair again.
                 type: array
                 items:
                   description: A trading pair. Only its limits and fees can be changed.
@@ -186,15 +188,17 @@ spec:
                       type: string
                       maxLength: 32
                       x-kubernetes-validations:
-                      - message: 'must be the name of an asset: 1 to 32 letters, digits, ''.'', ''-'' and ''_'''
-                        rule: self.matches('^[A-Za-z0-9._-]{1,32}$')
+                      - message: 'must be the name of an asset: 1 to 32 letters, digits, ''.'', ''-'' and ''_'', the first
+                          a letter or digit'
+                        rule: self.matches('^[A-Za-z0-9][A-Za-z0-9._-]{0,31}$')
                     quote:
                       description: The asset in which prices are quoted, such as USDC.
                       type: string
                       maxLength: 32
                       x-kubernetes-validations:
-                      - message: 'must be the name of an asset: 1 to 32 letters, digits, ''.'', ''-'' and ''_'''
-                        rule: self.matches('^[A-Za-z0-9._-]{1,32}$')
+                      - message: 'must be the name of an asset: 1 to 32 letters, digits, ''.'', ''-'' and ''_'', the first
+                          a letter or digit'
+                        rule: self.matches('^[A-Za-z0-9][A-Za-z0-9._-]{0,31}$')
                     tickSize:
                       description: Smallest price step, in units of the quote asset. The API expresses prices in ticks.
                       type: string
@@ -222,65 +226,65 @@ spec:
                       description: Limits of new orders.
                       type: object
                       default:
-                        maxQuantity: 9007199254740991
-                        minPrice: 1
-                        maxPrice: 9007199254740991
                         preventSelfTrade: false
                       properties:
                         maxQuantity:
-                          description: Largest quantity of an order, in lots.
-                          type: integer
-                          format: int64
-                          default: 9007199254740991
-                          maximum: 9007199254740991
-                          minimum: 1
+                          description: Largest quantity of an order, such as 100 ETH.
+                          type: string
+                          maxLength: 72
+                          x-kubernetes-validations:
+                          - message: must be an amount such as '1000000 USDC', or 'none'
+                            rule: self.matches('^([0-9]+([.][0-9]+)?( [^ ]+)?|none|no limit)$')
                         minPrice:
-                          description: Lowest price of an order, in ticks.
-                          type: integer
-                          format: int64
-                          default: 1
-                          maximum: 9007199254740991
-                          minimum: 1
+                          description: Lowest price of an order, such as 10 USDC.
+                          type: string
+                          maxLength: 72
+                          x-kubernetes-validations:
+                          - message: must be an amount such as '1000000 USDC', or 'none'
+                            rule: self.matches('^([0-9]+([.][0-9]+)?( [^ ]+)?|none|no limit)$')
                         maxPrice:
-                          description: Highest price of an order, in ticks.
-                          type: integer
-                          format: int64
-                          default: 9007199254740991
-                          maximum: 9007199254740991
-                          minimum: 1
+                          description: Highest price of an order, such as 100000 USDC.
+                          type: string
+                          maxLength: 72
+                          x-kubernetes-validations:
+                          - message: must be an amount such as '1000000 USDC', or 'none'
+                            rule: self.matches('^([0-9]+([.][0-9]+)?( [^ ]+)?|none|no limit)$')
                         maxValue:
-                          description: 'Largest value of an order: in units of the quote asset, or without accounts in ticks
-                            times lots.'
-                          type: integer
-                          format: int64
-                          maximum: 4000000000000000000
-                          minimum: 1
-                        collarBps:
-                          description: 'Largest distance of an order''s price from the last trade, in basis points: 500 is
-                            5 %.'
-                          type: integer
-                          format: int32
-                          maximum: 10000
-                          minimum: 1
+                          description: Largest value of an order, such as 1000000 USDC.
+                          type: string
+                          maxLength: 72
+                          x-kubernetes-validations:
+                          - message: must be an amount such as '1000000 USDC', or 'none'
+                            rule: self.matches('^([0-9]+([.][0-9]+)?( [^ ]+)?|none|no limit)$')
+                        collar:
+                          description: Largest distance of an order's price from the last trade, such as 5%. It is a multiple
+                            of 0.01%.
+                          type: string
+                          maxLength: 16
+                          x-kubernetes-validations:
+                          - message: must be a percentage with up to 4 decimals, such as '0.1%', or 'none'
+                            rule: self.matches('^(([0-9]{1,2}([.][0-9]{1,4})?|100) ?%|none|no limit)$')
                         referencePrice:
-                          description: Price in ticks around which the collar lies until the first trade. It is ignored after
-                            that.
-                          type: integer
-                          format: int64
-                          maximum: 9007199254740991
-                          minimum: 1
+                          description: Price around which the collar lies until the first trade. It is ignored after that.
+                          type: string
+                          maxLength: 72
+                          x-kubernetes-validations:
+                          - message: must be an amount such as '1000000 USDC', or 'none'
+                            rule: self.matches('^([0-9]+([.][0-9]+)?( [^ ]+)?|none|no limit)$')
                         minQuantity:
-                          description: Least quantity of an order, in lots.
-                          type: integer
-                          format: int64
-                          maximum: 9007199254740991
-                          minimum: 1
+                          description: Least quantity of an order, such as 0.01 ETH.
+                          type: string
+                          maxLength: 72
+                          x-kubernetes-validations:
+                          - message: must be an amount such as '1000000 USDC', or 'none'
+                            rule: self.matches('^([0-9]+([.][0-9]+)?( [^ ]+)?|none|no limit)$')
                         minValue:
-                          description: Least value of an order, in the unit of maxValue.
-                          type: integer
-                          format: int64
-                          maximum: 4000000000000000000
-                          minimum: 1
+                          description: Least value of an order, such as 5 USDC.
+                          type: string
+                          maxLength: 72
+                          x-kubernetes-validations:
+                          - message: must be an amount such as '1000000 USDC', or 'none'
+                            rule: self.matches('^([0-9]+([.][0-9]+)?( [^ ]+)?|none|no limit)$')
                         preventSelfTrade:
                           description: 'No trader trades with itself: an order without a self-trade mode cancels its trader''s
                             resting order.'
@@ -289,37 +293,60 @@ spec:
                       x-kubernetes-validations:
                       - fieldPath: .minPrice
                         message: minPrice must not be above maxPrice
-                        rule: self.minPrice <= self.maxPrice
+                        rule: '!has(self.minPrice) || self.minPrice.startsWith(''no'') || !has(self.maxPrice) || self.maxPrice.startsWith(''no'')
+                          || double(self.minPrice.split('' '')[0]) <= double(self.maxPrice.split('' '')[0])'
                       - fieldPath: .minQuantity
                         message: minQuantity must not be above maxQuantity
-                        rule: '!has(self.minQuantity) || self.minQuantity <= self.maxQuantity'
+                        rule: '!has(self.minQuantity) || self.minQuantity.startsWith(''no'') || !has(self.maxQuantity) ||
+                          self.maxQuantity.startsWith(''no'') || double(self.minQuantity.split('' '')[0]) <= double(self.maxQuantity.split(''
+                          '')[0])'
                       - fieldPath: .minValue
                         message: minValue must not be above maxValue
-                        rule: '!has(self.minValue) || !has(self.maxValue) || self.minValue <= self.maxValue'
+                        rule: '!has(self.minValue) || self.minValue.startsWith(''no'') || !has(self.maxValue) || self.maxValue.startsWith(''no'')
+                          || double(self.minValue.split('' '')[0]) <= double(self.maxValue.split('' '')[0])'
                     fees:
-                      description: 'Fees in millionths of what an order receives: 1000 is 0.1 %. They require accounts: spot.'
+                      description: 'Fees as a part of what an order receives. They require accounts: spot.'
                       type: object
                       properties:
                         maker:
-                          description: Fee of the resting order.
-                          type: integer
-                          format: int32
-                          default: 0
-                          maximum: 1000000
-                          minimum: 0
+                          description: Fee of the resting order, such as 0.1%.
+                          type: string
+                          maxLength: 16
+                          x-kubernetes-validations:
+                          - message: must be a percentage with up to 4 decimals, such as '0.1%', or 'none'
+                            rule: self.matches('^(([0-9]{1,2}([.][0-9]{1,4})?|100) ?%|none|no limit)$')
                         taker:
-                          description: Fee of the incoming order.
-                          type: integer
-                          format: int32
-                          default: 0
-                          maximum: 1000000
-                          minimum: 0
+                          description: Fee of the incoming order, such as 0.2%.
+                          type: string
+                          maxLength: 16
+                          x-kubernetes-validations:
+                          - message: must be a percentage with up to 4 decimals, such as '0.1%', or 'none'
+                            rule: self.matches('^(([0-9]{1,2}([.][0-9]{1,4})?|100) ?%|none|no limit)$')
+                    startHalted:
+                      description: Whether the pair is halted when it is defined, until `kubectl orderbook resume`. It has
+                        no effect later.
+                      type: boolean
+                      default: false
                   required:
                   - base
                   - quote
                   - tickSize
                   - lotSize
                   x-kubernetes-validations:
+                  - fieldPath: .limits
+                    message: minQuantity, maxQuantity must be in the base asset
+                    rule: (!has(self.limits.minQuantity) || self.limits.minQuantity.startsWith('no') || !self.limits.minQuantity.contains('
+                      ') || self.limits.minQuantity.endsWith(' ' + self.base)) && (!has(self.limits.maxQuantity) || self.limits.maxQuantity.startsWith('no')
+                      || !self.limits.maxQuantity.contains(' ') || self.limits.maxQuantity.endsWith(' ' + self.base))
+                  - fieldPath: .limits
+                    message: minPrice, maxPrice, referencePrice, minValue, maxValue must be in the quote asset
+                    rule: (!has(self.limits.minPrice) || self.limits.minPrice.startsWith('no') || !self.limits.minPrice.contains('
+                      ') || self.limits.minPrice.endsWith(' ' + self.quote)) && (!has(self.limits.maxPrice) || self.limits.maxPrice.startsWith('no')
+                      || !self.limits.maxPrice.contains(' ') || self.limits.maxPrice.endsWith(' ' + self.quote)) && (!has(self.limits.referencePrice)
+                      || self.limits.referencePrice.startsWith('no') || !self.limits.referencePrice.contains(' ') || self.limits.referencePrice.endsWith('
+                      ' + self.quote)) && (!has(self.limits.minValue) || self.limits.minValue.startsWith('no') || !self.limits.minValue.contains('
+                      ') || self.limits.minValue.endsWith(' ' + self.quote)) && (!has(self.limits.maxValue) || self.limits.maxValue.startsWith('no')
+                      || !self.limits.maxValue.contains(' ') || self.limits.maxValue.endsWith(' ' + self.quote))
                   - fieldPath: .quote
                     message: base and quote must be different assets
                     rule: self.base != self.quote
@@ -335,7 +362,7 @@ spec:
                     message: fillsKept is immutable, because it is part of the replicated state
                     reason: FieldValueForbidden
                     rule: self.fillsKept == oldSelf.fillsKept
-                maxItems: 256
+                maxItems: 128
                 x-kubernetes-list-map-keys:
                 - base
                 - quote
@@ -2961,11 +2988,6 @@ spec:
                   rule: self.matches('^([0-9]{1,6}(ms|s|m|h)){1,4}$') && duration(self) >= duration('10s') && duration(self)
                     <= duration('24h')
             x-kubernetes-validations:
-            - fieldPath: .pairs
-              message: pairs cannot be removed, because the book contains their orders and fills; halt the pair instead
-              reason: FieldValueForbidden
-              rule: '!has(oldSelf.pairs) || oldSelf.pairs.all(o, has(self.pairs) && self.pairs.exists(p, p.base == o.base
-                && p.quote == o.quote))'
             - fieldPath: .service.type
               message: 'service.type NodePort and LoadBalancer are for clients outside the cluster: add their ipBlock to networkPolicy.clientsFrom
                 (0.0.0.0/0 for all), or set networkPolicy.enabled: false'
@@ -3005,6 +3027,35 @@ spec:
               message: 'assets and the fees of pairs require accounts: spot'
               rule: self.accounts == 'spot' || ((!has(self.assets) || size(self.assets) == 0) && (!has(self.pairs) || self.pairs.all(p,
                 !has(p.fees))))
+            - fieldPath: .pairs
+              message: pairs must differ in more than case and the place of the slash, because some APIs call both AB/C and
+                a/bc ABC
+              rule: '!has(self.pairs) || self.pairs.all(p, self.pairs.exists_one(q, (p.base + p.quote).lowerAscii() == (q.base
+                + q.quote).lowerAscii()))'
+            - fieldPath: .pairs
+              message: names of assets must not differ only in case (pairs.base and pairs.base)
+              rule: '!has(self.pairs) || !has(self.pairs) || self.pairs.all(p, self.pairs.all(q, p.base.lowerAscii() != q.base.lowerAscii()
+                || p.base == q.base))'
+            - fieldPath: .pairs
+              message: names of assets must not differ only in case (pairs.base and pairs.quote)
+              rule: '!has(self.pairs) || !has(self.pairs) || self.pairs.all(p, self.pairs.all(q, p.base.lowerAscii() != q.quote.lowerAscii()
+                || p.base == q.quote))'
+            - fieldPath: .pairs
+              message: names of assets must not differ only in case (pairs.quote and pairs.quote)
+              rule: '!has(self.pairs) || !has(self.pairs) || self.pairs.all(p, self.pairs.all(q, p.quote.lowerAscii() != q.quote.lowerAscii()
+                || p.quote == q.quote))'
+            - fieldPath: .assets
+              message: names of assets must not differ only in case (assets.name and assets.name)
+              rule: '!has(self.assets) || !has(self.assets) || self.assets.all(p, self.assets.all(q, p.name.lowerAscii() !=
+                q.name.lowerAscii() || p.name == q.name))'
+            - fieldPath: .assets
+              message: names of assets must not differ only in case (assets.name and pairs.base)
+              rule: '!has(self.assets) || !has(self.pairs) || self.assets.all(p, self.pairs.all(q, p.name.lowerAscii() !=
+                q.base.lowerAscii() || p.name == q.base))'
+            - fieldPath: .assets
+              message: names of assets must not differ only in case (assets.name and pairs.quote)
+              rule: '!has(self.assets) || !has(self.pairs) || self.assets.all(p, self.pairs.all(q, p.name.lowerAscii() !=
+                q.quote.lowerAscii() || p.name == q.quote))'
             - fieldPath: .pairs
               message: the base asset of each pair needs as many decimals as lotSize, and the quote asset as many as tickSize
                 and lotSize together; an asset has 8 unless it is listed in assets

@@ -6,6 +6,9 @@ a limit unchanged. The *controls* of a pair are its settings from ``max_value`` 
 Both the leader and the operator may propose the configured pairs. Therefore a repeated definition with the same tick
 and lot changes nothing, not even the limits. A different tick or lot is rejected with ``pair_exists``.
 
+A delisted pair stays in the state, so that its past is readable and those automatic definitions do not bring it back.
+If it has no fill, a new pair may take its name or its symbol.
+
 CONFIGURE sets the limits of one trader, or without a trader the defaults. Nil leaves a limit unchanged, and 0 means
 unlimited. If all are nil, the trader returns to the defaults. Lowering a limit does not cancel orders.
 
@@ -21,7 +24,15 @@ from mypy_extensions import i64
 
 from orderbook.book import command_fields as at
 from orderbook.book import constants as c
-from orderbook.book.assets import connect_assets, define_asset, enable_accounts, is_asset_name, open_or_close_account
+from orderbook.book.assets import (
+    asset_collision,
+    collision,
+    connect_assets,
+    define_asset,
+    enable_accounts,
+    is_asset_name,
+    open_or_close_account,
+)
 from orderbook.book.command_reader import ABSENT, NO, YES, CommandReader
 from orderbook.book.mass_cancel import cancel_of_trader, clear_pair
 from orderbook.book.orders import Trader
@@ -58,6 +69,8 @@ def administer(book: Book, operation: i64, command: CommandReader) -> i64:
         return _halt_pair(book, command)
     if operation == c.RESUME_PAIR:
         return _resume_pair(book, command)
+    if operation == c.DELIST_PAIR:
+        return _delist_pair(book, command)
     if operation == c.CONFIGURE:
         return _configure(book, command)
     if operation == c.HALT:
@@ -112,7 +125,10 @@ def increment(value: Any) -> str | None:
 
 
 def _define_pair(book: Book, command: CommandReader) -> i64:
-    if not command.ends_between(at.PAIR, at.DEFINE_PAIR_LIMITS + at.LIMITS_PREVENT_SELF_TRADE):
+    halted = command.field_or(at.DEFINE_PAIR_HALTED, NO)
+    unless_delisted = command.field_or(at.DEFINE_PAIR_UNLESS_DELISTED, NO)
+    has_flags = halted in (NO, YES) and unless_delisted in (NO, YES)
+    if not command.ends_between(at.PAIR, at.DEFINE_PAIR_UNLESS_DELISTED) or not has_flags:
         return c.MALFORMED
     name = command.text(at.PAIR)
     if name is None or not is_pair_name(name) or (book.has_accounts and len(set(name.split("/"))) == 1):
@@ -124,26 +140,46 @@ def _define_pair(book: Book, command: CommandReader) -> i64:
     fills_kept = command.field_or(at.DEFINE_PAIR_FILLS_KEPT, _DEFAULT_FILLS_KEPT)
     if not 0 <= fills_kept <= c.MAX_FILLS_KEPT:
         return c.INVALID_LIMIT
-    new = Pair(name, len(book.pairs), tick, lot, fills_kept)
-    reason = _set_limits(book, new, command, at.DEFINE_PAIR_LIMITS) or _add_pair(book, new)
-    if reason == c.OK:
-        pair = book.pairs[name]
-        limits = (pair.fills.capacity, pair.max_quantity, pair.min_price, pair.max_price)
-        book.events.write(c.PAIR_DEFINED, name, tick, lot, *limits, pair is new, *_controls_in_event(pair))
-    return reason
+    new = Pair(name, len(book.places), tick, lot, fills_kept)
+    new.is_halted = halted == YES
+    known = book.pairs.get(name)
+    reason = _set_limits(book, new, command, at.DEFINE_PAIR_LIMITS) or _add_pair(book, new, unless_delisted == YES)
+    if reason != c.OK:
+        return reason
+    pair = book.pairs[name]
+    limits = (pair.fills.capacity, pair.max_quantity, pair.min_price, pair.max_price)
+    book.events.write(c.PAIR_DEFINED, name, tick, lot, *limits, pair is new, *_controls_in_event(pair))
+    if known is not None and known.revision != pair.revision:
+        book.events.write(c.PAIR_REVISED, name, pair.revision)
+    if pair is new and pair.is_halted:
+        book.events.write(c.HALTED, name)
+    return c.OK
 
 
-def _add_pair(book: Book, pair: Pair) -> i64:
-    """Add a pair, unless it is known."""
+def _add_pair(book: Book, pair: Pair, unless_delisted: bool) -> i64:
+    """Add a pair, unless it is listed."""
     known = book.pairs.get(pair.name)
     if known is not None:
-        return c.OK if known.tick == pair.tick and known.lot == pair.lot else c.PAIR_EXISTS
-    if len(book.pairs) >= c.MAX_PAIRS:
+        has_same_steps = known.tick == pair.tick and known.lot == pair.lot
+        if not known.is_delisted:
+            steps = f"it has tick {known.tick} and lot {known.lot}"
+            return c.OK if has_same_steps else book.explain(c.PAIR_EXISTS, steps)
+        if not known.is_freed():
+            return book.explain(c.PAIR_IS_DELISTED, "it has traded, so its name cannot be used again")
+        if unless_delisted:
+            return c.PAIR_IS_DELISTED
+        pair.revision = known.revision if has_same_steps else known.revision + 1
+    if len(book.places) >= c.MAX_PAIRS:
         return c.TOO_MANY_PAIRS
+    problem = collision(pair.name, [other.name for other in book.pairs.values() if not other.is_freed()])
+    if not problem and book.has_accounts:
+        problem = asset_collision(book, pair.name.split("/"))
+    if problem:
+        return book.explain(c.NAME_COLLIDES, problem)
     reason: i64 = connect_assets(book, pair) if book.has_accounts else c.OK
     if reason == c.OK:
         pair.last_trade_id = book.trade_floor
-        book.pairs[pair.name] = pair
+        book.add_pair(pair)
     return reason
 
 
@@ -190,6 +226,8 @@ def _change_pair(book: Book, command: CommandReader) -> i64:
     pair = _known_pair(book, command.text(at.PAIR))
     if pair is None:
         return c.UNKNOWN_PAIR
+    if pair.is_delisted:
+        return c.PAIR_IS_DELISTED
     reason = _set_limits(book, pair, command, at.CHANGE_PAIR_LIMITS)
     if reason == c.OK:
         limits = (pair.max_quantity, pair.min_price, pair.max_price)
@@ -217,10 +255,27 @@ def _resume_pair(book: Book, command: CommandReader) -> i64:
     pair = _known_pair(book, command.text(at.PAIR))
     if pair is None:
         return c.UNKNOWN_PAIR
+    if pair.is_delisted:
+        return c.PAIR_IS_DELISTED
     if pair.name in book.pending.pairs:
         return c.CANCELS_PENDING
     pair.is_halted = False
     book.events.write(c.RESUMED, pair.name)
+    return c.OK
+
+
+def _delist_pair(book: Book, command: CommandReader) -> i64:
+    if not command.ends_at(at.PAIR):
+        return c.MALFORMED
+    pair = _known_pair(book, command.text(at.PAIR))
+    if pair is None:
+        return c.UNKNOWN_PAIR
+    if pair.name in book.pending.pairs:
+        return c.CANCELS_PENDING
+    if not pair.is_halted or pair.bids.open_orders or pair.asks.open_orders or pair.stops.count:
+        return book.explain(c.PAIR_IN_USE, "first halt it and cancel its orders and stops")
+    book.events.write(c.PAIR_DELISTED, pair.name, not pair.is_delisted)
+    pair.is_delisted = True
     return c.OK
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from typing import Final
 
 from mypy_extensions import i64
@@ -14,11 +15,39 @@ from orderbook.book.command_reader import NO, YES, CommandReader
 from orderbook.book.pairs import Pair
 from orderbook.book.state import Book
 
-_ASSET_NAME: Final = re.compile(r"[A-Za-z0-9._-]{1,32}")
+_ASSET_NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,31}")  # . and .. would vanish from a URL path
 
 
 def is_asset_name(text: str) -> bool:
     return _ASSET_NAME.fullmatch(text) is not None
+
+
+def symbol_of(name: str) -> str:
+    """Return the name of a pair or an asset in APIs that ignore case and have no slash, such as ``ETHUSDC``."""
+    return name.replace("/", "").upper()
+
+
+def collision(name: str, others: Iterable[str]) -> str:
+    """Describe the first of the other names that has the same symbol. Return an empty text if there is none."""
+    symbol = symbol_of(name)
+    for other in others:
+        if other != name and symbol_of(other) == symbol:
+            return f"{name} and {other} would both be {symbol} to some clients"
+    return ""
+
+
+def asset_collision(book: Book, names: list[str]) -> str:
+    """Like ``collision``, for assets. Those without supply that only freed pairs have used do not count."""
+    assets = book.ledger.assets
+    unused = {name for pair in book.pairs.values() if pair.is_freed() for name in pair.name.split("/")}
+    if unused:
+        unused -= {name for pair in book.pairs.values() if not pair.is_freed() for name in pair.name.split("/")}
+    taken = [name for name, asset in assets.items() if asset.supply or name not in unused]
+    for name in names:
+        problem = "" if name in assets and name not in unused else collision(name, taken + names)
+        if problem:
+            return problem
+    return ""
 
 
 def supply_limit(asset: str, decimals: int) -> str:
@@ -75,6 +104,9 @@ def define_asset(book: Book, command: CommandReader) -> i64:
     known = book.ledger.assets.get(name)
     if known is not None and known.decimals != decimals:
         return book.explain(c.ASSET_EXISTS, f"{name} has {known.decimals} decimals, which cannot change")
+    problem = asset_collision(book, [name]) if known is None else ""
+    if problem:
+        return book.explain(c.NAME_COLLIDES, problem)
     if known is None and len(book.ledger.assets) >= c.MAX_ASSETS:
         return c.TOO_MANY_ASSETS
     if known is None and decimals > c.MAX_UNCONFIRMED_DECIMALS and small_supply == NO:

@@ -16,7 +16,7 @@ from orderbook.book.enums import CodedEnum, OrderType, SelfTrade, Side, TimeInFo
 
 Row = tuple[Any, ...]
 
-_NO_DETAILS = (None,) * 10
+_NO_DETAILS = (None,) * 11
 _ENUM_FIELDS: tuple[tuple[str, type[CodedEnum]], ...] = (
     ("side", Side), ("type", OrderType), ("time_in_force", TimeInForce), ("self_trade", SelfTrade),
 )  # fmt: skip
@@ -42,7 +42,8 @@ class Order:
     ``trailing_bps`` makes an order a stop. A trailing stop may have an ``activation_price``. ``take_profit`` reverses
     the direction of that and of ``trigger_price``. docs/orders.md has the rules.
 
-    ``reuses_id_of`` is the id of a finished order. This one may take its ``client_order_id``.
+    ``reuses_id_of`` is the id of a finished order. This one may take its ``client_order_id``. ``revision`` must be that
+    of the pair, so that an order never counts in the ticks and lots of an earlier definition.
 
     An enum may be given as its string, such as ``"bid"``. An unknown string raises ValueError.
     """
@@ -68,6 +69,7 @@ class Order:
     trailing_bps: int | None = None
     activation_price: int | None = None
     reuses_id_of: int | None = None
+    revision: int = 0
 
     def __post_init__(self) -> None:
         for field, enum in _ENUM_FIELDS:
@@ -106,6 +108,7 @@ class PlaceOrder:
             order.trailing_bps,
             order.activation_price,
             order.reuses_id_of,
+            order.revision or None,
         )
         return row + _trimmed(terms if details == _NO_DETAILS else terms + details)
 
@@ -199,6 +202,9 @@ class PairSpec:
     ``collar_bps`` basis points around the last trade, or around ``reference_price`` until the next. Fees are in
     millionths, and need accounts. ``min_value`` has the unit of ``max_value``. For all these, 0 means none. With
     ``prevent_self_trade``, the self-trade mode ALLOW acts as CANCEL_OLDEST.
+
+    A ``halted`` pair accepts orders only after ``ResumePair``. With ``unless_delisted``, the definition is rejected if
+    a pair of this name was delisted. Automatic definitions use it.
     """
 
     pair: str
@@ -216,6 +222,8 @@ class PairSpec:
     min_quantity: int | None = None
     min_value: int | None = None
     prevent_self_trade: bool | None = None
+    halted: bool = False
+    unless_delisted: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -231,6 +239,8 @@ class DefinePair:
             None if spec.lot == "1" else spec.lot,
             _unless(spec.fills_kept, 1000),
             *_pair_limits(spec),
+            spec.halted or None,
+            spec.unless_delisted or None,
         )
         return (c.DEFINE_PAIR, spec.pair, *_trimmed(terms))
 
@@ -273,6 +283,16 @@ class ResumePair:
 
     def encoded(self) -> Row:
         return (c.RESUME_PAIR, self.pair)
+
+
+@dataclass(frozen=True, slots=True)
+class DelistPair:
+    """Close a halted pair without orders. Its past stays readable. If it has no fill, its name is free again."""
+
+    pair: str
+
+    def encoded(self) -> Row:
+        return (c.DELIST_PAIR, self.pair)
 
 
 @dataclass(frozen=True, slots=True)

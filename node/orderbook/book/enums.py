@@ -215,6 +215,10 @@ class RejectReason(CodedEnum):
     ACCOUNT_NOT_EMPTY = "account_not_empty", c.ACCOUNT_NOT_EMPTY
     WITHDRAWALS_FROZEN = "withdrawals_frozen", c.WITHDRAWALS_FROZEN
     TOKEN_REVOKED = "token_revoked", c.TOKEN_REVOKED
+    PAIR_DELISTED = "pair_delisted", c.PAIR_IS_DELISTED
+    PAIR_IN_USE = "pair_in_use", c.PAIR_IN_USE
+    WRONG_REVISION = "wrong_revision", c.WRONG_REVISION
+    NAME_COLLIDES = "name_collides", c.NAME_COLLIDES
 
 
 class EventKind(IntEnum):
@@ -247,3 +251,5 @@ class EventKind(IntEnum):
     TOKENS_REVOKED = c.TOKENS_REVOKED
     ACCOUNT_OPENED = c.ACCOUNT_OPENED
     ACCOUNT_CLOSED = c.ACCOUNT_CLOSED
+    PAIR_DELISTED = c.PAIR_DELISTED
+    PAIR_REVISED = c.PAIR_REVISED

@@ -234,6 +234,24 @@ class PairChanged(BaseEvent, Generic[Number]):
 
 
 @dataclass(slots=True)
+class PairDelisted(BaseEvent):
+    kind = EventKind.PAIR_DELISTED
+
+    pair: str
+    is_new: bool
+
+
+@dataclass(slots=True)
+class PairRevised(BaseEvent):
+    """Follows ``pair_defined`` if the name had another tick or lot before. Earlier events count in those."""
+
+    kind = EventKind.PAIR_REVISED
+
+    pair: str
+    revision: int
+
+
+@dataclass(slots=True)
 class Halted(BaseEvent):
     kind = EventKind.HALTED
 
@@ -479,6 +497,8 @@ Event: TypeAlias = (
     | Expired[Number]
     | PairDefined[Number]
     | PairChanged[Number]
+    | PairDelisted
+    | PairRevised
     | Halted
     | Resumed
     | Killed

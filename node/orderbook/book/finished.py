@@ -13,7 +13,6 @@ from mypy_extensions import i64
 
 from orderbook.book import constants as c
 from orderbook.book.orders import Details, LiveOrder, Trader
-from orderbook.book.pairs import Pair
 from orderbook.book.state import Book
 from orderbook.book.state_hash import HASH_MASK
 
@@ -135,25 +134,24 @@ def kept_objects(trader: Trader) -> list[LiveOrder]:
 
 def kept_orders(book: Book, trader: Trader) -> list[LiveOrder]:
     """Return the kept orders of a trader, oldest first."""
-    orders = _by_serial(book, trader, list(book.pairs.values()), 0)
+    orders = _by_serial(book, trader, 0)
     return [orders[serial] for serial in sorted(orders)]
 
 
 def find_kept(book: Book, traders: list[Trader], number: i64) -> LiveOrder | None:
     """Return the last kept order with this id among those of the traders."""
-    pairs = list(book.pairs.values())
     found: LiveOrder | None = None
     for trader in traders:
-        orders = _by_serial(book, trader, pairs, number)
+        orders = _by_serial(book, trader, number)
         if orders and (found is None or found.updated < orders[max(orders)].updated):
             found = orders[max(orders)]
     return found
 
 
-def _by_serial(book: Book, trader: Trader, pairs: list[Pair], number: i64) -> dict[int, LiveOrder]:
+def _by_serial(book: Book, trader: Trader, number: i64) -> dict[int, LiveOrder]:
     """Return the kept orders of a trader. Unless ``number`` is 0, return only those with that id."""
     objects = kept_objects(trader)
-    orders = book.table.orders_of(trader, trader.finished - len(objects), pairs, number)
+    orders = book.table.orders_of(trader, trader.finished - len(objects), book.places, number)
     for order in objects:
         if number in (0, order.number):
             orders[book.details_of(order).serial] = order

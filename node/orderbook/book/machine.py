@@ -16,6 +16,7 @@ expected number of commands, all of them are rejected.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from orderbook.book.codec import encode_commands, holds_commands
@@ -88,7 +89,7 @@ class OrderBook:
     def initial_commands(self) -> list[bytes]:
         commands: list[Command] = [EnableAccounts()] if self.accounts else []
         commands += [DefineAsset(asset, decimals, small_supply=True) for asset, decimals in self.assets.items()]
-        commands += [DefinePair(pair) for pair in self.pairs]
+        commands += [DefinePair(replace(pair, unless_delisted=True)) for pair in self.pairs]
         return [encode_commands([command]) for command in commands]
 
     def apply(self, context: ApplyContext, body: bytes, count: int) -> Sequence[RawEvent]:

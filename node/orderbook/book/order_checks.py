@@ -76,7 +76,7 @@ def _check_halts(book: Book, order: LiveOrder) -> i64:
     if book.is_halted:
         return c.IS_HALTED
     if order.side.pair.is_halted:
-        return c.PAIR_IS_HALTED
+        return c.PAIR_IS_DELISTED if order.side.pair.is_delisted else c.PAIR_IS_HALTED
     if order.trader.is_suspended:
         return book.explain(c.TRADER_SUSPENDED, book.suspensions.reason_of(order.trader.name))
     return c.OK

@@ -121,14 +121,15 @@ class BookSide:
 class Pair:
     """A pair of assets with its limits, both sides of its book, and its newest fills.
 
-    ``tick`` and ``lot`` are the units of price and quantity, as decimals. They never change.
+    ``tick`` and ``lot`` are the units of price and quantity, as decimals. They never change. A name that is free
+    again gets a new object, with the next ``revision`` if they differ.
     """
 
     __slots__ = (
-        "asks", "base_units", "bids", "collar_bps", "fee_rates", "fills", "is_halted", "last_price", "last_trade_id",
-        "lot", "max_price", "max_quantity", "max_value", "min_price", "min_quantity", "min_value", "name",
-        "packed_name", "place", "prevent_self_trade", "quote_units", "reference_price", "stops", "text", "tick",
-        "traded", "triggered",
+        "asks", "base_units", "bids", "collar_bps", "fee_rates", "fills", "is_delisted", "is_halted", "last_price",
+        "last_trade_id", "lot", "max_price", "max_quantity", "max_value", "min_price", "min_quantity", "min_value",
+        "name", "packed_name", "place", "prevent_self_trade", "quote_units", "reference_price", "revision", "stops",
+        "text", "tick", "traded", "triggered",
     )  # fmt: skip
 
     def __init__(self, name: str, place: i64, tick: str, lot: str, fills_kept: i64) -> None:
@@ -142,6 +143,8 @@ class Pair:
         self.min_price: i64 = 1
         self.max_price: i64 = MAX_INTEGER
         self.is_halted = False
+        self.is_delisted = False  # then it is halted too
+        self.revision: i64 = 0
         self.prevent_self_trade = False
         self.max_value: i64 = 0  # 0 means none, here and in the next six
         self.min_value: i64 = 0
@@ -159,6 +162,10 @@ class Pair:
         self.fills: Final = FillRing(fills_kept)
         self.traded = 0  # total quantity of all fills; for metrics
         self.triggered: i64 = 0  # stops that started; for metrics
+
+    def is_freed(self) -> bool:
+        """Return whether the name can be defined again."""
+        return self.is_delisted and self.fills.count == 0
 
     def value_of(self, price: i64, quantity: i64) -> i64:
         """Return a value in quote units; see ``product``."""
@@ -202,6 +209,7 @@ class Pair:
         """Return the pair's part of the state hash, without its orders."""
         increments: list[int] = [mix_text(self.tick, _INCREMENT_SEED), mix_text(self.lot, _INCREMENT_SEED)]
         limits: list[int] = [self.max_quantity, self.min_price, self.max_price, 1 if self.is_halted else 0]
+        limits += [1 if self.is_delisted else 0, self.revision]
         fills: list[int] = [self.fills.capacity, self.fills.count, self.fills.chain]
         trading: list[int] = [*self.controls(), self.last_price, self.last_trade_id, self.stops.mixed()]
         return mix_integers([self.text, self.place, *increments, *limits, *fills, *trading])

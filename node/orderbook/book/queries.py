@@ -144,7 +144,7 @@ class BrokenLaws(NamedTuple):
 
 
 class Pairs(NamedTuple):
-    """Get all pairs as a list of PairView, in the order of their definition."""
+    """Get all pairs as a list of PairView, in the order of their definition. Delisted ones are included."""
 
 
 class Limits(NamedTuple):
@@ -208,6 +208,8 @@ class PairView(NamedTuple):
     last_price: int = 0
     base_units: int = 1  # in a lot
     quote_units: int = 1  # in a tick times a lot
+    delisted: bool = False
+    revision: int = 0
 
 
 class AssetView(NamedTuple):
@@ -351,6 +353,8 @@ def answer(book: Book, query: Any) -> Any:
         return [state_of(order) for order in _orders(book, query)]
     if isinstance(query, FindOrder):
         order = _find_order(book, query)
+        if isinstance(order, LiveOrder) and not _is_current(book, order):
+            return order.number if isinstance(query.id, str) else None
         return state_of(order) if isinstance(order, LiveOrder) else order
     if isinstance(query, Assets | Balances | HasAccount | BrokenLaws):
         return _about_accounts(book, query)
@@ -385,6 +389,7 @@ def statistics(book: Book) -> Statistics:
             pair.triggered,
         )
         for pair in book.pairs.values()
+        if not pair.is_delisted
     ]
     memory = (book.size, book.room, book.finished, book.reserved.count, _references(book))
     return Statistics(pairs, list(book.rejected), _count_orders(book), len(book.traders), *memory, book.awaits_resume)
@@ -500,12 +505,17 @@ def checked_limit(limit: int | None) -> int:
 def _orders(book: Book, query: Orders | FinishedOrders) -> list[LiveOrder]:
     limit = checked_limit(query.limit)
     if isinstance(query, FinishedOrders):
-        kept = reversed(kept_orders(book, book.trader_named(query.trader)))
-        return [order for order in kept if query.pair in (None, order.side.pair.name)][:limit]
+        kept = [order for order in kept_orders(book, book.trader_named(query.trader)) if _is_current(book, order)]
+        return [order for order in reversed(kept) if query.pair in (None, order.side.pair.name)][:limit]
     after = query.after
     if after is not None and [*map(_is_positive, after)] != [True, True]:
         raise ValueError(f"after must be (id, arrival), integers from 1 to {c.MAX_INTEGER}, not {after!r}")
     return book.orders_of(query.trader, query.pair, after, limit)
+
+
+def _is_current(book: Book, order: LiveOrder) -> bool:
+    """Return whether a kept order counts in the present tick and lot of its pair. Clients would misread others."""
+    return order.side.pair.revision == book.pairs[order.side.pair.name].revision
 
 
 def _find_order(book: Book, query: FindOrder) -> LiveOrder | int | None:
@@ -528,7 +538,7 @@ def _is_positive(value: object) -> bool:
 
 def _pair_view(pair: Pair) -> PairView:
     limits = (pair.max_quantity, pair.min_price, pair.max_price)
-    trading = (*pair.controls(), pair.last_price, pair.base_units, pair.quote_units)
+    trading = (*pair.controls(), pair.last_price, pair.base_units, pair.quote_units, pair.is_delisted, pair.revision)
     return PairView._make((pair.name, pair.tick, pair.lot, pair.fills.capacity, *limits, pair.is_halted, *trading))
 
 

@@ -8,7 +8,7 @@ b    once, without rows: format, arrivals, next id, is halted, max open orders, 
      horizon of the revocations
 a    assets: name, decimals, supply
 p    pairs: name, tick, lot, fills kept, max quantity, min price, max price, is halted, the centre and the
-     exhausted sides of its stops, fills, chain, last price, last trade id, controls
+     exhausted sides of its stops, is delisted, revision, fills, chain, last price, last trade id, controls
 f    the place of a pair, and its fills, oldest first: log index, ordinal, event
 u    busy pairs, in turn: pair, id of the unfinished order, lowest and highest price that triggered stops
 q    the place of a pair, and the fills that triggered its stops: trade id, price
@@ -75,7 +75,7 @@ def dump(book: Book) -> Iterator[bytes]:
     yield _packed("b", [FORMAT, book.arrivals, book.next_id, book.is_halted, *settings, book.revocations.horizon])
     assets = [(asset.name, asset.decimals, asset.supply) for asset in book.ledger.assets.values()]
     yield from _chunks("a", [], assets, _SHORT_ROWS_PER_CHUNK)
-    yield from _chunks("p", [], [_pair_row(pair) for pair in book.pairs.values()], _PAIRS_PER_CHUNK)
+    yield from _chunks("p", [], [_pair_row(pair) for pair in book.places], _PAIRS_PER_CHUNK)
     for pair in book.pairs.values():
         yield from _chunks("f", [pair.place], pair.fills.oldest_first(), _FILLS_PER_CHUNK)
     yield from _chunks("u", [], [_busy_row(book, pair) for pair in book.busy.values()], _SHORT_ROWS_PER_CHUNK)
@@ -255,6 +255,8 @@ def _pair_row(pair: Pair) -> tuple[Any, ...]:
         pair.is_halted,
         pair.stops.centre,
         pair.stops.exhausted,
+        pair.is_delisted,
+        pair.revision,
     )
     trading = (pair.fills.count, pair.fills.chain, pair.last_price, pair.last_trade_id, *pair.controls())
     return (pair.name, pair.tick, pair.lot, pair.fills.capacity, *limits, *trading)
@@ -262,19 +264,20 @@ def _pair_row(pair: Pair) -> tuple[Any, ...]:
 
 def _load_pair(book: Book, row: Any) -> Pair:
     name, tick, lot, capacity, max_quantity, min_price, max_price, is_halted, centre, exhausted, *trading = row
-    if name in book.pairs:
+    if name in book.pairs and not book.pairs[name].is_freed():
         raise _contradiction(f"it contains pair {name} twice")
-    pair = Pair(name, len(book.pairs), tick, lot, capacity)
+    pair = Pair(name, len(book.places), tick, lot, capacity)
     pair.max_quantity = max_quantity
     pair.min_price = min_price
     pair.max_price = max_price
     pair.is_halted = is_halted
     pair.stops.centre, pair.stops.exhausted = centre, exhausted
+    pair.is_delisted, pair.revision, *trading = trading
     pair.fills.count, pair.fills.chain, pair.last_price, pair.last_trade_id, *controls = trading
     pair.set_controls(controls)
     if book.has_accounts and connect_assets(book, pair) != OK:
         raise _contradiction(f"pair {name} does not fit its assets")
-    book.pairs[name] = pair
+    book.add_pair(pair)
     return pair
 
 

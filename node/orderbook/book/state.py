@@ -46,13 +46,14 @@ class Book:
         "events", "expiries", "fee_account", "finished", "finished_hash", "finished_kept", "has_accounts",
         "has_run_batch", "index", "is_halted", "keepers", "ledger", "matches_left", "matches_limit",
         "max_open_orders", "max_stops", "message", "next_id", "now", "orders", "orders_hash", "overdue", "pairs",
-        "pending", "principal", "rate_commands", "rate_window_ms", "rejected", "reserved", "revocations", "role",
-        "room", "search_steps_left", "session", "sessions", "size", "stale", "suspensions", "table", "takers", "timers",
-        "trade_floor", "traders", "traders_hash", "unfinished", "windows",
+        "pending", "places", "principal", "rate_commands", "rate_window_ms", "rejected", "reserved", "revocations",
+        "role", "room", "search_steps_left", "session", "sessions", "size", "stale", "suspensions", "table", "takers",
+        "timers", "trade_floor", "traders", "traders_hash", "unfinished", "windows",
     )  # fmt: skip
 
     def __init__(self) -> None:
         self.pairs: Final[dict[str, Pair]] = {}
+        self.places: Final[list[Pair]] = []  # also the replaced pairs, because kept orders refer to them
         self.orders: Final = OrderIndex()
         self.traders: Final[dict[str, Trader]] = {}
         self.directory: Final = Directory()
@@ -159,7 +160,7 @@ class Book:
         counters += [pair.place for pair in self.busy.values()]
         total = (self.orders_hash + self.traders_hash) & HASH_MASK
         total = (total + mix_integers(settings + counters)) & HASH_MASK
-        for pair in self.pairs.values():
+        for pair in self.places:
             total = (total + pair.mixed()) & HASH_MASK
         for order in self.unfinished.values():
             total = (total + mix_integers([order.number, order.kind, order.time_in_force])) & HASH_MASK
@@ -167,9 +168,16 @@ class Book:
         return total or 1
 
     def pair_of(self, name: Name) -> Pair | None:
-        if name.pair is None:  # pairs are never removed
-            name.pair = self.pairs.get(name.text)
-        return name.pair
+        pair = name.pair
+        if pair is None or pair.is_delisted:  # others are never replaced
+            pair = name.pair = self.pairs.get(name.text)
+        return pair
+
+    def add_pair(self, pair: Pair) -> None:
+        """Add a pair. It may replace a freed one of its name."""
+        self.pairs.pop(pair.name, None)
+        self.pairs[pair.name] = pair
+        self.places.append(pair)
 
     def is_busy(self, pair: Pair) -> bool:
         return bool(self.busy) and pair.name in self.busy

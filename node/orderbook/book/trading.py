@@ -23,6 +23,7 @@ from orderbook.book.mass_cancel import cancel_of_trader, continue_cancelling, ru
 from orderbook.book.order_checks import check_amend, check_least, check_liquidity, check_order
 from orderbook.book.order_reader import is_client_order_id, read_linked_stop, read_order
 from orderbook.book.orders import LiveOrder
+from orderbook.book.pairs import Pair
 from orderbook.book.pending_cancels import EVERY_PAIR
 from orderbook.book.state import Book
 
@@ -45,6 +46,7 @@ _PAIR_FIELDS: Final = {
     c.CHANGE_PAIR: at.PAIR,
     c.HALT_PAIR: at.PAIR,
     c.RESUME_PAIR: at.PAIR,
+    c.DELIST_PAIR: at.PAIR,
 }
 
 
@@ -97,7 +99,7 @@ def _do_due_work(book: Book, commands: i64) -> None:
 
 def _run(book: Book, operation: i64, command: CommandReader) -> i64:
     if operation == c.PLACE:
-        return place(book, command, at.PLACE_QUANTITY, at.PLACE_REUSES_ID_OF)
+        return place(book, command, at.PLACE_QUANTITY, at.PLACE_REVISION)
     if operation == c.CANCEL:
         return cancel(book, command)
     if operation == c.AMEND:
@@ -151,6 +153,8 @@ def place(book: Book, command: CommandReader, last_required: i64, last: i64) -> 
     pair = book.pair_of(pair_name)
     if pair is None:
         return c.UNKNOWN_PAIR
+    if (pair.revision != 0 or command.length > at.PLACE_REVISION) and _is_outdated(book, pair, command):
+        return c.WRONG_REVISION
     code = command.field(at.PLACE_SIDE)
     if code != c.BID and code != c.ASK:
         return c.INVALID_SIDE
@@ -164,6 +168,13 @@ def place(book: Book, command: CommandReader, last_required: i64, last: i64) -> 
     if reason != c.OK:
         order.side.rejected += 1
     return reason
+
+
+def _is_outdated(book: Book, pair: Pair, command: CommandReader) -> bool:
+    if command.field_or(at.PLACE_REVISION, 0) == pair.revision:
+        return False
+    book.message = f"the pair now has tick {pair.tick} and lot {pair.lot}; orders must name revision {pair.revision}"
+    return True
 
 
 def _place_one(book: Book, order: LiveOrder) -> i64:

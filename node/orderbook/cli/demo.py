@@ -70,7 +70,7 @@ def demo(
 
 async def _run(directory: Path) -> None:
     runtime = AsyncioRuntime(_raise)
-    group = LocalGroup(runtime, directory, NODES, ["--pair", PAIR])
+    group = LocalGroup(runtime, directory, NODES, ["--pair", f"{PAIR}:tick=1:lot=1"])
     async with AsyncExitStack() as stack:
         stack.push_async_callback(group.stop)
         typer.echo("waiting for matching engine group to come online...")

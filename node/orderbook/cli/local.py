@@ -24,7 +24,7 @@ from orderbook.cli.tables import printable
 from orderbook.client.async_client import AsyncClient
 from orderbook.installation import INTERPRETED
 from orderbook.protocol import patterns
-from orderbook.server.initial_market import order_book
+from orderbook.server.initial_market import order_book, with_steps
 from orderbook.server.local_group import LocalGroup, NodeDied, NodeProcess, ServiceProcess, last_lines
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import GroupError
@@ -105,7 +105,7 @@ def local(
     services: Services = {}
     if population:
         services["population"] = ["population", "--traders", str(population), "--fund", "admin"]
-    pairs = pair or ([DEFAULT_PAIR] if services or gateway else [])
+    pairs = [*map(with_steps, pair or ())] or ([DEFAULT_PAIR] if services or gateway else [])
     environment = _market(accounts or ("spot" if gateway else "none"), asset or [], pairs)
     environment |= _bootstrap(archive, standby, restore, public_key or [])
     make_output_optional()  # a closed pipe must not stop the group

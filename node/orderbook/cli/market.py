@@ -3,38 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from decimal import Decimal
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 from rich.table import Table
 
+from orderbook.book import PairDefined
 from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
 from orderbook.cli.options import PairArgument, PairFilter, PairOption, Weak, one_pair
 from orderbook.cli.tables import PlainTable, print_json, show, time_of
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.backend import Consistency, Document
 from orderbook.client.errors import ApiRejected
-from orderbook.client.pairs import Pair, plain
+from orderbook.client.pair_settings import parse_settings, written_settings
+from orderbook.client.pairs import Pair
 from orderbook.client.records import Book
 from orderbook.client.routes import joined
-from orderbook.protocol.strict import true_or_false, whole_number
+from orderbook.protocol.strict import whole_number
 
 HISTORY_ROWS = 1000  # in an answer
 _FILL_FIELDS = (  # those that the history and the nodes both have
     "sequence", "time_ms", "pair", "trade_id", "taker_side", "bid_order_id", "ask_order_id", "bid_trader", "ask_trader",
 )  # fmt: skip
-_OPTIONAL_SETTINGS = (
-    "min_quantity",
-    "min_value",
-    "max_value",
-    "reference_price",
-    "collar_bps",
-    "maker_fee",
-    "taker_fee",
-)
-_SETTINGS = ("max_quantity", "min_price", "max_price", *_OPTIONAL_SETTINGS, "prevent_self_trade")
-_READERS: dict[str, Any] = {"collar_bps": whole_number, "prevent_self_trade": true_or_false}
 
 
 def book(
@@ -139,43 +129,59 @@ async def _from_history(client: AsyncClient, query: Document) -> Document | None
 
 def pairs(
     define: Annotated[str | None, typer.Option(metavar="BASE/QUOTE", help="Define a pair first.")] = None,
-    tick: Annotated[
-        str | None, typer.Option(metavar="STEP", help="With --define: smallest price step; by default 1.")
-    ] = None,
+    tick: Annotated[str | None, typer.Option(metavar="STEP", help="Required by --define: smallest price step.")] = None,
     lot: Annotated[
-        str | None, typer.Option(metavar="STEP", help="With --define: smallest quantity step; by default 1.")
+        str | None, typer.Option(metavar="STEP", help="Required by --define: smallest quantity step.")
     ] = None,
+    halted: Annotated[bool, typer.Option("--halted", help="With --define: trade only after `resume`.")] = False,
     change: Annotated[str | None, typer.Option(metavar="BASE/QUOTE", help="Change a pair first.")] = None,
     settings: Annotated[
-        list[str] | None, typer.Option("--set", metavar="NAME=VALUE", help="With --change: a limit or fee; repeatable.")
+        list[str] | None,
+        typer.Option("--set", metavar="NAME=VALUE", help="With --define or --change: a limit or fee; repeatable."),
+    ] = None,
+    delist: Annotated[
+        str | None, typer.Option(metavar="BASE/QUOTE", help="Delist a halted pair without orders first.")
     ] = None,
     node: Nodes = DEFAULT_NODES,
     patience: Patience = 15.0,
     as_json: AsJson = False,
 ) -> None:
-    """List the trading pairs, define one, or change one.
+    """List the trading pairs, or define, change or delist one.
 
-    The tick and lot of a pair can't be changed later. --set accepts min_quantity, max_quantity, min_price, max_price,
-    min_value, max_value and reference_price as decimals, collar_bps in basis points, maker_fee and taker_fee as
-    fractions (0.001), and prevent_self_trade as true or false.
-    reference_price moves the centre of the collar until the next trade.
+    --set accepts min_quantity, max_quantity, min_price, max_price, min_value, max_value and reference_price as amounts
+    (5000 or "5000 USDC"), maker_fee, taker_fee and collar as percentages (0.1%), and prevent_self_trade as true or
+    false. The value none removes a limit. reference_price moves the centre of the collar until the next trade.
+
+    Tick and lot can't be changed. A pair that never traded can be delisted and defined again.
 
     Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
-    Example: orderbook pairs --define ETH/USDC --tick 0.01 --lot 0.001
+    Example: orderbook pairs --define ETH/USDC --tick 0.01 --lot 0.001 --set taker_fee=0.1% --halted
     """
-    if (tick, lot) != (None, None) and define is None:
-        raise typer.BadParameter("--tick and --lot require --define; they can't be changed later")
-    if (change is None) != (not settings):
-        raise typer.BadParameter("--change requires --set, and --set requires --change")
-    changes = dict(map(_setting, settings or ()))
+    if sum(name is not None for name in (define, change, delist)) > 1:
+        raise typer.BadParameter("only one of --define, --change and --delist is allowed")
+    if define is None and (tick is not None or lot is not None or halted):
+        raise typer.BadParameter("--tick, --lot and --halted require --define")
+    if define is not None and (tick is None or lot is None):
+        raise typer.BadParameter("--define requires --tick and --lot, such as --tick 0.01 --lot 0.001")
+    if define is None and (change is None) != (not settings):
+        raise typer.BadParameter("--change requires --set, and --set requires --define or --change")
+    try:
+        values = parse_settings(settings or [])
+    except ValueError as error:
+        raise typer.BadParameter(str(error)) from error
 
     async def job(client: AsyncClient) -> tuple[list[Pair], bool]:
-        if define is not None:
-            await client.define_pair(define, "1" if tick is None else tick, "1" if lot is None else lot)
+        if define is not None and tick is not None and lot is not None:
+            [event, *_] = (await client.define_pair(define, tick, lot, halted=halted, **values)).events
+            if (values or halted) and isinstance(event, PairDefined) and not event.is_new:
+                typer.echo(f"Warning: {define} exists and was not changed; use --change, or `halt`", err=True)
         if change is not None:
-            await client.change_pair(change, **changes)
-        return list((await client.pairs()).values()), (await client.request("GET", "/v1/pairs"))["halted"]
+            await client.change_pair(change, **values)
+        if delist is not None:
+            await client.delist_pair(delist)
+        found = await client.pairs(delisted=True)
+        return list(found.values()), (await client.request("GET", "/v1/pairs"))["halted"]
 
     found, all_halted = run(node, job, patience=patience, as_json=as_json)
     if as_json:
@@ -186,26 +192,12 @@ def pairs(
         typer.echo("the kill switch is on: all pairs reject new orders")
 
 
-def _setting(text: str) -> tuple[str, Any]:
-    """Convert NAME=VALUE to an argument of ``change_pair``. Raises typer.BadParameter."""
-    name, _, value = text.partition("=")
-    if name not in _SETTINGS:
-        raise typer.BadParameter(f"unknown setting {name!r}; expected {', '.join(_SETTINGS)}")
-    try:
-        return name, _READERS.get(name, str)(value)
-    except ValueError as error:
-        raise typer.BadParameter(f"{name}: {error}") from error
-
-
 def _pairs_table(pairs: Iterable[Pair]) -> PlainTable:
-    table = PlainTable("pair", "tick", "lot", "prices", "max quantity", "state", "settings")
+    table = PlainTable("pair", "tick", "lot", "state", "limits and fees")
     for pair in pairs:
-        values = {name: getattr(pair, name) for name in _OPTIONAL_SETTINGS}
-        named = [f"{name}={plain(Decimal(value))}" for name, value in values.items() if value]
-        settings = " ".join(named + ["prevent_self_trade=true"] * pair.prevent_self_trade)
-        steps = (f"{pair.tick.size:f}", f"{pair.lot.size:f}")
-        limits = (f"{pair.min_price:f} .. {pair.max_price:f}", f"{pair.max_quantity:f}")
-        table.add_row(pair.name, *steps, *limits, "halted" if pair.halted else "trading", settings)
+        settings = ", ".join(f"{name}={text}" for name, text in written_settings(pair).items())
+        state = "delisted" if pair.delisted else "halted" if pair.halted else "trading"
+        table.add_row(pair.name, f"{pair.tick.size:f}", f"{pair.lot.size:f}", state, settings or "none")
     return table
 
 

@@ -14,7 +14,8 @@ PairsOption = Annotated[
     list[str] | None,
     typer.Option(
         metavar="BASE/QUOTE",
-        help="Trading pair to define; repeatable. Settings may follow, as in ETH/USDC:tick=0.01:taker_fee=1000.",
+        help="Trading pair with its settings, as in ETH/USDC:tick=0.01:lot=0.001:taker_fee=0.1%; repeatable. Only "
+        "`orderbook local` has a default of 1 for tick and lot.",
     ),
 ]
 AccountsOption = Annotated[

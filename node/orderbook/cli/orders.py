@@ -54,7 +54,7 @@ def cancel(
         raise typer.BadParameter("--pair requires --all, or an order id with --quantity and --key")
 
     async def job(client: AsyncClient) -> tuple[Result, Pairs]:
-        pairs = await client.pairs()
+        pairs = await client.pairs(delisted=True)
         if order is None:
             return await client.cancel_all(pair, trader=trader or "", key=key or new_key()), pairs
         if quantity is not None and key is not None and pair is None:
@@ -120,7 +120,7 @@ def amend(
         raise typer.BadParameter("give --price, --quantity or both")
 
     async def job(client: AsyncClient) -> tuple[Result, Pairs]:
-        pairs = await client.pairs()
+        pairs = await client.pairs(delisted=True)
         if key is not None and pair is None:
             await _require_known(client, order, trader)
         result = await client.amend(
@@ -179,7 +179,7 @@ def orders(
             found = [one]
         else:
             raise ApiRejected(404, {"code": "unknown_order", "message": _unknown(order)})
-        return found, await client.pairs()
+        return found, await client.pairs(delisted=True)
 
     found, pairs = run(node, job, patience=patience, as_json=as_json)
     shown, more = found[:limit], limit is not None and len(found) > limit

@@ -6,6 +6,7 @@ transfers, traders     those of them for money, and for the accounts and lists o
 async_client           ``AsyncClient``, with the methods that concern nodes
 blocking               ``Client``
 pairs, records         decimals and ticks; the results
+pair_settings          limits and fees as people write them
 streams, errors        the iterators; the exceptions
 
 remote                 the backend that is a group; ``orderbook.exchange`` has the other one

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import secrets
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from decimal import Decimal
 from typing import Any, Literal, Protocol
 
 from orderbook.book import (
     Command,
     CommandResult,
+    Fill,
     FindOrder,
+    PairDefined,
     Rejected,
     RejectReason,
 )
@@ -105,15 +107,27 @@ class Converting:
         """The name of this client in fills and orders: the argument ``trader``, or else the subject of the token."""
         return self._trader or self._backend.principal()
 
-    async def pairs(self, *, consistency: Consistency = "strong") -> dict[str, Pair]:
-        """Return all pairs by name, in the order of their definition."""
+    async def pairs(self, *, delisted: bool = False, consistency: Consistency = "strong") -> dict[str, Pair]:
+        """Return the pairs by name, in the order of their definition. ``delisted`` includes those that are."""
         self._listing = await self._backend.listing(_checked(consistency))
-        return dict(self._listing.pairs)
+        return {name: pair for name, pair in self._listing.pairs.items() if delisted or not pair.delisted}
 
-    async def _run(self, command: Command | Callable[[], Awaitable[Command]], key: str | None) -> Result:
-        """Execute a command, or the one that a function creates in its turn. Raises CommandRejected."""
+    async def _run(
+        self, command: Command | Callable[[], Awaitable[Command]], key: str | None, pair: str = ""
+    ) -> Result:
+        """Execute a command, or the one that a function creates in its turn. Raises CommandRejected.
+
+        If the numbers of a new order don't fit the known steps of its ``pair``, this tries the present ones.
+        """
         async with self._turn:
-            results = self._backend.submit([await command() if callable(command) else command], key)
+            try:
+                created = await command() if callable(command) else command
+            except ValueError:
+                if not (callable(command) and self._listing.may_be_outdated(pair)):
+                    raise
+                await self.pairs(consistency="weak")
+                created = await command()
+            results = self._backend.submit([created], key)
         return await self._converted((await results)[0])
 
     async def _run_alone(self, command: Command, advice: str = "") -> Result:
@@ -131,9 +145,11 @@ class Converting:
 
     async def _converted(self, result: Any) -> Result:
         for event in result.events:
-            if not self._listing.convert(event):
+            if type(event) is PairDefined or not self._listing.convert(event):
                 await self._convert_after_change(event)
         if result.rejected is not None:
+            if result.rejected.reason is RejectReason.WRONG_REVISION:
+                self._listing = Listing()  # the next order reads the new steps
             raise CommandRejected(result)
         return result  # type: ignore[no-any-return]
 
@@ -149,9 +165,25 @@ class Converting:
 
     async def _rows(self, query: Any, consistency: Consistency) -> list[Any]:
         rows, _ = await self._ask(query, consistency)
+        return await self._all_in_decimals(rows, consistency)
+
+    async def _all_in_decimals(self, rows: list[Any], consistency: Consistency = "weak") -> list[Any]:
+        await self._check_steps({row.pair for row in rows}, consistency)
         return [await self._in_decimals(row) for row in rows]
 
+    async def _check_steps(self, pairs: Iterable[str], consistency: Consistency) -> None:
+        """Read the listing again if one of the pairs may have been defined again. Orders rely on their revision."""
+        if any(map(self._listing.may_be_outdated, pairs)):
+            await self.pairs(consistency=consistency)
+
+    async def _streamed(self, event: Any) -> Any:
+        if type(event) is Fill:
+            await self._check_steps([event.pair], "weak")
+        return await self._in_decimals(event)
+
     async def _in_decimals(self, record: Any) -> Any:
+        if type(record) is PairDefined and self._listing.has_other_steps(record):
+            await self.pairs()
         if not self._listing.convert(record) and not await self._reload_until(lambda: self._listing.convert(record)):
             raise GroupError(f"the group no longer has the pair or the asset of {record}")
         return record
@@ -165,10 +197,14 @@ class Converting:
         return is_listed()
 
     async def _pair(self, name: str) -> Pair:
-        """Return a pair whose steps are right; its limits may be outdated."""
+        """Return a pair whose limits may be outdated. For its steps, see ``_check_steps``."""
         if name not in self._listing.pairs and not await self._reload_until(lambda: name in self._listing.pairs):
             raise ValueError(f"unknown pair {name}; the group has: {', '.join(self._listing.pairs) or 'none'}")
         return self._listing.pairs[name]
+
+    async def _present_pair(self, name: str, consistency: Consistency) -> Pair:
+        await self._check_steps([name], consistency)
+        return await self._pair(name)
 
     async def _known(self, pair: str | None) -> str | None:
         return None if pair is None else (await self._pair(pair)).name
@@ -185,7 +221,7 @@ class Converting:
         order, index = await self._ask(FindOrder(id, trader or self._trader), "strong")
         if order is None or isinstance(order, int):
             if pair is not None:
-                return await self._pair(pair)
+                return await self._present_pair(pair, "strong")
             number, reason = id if isinstance(id, int) else 0, RejectReason.UNKNOWN_ORDER
             rejected = Rejected(
                 number, reason, trader or self._trader, "", self._backend.time_ms(), sequence=(index, 0)
@@ -193,7 +229,7 @@ class Converting:
             raise CommandRejected(CommandResult([rejected]))
         if pair not in (None, order.pair):
             raise ValueError(f"order {id} belongs to {order.pair}, not to {pair}")
-        return await self._pair(order.pair)
+        return await self._present_pair(order.pair, "strong")
 
 
 def _checked(consistency: Consistency) -> Consistency:

@@ -92,6 +92,7 @@ class Trading:
     withdrawals = _blocking(AsyncTrading.withdrawals)
     define_asset = _blocking(AsyncTrading.define_asset)
     define_pair = _blocking(AsyncTrading.define_pair)
+    delist_pair = _blocking(AsyncTrading.delist_pair)
     change_pair = _blocking(AsyncTrading.change_pair)
     halt = _blocking(AsyncTrading.halt)
     resume = _blocking(AsyncTrading.resume)

@@ -10,7 +10,7 @@ from functools import cache
 from numbers import Integral
 from typing import Any
 
-from orderbook.book import Rejected, RejectReason, Side
+from orderbook.book import PairDefined, Rejected, RejectReason, Side
 from orderbook.book.constants import MAX_AMOUNT, MAX_INTEGER
 from orderbook.book.queries import PairView
 from orderbook.protocol import strict
@@ -107,7 +107,8 @@ class Pair:
     """A market, such as ETH/USDC. Quantities are in the base asset (ETH), prices and values in the quote asset (USDC).
 
     Prices are multiples of ``tick``, and quantities of ``lot``: ``pair.tick.floor(price)`` and ``pair.lot.floor(…)``
-    round, and ``pair.tick.size`` is the decimal. These never change; all fields after them can.
+    round, and ``pair.tick.size`` is the decimal. These never change after the first trade. Until then the pair
+    can be delisted and defined again, which gives other steps the next ``revision``.
 
     Fees are fractions of what an order receives. None stands for no limit, or for no trade so far. ``halted`` is also
     True while the kill switch is on.
@@ -121,8 +122,8 @@ class Pair:
     halted: bool
     last_price: Decimal | None
     min_price: Decimal
-    max_price: Decimal
-    max_quantity: Decimal
+    max_price: Decimal | None
+    max_quantity: Decimal | None
     max_value: Decimal | None
     collar_bps: int | None
     reference_price: Decimal | None
@@ -131,6 +132,8 @@ class Pair:
     min_quantity: Decimal | None
     min_value: Decimal | None
     prevent_self_trade: bool
+    delisted: bool
+    revision: int
 
     @classmethod
     def of(cls, view: PairView, all_halted: bool = False) -> Pair:
@@ -147,8 +150,8 @@ class Pair:
             halted=view.halted or all_halted,
             last_price=tick.times(view.last_price) or None,
             min_price=tick.times(view.min_price),
-            max_price=tick.times(view.max_price),
-            max_quantity=lot.times(view.max_quantity),
+            max_price=tick.times(_highest(view.max_price)) or None,
+            max_quantity=lot.times(_highest(view.max_quantity)) or None,
             max_value=quote_unit.times(view.max_value) or None,
             collar_bps=view.collar_bps or None,
             reference_price=tick.times(view.reference_price) or None,
@@ -157,6 +160,8 @@ class Pair:
             min_quantity=lot.times(view.min_quantity) or None,
             min_value=quote_unit.times(view.min_value) or None,
             prevent_self_trade=view.prevent_self_trade,
+            delisted=view.delisted,
+            revision=view.revision,
         )
 
     @property
@@ -172,6 +177,11 @@ class Pair:
         return EXACT.multiply(self.tick.times(ticks_times_lots), self.lot.size)
 
 
+def _highest(limit: int) -> int:
+    """Return an upper limit of the book, or 0 if it limits nothing."""
+    return 0 if limit == MAX_INTEGER else limit
+
+
 def steps_of(pair: str, tick: Amount, lot: Amount) -> tuple[Step, Step]:
     """Return the tick and the lot of a pair."""
     return Step(decimal_of(tick, "tick"), f"the tick of {pair}"), Step(decimal_of(lot, "lot"), f"the lot of {pair}")
@@ -180,8 +190,9 @@ def steps_of(pair: str, tick: Amount, lot: Amount) -> tuple[Step, Step]:
 # The unit of each field that the records of the book declare as ``Number``
 _UNITS = {
     **dict.fromkeys(("price", "old_price", "last_price", "worst_price", "trigger_price", "activation_price"), "tick"),
-    **dict.fromkeys(("min_price", "max_price", "reference_price"), "tick"),
-    **dict.fromkeys(("quantity", "old_quantity", "last_quantity", "max_quantity", "display", "filled"), "lot"),
+    **dict.fromkeys(("min_price", "reference_price"), "tick"),
+    **dict.fromkeys(("max_price", "max_quantity"), "highest"),
+    **dict.fromkeys(("quantity", "old_quantity", "last_quantity", "display", "filled"), "lot"),
     **dict.fromkeys(("open", "old_open", "bid_open", "ask_open", "resting", "min_quantity"), "lot"),
     **dict.fromkeys(("value", "max_value", "min_value", "funds", "ask_fee"), "quote_unit"),
     "bid_fee": "base_unit",
@@ -201,9 +212,20 @@ _NUMBER_OR_UNIT = re.compile(r"\d+| ticks| lots| units")
 class Listing:
     """The pairs and the assets of a group at one time."""
 
-    def __init__(self, pairs: Iterable[PairView] = (), decimals: Mapping[str, int] = {}, halted: bool = False) -> None:
+    def __init__(
+        self, pairs: Iterable[PairView] = (), decimals: Mapping[str, int] | None = None, halted: bool = False
+    ) -> None:
+        self.decimals = decimals  # None without accounts
         self.pairs = {view.pair: Pair.of(view, halted) for view in pairs}
-        self.assets = {name: Step.of_asset(name, Decimal(f"1E-{places}")) for name, places in decimals.items()}
+        self.assets = {name: Step.of_asset(name, Decimal(f"1E-{places}")) for name, places in (decimals or {}).items()}
+
+    def may_be_outdated(self, pair: str) -> bool:
+        """Return whether the steps of a listed pair can have changed, because it had not traded."""
+        return pair in self.pairs and self.pairs[pair].last_price is None
+
+    def has_other_steps(self, defined: PairDefined[int]) -> bool:
+        pair = self.pairs.get(defined.pair)
+        return pair is not None and (pair.tick.size, pair.lot.size) != (Decimal(defined.tick), Decimal(defined.lot))
 
     def convert(self, record: Any) -> bool:
         """Replace the ticks, lots and units in an event, an order or a trade by decimals.
@@ -232,6 +254,8 @@ class Listing:
                 continue
             if unit == "received":
                 unit = "base_unit" if record.side == Side.BID else "quote_unit"
+            elif unit == "highest":
+                unit, number = "tick" if name == "max_price" else "lot", _highest(number)
             setattr(record, name, getattr(pair, unit).times(number))
         return True
 

@@ -126,7 +126,8 @@ class Remote:
 
     async def listing(self, consistency: Consistency) -> Listing:
         answer = await self.connection.call("GET", "/v1/pairs", query={"consistency": consistency})
-        return Listing(routes.pairs_of(answer), answer["decimals"], answer["halted"])
+        decimals = None if answer["accounts"] == "none" else answer["decimals"]
+        return Listing(routes.pairs_of(answer), decimals, answer["halted"])
 
     async def history(self, table: str, parameters: Mapping[str, Any], limit: int | None) -> list[Document]:
         """Read pages: forwards from ``start_ms``, or else backwards from the end."""

@@ -43,13 +43,16 @@ def request_of_command(command: book.Command) -> Request:
         case book.PlaceOrder():
             return Request("POST", "/v1/orders", body=_body(command.order))
         case book.DefinePair():
-            return Request("POST", "/v1/pairs", body=_body(command.spec))
+            steps = {"tick": command.spec.tick, "lot": command.spec.lot}
+            return Request("POST", "/v1/pairs", body=_body(command.spec) | steps)
         case book.ChangePair():
             return Request("PATCH", f"/v1/pairs/{_path_of(command.pair)}", body=_body(command, "pair"))
         case book.HaltPair():
             return Request("POST", f"/v1/pairs/{_path_of(command.pair)}/halt", body=_body(command, "pair"))
         case book.ResumePair():
             return Request("POST", f"/v1/pairs/{_path_of(command.pair)}/resume")
+        case book.DelistPair():
+            return Request("POST", f"/v1/pairs/{_path_of(command.pair)}/delist")
         case book.Resume():
             return Request("POST", "/v1/resume")
         case book.ResumeAfterTakeover():

@@ -7,11 +7,10 @@ from collections.abc import Awaitable, Callable
 from typing import Any, Generic, Protocol, Self, TypeVar
 
 from orderbook.book import Side
-from orderbook.client.pairs import Pair
-from orderbook.client.records import Book
 from orderbook.protocol.market_data import BookDelta, BookSnapshot, Depth, FeedBroken, ResumeToken
 
 T = TypeVar("T")
+Levels = tuple[Any, Any, int]  # bids, asks and their log index
 
 
 class Items(Protocol):
@@ -113,7 +112,7 @@ class LiveBook:
 
     token = None  # a new stream starts with the whole book
 
-    def __init__(self, changes: Items, pair: Pair, depth: int) -> None:
+    def __init__(self, changes: Items, pair: str, depth: int) -> None:
         self._changes = changes
         self._pair = pair
         self._depth = depth
@@ -123,14 +122,14 @@ class LiveBook:
     def buffered(self) -> int:
         return min(self._changes.buffered, 1)
 
-    async def __anext__(self) -> Book:
+    async def __anext__(self) -> Levels:
         while True:
             item: BookSnapshot | BookDelta = await self._changes.__anext__()
             self._levels.apply(item)
             if not self._changes.buffered:
-                bids, asks = (self._levels.side(self._pair.name, side, self._depth) for side in (Side.BID, Side.ASK))
+                bids, asks = (self._levels.side(self._pair, side, self._depth) for side in (Side.BID, Side.ASK))
                 index = item.sequence[0] - isinstance(item, BookSnapshot)  # a snapshot precedes its sequence
-                return Book.of(self._pair, bids, asks, index)
+                return bids, asks, index
 
     async def wait(self, timeout: float) -> None:
         await self._changes.wait(timeout)

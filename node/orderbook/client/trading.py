@@ -17,6 +17,7 @@ from orderbook.book import (
     CommandResult,
     DefineAsset,
     DefinePair,
+    DelistPair,
     Event,
     Fill,
     Fills,
@@ -28,7 +29,6 @@ from orderbook.book import (
     Orders,
     OrderState,
     OrderType,
-    PairSpec,
     PlaceOco,
     PlaceOrder,
     Resume,
@@ -43,10 +43,11 @@ from orderbook.book import (
 from orderbook.book.constants import DEFAULT_DECIMALS
 from orderbook.client.backend import Consistency, Document, Result, Start
 from orderbook.client.errors import ApiRejected
-from orderbook.client.pairs import MILLIONTH, Amount, Pair, Step, decimal_of
+from orderbook.client.pair_settings import pair_spec, read_settings
+from orderbook.client.pairs import Amount, Pair, Step
 from orderbook.client.records import Balance, Book, Candle, Trade
 from orderbook.client.routes import order_of, trade_of, transferred_of
-from orderbook.client.streams import AsyncStream, LiveBook
+from orderbook.client.streams import AsyncStream, Levels, LiveBook
 from orderbook.client.suspensions import AsyncSuspensions
 from orderbook.client.traders import AsyncTraders
 from orderbook.client.transfers import AsyncTransfers
@@ -145,10 +146,11 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
                 trailing_bps=trailing_bps,
                 activation_price=_count(found.tick, activation_price, "activation_price"),
                 reuses_id_of=reuses_id_of,
+                revision=found.revision,
             )
             return PlaceOrder(order)
 
-        return await self._run(command, key)
+        return await self._run(command, key, pair)
 
     async def place_oco(
         self,
@@ -195,6 +197,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
                 self_trade=SelfTrade.parse(self_trade, "self_trade"),
                 client_order_id=client_order_id,
                 display=_count(found.lot, display, "display"),
+                revision=found.revision,
             )
             return PlaceOco(
                 order,
@@ -206,7 +209,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
                 client_list_id,
             )
 
-        return await self._run(command, key)
+        return await self._run(command, key, pair)
 
     async def cancel(
         self,
@@ -284,7 +287,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
         if isinstance(found, int):
             message = f"{id} is order {found}, which has finished and is no longer kept; a history has it"
             raise ApiRejected(404, {"code": "unknown_order", "message": message, "order_id": found})
-        return None if found is None else await self._in_decimals(found)
+        return None if found is None else (await self._all_in_decimals([found], consistency))[0]
 
     async def orders(
         self,
@@ -348,9 +351,8 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
 
     async def book(self, pair: str, depth: int = 10, *, consistency: Consistency = "strong") -> Book:
         """Return the best ``depth`` price levels of both sides, up to 1,000."""
-        found = await self._pair(pair)
-        top, index = await self._ask(TopOfBook(pair, _depth(depth)), consistency)
-        return Book.of(found, top.bids, top.asks, index)
+        top, index = await self._ask(TopOfBook((await self._pair(pair)).name, _depth(depth)), consistency)
+        return Book.of(await self._present_pair(pair, consistency), top.bids, top.asks, index)
 
     async def recent_fills(
         self, pair: str | None = None, *, consistency: Consistency = "strong"
@@ -365,7 +367,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
         is the beginning of the log. Raises SubscriptionRejected.
         """
         items = await self._backend.subscribe(FeedKind.FILLS, await self._known(pair), _position(start))
-        return AsyncStream(items, self._in_decimals)
+        return AsyncStream(items, self._streamed)
 
     async def events(
         self, pair: str | None = None, *, trader: str = "", start: Start = None
@@ -379,16 +381,17 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
             return await self._in_decimals(logged.typed)  # type: ignore[no-any-return]
 
         wanted = await self._known(pair), _position(start), trader or self._trader or None
+        await self._check_steps([pair] if pair else self._listing.pairs, "weak")
         return AsyncStream(await self._backend.subscribe(FeedKind.EVENTS, *wanted), convert)
 
     async def live_book(self, pair: str, depth: int = 10) -> AsyncStream[Book]:
         """Subscribe to the book of a pair. The first item is the present book, and each further one the newest."""
 
-        async def unchanged(found: Book) -> Book:
-            return found
+        async def convert(levels: Levels) -> Book:
+            return Book.of(await self._present_pair(pair, "weak"), *levels)
 
-        found, depth = await self._pair(pair), _depth(depth)
-        return AsyncStream(LiveBook(await self._backend.subscribe(FeedKind.BOOK, pair, None), found, depth), unchanged)
+        name, depth = (await self._pair(pair)).name, _depth(depth)
+        return AsyncStream(LiveBook(await self._backend.subscribe(FeedKind.BOOK, name, None), name, depth), convert)
 
     # --- history ------------------------------------------------------------------------------------------------------
 
@@ -410,7 +413,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
         """
         of_trader = {"own": "true", "trader": trader or self._trader or None} if own or trader else {}
         rows = await self._history("fills", await self._known(pair), start_ms, end_ms, limit, of_trader)
-        return [await self._in_decimals(trade_of(row)) for row in rows]
+        return await self._all_in_decimals([*map(trade_of, rows)])
 
     async def past_orders(
         self,
@@ -424,7 +427,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
         """Return all open and finished orders that a trader placed in a period, oldest first."""
         of_trader = {"trader": trader or self._trader or None}
         rows = await self._history("orders", await self._known(pair), start_ms, end_ms, limit, of_trader)
-        return [await self._in_decimals(order_of(row)) for row in rows]
+        return await self._all_in_decimals([*map(order_of, rows)])
 
     async def past_transfers(
         self,
@@ -458,7 +461,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
         """
         if interval not in INTERVALS:
             raise ValueError(f"interval must be one of {', '.join(INTERVALS)}, not {interval!r}")
-        found = await self._pair(pair)
+        found = await self._present_pair(pair, "weak")
         rows = await self._history("candles", pair, start_ms, end_ms, limit, {"interval": interval})
         return [Candle.of(found, row) for row in rows]
 
@@ -485,47 +488,38 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
         """
         return await self._administer(DefineAsset(asset, decimals, small_supply))
 
-    async def define_pair(self, pair: str, tick: Amount, lot: Amount, *, fills_kept: int = 1000) -> Result:
-        """Make a pair tradable: ``define_pair("ETH/USDC", tick="0.01", lot="0.001")``. A repeat changes nothing."""
-        steps = f"{decimal_of(tick, 'tick'):f}", f"{decimal_of(lot, 'lot'):f}"
-        return await self._administer(DefinePair(PairSpec(pair, *steps, fills_kept)))
-
-    async def change_pair(
-        self,
-        pair: str,
-        *,
-        min_price: Amount | None = None,
-        max_price: Amount | None = None,
-        max_quantity: Amount | None = None,
-        max_value: Amount | None = None,
-        collar_bps: int | None = None,
-        reference_price: Amount | None = None,
-        maker_fee: Amount | None = None,
-        taker_fee: Amount | None = None,
-        min_quantity: Amount | None = None,
-        min_value: Amount | None = None,
-        prevent_self_trade: bool | None = None,
+    async def define_pair(
+        self, pair: str, tick: Amount, lot: Amount, *, fills_kept: int = 1000, halted: bool = False, **settings: Any
     ) -> Result:
-        """Change limits and fees of a pair; see ``Pair``. From ``max_value`` on, 0 means none."""
+        """List a pair in one step: ``define_pair("ETH/USDC", tick="0.01", lot="0.001", taker_fee="0.1%")``.
+
+        The settings are those of ``change_pair``. A ``halted`` pair trades after ``resume``. A repeat changes nothing.
+        """
         async with self._turn:
-            found = await self._pair(pair)
-            command = ChangePair(
-                pair,
-                min_price=_count(found.tick, min_price, "min_price"),
-                max_price=_count(found.tick, max_price, "max_price"),
-                max_quantity=_count(found.lot, max_quantity, "max_quantity"),
-                max_value=_count(found.quote_unit, max_value, "max_value", may_be_zero=True),
-                collar_bps=collar_bps,
-                reference_price=_count(found.tick, reference_price, "reference_price", may_be_zero=True),
-                maker_fee=_count(MILLIONTH, maker_fee, "maker_fee", may_be_zero=True),
-                taker_fee=_count(MILLIONTH, taker_fee, "taker_fee", may_be_zero=True),
-                min_quantity=_count(found.lot, min_quantity, "min_quantity", may_be_zero=True),
-                min_value=_count(found.quote_unit, min_value, "min_value", may_be_zero=True),
-                prevent_self_trade=prevent_self_trade,
-            )
-            if command == ChangePair(pair):
+            if settings:
+                await self.pairs()  # for the decimals of the quote asset
+            spec = pair_spec(pair, self._listing.decimals, tick, lot, fills_kept=fills_kept, halted=halted, **settings)
+            return await self._run_alone(DefinePair(spec))
+
+    async def change_pair(self, pair: str, **settings: Any) -> Result:
+        """Change limits and fees of a pair: ``change_pair("ETH/USDC", max_value="1000000 USDC", max_price="none")``.
+
+        min_price, max_price, min_quantity, max_quantity, min_value, max_value, reference_price: amounts. A string may
+            end with its asset.
+        maker_fee, taker_fee, collar: percentages such as "0.1%", or fractions.
+        prevent_self_trade: a bool.
+
+        "none" removes a limit.
+        """
+        async with self._turn:
+            fields = read_settings(await self._present_pair(pair, "strong"), settings)
+            if not fields:
                 raise ValueError("change_pair needs at least one limit or fee")
-            return await self._run_alone(command)
+            return await self._run_alone(ChangePair(pair, **fields))
+
+    async def delist_pair(self, pair: str) -> Result:
+        """Close a halted pair without orders. Its past stays readable. If it never traded, its name is free again."""
+        return await self._administer(DelistPair(pair))
 
     async def halt(self, pair: str | None = None, *, cancel: bool = False) -> Result:
         """Reject new orders in a pair, or in all pairs (the kill switch). ``cancel`` also cancels the open orders."""
@@ -564,8 +558,8 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
         return await self._backend.history(table, parameters, _limit(limit))
 
 
-def _count(step: Step, value: Amount | None, what: str, *, may_be_zero: bool = False) -> int | None:
-    return None if value is None else step.count(value, what, may_be_zero=may_be_zero)
+def _count(step: Step, value: Amount | None, what: str) -> int | None:
+    return None if value is None else step.count(value, what)
 
 
 def _check_id(id: object) -> None:

@@ -18,6 +18,7 @@ from orderbook.book.constants import (
     MAX_DECIMALS,
     MAX_EXPIRY,
     MAX_INTEGER,
+    MAX_PAIRS,
     MAX_TRADER,
     MILLIONTHS,
 )
@@ -103,6 +104,9 @@ Amount = Annotated[
 Decimals = Annotated[int, Field(ge=0, le=MAX_DECIMALS, description="the unit of the asset is 10^-decimals")]
 Fee = Annotated[int, Field(ge=0, le=MILLIONTHS, description="millionths of what an order receives")]
 Collar = Annotated[int, Field(ge=0, le=BASIS_POINTS, description="basis points around the last trade; 0 means none")]
+Revision = Annotated[
+    int, Field(ge=0, le=MAX_PAIRS, description="how often the pair's name was defined again with another tick or lot")
+]
 PriceOrZero = Annotated[int, Field(ge=0, le=MAX_INTEGER, description="ticks; 0 means none")]
 Price = Annotated[int, Field(ge=1, le=MAX_INTEGER, description="ticks")]
 Quantity = Annotated[int, Field(ge=1, le=MAX_INTEGER, description="lots")]

@@ -20,8 +20,8 @@ def up_to(largest: int) -> str:
     return "|".join([*shorter, *smaller, digits])
 
 
-ASSET = r"^[A-Za-z0-9._-]{1,32}$"
-PAIR = r"^[A-Za-z0-9._-]{1,32}/[A-Za-z0-9._-]{1,32}$"
+ASSET = r"^[A-Za-z0-9][A-Za-z0-9._-]{0,31}$"
+PAIR = r"^[A-Za-z0-9][A-Za-z0-9._-]{0,31}/[A-Za-z0-9][A-Za-z0-9._-]{0,31}$"
 DECIMAL = r"^[0-9]+(\.[0-9]+)?$"
 MEMBER_ID = f"^({up_to((1 << 63) - 1)})$"
 AMOUNT = f"^(0|{up_to(MAX_AMOUNT)})$"
@@ -42,8 +42,8 @@ LOOPBACK = ("127.0.0.1", "::1", "localhost")  # the names of this machine
 
 MEANINGS = {
     ARCHIVE: "expected s3://bucket/path, gs://bucket/path, az://container/path or file:///path",
-    ASSET: "expected an asset of 1 to 32 characters from A-Z a-z 0-9 . _ -",
-    PAIR: "expected a pair BASE/QUOTE, each of 1 to 32 characters from A-Z a-z 0-9 . _ -",
+    ASSET: "expected an asset of 1 to 32 characters from A-Z a-z 0-9 . _ -, the first a letter or digit",
+    PAIR: "expected a pair BASE/QUOTE, each of 1 to 32 characters from A-Z a-z 0-9 . _ -, the first a letter or digit",
     DECIMAL: "expected a decimal number such as 12.5",
     MEMBER_ID: "expected a whole number from 1 to 2^63-1",
     AMOUNT: f"expected a whole number of the asset's smallest units, up to {MAX_AMOUNT}, as a string",

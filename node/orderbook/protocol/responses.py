@@ -347,9 +347,9 @@ class Pair(f.Document):
     tick: f.Decimal
     lot: f.Decimal
     fills_kept: int
-    max_quantity: int
+    max_quantity: Annotated[int, Field(description="2^53 - 1 means no limit")]
     min_price: int
-    max_price: int
+    max_price: Annotated[int, Field(description="2^53 - 1 means no limit")]
     max_value: f.Amount
     collar_bps: f.Collar
     reference_price: f.PriceOrZero
@@ -362,10 +362,12 @@ class Pair(f.Document):
     base_units: Annotated[f.Amount, Field(description="units of the base asset in a lot")]
     quote_units: Annotated[f.Amount, Field(description="units of the quote asset in a tick times a lot")]
     halted: bool
+    delisted: bool
+    revision: f.Revision
 
 
 class PairsResponse(f.Document):
-    """All pairs, in order of definition."""
+    """All pairs, including delisted ones, in order of definition."""
 
     index: f.Index
     halted: Annotated[bool, Field(description="whether the kill switch has halted all pairs")]

@@ -1,40 +1,48 @@
-"""The accounts, assets and pairs in a node's configuration. Each new leader defines those that the group lacks."""
+"""The accounts, assets and pairs in a node's configuration. Each new leader defines those that it never had."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import fields
 from typing import Any
 
 from orderbook.book import OrderBook, PairSpec, Role, typed
 from orderbook.book.assets import supply_limit
 from orderbook.book.constants import MAX_DECIMALS, MAX_UNCONFIRMED_DECIMALS
 from orderbook.book.events import Rejected
+from orderbook.client.pair_settings import SETTINGS, pair_spec, parse_settings
 from orderbook.protocol import patterns
-from orderbook.protocol.strict import true_or_false, whole_number
 from raftgroup.groups.settings import Settings, shares
 from raftgroup.state_machine import ApplyContext
 
-_SETTINGS = [field.name for field in fields(PairSpec)][1:]
-_READERS: dict[str, Any] = {"tick": str, "lot": str, "prevent_self_trade": true_or_false}
+_STEPS = ("tick", "lot")
 
 
-def parse_pair(text: str) -> PairSpec:
-    """Parse a pair with optional settings, such as ``ETH/USDC:tick=0.01:taker_fee=1000``. Raises ValueError."""
+def parse_pair(text: str) -> tuple[str, dict[str, Any]]:
+    """Parse a pair and its settings, such as ``ETH/USDC:tick=0.01:lot=0.001:taker_fee=0.1%``. Raises ValueError."""
     name, *parts = text.split(":")
     if not re.fullmatch(patterns.PAIR, name):
         raise ValueError(f"{patterns.MEANINGS[patterns.PAIR]}, not {name!r}")
-    settings: dict[str, Any] = {}
-    for part in parts:
-        key, _, value = part.partition("=")
-        if key not in _SETTINGS or key in settings:
-            raise ValueError(f"unknown or repeated setting {key!r} of {name}; expected {', '.join(_SETTINGS)}")
-        try:
-            settings[key] = _READERS.get(key, whole_number)(value)
-        except ValueError as error:
-            raise ValueError(f"{key} of {name}: {error}") from error
-    return PairSpec(name, **settings)
+    try:
+        settings = parse_settings(parts, (*_STEPS, "fills_kept", "halted", *SETTINGS))
+    except ValueError as error:
+        raise ValueError(f"{name}: {error}") from error
+    if not settings.keys() >= {*_STEPS}:
+        raise ValueError(f"{name} needs a tick and a lot, as in {name}:tick=0.01:lot=0.001")
+    return name, settings
+
+
+def with_steps(text: str) -> str:
+    """Give a pair for ``parse_pair`` a tick and a lot of 1 if it lacks them. This is for experiments."""
+    return text + "".join(f":{step}=1" for step in _STEPS if f":{step}=" not in text)
+
+
+def _spec(text: str, decimals: dict[str, int] | None) -> PairSpec:
+    name, settings = parse_pair(text)
+    try:
+        return pair_spec(name, decimals, **settings)
+    except ValueError as error:
+        raise ValueError(f"{name} can't be defined: {error}") from error
 
 
 def parse_asset(text: str) -> tuple[str, int]:
@@ -53,7 +61,8 @@ def order_book(accounts: str, assets: Sequence[str], pairs: Sequence[str]) -> Or
     """Return the state machine for these keys. Raises ValueError if a new group would reject a definition."""
     if assets and accounts == "none":
         raise ValueError("assets require accounts = 'spot'")
-    book = OrderBook(map(parse_pair, pairs), accounts == "spot", dict(map(parse_asset, assets)))
+    decimals = dict(map(parse_asset, assets)) if accounts == "spot" else None
+    book = OrderBook([_spec(pair, decimals) for pair in pairs], decimals is not None, decimals)
     if len(book.assets) < len(assets):
         raise ValueError(f"an asset is repeated in {', '.join(assets)}")
     trial, context = book.fresh(), ApplyContext()

@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Annotated
+from typing import Annotated, Any
 
 from pydantic import Field
+from pydantic.alias_generators import to_camel
 
+from orderbook.book.assets import collision, symbol_of
 from orderbook.book.constants import DEFAULT_DECIMALS, MAX_DECIMALS, MAX_UNCONFIRMED_DECIMALS
+from orderbook.client.pair_settings import NO_LIMIT
+from orderbook.protocol import patterns
 from orderbook_operator.api.model import Model, Rule
 from orderbook_operator.api.scalars import (
     AnyIncrement,
@@ -15,19 +19,33 @@ from orderbook_operator.api.scalars import (
     TextLike,
 )
 
-MAX_INTEGER = 9_007_199_254_740_991  # 2^53 - 1: JSON's integers
-MAX_VALUE = 4 * 10**18  # below 2^62, and exact as the float with which the API server compares
 MAX_UNITS = 4.6e18  # below MAX_AMOUNT of the book by more than the rounding error of floats, which CEL must use
-MAX_PAIRS = 256
-MAX_ASSETS = 64  # the API server limits the cost of rules that compare assets with pairs
+# The API server limits the cost of rules that compare all pairs with each other, and with all assets.
+MAX_PAIRS = 128
+MAX_ASSETS = 64
 
+_NO_LIMIT = "|".join(NO_LIMIT)
 AssetName = Annotated[
     str,
-    TextLike("^[A-Za-z0-9._-]{1,32}$", 32, "must be the name of an asset: 1 to 32 letters, digits, '.', '-' and '_'"),
+    TextLike(
+        patterns.ASSET,
+        32,
+        "must be the name of an asset: 1 to 32 letters, digits, '.', '-' and '_', the first a letter or digit",
+    ),
 ]
 AnIncrement = Annotated[Increment, AnyIncrement()]
-BookInteger = Annotated[int, Field(ge=1, le=MAX_INTEGER)]
-Fee = Annotated[int, Field(ge=0, le=1_000_000)]
+Amount = Annotated[
+    str,
+    TextLike(f"^([0-9]+([.][0-9]+)?( [^ ]+)?|{_NO_LIMIT})$", 72, "must be an amount such as '1000000 USDC', or 'none'"),
+]
+Percentage = Annotated[
+    str,
+    TextLike(
+        f"^(([0-9]{{1,2}}([.][0-9]{{1,4}})?|100) ?%|{_NO_LIMIT})$",
+        16,
+        "must be a percentage with up to 4 decimals, such as '0.1%', or 'none'",
+    ),
+]
 
 
 class Asset(Model):
@@ -53,65 +71,76 @@ class Asset(Model):
 
 
 class PairFees(Model):
-    """Fees in millionths of what an order receives: 1000 is 0.1 %. A change applies to new orders."""
+    """Fees as a part of what an order receives. A change applies to new orders."""
 
-    maker: Fee = 0
-    """Fee of the resting order."""
+    maker: Percentage | None = None
+    """Fee of the resting order, such as 0.1%."""
 
-    taker: Fee = 0
-    """Fee of the incoming order."""
+    taker: Percentage | None = None
+    """Fee of the incoming order, such as 0.2%."""
+
+
+def _is_ordered(what: str) -> Rule:
+    """Return the rule that the least price, quantity or value is not above the largest."""
+    fields = [f"self.{end}{what}" for end in ("min", "max")]
+    unset = " || ".join(f"!has({field}) || {field}.startsWith('no')" for field in fields)
+
+    def holds(limits: PairLimits) -> bool:
+        texts = [getattr(limits, f"{end}_{what.lower()}") or "none" for end in ("min", "max")]
+        numbers = [float(text.split()[0]) for text in texts if text not in NO_LIMIT]
+        return numbers == sorted(numbers)
+
+    cel = f"{unset} || " + " <= ".join(f"double({field}.split(' ')[0])" for field in fields)
+    return Rule(cel, f"min{what} must not be above max{what}", holds, f".min{what}")
 
 
 class PairLimits(Model):
-    """Limits of new orders. They can be changed at any time; resting orders are not affected."""
+    """Limits of new orders. They can be changed at any time; resting orders are not affected. Prices must be multiples
+    of tickSize, and quantities of lotSize."""
 
-    max_quantity: BookInteger = MAX_INTEGER
-    """Largest quantity of an order, in lots."""
+    max_quantity: Amount | None = None
+    """Largest quantity of an order, such as 100 ETH."""
 
-    min_price: BookInteger = 1
-    """Lowest price of an order, in ticks."""
+    min_price: Amount | None = None
+    """Lowest price of an order, such as 10 USDC."""
 
-    max_price: BookInteger = MAX_INTEGER
-    """Highest price of an order, in ticks."""
+    max_price: Amount | None = None
+    """Highest price of an order, such as 100000 USDC."""
 
-    max_value: Annotated[int, Field(ge=1, le=MAX_VALUE)] | None = None
-    """Largest value of an order: in units of the quote asset, or without accounts in ticks times lots."""
+    max_value: Amount | None = None
+    """Largest value of an order, such as 1000000 USDC."""
 
-    collar_bps: Annotated[int, Field(ge=1, le=10_000)] | None = None
-    """Largest distance of an order's price from the last trade, in basis points: 500 is 5 %."""
+    collar: Percentage | None = None
+    """Largest distance of an order's price from the last trade, such as 5%. It is a multiple of 0.01%."""
 
-    reference_price: BookInteger | None = None
-    """Price in ticks around which the collar lies until the first trade. It is ignored after that."""
+    reference_price: Amount | None = None
+    """Price around which the collar lies until the first trade. It is ignored after that."""
 
-    min_quantity: BookInteger | None = None
-    """Least quantity of an order, in lots."""
+    min_quantity: Amount | None = None
+    """Least quantity of an order, such as 0.01 ETH."""
 
-    min_value: Annotated[int, Field(ge=1, le=MAX_VALUE)] | None = None
-    """Least value of an order, in the unit of maxValue."""
+    min_value: Amount | None = None
+    """Least value of an order, such as 5 USDC."""
 
     prevent_self_trade: bool = False
     """No trader trades with itself: an order without a self-trade mode cancels its trader's resting order."""
 
-    rules = (
-        Rule(
-            "self.minPrice <= self.maxPrice",
-            "minPrice must not be above maxPrice",
-            lambda limits: limits.min_price <= limits.max_price,
-            ".minPrice",
-        ),
-        Rule(
-            "!has(self.minQuantity) || self.minQuantity <= self.maxQuantity",
-            "minQuantity must not be above maxQuantity",
-            lambda limits: (limits.min_quantity or 0) <= limits.max_quantity,
-            ".minQuantity",
-        ),
-        Rule(
-            "!has(self.minValue) || !has(self.maxValue) || self.minValue <= self.maxValue",
-            "minValue must not be above maxValue",
-            lambda limits: (limits.min_value or 0) <= (limits.max_value or MAX_VALUE),
-            ".minValue",
-        ),
+    rules = (_is_ordered("Price"), _is_ordered("Quantity"), _is_ordered("Value"))
+
+
+def _is_in(asset: str, *limits: str) -> Rule:
+    """Return the rule that limits name no other asset than the pair's base or quote."""
+
+    def holds(pair: Pair) -> bool:
+        texts = [getattr(pair.limits, limit) or "none" for limit in limits]
+        return all(text in NO_LIMIT or text.partition(" ")[2] in ("", getattr(pair, asset)) for text in texts)
+
+    names = [to_camel(limit) for limit in limits]
+    cel = " && ".join(
+        f"(!has({field}) || {field}.startsWith('no') || !{field}.contains(' ') || {field}.endsWith(' ' + self.{asset}))"
+        for field in (f"self.limits.{name}" for name in names)
     )
+    return Rule(cel, f"{', '.join(names)} must be in the {asset} asset", holds, ".limits")
 
 
 class Pair(Model):
@@ -136,9 +165,14 @@ class Pair(Model):
     """Limits of new orders."""
 
     fees: PairFees | None = None
-    """Fees in millionths of what an order receives: 1000 is 0.1 %. They require accounts: spot."""
+    """Fees as a part of what an order receives. They require accounts: spot."""
+
+    start_halted: bool = False
+    """Whether the pair is halted when it is defined, until `kubectl orderbook resume`. It has no effect later."""
 
     rules = (
+        _is_in("base", "min_quantity", "max_quantity"),
+        _is_in("quote", "min_price", "max_price", "reference_price", "min_value", "max_value"),
         Rule(
             "self.base != self.quote",
             "base and quote must be different assets",
@@ -169,7 +203,7 @@ class Pair(Model):
 
 
 def have_enough_decimals(assets: Iterable[Asset], pairs: Iterable[Pair]) -> bool:
-    """Return whether every fill moves whole units. The book would reject other pairs, and the spec cannot drop them."""
+    """Return whether every fill moves whole units. The book would reject other pairs."""
     decimals = {asset.name: asset.decimals for asset in assets}
     return all(
         pair.lot_size.decimals <= decimals.get(pair.base, DEFAULT_DECIMALS)
@@ -208,8 +242,42 @@ def _has_valid_units(asset: str, *increments: str) -> str:
     )
 
 
+def _same_case(first: str, second: str) -> Rule:
+    """Return the rule that two kinds of asset names, such as ``pairs.base``, never differ only in case.
+
+    A single rule for all kinds would exceed the cost that the API server allows.
+    """
+    (outer, one), (inner, other) = first.split("."), second.split(".")
+
+    def holds(spec: Any) -> bool:
+        names = {getattr(item, one) for item in getattr(spec, outer)}
+        others = {getattr(item, other) for item in getattr(spec, inner)}
+        return not any(collision(name, others) for name in names)
+
+    return Rule(
+        f"!has(self.{outer}) || !has(self.{inner}) || self.{outer}.all(p, self.{inner}.all(q,"
+        f" p.{one}.lowerAscii() != q.{other}.lowerAscii() || p.{one} == q.{other}))",
+        f"names of assets must not differ only in case ({first} and {second})",
+        holds,
+        f".{outer}",
+    )
+
+
 # Rules of the spec as a whole.
 ASSET_RULES = (
+    Rule(
+        "!has(self.pairs) || self.pairs.all(p, self.pairs.exists_one(q,"
+        " (p.base + p.quote).lowerAscii() == (q.base + q.quote).lowerAscii()))",
+        "pairs must differ in more than case and the place of the slash, because some APIs call both AB/C and a/bc ABC",
+        lambda spec: len({symbol_of(pair.name) for pair in spec.pairs}) == len(spec.pairs),
+        ".pairs",
+    ),
+    _same_case("pairs.base", "pairs.base"),
+    _same_case("pairs.base", "pairs.quote"),
+    _same_case("pairs.quote", "pairs.quote"),
+    _same_case("assets.name", "assets.name"),
+    _same_case("assets.name", "pairs.base"),
+    _same_case("assets.name", "pairs.quote"),
     Rule(
         "self.accounts != 'spot' || !has(self.pairs) || self.pairs.all(p,"
         f" {_has_decimals('p.base', 'p.lotSize')} && {_has_decimals('p.quote', 'p.lotSize', 'p.tickSize')})",

@@ -254,7 +254,8 @@ class Spec(Model):
     """Assets with other than 8 decimals; only with accounts: spot. Add an asset before or with its first pair."""
 
     pairs: Annotated[tuple[Pair, ...], Field(max_length=MAX_PAIRS), ListMap("base", "quote")] = ()
-    """Trading pairs. Pairs can be added at any time but not removed; halt a pair instead."""
+    """Trading pairs. A pair that is removed here keeps trading with its last settings; to close it, halt and delist it
+    with `kubectl orderbook`. The operator never defines a delisted pair again."""
 
     storage: Storage = Storage()
     """Volumes of the members."""
@@ -318,12 +319,6 @@ class Spec(Model):
     """Time within which an updated pod must become ready and catch up. Otherwise the update is rolled back."""
 
     rules = (
-        Rule(
-            "!has(oldSelf.pairs) || oldSelf.pairs.all(o,"
-            " has(self.pairs) && self.pairs.exists(p, p.base == o.base && p.quote == o.quote))",
-            "pairs cannot be removed, because the book contains their orders and fills; halt the pair instead",
-            path=".pairs",
-        ),
         Rule(
             "self.service.type == 'ClusterIP' || !self.networkPolicy.enabled"
             " || self.networkPolicy.clientsFrom.exists(p, has(p.ipBlock))",

@@ -212,6 +212,7 @@ class NodeClients:
 
     async def define_pair(self, access: NodeAccess, pod: str, address: str, pair: PairDefinition) -> None:
         document = {"pair": f"{pair.base}/{pair.quote}", "tick": pair.tick, "lot": pair.lot, **_limits(pair)}
+        document |= {"halted": pair.halted, "unless_delisted": True}  # it may have been delisted since the observation
         await self._change(access, pod, address, "POST", "/v1/pairs", document, self._key())
 
     async def change_pair(self, access: NodeAccess, pod: str, address: str, pair: PairDefinition) -> None:

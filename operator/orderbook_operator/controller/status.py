@@ -49,6 +49,7 @@ PROBLEM_REASONS = (
     Reason.SECRET_UNREADABLE,
     Reason.NOT_ALLOWED,
     Reason.PAIR_DIFFERS,
+    Reason.PAIR_REFUSED,
     Reason.ACCOUNTS_DIFFER,
     Reason.ADDON_DOWN,
     Reason.CHANGED_ON_ADMISSION,

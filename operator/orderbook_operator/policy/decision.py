@@ -22,6 +22,7 @@ class Reason(Enum):
     NOT_ALLOWED = "NotAllowed"
     TEARING_DOWN = "TearingDown"
     PAIR_DIFFERS = "PairDiffers"
+    PAIR_REFUSED = "PairRefused"
     ACCOUNTS_DIFFER = "AccountsDiffer"
     CHANGED_ON_ADMISSION = "ChangedOnAdmission"
     # The state of the group

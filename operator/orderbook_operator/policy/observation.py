@@ -146,6 +146,7 @@ class PairDefinition(NamedTuple):
     limits: tuple[tuple[str, int], ...] = ()
     halted: bool = False
     has_traded: bool = False
+    delisted: bool = False
 
 
 class ArchiveProblem(NamedTuple):

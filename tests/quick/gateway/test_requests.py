@@ -152,9 +152,10 @@ def test_a_rejection_by_the_book_keeps_its_details() -> None:
     assert (found.code, found.data) == (-1013, {"detail": "rejected: value above limit: at most 5 units"})
 
 
-def test_pairs_with_the_same_symbol_are_not_offered() -> None:
-    pairs = [PAIR._replace(pair=name) for name in ("A/BC", "AB/C", "A/C")]
-    assert list(Symbols(pairs, dict.fromkeys(("A", "AB", "BC", "C"), 8)).by_name) == ["AC"]
+def test_a_delisted_pair_keeps_its_symbol_only_if_it_has_traded() -> None:
+    delisted = [PAIR._replace(pair=name, delisted=True, last_price=last) for name, last in (("A/BC", 0), ("A/C", 5))]
+    symbols = Symbols([PAIR._replace(pair="AB/C"), *delisted], dict.fromkeys(("A", "AB", "BC", "C"), 8)).by_name
+    assert [(each.pair, each.status) for each in symbols.values()] == [("AB/C", "TRADING"), ("A/C", "BREAK")]
 
 
 @pytest.mark.parametrize(

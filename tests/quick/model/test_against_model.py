@@ -17,6 +17,9 @@ from support.paths import ROOT
 PAIR = "ETH/USDC"
 NOW = 1_000_000
 NEED_LARGE_BOOKS = {"rejected level_full", "rejected too_many_pairs", "rejected too_many_assets"}  # see the tests below
+NEED_LISTINGS = {"pair_delisted", "pair_revised"} | {
+    f"rejected {reason}" for reason in ("pair_delisted", "pair_in_use", "wrong_revision", "name_collides")
+}
 
 
 @pytest.mark.timeout(900)
@@ -65,6 +68,22 @@ def test_the_numbers_of_pairs_and_assets_are_bounded() -> None:
         [DefinePair(PairSpec(f"A{number}/ETH")) for number in range(1025)],
     )
     assert (seen["rejected too_many_assets"], seen["rejected too_many_pairs"]) == (2, 1)
+
+
+def test_pairs_are_delisted_and_defined_again() -> None:
+    comparison, order = Comparison(), Order(None, PAIR, Side.BID, 1, 1, "bob", client_order_id="a")
+    delist = [book.DelistPair(PAIR), book.HaltPair(PAIR, cancel=True), book.DelistPair(PAIR), PlaceOrder(order)]
+    trade = [PlaceOrder(Order(None, PAIR, side, 1, 1, "bob", revision=1)) for side in Side]
+    for batch in (
+        [DefinePair(PairSpec(PAIR)), DefinePair(PairSpec("ETHU/SDC")), PlaceOrder(order), *delist],
+        [DefinePair(PairSpec(PAIR, unless_delisted=True)), DefinePair(PairSpec(PAIR)), *delist],
+        [DefinePair(PairSpec(PAIR, "2")), PlaceOrder(order), *trade, *delist],
+        [DefinePair(PairSpec(PAIR, "2")), book.ResumePair(PAIR), trade[0]],
+    ):
+        comparison.batch(batch)
+        comparison.restore()
+        comparison.compare_queries(ids=["a"])
+    assert all(comparison.seen[name] for name in NEED_LISTINGS)
 
 
 def test_the_number_of_trailing_stops_is_bounded() -> None:

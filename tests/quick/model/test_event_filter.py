@@ -5,7 +5,7 @@ from random import Random
 
 import msgpack
 
-from orderbook.book import EventKind, Role
+from orderbook.book import DefinePair, DelistPair, EventKind, PairSpec, Role
 from orderbook.book.codec import pack
 from orderbook.book.visibility import visible
 from orderbook.protocol import order_frames as frames
@@ -31,6 +31,8 @@ def events_with_unusual_names() -> Iterator[Sequence[RawEvent]]:
         rows = [tuple(RENAMED.get(str(field), field) for field in row) for row in rows]
         yield machine.tick(context)
         yield machine.apply(context, pack(rows), len(rows))
+    rare = [DefinePair(PairSpec("A/B", halted=True)), DelistPair("A/B"), DefinePair(PairSpec("A/B", "2"))]
+    yield machine.apply(context, machine.encode(rare), len(rare))
 
 
 def test_packed_events_are_filtered_like_tuples() -> None:

@@ -19,7 +19,7 @@ from support.operator import node_servers, resources
 from support.operator.observed_groups import changed, converged, group, no_leader, observation
 from support.operator.refusals import ETH, SPOT
 
-WITH_FEES = {**SPOT, "pairs": [{**ETH, "fees": {"taker": 2000}, "limits": {"maxValue": 7}}]}
+WITH_FEES = {**SPOT, "pairs": [{**ETH, "fees": {"taker": "0.2%"}, "limits": {"maxValue": "0.000007 USDC"}}]}
 
 
 def planned(spec: dict[str, Any], **book: Any) -> Plan:
@@ -45,8 +45,29 @@ def test_a_fee_or_limit_that_the_spec_no_longer_has_is_removed() -> None:
 @pytest.mark.parametrize(("last_price", "sent"), [(0, 5), (9, None)])
 def test_the_reference_price_is_left_alone_after_the_first_trade(last_price: int, sent: int | None) -> None:
     known, _ = parse_market(node_servers.market(node_servers.pair(last_price=last_price)))
-    [change] = planned({"pairs": [{**ETH, "limits": {"referencePrice": 5}}]}, pairs=known).actions
+    [change] = planned({"pairs": [{**ETH, "limits": {"referencePrice": "0.05"}}]}, pairs=known).actions
     assert isinstance(change, ChangePair) and dict(change.pair.limits).get("reference_price") == sent
+
+
+@pytest.mark.parametrize(
+    ("known", "limits", "message"),
+    [
+        ({"delisted": True}, {}, "ETH/USDC is delisted; remove it from the spec, or define it again"),
+        ({"pair": "ET/HUSDC"}, {}, "ETH/USDC and ET/HUSDC would both be ETHUSDC"),
+        ({}, {"maxPrice": "1.005 USDC"}, "ETH/USDC: max_price 1.005 is not a multiple of the tick"),
+    ],
+)
+def test_what_the_book_would_reject_is_reported_and_not_sent(known: Any, limits: Any, message: str) -> None:
+    pairs, _ = parse_market(node_servers.market(node_servers.pair(**known)))
+    plan = planned({"pairs": [{**ETH, "limits": limits}]}, pairs=pairs)
+    assert not plan.actions and [wait.reason for wait in plan.waits] == [Reason.PAIR_REFUSED]
+    assert plan.waits[0].message.startswith(message)
+
+
+def test_a_pair_may_start_halted_and_is_left_alone_after_its_removal_from_the_spec() -> None:
+    [defined] = planned({"pairs": [{**ETH, "startHalted": True}]}, pairs=()).actions
+    assert isinstance(defined, DefinePair) and defined.pair.halted
+    assert not planned({"pairs": []}, pairs=(defined.pair,))
 
 
 def test_other_decimals_in_the_book_are_reported() -> None:

@@ -222,7 +222,8 @@ async def test_changes_are_sent_in_the_format_of_the_api(nodes: NodeClients, lea
         (
             "POST",
             "/v1/pairs",
-            {"pair": "ETH/USDC", "tick": "0.01", "lot": "0.001", "max_quantity": 5, "fills_kept": 10},
+            {"pair": "ETH/USDC", "tick": "0.01", "lot": "0.001", "max_quantity": 5, "fills_kept": 10}
+            | {"halted": False, "unless_delisted": True},
         ),
         ("PATCH", "/v1/pairs/ETH/USDC", {"max_quantity": 5}),
         ("POST", "/v1/recovery", {"name": "eth-0", "id": "7", "last_term": 3, "last_index": 40, "force": True}),

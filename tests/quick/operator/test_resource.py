@@ -71,7 +71,7 @@ def test_numbers_of_a_spec_are_parsed() -> None:
     assert spec.raft.heartbeat.seconds == 1.5
     assert spec.raft.election_timeout.milliseconds == 60_000
     assert spec.storage.size.number == 1.5 * 2**30
-    assert spec.pairs[0].limits.max_price == 2**53 - 1
+    assert spec.pairs[0].limits.max_price is None
 
 
 @pytest.mark.parametrize(

@@ -99,7 +99,6 @@ def test_the_size_of_all_values_is_limited() -> None:
 
 def test_integers_have_a_format() -> None:
     assert NODES["obg.spec.replicas"]["format"] == "int32"
-    assert NODES["obg.spec.pairs[].limits.maxPrice"]["format"] == "int64"
     assert [path for path, node in NODES.items() if node.get("type") == "integer" and "format" not in node] == []
 
 

@@ -20,13 +20,15 @@ def order(id: int, pair: str = PAIR, price: int = 100, quantity: int = 1) -> Any
 
 
 async def test_a_pair_is_defined_once(http: CheckedClient) -> None:
-    defined = (await http.call("POST", "/v1/pairs", {"pair": "A/B", "tick": "0.10", "fills_kept": 5}, 201)).document
+    defined = (
+        await http.call("POST", "/v1/pairs", {"pair": "A/B", "tick": "0.10", "fills_kept": 5, "lot": "1"}, 201)
+    ).document
     assert (defined["events"][0]["tick"], defined["events"][0]["fills_kept"]) == ("0.1", 5)
-    again = (await http.call("POST", "/v1/pairs", {"pair": "A/B", "tick": "0.1"}, 200)).document
+    again = (await http.call("POST", "/v1/pairs", {"pair": "A/B", "tick": "0.1", "lot": "1"}, 200)).document
     assert again["events"][0]["is_new"] is False
-    refused = await http.call("POST", "/v1/pairs", {"pair": "A/B", "tick": "0.2"}, 422)
+    refused = await http.call("POST", "/v1/pairs", {"pair": "A/B", "tick": "0.2", "lot": "1"}, 422)
     assert refused.error["reason"] == "pair_exists"
-    assert (await http.call("POST", "/v1/pairs", {"pair": "C/D", "tick": "0"}, 422)).error["reason"] == (
+    assert (await http.call("POST", "/v1/pairs", {"pair": "C/D", "tick": "0", "lot": "1"}, 422)).error["reason"] == (
         "invalid_increment"
     )
 
@@ -44,7 +46,7 @@ async def test_limits_of_a_pair_can_be_changed_individually(http: CheckedClient)
 
 
 async def test_a_halted_pair_rejects_orders_until_it_is_resumed(http: CheckedClient) -> None:
-    await http.call("POST", "/v1/pairs", {"pair": "A/B"}, 201)
+    await http.call("POST", "/v1/pairs", {"pair": "A/B", "tick": "1", "lot": "1"}, 201)
     await http.call("POST", "/v1/orders", [order(1), order(2, "A/B")])
     halted = (await http.call("POST", f"/v1/pairs/{PAIR}/halt", {"cancel": True})).document
     assert [event["event"] for event in halted["events"]] == ["halted", "cancelled"]
@@ -71,10 +73,10 @@ async def test_the_kill_switch_halts_all_pairs(http: CheckedClient) -> None:
 
 async def test_admin_commands_accept_an_idempotency_key(http: CheckedClient) -> None:
     headers = {"Idempotency-Key": "define"}
-    first = await http.call("POST", "/v1/pairs", {"pair": "A/B"}, 201, headers=headers)
-    again = await http.call("POST", "/v1/pairs", {"pair": "A/B"}, 201, headers=headers)
+    first = await http.call("POST", "/v1/pairs", {"pair": "A/B", "tick": "1", "lot": "1"}, 201, headers=headers)
+    again = await http.call("POST", "/v1/pairs", {"pair": "A/B", "tick": "1", "lot": "1"}, 201, headers=headers)
     assert again.document == first.document
-    await http.call("POST", "/v1/pairs", {"pair": "C/D"}, 422, headers=headers)
+    await http.call("POST", "/v1/pairs", {"pair": "C/D", "tick": "1", "lot": "1"}, 422, headers=headers)
 
 
 async def test_settings_can_be_changed_and_read(http: CheckedClient) -> None:

@@ -27,9 +27,12 @@ def test_flags_override_variables_and_variables_override_the_file(tmp_path: Path
 
 
 def test_lists_are_comma_separated_in_variables() -> None:
-    environment = {"ORDERBOOK_PAIRS": "A/B, C/D", "ORDERBOOK_DISCOVERY__ADDRESSES": "h:1,i:2"}
+    environment = {"ORDERBOOK_PAIRS": "A/B:tick=1:lot=1, C/D:tick=1:lot=2", "ORDERBOOK_DISCOVERY__ADDRESSES": "h:1,i:2"}
     configuration = load(None, environment, FLAGS)
-    assert (configuration.pairs, configuration.discovery.addresses) == (("A/B", "C/D"), ("h:1", "i:2"))
+    assert (configuration.pairs, configuration.discovery.addresses) == (
+        ("A/B:tick=1:lot=1", "C/D:tick=1:lot=2"),
+        ("h:1", "i:2"),
+    )
 
 
 def test_host_names_have_no_port() -> None:
@@ -107,7 +110,8 @@ def test_a_tilde_in_a_path_is_the_home_directory(monkeypatch: pytest.MonkeyPatch
         ({"initial_size": 0}, "initial_size = 0 (from --initial-size)"),
         (
             {"pairs": ("ETH",)},
-            "(from --pair): expected a pair BASE/QUOTE, each of 1 to 32 characters from A-Z a-z 0-9 . _ -, not 'ETH'",
+            "(from --pair): expected a pair BASE/QUOTE, each of 1 to 32 characters from A-Z a-z 0-9 . _ -,"
+            " the first a letter or digit, not 'ETH'",
         ),
         ({"pairs": ("ETH/U SD",)}, "not 'ETH/U SD'"),
         ({"discovery.addresses": ("h:1", "there")}, "(from --peer): expected host:port, not 'there'"),
@@ -201,12 +205,17 @@ def test_keys_that_belong_together_are_rejected_alone(flags: dict[str, object], 
         ({"ASSETS": "B:6"}, "assets require accounts = 'spot'"),
         ({"ACCOUNTS": "spot", "ASSETS": "B:19"}, "0 to 18 decimals"),
         ({"ACCOUNTS": "spot", "ASSETS": "B:1,B:2"}, "an asset is repeated"),
-        ({"ACCOUNTS": "spot", "ASSETS": "B:1", "PAIRS": "A/B:tick=0.01"}, "A/B can't be defined: too few decimals"),
-        ({"PAIRS": "A/B:maker_fee=1"}, "A/B can't be defined: no accounts"),
-        ({"PAIRS": "A/B:fee=1"}, "unknown or repeated setting 'fee' of A/B"),
-        ({"PAIRS": "A/B:prevent_self_trade=1"}, "prevent_self_trade of A/B: expected true or false"),
-        ({"PAIRS": "A/B:min_value=2:max_value=1"}, "can be at most max_quantity and max_value"),
-        ({"PAIRS": "A/B:collar_bps=5%"}, "collar_bps of A/B: expected a whole number"),
+        (
+            {"ACCOUNTS": "spot", "ASSETS": "B:1", "PAIRS": "A/B:tick=0.01:lot=1"},
+            "A/B can't be defined: too few decimals",
+        ),
+        ({"PAIRS": "A/B:tick=1:lot=1:maker_fee=1%"}, "A/B can't be defined: no accounts"),
+        ({"PAIRS": "A/B:fee=1"}, "A/B: unknown or repeated setting 'fee'"),
+        ({"PAIRS": "A/B:prevent_self_trade=1"}, "A/B: prevent_self_trade: expected true or false"),
+        ({"PAIRS": "A/B:tick=1:lot=1:min_value=2:max_value=1"}, "can be at most max_quantity and max_value"),
+        ({"PAIRS": "A/B:collar=500"}, "A/B: collar: expected a percentage"),
+        ({"PAIRS": "A/B:tick=1"}, "A/B needs a tick and a lot"),
+        ({"PAIRS": "A/BC:tick=1:lot=1,AB/C:tick=1:lot=1"}, "AB/C and A/BC would both be ABC"),
     ],
 )
 def test_a_market_that_the_group_would_reject_is_an_error(variables: dict[str, str], message: str) -> None:

@@ -65,7 +65,7 @@ async def test_without_a_sequence_the_latest_fills_are_returned(http: CheckedCli
 
 
 async def test_missing_fills_are_reported_as_a_gap(http: CheckedClient) -> None:
-    await http.call("POST", "/v1/pairs", {"pair": "BTC/USD", "fills_kept": 2}, 201)
+    await http.call("POST", "/v1/pairs", {"pair": "BTC/USD", "fills_kept": 2, "tick": "1", "lot": "1"}, 201)
     await trade(http, 2, "BTC/USD")
     before = (await http.call("GET", "/v1/fills?since=0,0")).document
     assert (len(before["fills"]), before["gap"]) == (2, False)
@@ -125,7 +125,7 @@ async def test_pairs_are_listed_with_their_limits_and_halts(http: CheckedClient)
 async def test_a_weak_read_waits_for_min_index(http: CheckedClient, alone: Members) -> None:
     at = (await http.call("GET", "/v1/pairs?consistency=weak")).document["index"]
     assert (await http.call("GET", f"/v1/pairs?consistency=weak&min_index={at}")).document["index"] == at
-    placed = await http.call("POST", "/v1/pairs", {"pair": "A/B"}, 201)
+    placed = await http.call("POST", "/v1/pairs", {"pair": "A/B", "tick": "1", "lot": "1"}, 201)
     written = placed.document["index"]
     assert written > at
     answer = (await http.call("GET", f"/v1/pairs?consistency=weak&min_index={written}")).document

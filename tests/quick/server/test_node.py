@@ -36,7 +36,7 @@ SETTINGS: dict[str, Any] = {
     "name": "a",
     "key": "a secret key",
     "initial_size": 1,
-    "pairs": ("ETH/USDC",),
+    "pairs": ("ETH/USDC:tick=1:lot=1",),
     "machine": "rack 7",
     "peer_port": 0,
     "client_port": 0,

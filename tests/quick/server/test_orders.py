@@ -150,7 +150,7 @@ async def test_cancel_removes_all_or_a_part(http: CheckedClient) -> None:
 
 
 async def test_cancel_all_can_be_limited_to_a_pair(http: CheckedClient) -> None:
-    await http.call("POST", "/v1/pairs", {"pair": "A/B"}, 201)
+    await http.call("POST", "/v1/pairs", {"pair": "A/B", "tick": "1", "lot": "1"}, 201)
     orders = [order(1), order(2, pair="A/B"), order(3, trader="bob"), order(4)]
     await http.call("POST", "/v1/orders", orders)
     assert (await http.call("DELETE", "/v1/orders?trader=alice&pair=A/B")).document["orders"] == 1
@@ -222,7 +222,7 @@ async def test_a_repeat_with_the_same_key_returns_the_stored_result(http: Checke
 async def test_a_rejection_is_repeated_too(http: CheckedClient) -> None:
     headers = {"Idempotency-Key": "k"}
     first = await http.call("POST", "/v1/orders", order(1, pair="A/B"), 422, headers=headers)
-    await http.call("POST", "/v1/pairs", {"pair": "A/B"}, 201)
+    await http.call("POST", "/v1/pairs", {"pair": "A/B", "tick": "1", "lot": "1"}, 201)
     again = await http.call("POST", "/v1/orders", order(1, pair="A/B"), 422, headers=headers)
     assert again.document == first.document
 
@@ -340,7 +340,7 @@ async def test_each_route_checks_the_role(guarded: CheckedClient) -> None:
     ):
         assert (await guarded.call(method, path, body, 403, headers=OBSERVER)).error["code"] == "forbidden"
     for method, path, body in (
-        ("POST", "/v1/pairs", {"pair": "A/B"}),
+        ("POST", "/v1/pairs", {"pair": "A/B", "tick": "1", "lot": "1"}),
         ("POST", "/v1/halt", None),
         ("PUT", "/v1/configuration", {"limits": {"max_open_orders": 0}}),
         ("PUT", "/v1/members", {"voters": [{"name": "a", "id": 1}], "expected_configuration_index": 0}),

@@ -56,6 +56,7 @@ def test_the_model_passes_each_term_to_its_field_without_the_slow_parsing_of_enu
     terms = FULL | {"type": "market", "time_in_force": "gtd", "expires": 11, "post_only": True, "display": 2}
     terms |= {"self_trade": "decrement", "client_order_id": "x", "worst_price": 12, "trigger_price": 13}
     terms |= {"trailing_ticks": 14, "trailing_bps": 15, "activation_price": 16, "reuses_id_of": 17}
+    terms |= {"revision": 18}
     expected = Order(**terms), Order(None, "A/B", "bid", None, 0, funds=9, take_profit=True)
     monkeypatch.delattr(CodedEnum, "parse")
     assert (

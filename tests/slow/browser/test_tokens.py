@@ -39,7 +39,7 @@ async def test_the_page_follows_the_permissions_of_the_token(tmp_path: Path) -> 
     keys = tmp_path / "tokens.json"
     keys.write_text(minter.jwks)
     runtime = AsyncioRuntime(raise_it)
-    options = ["--pair", PAIR, "--auth", "tokens", "--auth-keys", str(keys)]
+    options = ["--pair", f"{PAIR}:tick=1:lot=1", "--auth", "tokens", "--auth-keys", str(keys)]
     group = LocalGroup(runtime, tmp_path, 1, options, free_ports(1))
     try:
         await group.start({"ORDERBOOK_KEY": KEY, "ORDERBOOK_AUTH__AUDIENCE": "trading"})

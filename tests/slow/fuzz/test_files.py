@@ -103,7 +103,7 @@ CONFIGURATION = b"""
 name = "node-1"
 data = "data"
 key = "secret of the group"
-pairs = ["ETH/USDC", "BTC/USDC"]
+pairs = ["ETH/USDC:tick=1:lot=1", "BTC/USDC:tick=0.5:lot=2:max_value=90 USDC"]
 initial_size = 3
 [raft]
 tick = 0.05

@@ -88,7 +88,7 @@ async def status_when(api: ApiClient, holds: Callable[[Status], object]) -> Stat
 
 async def archived(api: ApiClient) -> Status:
     """Make a change, and wait until it is archived."""
-    index = (await api.define_pair({"pair": "ETH/USDC"}))["index"]
+    index = (await api.define_pair({"pair": "ETH/USDC", "tick": "1", "lot": "1"}))["index"]
     return await status_when(api, lambda status: status["archive"] and status["archive"]["index"] >= index)
 
 

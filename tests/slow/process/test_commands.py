@@ -110,7 +110,11 @@ async def orders_are_changed(shell: Shell, pair: str) -> None:
     assert "orders cancelled: 1" in await shell.text("admin", "halt", "--all", "--cancel")
     assert "kill switch is on" in await shell.text("pairs")
     await shell("admin", "resume", "--all")
-    await shell("pairs", "--define", pair, "--tick", "0.5", code=1)  # a pair's tick never changes
+    await shell("pairs", "--define", pair, "--tick", "0.5", "--lot", 1, code=1)  # a pair's tick never changes
+    await shell("pairs", "--define", "SOL/USDC", code=2)
+    listing = ("--define", "SOL/USDC", "--tick", 1, "--lot", 1, "--halted", "--set", "max_value=900 USDC")
+    assert "SOL/USDC 1 1 halted max_value=900 USDC" in await shell.text("pairs", *listing)
+    assert "SOL/USDC 1 1 delisted" in await shell.text("pairs", "--delist", "SOL/USDC")
 
 
 async def test_limits_and_settings_are_shown_and_changed(tmp_path: Path) -> None:
@@ -145,7 +149,7 @@ async def test_unwritable_output_does_not_change_the_outcome(tmp_path: Path) -> 
                 ("> /dev/full", bid),  # rejected: the id is taken
                 (">&- 2>&-", ("amend", 1, "--price", 4)),
                 ("| true; exit ${PIPESTATUS[0]}", ("admin", "halt", "A/B", "--json")),
-                ("> /dev/full", ("pairs", "--define", "C/D")),
+                ("> /dev/full", ("pairs", "--define", "C/D", "--tick", "1", "--lot", "1")),
                 ("> /dev/full", ("book", "A/B")),
             ]
         ]

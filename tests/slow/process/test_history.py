@@ -24,7 +24,7 @@ from support.process.postgresql import PostgreSql, running_postgresql
 from support.process.processes import ENVIRONMENT, SECONDS, command, end_group, json_lines, raise_it, until
 
 PAIR = "ETH/USDC"
-OPTIONS = ["--accounts", "spot", "--pair", f"{PAIR}:tick=0.01:lot=0.001:maker_fee=1000:taker_fee=2000"]
+OPTIONS = ["--accounts", "spot", "--pair", f"{PAIR}:tick=0.01:lot=0.001:maker_fee=0.1%:taker_fee=0.2%"]
 SECOND_WRITER = ["history", "--port", "0", "--probe-port", "0"]
 
 

@@ -44,7 +44,14 @@ class Secured:
         self.write(ca=self.authority.certificate, issued=self.issue(self.authority), jwks=self.minter.jwks)
         self.trust.write_text(self.authority.certificate)
         self.token.write_text(self.minter.token("trader", "alice"))
-        options = ["--pair", PAIR, "--auth", "tokens", "--auth-keys", str(self.directory / "tokens.json")]
+        options = [
+            "--pair",
+            f"{PAIR}:tick=1:lot=1",
+            "--auth",
+            "tokens",
+            "--auth-keys",
+            str(self.directory / "tokens.json"),
+        ]
         self.group = LocalGroup(self.runtime, root, 3, options, free_ports(3))
         self.environment = {
             **STABLE_LEADER,

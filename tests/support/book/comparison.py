@@ -132,7 +132,8 @@ class Comparison:
 
     def _compare_orders(self, engine: OrderBook, trader: str, ids: Sequence[int | str]) -> None:
         state = self.model.state
-        orders = state.orders_of(trader) + state.kept.get(trader, [])[::-1]
+        kept = [each for each in state.kept.get(trader, []) if each.revision == state.pairs[each.pair.name].revision]
+        orders = state.orders_of(trader) + kept[::-1]
         views = engine.query(book.Orders(trader)) + engine.query(book.FinishedOrders(trader))
         _same(f"orders of {trader}", [each.id for each in views], [order.id for order in orders])
         for found, order in zip(views, orders, strict=True):
@@ -141,7 +142,7 @@ class Comparison:
         for id in ids:
             found = engine.query(book.FindOrder(id, trader))
             wanted = state.named(trader, id) if isinstance(id, str) else by_id.get(id)
-            if wanted and state.is_stored(wanted):
+            if wanted in orders:
                 _compare_order(found, wanted)
             else:
                 _same(f"order {id} of {trader}", found, wanted and wanted.id)

@@ -163,7 +163,7 @@ class Stream:
         """Return the commands that end the present halts and suspensions."""
         state = self._state
         commands: list[Command] = [book.Reinstate(trader) for trader in sorted(state.suspended)]
-        commands += [book.ResumePair(pair.name) for pair in state.pairs.values() if pair.halted]
+        commands += [book.ResumePair(pair.name) for pair in state.pairs.values() if pair.halted and pair.name in PAIRS]
         return commands + [book.Resume()] * state.halted + [book.ResumeAfterTakeover()] * state.awaits_resume
 
     def _disturbed(self, command: Any) -> Any:
@@ -344,9 +344,11 @@ class Stream:
         return self._pick(stops, days, book.Configure(finished_kept=self._pick(1, 3, 20)))
 
     def _define_pair(self) -> Command:
-        name = self._pick(*PAIRS, "SOL/USDC", "SOL/DOT", "DOT/ADA", "SOL/SOL", "SOL")
+        name = self._pick(*PAIRS, "SOL/USDC", "SOL/DOT", "DOT/ADA", "SOL/SOL", "SOL", "sol/usdc", "SO/LDOT")
         tick, lot = (self._pick("1", "0.5", "0.00001", "0", "1000000000000") for _ in range(2))
-        return self._pick(*[book.DefinePair(PairSpec(name, tick, lot))] * 4, UnknownCommand())
+        spec = PairSpec(name, tick, lot, halted=self._chance(0.7), unless_delisted=self._chance(0.2))
+        delist = book.DelistPair(self._pick("SOL", *(known for known in self._state.pairs if known not in PAIRS)))
+        return self._pick(*[book.DefinePair(spec)] * 4, delist, delist, UnknownCommand())
 
     def _define_asset(self) -> Command:
         asset = book.DefineAsset(self._pick("SOL", "DOT", "ETH"), self._pick(0, 9, 10, 18, 19), self._chance(0.3))

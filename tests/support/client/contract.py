@@ -173,7 +173,7 @@ class TradingContract:
         assert (venue.pair(pair).min_value, venue.pair(pair).prevent_self_trade) == (10, True)
         assert f"at least 0.5 {market.base}" in rejection("0.1", "3000")
         venue.change_pair(pair, min_quantity=0, min_value=0)
-        venue.change_pair(pair, collar_bps=100, reference_price="3000", max_value="5000.5")
+        venue.change_pair(pair, collar="1%", reference_price="3000", max_value="5000.5")
         assert f"the collar allows prices from 2970 to 3030 {quote})" in rejection("1", "3100")
         assert f"can be at most 5000.5 {quote})" in rejection("2", "3000")
         venue.halt(pair)

@@ -233,7 +233,7 @@ async def _lists_symbols(http: aiohttp.ClientSession, port: int) -> bool:
 async def running_exchange(root: Path, nodes: int = 3, gateways: int = 2) -> AsyncIterator[Exchange]:
     failures: list[BaseException] = []
     runtime = AsyncioRuntime(failures.append)
-    pair = f"{PAIR}:tick=0.01:lot=0.001:maker_fee=1000:taker_fee=1000:reference_price=300000"
+    pair = f"{PAIR}:tick=0.01:lot=0.001:maker_fee=0.1%:taker_fee=0.1%:reference_price=3000"
     group = LocalGroup(runtime, root, nodes, ["--accounts=spot", f"--pair={pair}"], history=True)
     try:
         await group.start({"ORDERBOOK_KEY": os.urandom(16).hex()})

@@ -18,6 +18,7 @@ import aiohttp
 from aiohttp.test_utils import TestServer
 
 from orderbook.bench.nodes import leader_first
+from orderbook.server.initial_market import with_steps
 from orderbook.server.local_group import LocalGroup, NodeProcess
 from orderbook_operator.controller.act import Outcome
 from orderbook_operator.controller.metrics import Metrics, ReconcileResult
@@ -39,7 +40,7 @@ async def scraped_group(directory: Path) -> AsyncIterator[Prometheus]:
     """Run the scenario, and yield Prometheus after it has scraped the results."""
     runtime = AsyncioRuntime(raise_it)
     metrics = _operator()
-    options = [part for pair in PAIRS for part in ("--pair", pair)]
+    options = [part for pair in PAIRS for part in ("--pair", with_steps(pair))]
     group = LocalGroup(runtime, directory / "group", 3, options, free_ports(3), tls=True)
     standby, archive = LocalGroup(runtime, directory / "standby", 1), (directory / "archive").as_uri()
     try:

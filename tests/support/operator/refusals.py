@@ -78,9 +78,13 @@ def _pair(**change: Any) -> dict[str, Any]:
     return {"pairs": [{**ETH, **change}, BTC]}
 
 
+def _added(base: str, quote: str) -> dict[str, Any]:
+    return {"pairs": [ETH, BTC, {**ETH, "base": base, "quote": quote}]}
+
+
 def _accounts() -> Iterator[Refusal]:
     yield Refusal("accounts added", {"accounts": "spot"}, "accounts is immutable", is_change=True)
-    for name, change in (("fees", _pair(fees={"taker": 1})), ("assets", {"assets": SPOT["assets"]})):
+    for name, change in (("fees", _pair(fees={"taker": "1%"})), ("assets", {"assets": SPOT["assets"]})):
         yield Refusal(f"{name} without accounts", change, "assets and the fees of pairs require accounts: spot")
     for name, change in (
         ("a base asset", {"assets": [{"name": "BTC", "decimals": 4}]}),
@@ -160,8 +164,8 @@ def _group() -> Iterator[Refusal]:
 
 
 def _pairs() -> Iterator[Refusal]:
-    asset = "must be the name of an asset: 1 to 32 letters, digits, '.', '-' and '_'"
-    for base in ("", "ETH/USD", "Ξ"):
+    asset = "must be the name of an asset: 1 to 32 letters, digits, '.', '-' and '_', the first a letter or digit"
+    for base in ("", "..", "ETH/USD", "Ξ"):
         yield Refusal(f"an asset called {base!r}", _pair(base=base), asset)
     yield Refusal(
         "an asset traded for itself",
@@ -173,12 +177,23 @@ def _pairs() -> Iterator[Refusal]:
     yield Refusal("a lot of '0.00'", _pair(lotSize="0.00"), INCREMENT)
     yield Refusal(
         "a lowest price above the highest",
-        _pair(limits={"minPrice": 11, "maxPrice": 10}),
+        _pair(limits={"minPrice": "11 USDC", "maxPrice": "9.5"}),
         "minPrice must not be above maxPrice",
     )
     for name in ("Quantity", "Value"):
         says = f"min{name} must not be above max{name}"
-        yield Refusal(f"min{name} above max{name}", _pair(limits={f"min{name}": 11, f"max{name}": 10}), says)
+        yield Refusal(f"min{name} above max{name}", _pair(limits={f"min{name}": "11", f"max{name}": "9"}), says)
+    yield Refusal("a fee without a unit", _pair(fees={"taker": "0.1"}), "must be a percentage", before=SPOT)
+    yield Refusal("a value with commas", _pair(limits={"maxValue": "1,000 USDC"}), "must be an amount such as")
+    yield Refusal("a value in the base asset", _pair(limits={"maxValue": "5 ETH"}), "must be in the quote asset")
+    yield Refusal("a quantity in the quote asset", _pair(limits={"minQuantity": "5 USDC"}), "must be in the base asset")
+    yield Refusal("one symbol twice", _added("ET", "HUSDC"), "pairs must differ in more than case")
+    for base, quote, kinds in (("eth", "A", "base and pairs.base"), ("A", "eth", "base and pairs.quote")):
+        yield Refusal(f"{base}/{quote} beside ETH", _added(base, quote), f"only in case (pairs.{kinds})")
+    yield Refusal("usdc beside USDC", _added("A", "usdc"), "only in case (pairs.quote and pairs.quote)")
+    for names, kind in ((("b", "B"), "assets.name"), (("eth",), "pairs.base"), (("dai",), "pairs.quote")):
+        change = {"assets": SPOT["assets"] + [{"name": name, "decimals": 8} for name in names], **_added("A", "DAI")}
+        yield Refusal(f"the asset {names[0]}", change, f"only in case (assets.name and {kind})", before=SPOT)
 
 
 def _scalars() -> Iterator[Refusal]:
@@ -287,10 +302,6 @@ def _affinities() -> Iterator[Refusal]:
 
 
 def _changes() -> Iterator[Refusal]:
-    removed = "pairs cannot be removed, because the book contains their orders and fills; halt the pair instead"
-    for name, pairs in (("a pair removed", [ETH]), ("all pairs removed", []), ("no pairs", None)):
-        yield Refusal(name, {"pairs": pairs}, removed, True)
-    yield Refusal("a pair renamed", {"pairs": [ETH, {**BTC, "quote": "USDT"}]}, removed, True)
     says = "tickSize is immutable, because resting orders use it; define another pair instead"
     yield Refusal("a changed tick", _pair(tickSize="0.1"), says, True)
     says = "lotSize is immutable, because resting orders use it; define another pair instead"
@@ -357,15 +368,14 @@ def bounds() -> Iterator[Bound]:
     yield Bound("no tick", {"pairs": [{"base": "A", "quote": "B", "lotSize": "1"}]}, "Required", "tickSize is missing")
     entries = "spec.raft.snapshotEvery in body should be greater than or equal to 10"
     yield Bound("a snapshot each entry", {"raft": {"snapshotEvery": 1}}, entries, "greater than or equal to 10")
-    price = "maxPrice in body should be less than or equal to 9007199254740991"
-    beyond = "less than or equal to 9007199254740991"
-    yield Bound("a price of 2^53", _pair(limits={"maxPrice": 2**53}), price, beyond)
+    price = 'maxPrice in body must be of type string: "integer"'
+    yield Bound("a price that is not a string", _pair(limits={"maxPrice": 5}), price, "must be an amount")
     kept = '"Retain", "Delete"'
     yield Bound("a retention of Keep", {"storage": {"retention": "Keep"}}, kept, "'Retain' or 'Delete'")
     port = {"service": {"type": "NodePort", "nodePort": 70000}, "networkPolicy": {"enabled": False}}
     yield Bound("a node port of 70000", port, "less than or equal to 65535", "less than or equal to 65535")
-    many = [{**ETH, "base": f"A{number}"} for number in range(257)]
-    yield Bound("257 pairs", {"pairs": many}, "must have at most 256 items", "at most 256 items")
+    many = [{**ETH, "base": f"A{number}"} for number in range(129)]
+    yield Bound("129 pairs", {"pairs": many}, "must have at most 128 items", "at most 128 items")
     yield Bound("an unknown field", {"shards": 2}, 'unknown field "spec.shards"', "unknown field spec.shards")
     reference = {"pod": {"env": [{"name": "A", "valueFrom": {"secretKeyRef": {"name": "a", "key": "b"}}}]}}
     none = 'unknown field "spec.pod.env[0].valueFrom"'

@@ -26,6 +26,7 @@ from orderbook.bench.order_ledger import OrderLedger
 from orderbook.bench.paced_load import EventReader, PacedTrader
 from orderbook.client.errors import ApiRejected
 from orderbook.protocol.responses import GroupResponse
+from orderbook.server.initial_market import with_steps
 from orderbook.server.local_group import LocalGroup, NodeProcess, last_lines
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import OutcomeUnknown
@@ -128,7 +129,7 @@ async def running_group(
 ) -> AsyncIterator[Running]:
     """Run ``size`` nodes with their data under ``root``. Each keeps its client port across restarts."""
     runtime = AsyncioRuntime(raise_it)
-    options = [part for pair in pairs for part in ("--pair", pair)]
+    options = [part for pair in pairs for part in ("--pair", with_steps(pair))]
     group = LocalGroup(runtime, root, size, options, free_ports(size), history=history)
     async with aiohttp.ClientSession() as http:
         try:

@@ -17,6 +17,7 @@ from pathlib import Path
 import aiohttp
 
 from orderbook.server.endpoints import Endpoints
+from orderbook.server.initial_market import with_steps
 from orderbook.server.local_group import LocalGroup, NodeProcess, last_lines
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.client.json_api import ApiClient
@@ -136,7 +137,7 @@ class RelayedGroup(LocalGroup):
 async def relayed_group(root: Path, pairs: Iterable[str] = ()) -> AsyncIterator[tuple[Running, Relays]]:
     """Like ``running_group``, for three nodes with relays between them."""
     runtime = AsyncioRuntime(raise_it)
-    options = [part for pair in pairs for part in ("--pair", pair)]
+    options = [part for pair in pairs for part in ("--pair", with_steps(pair))]
     group = RelayedGroup(runtime, root, 3, options, free_ports(3))
     await group.relays.start()
     async with aiohttp.ClientSession() as http:

@@ -121,6 +121,7 @@ _REJECTIONS = {
     "awaits_resume": "Market is closed.",
     "halted": "Market is closed.",
     "pair_halted": "Market is closed.",
+    "pair_delisted": "Market is closed.",
     "trader_suspended": "This action is disabled on this account.",
 }
 _FILTERS = {

@@ -37,6 +37,7 @@ _FILL_PAIR = position_of(Fill, "pair")
 _SYMBOL_EVENTS = {
     EventKind.PAIR_DEFINED,
     EventKind.PAIR_CHANGED,
+    EventKind.PAIR_DELISTED,
     EventKind.ASSET_DEFINED,
     EventKind.HALTED,
     EventKind.RESUMED,
@@ -92,7 +93,8 @@ class Books:
             if updates.period == now_ms // SPEEDS[speed]:
                 continue
             updates.period = now_ms // SPEEDS[speed]
-            for pair, symbol in symbols.by_pair.items():
+            for symbol in symbols.by_name.values():
+                pair = symbol.pair
                 if pair in updates.touched:
                     self._publish_update(symbol, speed)
                 for count in PARTIAL_DEPTHS:

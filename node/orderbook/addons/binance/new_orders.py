@@ -103,7 +103,7 @@ def _shared_terms(parameters: Parameters, symbol: Symbol, trader: str) -> Docume
     mode = parameters.choice("selfTradePreventionMode", SELF_TRADE_MODES, DEFAULT_SELF_TRADE_MODE)
     if mode not in symbol.self_trade_modes:
         raise SpotError(Code.FILTER_FAILURE, "This symbol does not allow the specified self-trade prevention mode.")
-    unset = {"id": None, "price": None, "quantity": 0}
+    unset = {"id": None, "price": None, "quantity": 0, "revision": symbol.settings.revision}
     return unset | {"pair": symbol.pair, "trader": trader, "side": _SIDES[side], "self_trade": SELF_TRADE_MODES[mode]}
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from decimal import Decimal
@@ -10,6 +9,7 @@ from fractions import Fraction
 
 from orderbook.addons.binance.errors import Code, SpotError, filter_failure
 from orderbook.addons.binance.parameters import Parameters
+from orderbook.book.assets import symbol_of
 from orderbook.book.constants import MAX_AMOUNT, MAX_ICEBERG_PARTS
 from orderbook.book.queries import PairView
 from orderbook.client.backend import Document
@@ -53,14 +53,14 @@ class Symbol:
         pair = listing.pairs[settings.pair]
         self.settings = settings
         self.pair, self.base, self.quote, self.tick, self.lot = pair.name, pair.base, pair.quote, pair.tick, pair.lot
-        self.name = (self.base + self.quote).upper()
+        self.name = symbol_of(pair.name)
         self.base_unit, self.quote_unit = listing.assets[self.base], listing.assets[self.quote]
         self.maker_rate, self.taker_rate = MILLIONTH.text(settings.maker_fee), MILLIONTH.text(settings.taker_fee)
         self.max_value = settings.max_value or MAX_AMOUNT
         self.min_quantity = settings.min_quantity or 1
         self.self_trade_modes = [mode for mode in SELF_TRADE_MODES if mode != "NONE" or not settings.prevent_self_trade]
         self.quote_units = settings.quote_units  # in a tick times a lot
-        self.status = "HALT" if pair.halted else "TRADING"
+        self.status = "BREAK" if pair.delisted else "HALT" if pair.halted else "TRADING"
         self._average_step = Step(Decimal(f"1E-{max(_places(self.tick), 8)}"), "the step of an average price")
         self._average_steps = Fraction(self.tick.size) / Fraction(self._average_step.size)  # in a tick
 
@@ -154,16 +154,17 @@ class Symbol:
 
 
 class Symbols:
-    """The symbols of a group. Pairs that would share a name, such as A/BC and AB/C, are only in ``ambiguous``."""
+    """The symbols of a group. ``by_name`` lacks the delisted pairs that never traded, whose names are free."""
 
     def __init__(self, pairs: Sequence[PairView], decimals: Mapping[str, int], halted: bool = False) -> None:
         listing = Listing(pairs, decimals, halted)
         self.units = listing.assets
-        symbols = [Symbol(pair, listing) for pair in pairs]
-        uses = Counter(symbol.name for symbol in symbols)
-        self.ambiguous = [symbol.pair for symbol in symbols if uses[symbol.name] > 1]
-        self.by_pair = {symbol.pair: symbol for symbol in symbols if uses[symbol.name] == 1}
-        self.by_name = {symbol.name: symbol for symbol in self.by_pair.values()}
+        self.by_pair = {pair.pair: Symbol(pair, listing) for pair in pairs}
+        self.by_name = {
+            symbol.name: symbol
+            for symbol in self.by_pair.values()
+            if symbol.settings.last_price or not symbol.settings.delisted
+        }
 
     def named(self, name: str) -> Symbol:
         if name not in self.by_name:
@@ -175,4 +176,4 @@ class Symbols:
 
     def includes(self, pair: str | None, asset: str | None) -> bool:
         """Whether the pair and the asset, if given, existed when these symbols were read."""
-        return (not pair or pair in self.by_pair or pair in self.ambiguous) and (not asset or asset in self.units)
+        return (not pair or pair in self.by_pair) and (not asset or asset in self.units)

@@ -24,6 +24,7 @@ from orderbook.book import (
     Event,
     Execution,
     FindOrder,
+    PairRevised,
     Rejected,
     Report,
     Transferred,
@@ -114,7 +115,7 @@ class _Follower:
         if isinstance(event, Rejected) or is_repeat:
             return
         pair = getattr(event, "pair", None)
-        if not self._venue.symbols.includes(pair, getattr(event, "asset", None)):
+        if isinstance(event, PairRevised) or not self._venue.symbols.includes(pair, getattr(event, "asset", None)):
             await self._venue.load_symbols()  # this feed is ahead of the market's
         symbols = self._venue.symbols
         if isinstance(event, Transferred):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 from collections.abc import Sequence
 from functools import partial
 from typing import Any, NamedTuple
@@ -31,7 +30,6 @@ ATTEMPT_SECONDS = 3.0
 STRANGERS_REQUESTS = 512  # in progress; below a principal's share at a node, where all are the observer
 STRANGERS_SECONDS = 0.0002  # in a turn of the event loop; a trader's request needs several turns
 READER_QUERIES = 2  # of one client at the history, which answers a principal's queries in the order of their arrival
-logger = logging.getLogger("orderbook.gateway")
 
 
 class UnsuitableGroup(Exception):
@@ -155,8 +153,6 @@ class Venue:
                 "the group has no accounts; the gateway needs one that was created with accounts: spot"
             )
         self.symbols = Symbols(pairs_of(found), found["decimals"], found["halted"])
-        if self.symbols.ambiguous:
-            logger.warning("not offered, because their symbols are equal: %s", ", ".join(self.symbols.ambiguous))
 
     async def check_key(self) -> None:
         """Raise UnsuitableGroup unless each node that answers has exactly the needed limits for the signing key."""

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
+from orderbook.book import PairRevised
 from orderbook.book import constants as c
 from orderbook.book.enums import Execution, Side
 from orderbook.book.events import Accepted, Amended, Cancelled, Expired, Fill, Report, Transferred
@@ -60,6 +61,14 @@ def stored_events(entry: Entry) -> dict[int, RawEvent]:
         for ordinal, event in enumerate(entry.events)
         if event[0] != c.REJECTED and (event[0] != c.REPORT or event[_EXECUTION] != Execution.DUPLICATE.code)
     }
+
+
+def revisions_of(entries: Iterable[Entry]) -> Iterator[tuple[int, int, str]]:
+    """Yield the sequence and the pair of each definition that gave a name another tick or lot."""
+    for entry in entries:
+        for ordinal, event in enumerate(entry.events):
+            if event[0] == c.PAIR_REVISED:
+                yield entry.log_index, ordinal, event[position_of(PairRevised, "pair")]
 
 
 def entry_of(log_index: int, time_ms: int, stored: dict[int, RawEvent]) -> Entry:

@@ -30,7 +30,7 @@ def terms_of(pair: PairView) -> Terms:
         largest = min(largest, max(1, pair.max_value // (2 * price * pair.quote_units)))
     least = max(pair.min_quantity, 2 * pair.min_value // (price * pair.quote_units) + 1)
     quantity = min(max(int(TYPICAL_VALUE / (price * tick * lot)), MIN_LOTS, least), largest)
-    return Terms(pair.pair, price, quantity, pair.min_price, pair.max_price, largest, least)
+    return Terms(pair.pair, price, quantity, pair.min_price, pair.max_price, largest, least, pair.revision)
 
 
 class PopulationRun:
@@ -70,7 +70,7 @@ class PopulationRun:
         if not MIN_TRADERS <= size <= MAX_TRADERS:
             raise ValueError(f"the number of simulated traders must be {MIN_TRADERS} to {MAX_TRADERS}, not {size}")
         names = [(await client.pair(name)).name for name in pairs]
-        chosen = [view for view in await client.query(Pairs()) if view.pair in names or not names]
+        chosen = [view for view in await client.query(Pairs()) if view.pair in names or not (names or view.delisted)]
         if not chosen:
             raise ValueError("simulated traders need a pair, and none is defined")
         run = cls(chosen, seed, size, warn)

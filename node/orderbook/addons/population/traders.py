@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from math import ceil, exp, floor, tanh
 from random import Random
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from orderbook.book import CancelAll, Order, PlaceOrder, Side
 from orderbook.book.enums import SelfTrade, TimeInForce
@@ -41,6 +41,7 @@ class Terms(NamedTuple):
     max_price: int
     max_quantity: int
     min_quantity: int = 1
+    revision: int = 0
 
 
 class Quote(NamedTuple):
@@ -79,10 +80,8 @@ class Market:
         price = min(max(price, terms.min_price), terms.max_price)
         quantity = ceil(terms.quantity * size * self.random.lognormvariate(0, 0.8))
         quantity = min(max(quantity, terms.min_quantity), terms.max_quantity)
-        mode = SelfTrade.CANCEL_OLDEST
-        return PlaceOrder(
-            Order(None, terms.pair, side, price, quantity, trader, time_in_force=time_in_force, self_trade=mode)
-        )
+        rest: dict[str, Any] = {"self_trade": SelfTrade.CANCEL_OLDEST, "revision": terms.revision}
+        return PlaceOrder(Order(None, terms.pair, side, price, quantity, trader, time_in_force=time_in_force, **rest))
 
     def cancel_all(self, trader: str) -> CancelAll:
         return CancelAll(trader, self._terms.pair)

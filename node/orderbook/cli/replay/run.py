@@ -231,6 +231,6 @@ def _check_defined(event: RawEvent) -> None:
     """Raise PairConflict if the definition of a pair was rejected."""
     named = typed(event, (0, 0))
     if isinstance(named, Rejected):
-        raise PairConflict(f"{named.pair or 'a pair'} can't be defined: {named.reason}")
+        raise PairConflict(f"{named.pair or 'a pair'} can't be defined: {named.explanation}")
     if not isinstance(named, PairDefined):
         raise PairConflict(f"unexpected answer to the definition of a pair: {named!r}")

@@ -10,6 +10,7 @@ from orderbook.book import (
     ChangePair,
     Configure,
     DefinePair,
+    DelistPair,
     Expiries,
     FindSuspension,
     Halt,
@@ -65,9 +66,11 @@ class NewPair(_PairSettings):
     """A new pair. A price of 1 is one `tick`, and a quantity of 1 is one `lot`. They can't be changed later."""
 
     pair: f.PairName
-    tick: f.Decimal = "1"
-    lot: f.Decimal = "1"
+    tick: f.Decimal
+    lot: f.Decimal
     fills_kept: Annotated[int, Field(ge=0, le=MAX_FILLS_KEPT)] = 1000
+    halted: Annotated[bool, Field(description="accept orders only after the pair is resumed")] = False
+    unless_delisted: Annotated[bool, Field(description="don't take the name of a delisted pair")] = False
 
     def command(self) -> DefinePair:
         return DefinePair(PairSpec(**self.arguments()))
@@ -180,6 +183,11 @@ async def halt_pair(call: Call[PairPath, NoParameters, HaltOrders]) -> Response:
 
 async def resume_pair(call: Call[PairPath, NoParameters, None]) -> Response:
     return await execute(call, ResumePair(call.path.pair))
+
+
+async def delist_pair(call: Call[PairPath, NoParameters, None]) -> Response:
+    """Close a halted pair without orders. Its past stays readable. If it never traded, its name is free again."""
+    return await execute(call, DelistPair(call.path.pair))
 
 
 async def halt(call: Call[NoParameters, NoParameters, HaltOrders]) -> Response:

@@ -79,6 +79,7 @@ class NewOrder(f.Document):
     trailing_bps: Annotated[int, Field(ge=1, lt=BASIS_POINTS, description="the same in basis points")] | None = None
     activation_price: Annotated[f.Price | None, Field(description="starts the trailing, like a trigger price")] = None
     reuses_id_of: Annotated[int, Field(ge=1, le=MAX_INTEGER, description="a finished order")] | None = None
+    revision: f.Revision = 0
 
     @field_validator("quantity")
     @classmethod
@@ -98,7 +99,7 @@ class NewOrder(f.Document):
             _MEMBERS[self.type], _MEMBERS[self.time_in_force], self.expires, self.post_only, _MEMBERS[self.self_trade],
             self.client_order_id or "", self.display, None if self.funds is None else int(self.funds), self.worst_price,
             self.trigger_price, self.take_profit, self.trailing_ticks, self.trailing_bps, self.activation_price,
-            self.reuses_id_of,
+            self.reuses_id_of, self.revision,
         )  # fmt: skip
 
 

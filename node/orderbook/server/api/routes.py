@@ -355,6 +355,17 @@ ROUTES: tuple[Route, ...] = (
     ),
     Route(
         "POST",
+        "/v1/pairs/{base}/{quote}/delist",
+        "Delist a pair",
+        admin.delist_pair,
+        {200: responses.Executed},
+        roles=ADMINS,
+        path_model=fields.PairPath,
+        keyed=True,
+        executes=True,
+    ),
+    Route(
+        "POST",
         "/v1/halt",
         "Halt all pairs (kill switch)",
         admin.halt,

@@ -42,6 +42,7 @@ _AUDITED = {
 # Each new leader repeats the definitions, and an administrator may repeat a resume.
 _AUDITED_IF_NEW = {
     EventKind.PAIR_DEFINED,
+    EventKind.PAIR_DELISTED,
     EventKind.ASSET_DEFINED,
     EventKind.ACCOUNTS_ENABLED,
     EventKind.ACCOUNT_OPENED,

@@ -56,7 +56,7 @@ class Page {
 
   /** Return the pair after # in the address, or else the first one. */
   get wanted() {
-    this.first ??= this.pairs.units.keys().next().value;
+    this.first ??= [...this.pairs.units.values()].find(({ pair }) => !pair.delisted)?.pair.pair;
     return location.hash.slice(1).replace(/%2F/i, "/") || this.first;
   }
 
@@ -80,7 +80,7 @@ class Page {
     const pair = pairs.units.get(this.wanted)?.pair;
     let { market, account } = this;
     if (pair === undefined) market = NO_MARKET;
-    else if (["pair", "tick", "lot"].every((key) => pair[key] === market.pair[key])) market.pair = pair;
+    else if (["pair", "tick", "lot", "revision"].every((key) => pair[key] === market.pair[key])) market.pair = pair;
     else market = new Market(session, pair, this.interval, (...news) => market === this.market && this.onMarket(...news));
     if (account === NO_ACCOUNT && market !== NO_MARKET && who.role !== "observer") {
       account = new Account(session, who.name, pairs.hasAccounts, (news) => account === this.account && this.onAccount(news));
@@ -187,6 +187,7 @@ class Page {
       [this.group.seen?.awaitsResume, "Trading waits for an administrator."],
       [this.account.suspension, "Your trading is suspended."],
       [pairs.halted, "Trading is halted."],
+      [market.pair.delisted, "This pair is delisted."],
       [market.pair.halted, "Trading in this pair is halted."],
     ].find(([holds]) => holds);
     this.form.admit(!obstacle, obstacle?.[1] ?? `You act as ${name}${role === "admin" && name !== role ? " (admin)" : ""}.`);
@@ -207,6 +208,7 @@ class Page {
     if (!this.market.live) return known && this.shown !== "connecting" ? ["disconnected", `Reconnecting…${known}`] : ["connecting", "Connecting…"];
     if (seen.awaitsResume) return ["halted", "Trading waits for an administrator after a takeover (runbook OrderBookAwaitsResume)"];
     if (this.pairs.halted) return ["halted", "All trading is halted"];
+    if (this.market.pair.delisted) return ["halted", "This pair is delisted"];
     if (this.market.pair.halted) return ["halted", "Trading in this pair is halted"];
     const down = seen.members.filter((member) => !member.heard).map((member) => member.name);
     if (down.length === 0) return ["live", `Live from ${seen.node}`];

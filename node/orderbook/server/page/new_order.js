@@ -65,6 +65,7 @@ export function typeOf(order) {
 export function readOrder(type, texts, market) {
   const { fields, times } = TYPES[type];
   const order = { pair: market.pair.pair, side: texts.side, type: fields.includes("price") ? "limit" : "market" };
+  if (market.pair.revision) order.revision = market.pair.revision;
   const errors = {};
   for (const name of fields) {
     if (["activation_price", "worst_price"].includes(name) && texts[name].trim() === "") continue;

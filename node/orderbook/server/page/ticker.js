@@ -65,7 +65,7 @@ export class PairSearch {
   draw(pairs, statistics) {
     if (!this.dialog.open) return;
     const position = ({ pair }) => plain(pair.pair).indexOf(plain(this.field.value));
-    const found = pairs.filter((units) => position(units) >= 0).sort((one, other) => position(one) - position(other));
+    const found = pairs.filter((units) => position(units) >= 0 && !units.pair.delisted).sort((one, other) => position(one) - position(other));
     this.rows.draw(found.slice(0, MOST_ROWS).map((units) => ({ ...units, day: statistics?.get(units.pair.pair) })));
     mark(this.dialog, "history", String(statistics !== null));
     write(byId("pairs-note"), found.length === 0 ? "No pair matches." : found.length > MOST_ROWS ? "Type to find more pairs." : "");

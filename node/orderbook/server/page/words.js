@@ -153,6 +153,8 @@ const REASONS = {
   awaits_resume: "Trading waits for an administrator after a takeover.",
   halted: "Trading is halted in all pairs.",
   pair_halted: "Trading in this pair is halted.",
+  pair_delisted: "This pair is delisted.",
+  wrong_revision: "The price step or the quantity step of this pair has changed. Check the order, and send it again.",
   pair_busy: "A large order is still being matched in this pair: try again in a moment.",
   would_cross: "A post-only order must not trade at once, and at this price it would.",
   would_not_fill: "A fill-or-kill order must be filled whole at once, and this one can't be.",

@@ -11,7 +11,7 @@ from typing import Any
 from support.book.model import matching
 from support.book.model.state import DAY_MS, MAX_AMOUNT, Pair, State, require, within
 
-ASSET = re.compile(r"[A-Za-z0-9._-]{1,32}")
+ASSET = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,31}")
 PAIR = re.compile(f"{ASSET.pattern}/{ASSET.pattern}")
 
 _band = attrgetter("max_quantity", "min_price", "max_price")
@@ -40,14 +40,35 @@ def _check_pair_limits(state: State, pair: Pair) -> None:
     require(state.has_accounts or not (pair.maker_fee or pair.taker_fee), "no_accounts")
 
 
+def _check_names(names: list[str], others: list[str]) -> None:
+    symbols = {name: name.replace("/", "").lower() for name in (*names, *others)}
+    require(all([*symbols.values()].count(symbols[name]) == 1 for name in names), "name_collides")
+
+
+def _check_assets(state: State, names: list[str]) -> None:
+    freed = {asset for pair in state.pairs.values() if pair.is_freed for asset in pair.assets}
+    used = {asset for pair in state.pairs.values() if not pair.is_freed for asset in pair.assets}
+    taken = [asset for asset in state.decimals if asset in used or asset not in freed or state.supply(asset)]
+    settled = state.decimals.keys() - (freed - used)
+    _check_names([name for name in names if name not in settled], taken + names)
+
+
 def define_pair(state: State, spec: dict[str, Any]) -> None:
-    new = Pair(spec["pair"], **_given(spec | {"pair": None}))
+    new = Pair(spec["pair"], **_given(spec | {"pair": None, "unless_delisted": None}))
     require(PAIR.fullmatch(new.name) and not (state.has_accounts and len(set(new.assets)) == 1), "invalid_pair")
     require(Fraction(new.tick) > 0 and Fraction(new.lot) > 0, "invalid_increment")
     _check_pair_limits(state, new)
     pair = state.pairs.get(new.name, new)
-    require((pair.tick, pair.lot) == (new.tick, new.lot), "pair_exists")
-    require(len({*state.pairs, pair.name}) <= 1024, "too_many_pairs")
+    is_revised = (pair.tick, pair.lot) != (new.tick, new.lot)
+    if pair.delisted:
+        require(pair.is_freed and not spec["unless_delisted"], "pair_delisted")
+        pair, new.revision = new, pair.revision + is_revised
+    require(pair is new or not is_revised, "pair_exists")
+    if pair is new:
+        require(state.definitions < 1024, "too_many_pairs")
+        _check_names([new.name], [other.name for other in state.pairs.values() if not other.is_freed])
+        if state.has_accounts:
+            _check_assets(state, new.assets)
     if state.has_accounts:
         decimals = state.decimals | {asset: state.decimals.get(asset, 8) for asset in pair.assets}
         require(len(decimals) <= 2048, "too_many_assets")
@@ -56,13 +77,29 @@ def define_pair(state: State, spec: dict[str, Any]) -> None:
         require(base.denominator == quote.denominator == 1, "too_few_decimals")
         require(max(base, quote) <= MAX_AMOUNT, "invalid_increment")
         state.decimals, pair.base_units, pair.quote_units = decimals, int(base), int(quote)
-    state.pairs[pair.name] = pair
+    if pair is new:
+        state.pairs.pop(pair.name, None)
+        state.pairs[pair.name] = pair
+        state.definitions += 1
     fixed = (pair.name, pair.tick, pair.lot, pair.fills_kept)
     state.emit("pair_defined", *fixed, *_band(pair), pair is new, *_controls(pair))
+    if is_revised:
+        state.emit("pair_revised", pair.name, pair.revision)
+    if pair is new and pair.halted:
+        state.emit("halted", pair.name)
+
+
+def delist_pair(state: State, pair: str) -> None:
+    found = _pair(state, pair)
+    require(found not in state.closing_pairs, "cancels_pending")
+    require(found.halted and all(order.pair is not found for order in state.orders), "pair_in_use")
+    state.emit("pair_delisted", pair, not found.delisted)
+    found.delisted = True
 
 
 def change_pair(state: State, pair: str, **limits: int | None) -> None:
     changed = _pair(state, pair)
+    require(not changed.delisted, "pair_delisted")
     _check_pair_limits(state, replace(changed, **_given(limits)))
     vars(changed).update(_given(limits))
     if limits["reference_price"] is not None:
@@ -78,6 +115,7 @@ def halt_pair(state: State, pair: str, cancel: bool) -> None:
 
 
 def resume_pair(state: State, pair: str) -> None:
+    require(not _pair(state, pair).delisted, "pair_delisted")
     require(_pair(state, pair) not in state.closing_pairs, "cancels_pending")
     state.pairs[pair].halted = False
     state.emit("resumed", pair)
@@ -171,6 +209,8 @@ def define_asset(state: State, asset: str, decimals: int, small_supply: bool) ->
     require(state.has_accounts, "no_accounts")
     require(ASSET.fullmatch(asset) and 0 <= decimals <= 18, "invalid_asset")
     require(state.decimals.get(asset, decimals) == decimals, "asset_exists")
+    if asset not in state.decimals:
+        _check_assets(state, [asset])
     require(asset in state.decimals or len(state.decimals) < 2048, "too_many_assets")
     require(asset in state.decimals or decimals < 10 or small_supply, "small_supply_unconfirmed")
     state.emit("asset_defined", asset, decimals, asset not in state.decimals)
@@ -182,6 +222,7 @@ COMMANDS = {
     "ChangePair": change_pair,
     "HaltPair": halt_pair,
     "ResumePair": resume_pair,
+    "DelistPair": delist_pair,
     "Halt": halt,
     "Resume": resume,
     "ResumeAfterTakeover": resume_after_takeover,

@@ -59,6 +59,8 @@ class Pair:
     base_units: int = 1
     quote_units: int = 1
     halted: bool = False
+    delisted: bool = False
+    revision: int = 0
     last_price: int = 0
     last_trade_id: int = 0
     command_centre: int = 0  # of the collar of the last command that matched
@@ -67,6 +69,10 @@ class Pair:
     @property
     def assets(self) -> list[str]:
         return self.name.split("/")
+
+    @property
+    def is_freed(self) -> bool:
+        return self.delisted and not self.last_price
 
     @property
     def centre(self) -> int:
@@ -116,6 +122,7 @@ class Order:
     trailing_bps: int | None = None
     activation_price: int | None = None
     reuses_id_of: int | None = None
+    revision: int = 0
     # The fields above are those of the command.
     phase: str = "matching"  # or waiting, resting, unfinished; at its end filled, cancelled or expired
     reason: str | None = None
@@ -306,6 +313,7 @@ class Transfer:
 class State:
     def __init__(self) -> None:
         self.pairs: dict[str, Pair] = {}
+        self.definitions = 0  # of new pairs
         self.halted = self.awaits_resume = False
         self.orders: list[Order] = []  # by arrival
         self.arrivals = 0

@@ -118,6 +118,7 @@ def _read(state: State, fields: dict[str, Any]) -> Order:
     """Steps 1 to 4."""
     trader = _owner(state, fields["trader"])
     require(fields["pair"] in state.pairs, "unknown_pair")
+    require(fields["revision"] == state.pairs[fields["pair"]].revision, "wrong_revision")
     order = Order(**fields | {"trader": trader, "pair": state.pairs[fields["pair"]]})
     require(order.side in ("bid", "ask"), "invalid_side")
     require(order.id is None or _may_choose(order.id), "invalid_id")
@@ -177,7 +178,7 @@ def _check_client_order_id(state: State, order: Order, reuses_id_of: int | None)
 def _check_halts(state: State, order: Order) -> None:
     require(not state.awaits_resume, "awaits_resume")
     require(not state.halted, "halted")
-    require(not order.pair.halted, "pair_halted")
+    require(not order.pair.halted, "pair_delisted" if order.pair.delisted else "pair_halted")
     require(order.trader not in state.suspended, "trader_suspended")
 
 
