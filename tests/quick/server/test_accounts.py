@@ -122,6 +122,37 @@ async def test_traders_reach_only_their_own_orders_and_accounts(venue: Venue) ->
     await venue.call("bob", "GET streams/events?trader=alice", expect=403)
 
 
+async def test_a_command_asks_before_it_credits_an_unknown_name(venue: Venue, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def command(line: str, answer: bytes = b"", role: str = "admin") -> tuple[int, str]:
+        token = MINTER.header(role, "root")["Authorization"].removeprefix("Bearer ")
+        options = ("--node", venue.http.client.make_url(""), "--token", token)
+        result = await asyncio.to_thread(run, *line.split(), *options, stdin=answer)
+        return result.exit_code, result.output
+
+    advice = "To open one, add --new-account.\n"
+    for line in ("deposit alcie 5 USDC", "move bob alcie 5 USDC --reason gift"):
+        assert await command(line) == (1, f"Error: alcie has no account; did you mean alice? {advice}")
+    assert await command("deposit alcie 5 USDC", role="wallet") == (1, f"Error: alcie has no account. {advice}")
+    assert (await command("deposit alice 5 USDC", role="wallet"))[0] == 0
+    assert "Alice has no account; did you mean alice?" in (await command("balances --trader Alice"))[1]
+    assert await command("traders --close alcie") == (1, "Error: alcie has no account\n")
+    monkeypatch.setattr("orderbook.cli.traders._is_interactive", lambda: True)
+    assert (await command("deposit alcie 5 USDC", b"\n"))[0] == 1
+    assert (await command("deposit carol 5 USDC", b"y\n"))[0] == 0
+    assert (await command("traders --limit 2", role="auditor"))[1].endswith("continue with --after bob\n")
+    assert [row["trader"] for row in (await venue.call("root", "GET traders"))["traders"]] == ["alice", "bob", "carol"]
+    for path, status in (("traders?asset=USCD", 400), ("open_orders?after=bob", 400), ("open_orders?pair=A/B", 404)):
+        await venue.call("root", f"GET {path}", expect=status)
+
+
+async def test_a_page_waits_until_new_names_are_sorted(venue: Venue, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("orderbook.book.lists._SORTED_PER_PAGE", 1)
+    for name in "zyx":
+        await venue.call("root", "POST suspend", {"trader": name})
+    page = await venue.call("root", "GET traders?after=bob")
+    assert ([row["trader"] for row in page["traders"]], page["next"]) == ([*"xyz"], None)
+
+
 @pytest.mark.parametrize("protocol", [JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL])
 async def test_feeds_and_answers_hide_what_belongs_to_another_trader(venue: Venue, protocol: str) -> None:
     await venue.call("alice", "POST orders", ICEBERG, 201)
