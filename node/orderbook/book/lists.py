@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 from orderbook.book.order_state import state_of
 from orderbook.book.orders import LiveOrder, Trader
 from orderbook.book.queries import BalanceView, balances_of, checked_limit
+from orderbook.book.restrictions import Suspension
 from orderbook.book.state import Book
 
 MAX_PAGE = 1000  # rows that a node returns at a time
@@ -64,7 +65,7 @@ class TraderView(NamedTuple):
     trader: str
     has_account: bool
     open_orders: int
-    suspended: bool
+    suspension: Suspension | None
     balances: list[BalanceView]
 
 
@@ -106,7 +107,7 @@ def _traders(book: Book, names: Any, query: Traders, limit: int) -> Page:
         steps, last = steps + 1, trader.name
         if query.asset is None or (wanted is not None and any(trader.balance(wanted.place))):
             steps += int(trader.count_assets())
-            state = (trader.has_account, trader.open_orders, trader.is_suspended)
+            state = (trader.has_account, trader.open_orders, book.suspensions.by_trader.get(trader.name))
             rows.append(TraderView(trader.name, *state, balances_of(trader, assets)))
     return Page(rows, None)
 

@@ -13,7 +13,7 @@ from orderbook.book.constants import MAX_AMOUNT
 from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
 from orderbook.cli.options import TraderName
 from orderbook.cli.tables import PlainTable, print_json, print_result, show
-from orderbook.cli.traders import confirm_new_account, doubt_about
+from orderbook.cli.traders import confirm_new_account, warn_if_unknown
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.errors import ApiRejected
 from orderbook.client.pairs import Listing, plain
@@ -42,8 +42,8 @@ def balances(
 
     async def job(client: AsyncClient) -> list[Any]:
         await _query_accounts(client, Balances(trader or ""))
-        if trader and (doubt := await doubt_about(client, trader)):
-            typer.echo(doubt, err=True)
+        if trader:
+            await warn_if_unknown(client, trader)
         return list((await client.balances(trader=trader or "")).values())
 
     rows = run(node, job, patience=patience, as_json=as_json)

@@ -11,6 +11,9 @@ import typer
 from orderbook.book import Suspended
 from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
 from orderbook.cli.tables import print_result
+from orderbook.cli.traders import warn_if_unknown
+from orderbook.client.async_client import AsyncClient
+from orderbook.client.backend import Result
 
 LONGEST_WAIT_SECONDS = 30  # a longer one means that a clock is wrong
 
@@ -35,12 +38,12 @@ def suspend(
 
     Example: orderbook admin suspend bob --cancel --freeze-withdrawals --reason "identity check"
     """
-    result = run(
-        node,
-        lambda client: client.suspend(trader, cancel=cancel, reason=reason, freeze_withdrawals=freeze_withdrawals),
-        patience=patience,
-        as_json=as_json,
-    )
+
+    async def job(client: AsyncClient) -> Result:
+        await warn_if_unknown(client, trader)
+        return await client.suspend(trader, cancel=cancel, reason=reason, freeze_withdrawals=freeze_withdrawals)
+
+    result = run(node, job, patience=patience, as_json=as_json)
     is_frozen = any(isinstance(event, Suspended) and event.freeze_withdrawals for event in result.events)
     text = f"suspended {trader}" + (" and cancelled its orders" if cancel else "")
     text += "; its withdrawals are frozen" if is_frozen else "; it can still withdraw"

@@ -1,15 +1,17 @@
-"""``orderbook traders``, and the check of a name before money is sent to it."""
+"""``orderbook traders``, and the check for mistyped names that other commands use."""
 
 from __future__ import annotations
 
 import sys
 from contextlib import suppress
+from dataclasses import asdict
+from datetime import UTC, datetime
 from difflib import get_close_matches
-from typing import Annotated
+from typing import Annotated, Any
 
 import typer
 
-from orderbook.book import HasAccount
+from orderbook.book import HasAccount, Suspension
 from orderbook.book.lists import MAX_PAGE
 from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, fail, run
 from orderbook.cli.options import After
@@ -55,7 +57,7 @@ def traders(
 
 def confirm_new_account(trader: str, node: str, patience: float, as_json: bool) -> None:
     """Return if the trader has an account, or if the user confirms the name on a terminal. Otherwise exit with 1."""
-    doubt = run(node, lambda client: doubt_about(client, trader), patience=patience, as_json=as_json)
+    doubt = run(node, lambda client: _doubt_about(client, trader), patience=patience, as_json=as_json)
     if doubt is None:
         return
     if as_json or not _is_interactive():
@@ -63,7 +65,12 @@ def confirm_new_account(trader: str, node: str, patience: float, as_json: bool) 
     typer.confirm(f"{doubt} Open an account for {printable(trader)}?", abort=True, err=True)
 
 
-async def doubt_about(client: AsyncClient, trader: str) -> str | None:
+async def warn_if_unknown(client: AsyncClient, trader: str) -> None:
+    if (doubt := await _doubt_about(client, trader)) is not None:
+        typer.echo(f"Warning: {doubt}", err=True)
+
+
+async def _doubt_about(client: AsyncClient, trader: str) -> str | None:
     """Return a sentence with similar names if the group has accounts, but none for this trader."""
     if await client.query(HasAccount(trader)) is not False:
         return None
@@ -86,14 +93,26 @@ def _unknown_account(message: str) -> ApiRejected:
 
 def _print_traders(page: Page[Trader], as_json: bool) -> None:
     if as_json:
-        print_json({"traders": page, "next": page.next})
+        print_json({"traders": [*map(_document, page)], "next": page.next})
         return
     table = PlainTable("trader", "orders", "asset", "free", "held", "suspended")
     for one in page:
         balances = [(each.asset, plain(each.free), plain(each.held)) for each in one.balances.values()]
         first, *others = balances or [("", "", "")]
-        table.add_row(one.trader, str(one.open_orders), *first, "yes" if one.suspended else "")
+        table.add_row(one.trader, str(one.open_orders), *first, _suspension(one.suspension))
         for balance in others:
             table.add_row(one.trader, "", *balance)
     show(table)
     print_next(page.next)
+
+
+def _document(trader: Trader) -> dict[str, Any]:
+    return asdict(trader) | {"suspension": trader.suspension and trader.suspension._asdict()}
+
+
+def _suspension(suspension: Suspension | None) -> str:
+    if suspension is None:
+        return ""
+    text = f"since {datetime.fromtimestamp(suspension.since_ms // 1000, UTC).isoformat()}"
+    text += ", withdrawals frozen" if suspension.freeze_withdrawals else ""
+    return f"{text}: {suspension.reason}" if suspension.reason else text

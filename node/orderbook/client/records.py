@@ -13,7 +13,7 @@ from decimal import Decimal
 from html import escape
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from orderbook.book import Number, Side, TransferStatus, TransferType
+from orderbook.book import Number, Side, Suspension, TransferStatus, TransferType
 from orderbook.client.pairs import EXACT, Pair, plain
 
 T = TypeVar("T")
@@ -111,7 +111,7 @@ class Trader:
     trader: str
     has_account: bool
     open_orders: int
-    suspended: bool
+    suspension: Suspension | None
     balances: dict[str, Balance[Decimal]]
 
 

@@ -197,7 +197,10 @@ def _orders(answer: Document) -> list[Any]:
 
 
 def _traders(answer: Document) -> Page:
-    rows = [row | {"balances": _views(BalanceView, row["balances"])} for row in answer["traders"]]
+    rows = [
+        row | {"suspension": _suspension(row), "balances": _views(BalanceView, row["balances"])}
+        for row in answer["traders"]
+    ]
     return Page([TraderView._make(row[name] for name in TraderView._fields) for row in rows], answer["next"])
 
 

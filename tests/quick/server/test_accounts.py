@@ -135,6 +135,11 @@ async def test_a_command_asks_before_it_credits_an_unknown_name(venue: Venue, mo
     assert await command("deposit alcie 5 USDC", role="wallet") == (1, f"Error: alcie has no account. {advice}")
     assert (await command("deposit alice 5 USDC", role="wallet"))[0] == 0
     assert "Alice has no account; did you mean alice?" in (await command("balances --trader Alice"))[1]
+    assert "did you mean bob?" in (await command("admin suspend bobb"))[1]
+    await command("admin reinstate bobb")
+    await command("admin suspend bob --reason fraud --freeze-withdrawals")
+    assert ", withdrawals frozen: fraud" in (await command("traders --suspended"))[1]
+    assert '"suspension": {"reason": "fraud", ' in (await command("traders b --json"))[1]
     assert await command("traders --close alcie") == (1, "Error: alcie has no account\n")
     monkeypatch.setattr("orderbook.cli.traders._is_interactive", lambda: True)
     assert (await command("deposit alcie 5 USDC", b"\n"))[0] == 1

@@ -175,7 +175,7 @@ class Comparison:
         traders = [(name, name in state.accounts, len(state.orders_of(name))) for name in names]
         _same("traders", [row[:3] for row in all_rows(engine, book.Traders(limit=3))], traders)
         suspended = all_rows(engine, book.Traders(suspended=True))
-        _same("suspended traders", [row.trader for row in suspended], sorted(state.suspended))
+        _same("suspensions", [(row.trader, row.suspension) for row in suspended], sorted(state.suspended.items()))
         orders = [order.id for name in names for order in state.orders_of(name)]
         _same("open orders", [row.id for row in all_rows(engine, book.OpenOrders(limit=7))], orders)
 

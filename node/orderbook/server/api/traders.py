@@ -8,7 +8,7 @@ from pydantic import BeforeValidator, Field, StringConstraints
 
 from orderbook.book import Assets, CloseAccount, HasAccount, OpenAccount, OpenOrders, Traders
 from orderbook.book.constants import MAX_TRADER
-from orderbook.book.lists import MAX_PAGE, ORDER_CURSOR
+from orderbook.book.lists import MAX_PAGE, ORDER_CURSOR, TraderView
 from orderbook.protocol import fields as f
 from orderbook.protocol import responses
 from orderbook.protocol.strict import whole_number
@@ -65,7 +65,7 @@ class Trader(f.Document):
     trader: f.Name
     has_account: bool
     open_orders: Annotated[int, Field(description="including waiting stops")]
-    suspended: bool
+    suspension: responses.Suspension | None
     balances: Annotated[list[responses.Balance], Field(description="those that are not 0, sorted by asset")]
 
 
@@ -108,8 +108,7 @@ async def list_traders(call: Call[f.NoParameters, TradersReading, None]) -> Resp
         each.asset != wanted.asset for each in call.group.machine.query(Assets()) or ()
     ):
         raise invalid([("query.asset", f"the asset {wanted.asset} is not defined")])
-    rows = [document_of(row) | {"balances": [*map(document_of, row.balances)]} for row in page.rows]
-    return read_at(index, traders=rows, next=page.next)
+    return read_at(index, traders=[*map(_trader_document, page.rows)], next=page.next)
 
 
 async def list_open_orders(call: Call[f.NoParameters, OpenOrdersReading, None]) -> Response:
@@ -117,6 +116,11 @@ async def list_open_orders(call: Call[f.NoParameters, OpenOrdersReading, None]) 
     page, index = await _ask(call, OpenOrders(wanted.prefix, wanted.pair, wanted.limit, wanted.after or ""))
     call.check_pair(wanted.pair, index)
     return read_at(index, orders=[*map(document_of, page.rows)], next=page.next)
+
+
+def _trader_document(row: TraderView) -> dict[str, Any]:
+    suspension = row.suspension and document_of(row.suspension)
+    return document_of(row) | {"suspension": suspension, "balances": [*map(document_of, row.balances)]}
 
 
 async def _ask(call: Call[Any, Any, Any], query: Traders | OpenOrders) -> QueryResult:
