@@ -128,7 +128,7 @@ class AsyncTransfers(Converting):
     async def withdrawals(self, *, trader: str = "") -> list[Withdrawal[Decimal]]:
         """Return the open requests of a trader, oldest first.
 
-        An admin gets those of all traders if neither this call nor the client names one.
+        Other roles than trader get those of all traders if neither this call nor the client names one.
         """
         answer = await self._backend.withdrawals(trader or self._trader)
         return [await self._withdrawal(row, answer["incarnation"]) for row in answer["withdrawals"]]

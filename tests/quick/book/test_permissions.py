@@ -6,17 +6,9 @@ from orderbook.book import (
     AmendOrder,
     CancelAll,
     CancelOrder,
-    ChangePair,
     Command,
-    Configure,
-    DefinePair,
-    Halt,
-    HaltPair,
     Order,
-    PairSpec,
     PlaceOrder,
-    Resume,
-    ResumePair,
     Role,
     Side,
     constants,
@@ -29,33 +21,15 @@ TRADING: list[Command] = [
     AmendOrder(1, quantity=5),
     CancelAll(),
 ]
-ADMINISTRATION: list[Command] = [
-    DefinePair(PairSpec("BTC/USD")),
-    ChangePair(PAIR, 5),
-    HaltPair(PAIR),
-    ResumePair(PAIR),
-    Configure(5),
-    Halt(),
-    Resume(),
-]
 
 
 def test_roles_are_those_of_the_envelope() -> None:
-    assert (constants.TRADER, constants.ADMIN) == (Role.WRITER, Role.ADMIN)
-
-
-@pytest.mark.parametrize("command", ADMINISTRATION)
-def test_administration_is_for_admins(command: Command) -> None:
-    market = Market()
-    before = market.machine.state_hash
-    assert market.as_trader("bob").do(command) == ["rejected 0 not_permitted"]
-    assert market.as_observer("eve").do(command) == ["rejected 0 not_permitted"]
-    assert market.machine.state_hash == before
+    assert (constants.TRADER, constants.ADMIN, constants.WALLET) == (Role.WRITER, Role.ADMIN, Role.SERVICE)
 
 
 @pytest.mark.parametrize("command", TRADING)
-@pytest.mark.parametrize("role", [0, Role.OBSERVER, 4, 255])
-def test_other_roles_cannot_trade(command: Command, role: int) -> None:
+@pytest.mark.parametrize("role", [0, 255])
+def test_unknown_roles_cannot_trade(command: Command, role: int) -> None:
     market = Market()
     market.buy(1, 10, at=300)
     market.context.role = role

@@ -114,7 +114,19 @@ def test_an_admin_changes_settings_through_the_log(state, log):
     assert state.settings == Settings(max_sessions=5, version_soak_ms=0)
 
 
-@pytest.mark.parametrize("role", [Role.OBSERVER, Role.WRITER])
+@pytest.mark.parametrize("role", [Role.OBSERVER, Role.AUDITOR])
+def test_all_requests_of_a_reader_are_rejected(log, role):
+    log.role = role
+    assert {log.write(type).outcome for type in EntryType} == {Outcome.NOT_PERMITTED}
+
+
+def test_a_session_belongs_to_one_role_of_its_principal(log):
+    log.open()
+    log.role = Role.SERVICE
+    assert log.write(EntryType.CLOSE_SESSION, session=1).outcome is Outcome.NOT_OWNER
+
+
+@pytest.mark.parametrize("role", [Role.WRITER, Role.SERVICE])
 def test_only_an_admin_changes_settings(state, log, role):
     log.role = role
     assert log.write(EntryType.CONFIGURE, encode_changes({"max_sessions": 5})).outcome is Outcome.NOT_PERMITTED
@@ -406,7 +418,7 @@ ANY_BODY = st.binary(max_size=60) | ANY_VALUE.map(msgpack.packb)
 @given(
     type=st.sampled_from([type for type in EntryType if type is not EntryType.SET_MACHINE_VERSION]),
     body=ANY_BODY,
-    role=st.sampled_from([Role.OBSERVER, Role.WRITER]),
+    role=st.sampled_from([Role.AUDITOR, Role.WRITER, Role.SERVICE]),
     session=st.integers(0, 3),
     first=st.integers(0, 5) | st.integers(0, 2**63 - 1),
     commands=st.integers(0, 5),

@@ -52,6 +52,7 @@ async def test_each_client_sees_only_its_own_data(tmp_path: Path, stack: AsyncEx
         await venue.history.status(min_index=await venue.trade(100))
         for role, name, visible in (
             ("admin", "root", ["bob", "0", "alice", "0"]),
+            ("auditor", "olga", ["bob", "0", "alice", "0"]),
             ("trader", "bob", ["bob", "0", "", None]),
             ("trader", "alice", ["", None, "alice", "0"]),
             ("observer", "bob", ["", None, "", None]),
@@ -60,12 +61,12 @@ async def test_each_client_sees_only_its_own_data(tmp_path: Path, stack: AsyncEx
             assert [fill[field] for field in ("bid_trader", "bid_fee", "ask_trader", "ask_fee")] == visible
         for rows, own in (("fills", "own=true"), ("orders", "finished=true"), ("transfers", "")):
             assert len((await get("trader", "bob", f"/{rows}?{own}"))[rows]) == 1
-            assert len((await get("admin", "root", f"/{rows}?trader=bob"))[rows]) == 1
+            assert len((await get("auditor", "olga", f"/{rows}?trader=bob"))[rows]) == 1
             assert (await get("trader", "carol", f"/{rows}?{own}"))[rows] == []
             await get("trader", "carol", f"/{rows}?trader=bob", 403)
             await get("observer", "bob", f"/{rows}?{own}", 403)
         for role, query, traders in (
-            ("admin", "", ["alice", "bob"]),
+            ("auditor", "", ["alice", "bob"]),
             ("admin", "reference=first+alice", ["alice"]),
             ("trader", "reference=first+alice", []),
         ):

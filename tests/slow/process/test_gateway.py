@@ -9,6 +9,7 @@ import os
 import time
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack
+from hashlib import sha256
 from ipaddress import ip_network
 from itertools import count
 from pathlib import Path
@@ -24,7 +25,7 @@ from orderbook import AsyncClient
 from orderbook.addons.binance import service
 from orderbook.addons.binance.endpoints import ENDPOINTS
 from orderbook.addons.binance.keys import Keys
-from orderbook.addons.binance.venue import Venue
+from orderbook.addons.binance.venue import UnsuitableGroup, Venue
 from orderbook.book import CancelOrder, PlaceOrder
 from orderbook.client.credentials import ClientCredentials, trusting
 from orderbook.client.feed import Feed
@@ -37,6 +38,7 @@ from raftgroup.sessions.errors import OutcomeUnknown
 from support.client.json_api import ApiClient, HistoryClient
 from support.gateway.spot_client import SpotClient, check, key_entry, key_of, signature, stamped
 from support.server.tokens import Minter
+from support.waiting import until
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
@@ -569,3 +571,20 @@ async def test_the_clients_port_can_use_tls(spot: Spot, tmp_path: Path) -> None:
     url = f"https://{gateway.server.address}/api/v3/ping"
     async with spot.http.get(url, ssl=trusting(tmp_path / local_tls.CA_FILE)) as response:
         assert await response.json() == {}
+
+
+async def test_a_key_that_can_do_more_ends_the_gateway_and_prevents_its_start(spot: Spot, group: LocalGroup) -> None:
+    file = group.nodes[0].directory.with_name("tokens.json")
+    before = file.read_text()
+    wider = GATEWAY_KEY._replace(limits=GATEWAY_LIMITS._replace(roles=("observer", "trader", "wallet")))
+    file.write_text(public_jwks([MINTER.key, wider]))
+    try:
+        await until(lambda: spot.failures, "the end of the gateway")
+        assert "accepts the signing key for observer, trader, wallet" in str(spot.failures.pop())
+        with pytest.raises(UnsuitableGroup, match="--role observer --role trader --max-ttl 600s"):
+            await spot.another_gateway()
+    finally:
+        file.write_text(before)
+    loaded = sha256(before.encode()).hexdigest()
+    while (await spot.admin.call("GET", "/v1/group"))["credentials"]["token_keys"] != loaded:  # noqa: ASYNC110
+        await asyncio.sleep(0.1)

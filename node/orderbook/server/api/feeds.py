@@ -1,13 +1,10 @@
 """The WebSocket routes of the feeds: /v1/streams/fills, events and book.
 
-=============  ====================================================================================
 parameter      value
-=============  ====================================================================================
 from           the first sequence, as ``index,ordinal``, or ``oldest``; by default only new events
 incarnation    the incarnation to which the sequence belongs, in hexadecimal
 pair           ``BASE/QUOTE``; by default all pairs
 trader         for admins: send what this trader would get
-=============  ====================================================================================
 
 The subprotocol ``orderbook.v1.msgpack`` selects binary frames. The subprotocol ``orderbook.v1.json``, or none, selects
 text. If a client offers both, the first one applies. Errors are returned before the WebSocket is opened: 400 for
@@ -53,8 +50,8 @@ def _route(
         )
         try:
             grant = sockets.grant(request)
-            wanted = feed_request(kind, request)
             require(MARKET_READERS, grant.role, sockets.access)
+            wanted = feed_request(kind, request)
             if wanted.audit or wanted.trader not in (None, grant.name):
                 require(AUDITORS, grant.role, sockets.access)
             if wanted.audit and socket.can_prepare(request).protocol != MSGPACK_SUBPROTOCOL:

@@ -146,7 +146,14 @@ _commands = st.one_of(
 _flows = histories(st.lists(_commands, min_size=1, max_size=6), 25)
 _audiences = st.tuples(
     st.sampled_from([FeedKind.FILLS, FeedKind.EVENTS]),
-    st.sampled_from([(Role.ADMIN, "root"), (Role.OBSERVER, "eve"), *((Role.WRITER, name) for name in TRADERS)]),
+    st.sampled_from(
+        [
+            (Role.ADMIN, "root"),
+            (Role.AUDITOR, "olga"),
+            (Role.OBSERVER, "eve"),
+            *((Role.WRITER, name) for name in TRADERS),
+        ]
+    ),
     st.sampled_from([None, PAIR]),
 )
 
@@ -160,7 +167,7 @@ def expected(log: list, kind: FeedKind, role: Role, name: str, pair: str | None)
         counts[index] += public(event) is not None
         if pair is not None and OTHER in event:
             continue
-        if role is Role.ADMIN:
+        if role in (Role.ADMIN, Role.AUDITOR):
             shown = event
         elif role is Role.WRITER and (kind is FeedKind.EVENTS or name in traders_of(event)):
             shown = private(event, name)
