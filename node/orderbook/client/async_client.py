@@ -188,7 +188,7 @@ class AsyncClient(AsyncTrading):
     ) -> ConfigurationResponse:
         """Change either ``settings`` of the group, or ``limits``: the default ones, or those of their key "trader".
 
-        This and all methods below need the role admin. They have no idempotency key, but are safe to repeat.
+        This and all changes below need the role admin. They have no idempotency key, but are safe to repeat.
         """
         changes = {name: dict(values) for name, values in (("settings", settings), ("limits", limits)) if values}
         answer = await self.request("PUT", "/v1/configuration", body=changes)

@@ -24,7 +24,7 @@ from orderbook.client.records import Transfer, Withdrawal
 
 
 class AsyncTransfers(Converting):
-    """All methods but ``withdrawals`` need the role admin. Reads are always linearizable."""
+    """Wallets and admins may use all methods, auditors the reads, and traders ``withdrawals``. Reads are strong."""
 
     async def deposit(
         self,
