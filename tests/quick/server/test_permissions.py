@@ -17,21 +17,18 @@ from support.server.tokens import Minter
 
 # An admin may use all routes and commands, in addition to the roles in the keys.
 ROUTES = {
-    "observer trader wallet auditor": """
-        GET group, GET pairs,
-        GET streams/orders
-    """,  # each request on the order stream is checked like a command
+    "observer trader wallet auditor": "GET group, GET pairs, GET streams/orders",  # the last checks each request
     "observer trader auditor": """
         GET book/{base}/{quote}, GET fills, GET streams/book, GET streams/fills, GET streams/events,
         GET history, GET history/fills, GET history/aggregates, GET history/candles, GET history/statistics,
     """,
     "trader auditor": """
         GET orders, GET orders/{id}, GET client_order, GET finished_orders, GET balances, GET configuration,
-        GET history/orders, GET history/transfers,
+        GET history/orders, GET history/transfers, GET history/statement,
     """,
-    "trader wallet auditor": "GET withdrawals",
+    "trader wallet auditor": "GET withdrawals, GET account",
     "wallet auditor": "GET transfer, GET assets",
-    "auditor": "GET laws",
+    "auditor": "GET laws, GET traders, GET open_orders, GET history/audit, GET history/report",
     "trader": """
         POST orders, DELETE orders, PATCH orders/{id}, DELETE orders/{id}, PATCH client_order, DELETE client_order,
         POST oco_orders, POST cancel_all_after,
@@ -42,7 +39,7 @@ ROUTES = {
         POST pairs/{base}/{quote}/resume, POST halt, POST resume, POST takeover/resume, POST suspend, POST reinstate,
         PUT configuration, POST log_time, PUT members, POST leadership, POST recovery, POST snapshot,
         POST group/promote, POST group/demotion, DELETE group/demotion, POST group/archive/check,
-        POST group/archive/abandon,
+        POST group/archive/abandon, POST accounts, POST accounts/close,
     """,
 }
 ORDER = book.Order(5, PAIR, book.Side.BID, 300, 1)
@@ -75,6 +72,8 @@ COMMANDS: dict[str, list[book.Command]] = {
         book.ResumeAfterTakeover(),
         book.Suspend("bob"),
         book.Reinstate("bob"),
+        book.OpenAccount("bob"),
+        book.CloseAccount("bob"),
     ],
 }
 
