@@ -39,7 +39,7 @@ ROUTES = {
         POST pairs/{base}/{quote}/resume, POST halt, POST resume, POST takeover/resume, POST suspend, POST reinstate,
         PUT configuration, POST log_time, PUT members, POST leadership, POST recovery, POST snapshot,
         POST group/promote, POST group/demotion, DELETE group/demotion, POST group/archive/check,
-        POST group/archive/abandon, POST accounts, POST accounts/close,
+        POST group/archive/abandon, POST accounts, POST accounts/close, POST revoke, POST pairs/{base}/{quote}/delist,
     """,
 }
 ORDER = book.Order(5, PAIR, book.Side.BID, 300, 1)
@@ -74,6 +74,8 @@ COMMANDS: dict[str, list[book.Command]] = {
         book.Reinstate("bob"),
         book.OpenAccount("bob"),
         book.CloseAccount("bob"),
+        book.Revoke("bob"),
+        book.DelistPair(PAIR),
     ],
 }
 
