@@ -87,9 +87,11 @@ class _CommandClient(AsyncClient):
         with self._changing():
             return await super().execute(command, key=key)
 
-    async def _run(self, command: Command | Callable[[], Awaitable[Command]], key: str | None) -> Result:
+    async def _run(
+        self, command: Command | Callable[[], Awaitable[Command]], key: str | None, pair: str = ""
+    ) -> Result:
         with self._changing():
-            return await super()._run(command, key)
+            return await super()._run(command, key, pair)
 
     async def _run_alone(self, command: Command, advice: str = "") -> Result:
         with self._changing():
