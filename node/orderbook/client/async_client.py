@@ -128,7 +128,7 @@ class AsyncClient(AsyncTrading):
             first = page = _read("Statement", await self.request("GET", "/v1/history/statement", query))
             found = list(first.lines)
             while page.more and page.incarnation == first.incarnation:
-                later = query | page.next_page() | {"before": first.next_page()["before"]}
+                later = query | page.next_page((first.closing_index + 1, 0))
                 later["min_index"] = first.index if consistency == "weak" else None
                 page = _read("Statement", await self.request("GET", "/v1/history/statement", later))
                 found += page.lines

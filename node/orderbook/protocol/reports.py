@@ -105,12 +105,14 @@ class Statement(PeriodDocument):
     lines: list[Line]
     more: bool
 
-    def next_page(self) -> dict[str, str]:
-        """Return the parameters for the lines after these. They end with this page's closing balances."""
-        since = "{},{}".format(*self.lines[-1].sequence)
-        return {"day": self.day, "last_day": self.last_day, "since": since, "before": f"{self.closing_index + 1},0"}
+    def next_page(self, before: tuple[int, int] | None = None) -> dict[str, str]:
+        """Return the parameters for the next lines. Pass the ``before`` of this page, since today's end moves."""
+        since, end = (
+            "{},{}".format(*each) for each in (self.lines[-1].sequence, before or (self.closing_index + 1, 0))
+        )
+        return {"day": self.day, "last_day": self.last_day, "since": since, "before": end}
 
-    def csv(self, *, only_lines: bool = False) -> str:
+    def csv(self, *, only_lines: bool = False, before: tuple[int, int] | None = None) -> str:
         """Return one table: heading, balances and lines. If there are more, a last row has ``next_page``."""
         rows: list[dict[str, Any]] = []
         if not only_lines:
@@ -120,7 +122,7 @@ class Statement(PeriodDocument):
                 rows.append({"type": f"balance_{figure}", "asset": asset, "amount": amount})
         rows += [dict(line) | {"sequence": "{}:{}".format(*line.sequence)} for line in self.lines]
         if self.more:
-            rows.append({"type": "more", "detail": "&".join(map("=".join, self.next_page().items()))})
+            rows.append({"type": "more", "detail": "&".join(map("=".join, self.next_page(before).items()))})
         return _csv(map(row.get, Line.model_fields) for row in rows)
 
 

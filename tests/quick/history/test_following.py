@@ -92,7 +92,7 @@ async def test_statements_and_reports_reconcile_with_the_group(
     tmp_path: Path, stack: AsyncExitStack, database: Database, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("orderbook.client.async_client.HISTORY_ROWS", 2)
-    venue, period = await alone(tmp_path, stack, accounts=True), "day=2020-01-01&last_day=2999-01-01&zone=Asia/Tokyo"
+    venue, period = await alone(tmp_path, stack, accounts=True), "day=2020-01-01&last_day=2999-01-01"
     await venue.fund("=cmd")
     http, nodes, credentials = venue.connection("auditor")
     async with venue.following(database), AsyncClient(nodes, credentials=credentials, http=http) as client:
@@ -104,11 +104,15 @@ async def test_statements_and_reports_reconcile_with_the_group(
         assert statement.reconciled and report.reconciled and statement.closing_index == index
         assert (report.pairs[0].trades, [note.code for note in report.notes]) == (3, ["open"])
 
-        bob, url = MINTER.header("trader", "bob"), f"/v1/history/statement?{period}&format=csv&limit=3"
-        *first, more = csv.reader((await (await venue.http.client.get(url, headers=bob)).text()).splitlines())
-        assert more[0] == "more" and "'=cmd bob" in first[-5]
-        rest = await venue.http.client.get(f"{url.replace(period, more[-1])}&zone=Asia/Tokyo", headers=bob)
-        assert rest.content_type == "text/csv" and statement.csv().endswith(await rest.text())
+        pages, query = [], period
+        while query:
+            url = f"/v1/history/statement?{query}&zone=Asia/Tokyo&format=csv&limit=1"
+            answer = await venue.http.client.get(url, headers=MINTER.header("trader", "bob"))
+            rows = list(csv.reader((await answer.text()).splitlines()))
+            query = rows.pop()[-1] if rows[-1][0] == "more" else ""
+            pages += rows
+            await venue.trade(103)  # after the closing balances of the first page
+        assert pages[-7:] == list(csv.reader(statement.csv().splitlines()))[-7:] and "'=cmd bob" in pages[-7]
         for role, query, status in (
             ("trader", "statement", 200),
             ("trader", "statement?trader=alice", 403),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 from collections.abc import AsyncIterator
 from typing import Any
 from urllib.parse import parse_qsl, urlsplit
@@ -90,6 +91,27 @@ async def test_balances_follow_holds_fills_and_fees(browser: Browser, exchange: 
         await page.click("#entry-shares [value='100']")
         await send(page, "buy", "market")
         await has_text(page, "#entry-outcome", "20.000 filled at 30.00.")
+
+
+async def test_the_statement_is_shown_and_downloaded(browser: Browser, exchange: Exchange) -> None:
+    pair = await funded(exchange, "G/H", taker_fee=2000)
+    await exchange.trade(pair, 3000, buyer="admin")
+    async with shown(browser, exchange.page_of(pair)) as page:
+        await is_live(page)
+        await page.click("#statement-tab")
+        await page.fill("#statement-day", "2020-01-01")
+        await has_text(page, "#statement", "G \u2013 1,000 \u2013 \u2013 1 -0.002 1,000.998")
+        await has_text(page, "#statement-lines", "G/H at 30, trade 1")
+        await has_text(page, "#statement-note", "Reconciled with your balances")
+        await page.route("**/statement?*csv", lambda route: route.continue_(url=f"{route.request.url}&limit=2"))
+        async with page.expect_download() as started:
+            await page.click("#statement-csv")
+        rows = list(csv.DictReader((await (await started.value).path()).read_text().splitlines()))
+        of_g = [(row["type"], row["amount"]) for row in rows if row["asset"] == "G"]
+        assert of_g[-2:] == [("deposit", "1000"), ("buy", "1")] and ("balance_closing", "1000.998") in of_g
+        assert "more" not in {row["type"] for row in rows}
+        await page.fill("#statement-last-day", "2019-01-01")
+        await has_text(page, "#statement-note", "is before the first")
 
 
 @needs_charts

@@ -151,7 +151,8 @@ def _of_period(connection: Connection, query: queries.Statement | queries.Report
     rows.sort(key=attrgetter("log_index", "ordinal"))
     statement = reports.statement(connection, query, reach, rows[: query.page.limit], 0 < query.page.limit < len(rows))
     if query.as_csv:
-        return {"index": reach.log_index, "csv": statement.csv(only_lines=query.page.since is not None)}
+        text = statement.csv(only_lines=query.page.since is not None, before=before)
+        return {"index": reach.log_index, "csv": text}
     return statement.model_dump(mode="json")
 
 
