@@ -352,6 +352,10 @@ async def test_it_follows_a_group_through_the_archives_of_its_predecessors(
     for each in (rebuilt, database):
         async with third.following(each, other_store, store):
             assert (await third.prices(), await third.gaps()) == ([*range(1, 28)], [])
+            for path, more in ("report", {}), ("statement", {"trader": "bob"}):
+                query = {"day": "2020-01-01", "last_day": "2999-01-01", **more}
+                answer = await third.api.call("GET", f"/v1/history/{path}", query=query)
+                assert answer["reconciled"] and (answer["notes"][-1]["code"] == "takeover") == (each is database)
             transfers = (await third.api.call("GET", "/v1/history/transfers", query={"trader": "bob"}))["transfers"]
             assert [transfer["reference"] for transfer in transfers] == ["first bob", "second bob"]
     assert await lost_prices(database) == [99]
