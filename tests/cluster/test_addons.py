@@ -77,6 +77,12 @@ async def test_an_order_through_the_gateway_is_in_the_history_and_both_can_be_re
             await group.until("has converged", lambda found: found["status"]["phase"] == "Ready")
         await bot.start()
         await trade(group, bot)
+        key = (await answer(group, "open-account", "carol", "--expires=1d"))["gateway"]
+        signed = (*request(group, "GET", "myTrades")[:-2], key["key"], key["secret"])
+        await read_until(lambda: bot.attempt(*signed), lambda ended: ended.code == 0, "the new key works")
+        await answer(group, "api-keys revoke", key["id"])
+        with figures.timed("API key: revoked to rejected by a gateway"):
+            await read_until(lambda: bot.attempt(*signed), lambda ended: "-2015" in ended.errors, "the key is rejected")
         await group.change(gateway=None, history=None)
         kinds = "deployment,service,poddisruptionbudget,networkpolicy,secret,pvc,pod"
         await read_until(

@@ -36,6 +36,7 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
         ("replay.command", ("replay",)),
     ),
     "Accounts": (
+        ("open_account", ("open-account",)),
         ("traders", ("traders",)),
         ("accounts", ("balances", "deposit", "withdraw", "withdrawals", "move", "transfer", "assets")),
     ),
@@ -60,6 +61,7 @@ _CLIENTS = (
     "place",
     "orders",
     "accounts",
+    "open_account",
     "traders",
     "reports",
     "market",

@@ -62,7 +62,7 @@ def add(
     """
     key = new_key(trader, label, right, expires, allow, public_key)
     store_key(keys, key)
-    print_result(description(key) | {"key": key.key, "secret": key.secret}, export_line(key), as_json)
+    print_result(with_secrets(key), export_line(key), as_json)
 
 
 def list_(
@@ -180,6 +180,10 @@ def store_key(keys: KeyStore, key: ApiKey) -> None:
 
 def export_line(key: ApiKey) -> str:
     return f"export API_KEY={key.key}" + (f" API_SECRET={key.secret}" if key.secret else "")
+
+
+def with_secrets(key: ApiKey) -> dict[str, Any]:
+    return description(key) | {"key": key.key, "secret": key.secret}
 
 
 def description(key: ApiKey) -> dict[str, Any]:

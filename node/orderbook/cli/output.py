@@ -70,11 +70,11 @@ def run_program(program: Callable[[], Any]) -> None:
         raise SystemExit(EXIT_OUTCOME_UNKNOWN) from error
 
 
-def make_output_optional() -> None:
+def make_output_optional(is_optional: bool = True) -> None:
     """Continue if standard output can't be written from now on: the exit code alone reports the result."""
     stream = getattr(getattr(sys.stdout, "buffer", None), "raw", None)
     if isinstance(stream, _Output):
-        stream.is_required = False
+        stream.is_required = not is_optional
 
 
 def check_files(reads: Mapping[str, Path | None], writes: Mapping[str, Path | None]) -> None:

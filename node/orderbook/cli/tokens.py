@@ -45,10 +45,15 @@ def token(
 
     Example: orderbook token --key signing.pem --subject alice --role trader --ttl 1h
     """
+    print(new_token(key, subject, role.value, ttl, audience))
+
+
+def new_token(key: Path, subject: str, role: str, ttl: str | None, audience: str) -> str:
+    """Return a token for the values of the options, or exit with an error."""
     signer = _signing_key(key)
     try:
         lifetime = min(_UNITS["h"], signer.limits.max_ttl) if ttl is None else parse_duration(ttl, "--ttl")
-        print(mint(signer, subject, role.value, audience, lifetime, time.time()))
+        return mint(signer, subject, role, audience, lifetime, time.time())
     except ValueError as error:
         _usage_error(str(error))
 

@@ -51,7 +51,7 @@ class ClientCredentials:
         self.tls = tls
         self.server_name = server_name
         self._ca = ca
-        self._authorities = b""
+        self.authorities = b""  # the content of ``ca``
         if ca is not None:
             self._load_authorities(ca)
         self.on_rejected: Callable[[], None] = lambda: None  # a node has answered 401
@@ -106,9 +106,9 @@ class ClientCredentials:
             content = ca.read_bytes()
         except OSError as error:
             raise ValueError(f"{ca}: {error.strerror}") from error
-        if content != self._authorities:
+        if content != self.authorities:
             self.tls = trusting(ca)
-            self._authorities = content
+            self.authorities = content
 
     def _authorization(self) -> dict[str, str]:
         if self._file is not None:

@@ -35,6 +35,7 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
     ),
     "Trade": (("client_commands", ("place", "oco", "cancel", "cancel-after", "amend", "orders")),),
     "Accounts": (
+        ("open_account", ("open-account",)),
         ("client_commands", ("traders",)),
         ("client_commands", ("balances", "deposit", "withdraw", "withdrawals", "move", "transfer", "assets")),
     ),

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from pathlib import Path
+from unittest.mock import MagicMock, Mock, patch
 
 import pytest
 
+from orderbook.client.credentials import ClientCredentials
 from orderbook_operator.api import names
+from orderbook_operator.plugin import open_account
 from orderbook_operator.plugin.api_keys import KEYS_VERSION, KeySecret
 from orderbook_operator.plugin.options import Location
 from support.operator.api_server import Faults
@@ -48,6 +51,23 @@ def test_the_first_key_creates_the_secret_and_each_change_says_when_it_arrives(c
     revoked = cluster.run("api-keys", "revoke", "eth", "--trader=alice")
     assert revoked.exit_code == 0 and "takes up to about 90 s" in revoked.stderr
     assert [row.split()[1] for row in cluster.run("api-keys", "list", "eth").stdout.splitlines()] == ["trader", "bob"]
+
+
+def test_a_new_account_gets_the_urls_and_the_ca_of_the_group_and_a_token_only_on_request(
+    cluster: PluginCluster,
+) -> None:
+    trust, opened = cluster.secrets().credentials.data[names.TRUST].decode().strip(), Mock()
+    with patch.multiple(open_account, open_with=opened, open_endpoints=MagicMock(), use_credentials=Mock()):
+        for options in ((), ("--ttl=7d", "--nodes-url=https://example.com")):
+            assert cluster.run("open-account", "eth", "alice", *options).exit_code == 0
+    (no_nodes, gateway), (nodes, _) = (call.args[1:3] for call in opened.call_args_list)
+    assert (no_nodes, gateway.url, gateway.ca) == (
+        None,
+        f"https://eth-gateway.{NAMESPACE}.svc.cluster.local:8480",
+        trust,
+    )
+    assert nodes[:3] == ("https://example.com", trust, names.service_host(names.client_service("eth"), NAMESPACE))
+    assert ClientCredentials(nodes.token).subject == "alice"
 
 
 def test_a_concurrent_change_is_not_overwritten(cluster: PluginCluster) -> None:

@@ -9,6 +9,7 @@ import os
 import time
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack
+from functools import partial
 from hashlib import sha256
 from ipaddress import ip_network
 from itertools import count
@@ -35,8 +36,10 @@ from orderbook.server import local_tls
 from orderbook.server.local_group import LocalGroup
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import OutcomeUnknown
+from support.cli.run import run
 from support.client.json_api import ApiClient, HistoryClient
 from support.gateway.spot_client import SpotClient, check, key_entry, key_of, signature, stamped
+from support.process.processes import finish, start_command
 from support.server.tokens import Minter
 from support.waiting import until
 
@@ -69,6 +72,7 @@ class Spot:
         self.failures: list[BaseException] = []
         self.runtime = AsyncioRuntime(self.failures.append)
         self.http = http
+        self.nodes = group.addresses()[0]
         self.base = f"C{next(_numbers)}"
         self.pair, self.symbol = f"{self.base}/USD", f"{self.base}USD"
         self.traders = {name: f"{name}-{self.base}" for name in ("alice", "bob")}
@@ -451,6 +455,30 @@ async def test_a_stream_needs_an_allowed_address_and_ends_with_its_key(spot: Spo
     async with spot.http.ws_connect(proxied.server.url + path, headers={"X-Forwarded-For": "2001:db8::1"}) as stream:
         with patch.object(proxied, "_runtime", Mock(wall_ms=lambda: 2**42)):
             assert (await stream.receive(SECONDS)).extra == "the API key has expired"
+
+
+async def test_the_script_of_a_new_account_works_and_a_second_trader_cannot_get_it(spot: Spot, tmp_path: Path) -> None:
+    (tmp_path / "traders.pem").write_text(MINTER.key.text())
+    admin = (f"--node={spot.nodes}", f"--token={MINTER.token('admin', 'admin')}", f"--patience={SECONDS}")
+    options = (
+        f"--keys={spot.keys}",
+        f"--gateway-url={spot.gateway.server.url}",
+        f"--signing-key={tmp_path}/traders.pem",
+    )
+    opening = partial(asyncio.to_thread, run, "open-account", "o'hara $x", *admin, *options)
+    before = spot.keys.read_bytes()
+    assert (await opening("--audience=typo")).exit_code == 1 and spot.keys.read_bytes() == before
+    script = (await opening()).stdout
+    assert "already has an account" in (await opening()).stderr
+    opened = json.loads((await opening("--existing", "--json")).stdout)["gateway"]
+    client = SpotClient(spot.http, opened["url"], "", opened["key"], opened["secret"])
+    while "canTrade" not in await client("GET account"):  # noqa: ASYNC110
+        await asyncio.sleep(0.02)
+    stubs = 'orderbook() { echo "$2"; }; curl() { echo "$3"; echo "$4"; }\n'
+    trader, header, url = (await finish(await start_command("-ec", stubs + script, program=["sh"]))).out.splitlines()
+    assert trader == "--trader=o'hara $x"
+    async with spot.http.get(url, headers=[header.split(": ")]) as response:
+        assert (await response.json()).get("code") in (None, -1021)  # the timestamp is old after a stall
 
 
 async def test_a_listen_key_works_at_every_gateway(spot: Spot) -> None:
