@@ -102,7 +102,7 @@ async def test_both_are_added_to_a_running_group_with_the_history_in_postgresql(
     bot = idle_client(group)
     with running_postgresql() as server:
         url = server.listen(await own_address(operator), free_ports(1))
-        await operator.apply_secret("database", {names.DATABASE_URL: url})
+        await operator.apply_secret("database", {names.DATABASE_URL: url, names.TRUST: server.ca.read_text()})
         await operator.apply_secret(SPEC["gateway"]["keysSecret"], {names.API_KEYS: KEYS})
         try:
             await group.create(replicas=1, **{**SPEC, "history": None, "gateway": None})

@@ -64,7 +64,7 @@ async def main(directory: Path) -> None:
         rate = await catch_up(running, str(file), last)
         print(f"SQLite: {rate}, {file.stat().st_size / COMMANDS:.0f} bytes per command")
         with running_postgresql(fsync=True) as server:
-            print(f"PostgreSQL: {await catch_up(running, server.new_database(), last)}")
+            print(f"PostgreSQL: {await catch_up(running, server.empty_database(), last)}")
 
 
 if __name__ == "__main__":

@@ -649,8 +649,9 @@ spec:
                 type: object
                 properties:
                   databaseSecret:
-                    description: Name of a Secret with a postgresql:// URL in the key uri. It must have the label orderbook.dev/mountable=true.
-                      By default the history is a SQLite file on a volume.
+                    description: Name of a Secret with a postgresql:// URL in the key uri, and for sslmode=verify-full the
+                      server's CA in ca.crt. It must have the label orderbook.dev/mountable=true. By default the history is
+                      a SQLite file on a volume.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:

@@ -8,12 +8,13 @@ from typing import Annotated, Any
 import typer
 
 from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
+from orderbook.cli.options import LastDay, OnlyDay, Zone, period_of
 from orderbook.cli.tables import PlainTable, print_json, show
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.pairs import plain
 from orderbook.client.records import AuditRecord
 from orderbook.client.routes import joined
-from raftgroup.archive.target import time_text
+from orderbook.protocol.periods import local_time
 
 LATEST = 100
 
@@ -22,6 +23,9 @@ def audit(
     principal: Annotated[str | None, typer.Option(metavar="NAME", help="Show only what this name did.")] = None,
     event: Annotated[str | None, typer.Option(metavar="KIND", help="Show only this kind, such as halted.")] = None,
     trader: Annotated[str | None, typer.Option(metavar="NAME", help="Show only what concerns this trader.")] = None,
+    day: OnlyDay = None,
+    last_day: LastDay = None,
+    zone: Zone = "UTC",
     limit: Annotated[int | None, typer.Option(help="Show at most this many records.", min=1)] = None,
     node: Nodes = DEFAULT_NODES,
     patience: Patience = 15.0,
@@ -29,16 +33,19 @@ def audit(
 ) -> None:
     """Show who changed the venue or the group, and when.
 
-    It shows the latest 100 records, oldest first. It needs a history, and the role admin or auditor. Limits are in
-    ticks, lots and units.
+    It shows the latest 100 records, or all of --day, oldest first. It needs a history, and the role admin or auditor.
+    Limits are in ticks, lots and units.
 
     Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable.
 
     Example: orderbook audit --trader bob
     """
+    wanted: dict[str, Any] = {"limit": limit or LATEST}
+    if period := period_of(day, last_day, zone):
+        wanted = {"start_ms": period.start_ms, "end_ms": period.end_ms - 1, "limit": limit}
 
     async def job(client: AsyncClient) -> list[AuditRecord]:
-        return await client.audit_trail(principal=principal, event=event, trader=trader, limit=limit or LATEST)
+        return await client.audit_trail(principal=principal, event=event, trader=trader, **wanted)
 
     records = run(node, job, patience=patience, as_json=as_json)
     if as_json:
@@ -47,7 +54,7 @@ def audit(
     table = PlainTable("sequence", "time", "principal", "event", "detail")
     for record in records:
         detail = " ".join(f"{name}={_text(value)}" for name, value in record.detail.items() if value not in ("", None))
-        time = time_text(record.time_ms)
+        time = local_time(record.time_ms, zone).isoformat(" ", "seconds")
         table.add_row(f"{joined(record.sequence)}", time, record.principal or "(group)", record.event, detail)
     show(table)
 

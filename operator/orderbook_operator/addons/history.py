@@ -40,8 +40,11 @@ def workload(group: OrderBookGroup, history: History) -> Workload:
     if history.skip_archives:
         variables["SKIP_ARCHIVE"] = " ".join(history.skip_archives)
     database: dict[str, Any] = {"value": f"{DATA}/history.sqlite"}
+    environment: list[dict[str, Any]] = []
     if history.database_secret is not None:
         database = {"valueFrom": {"secretKeyRef": {"name": history.database_secret, "key": names.DATABASE_URL}}}
+        secrets["database"] = {**secret_volume(history.database_secret, names.TRUST), "optional": True}
+        environment.append({"name": "PGSSLROOTCERT", "value": f"{SECRETS}/database/{names.TRUST}"})
     return Workload(
         names.HISTORY,
         ["history"],
@@ -49,7 +52,7 @@ def workload(group: OrderBookGroup, history: History) -> Workload:
         secrets,
         clients=[member_pods(group)],
         destinations=[document(peer) for peer in group.spec.network_policy.egress_to or ()],
-        environment=[{"name": "ORDERBOOK_DATABASE", **database}],
+        environment=[{"name": "ORDERBOOK_DATABASE", **database}, *environment],
         claim=names.addon(group.name, names.HISTORY) if history.database_secret is None else "",
     )
 

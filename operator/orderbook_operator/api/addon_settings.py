@@ -58,8 +58,8 @@ class History(Model):
     """The database of past trades, orders, candles and transfers."""
 
     database_secret: ObjectName | None = None
-    """Name of a Secret with a postgresql:// URL in the key uri. It must have the label orderbook.dev/mountable=true. By
-    default the history is a SQLite file on a volume."""
+    """Name of a Secret with a postgresql:// URL in the key uri, and for sslmode=verify-full the server's CA in ca.crt.
+    It must have the label orderbook.dev/mountable=true. By default the history is a SQLite file on a volume."""
 
     size: Annotated[Quantity, QuantityFrom("1Gi", "64Ti", "4Gi")] = Quantity("4Gi")
     """Size of the volume for SQLite. storage.storageClass and storage.retention also apply to it."""

@@ -266,6 +266,29 @@ def test_events_are_exported_with_the_principal_of_their_request(archive):
     assert found == [(5, 0, "alice", "accepted", 5), (5, 1, "bob", "accepted", 105)]
 
 
+def test_any_day_can_be_exported(archive):
+    march_29 = 1_774_738_800  # it begins at this second in Berlin, and has 23 hours
+    for id, hours in enumerate((0, 22.9, 23, 100), 10):
+        archive.append(order_of("alice", id), second=march_29 + int(hours * 3600))
+    archive.cut()
+
+    def indexes(*options):
+        done = archive.run("export", "--zone", "Europe/Berlin", *options)
+        assert done.exit_code == 0, done.output
+        return sorted({json.loads(line)["index"] for line in done.stdout.splitlines()}), "archive ends" in done.stderr
+
+    assert indexes("--day", "2026-03-29") == ([10, 11], False)
+    assert indexes("--day", "2026-03-31") == ([], False)
+    assert indexes("--day", "2026-03-30", "--last-day", "2030-01-01") == ([12, 13], True)
+    assert indexes("--day", "2030-01-01") == ([], True)
+    assert indexes("--after", time_text(0), "--until", time_text(2000)) == ([1, 2], False)
+    assert indexes("--until", time_text(0)) == ([], False)
+    for wrong in ("--day", "2026-02-30"), ("--zone", "Berlin"), ("--last-day", "2026-03-29"):
+        assert archive.run("export", *wrong).exit_code == 2
+    archive.logs[0].unlink()
+    assert "--after 7 exports" in archive.run("export", "--after", time_text(0)).stderr
+
+
 def test_the_audit_trail_has_what_administrators_did(archive):
     archive.append(by_admin(EntryType.PLAIN_COMMANDS, OrderBook().encode([Halt(True)]), 1))
     archive.append(by_admin(EntryType.CONFIGURE, encode_changes({"max_keys": 5})))

@@ -70,6 +70,16 @@ def test_the_add_ons_are_deployed_once_and_only_sqlite_gets_a_claim() -> None:
     assert not addons.plan(after) + plan_objects(after) + addons.secret(after, seeded())
 
 
+def test_the_history_gets_the_ca_of_its_database_if_the_secret_has_one() -> None:
+    actions = addons.plan(exchange(history={"databaseSecret": "postgres"})).actions
+    pod = actions[0].manifest["spec"]["template"]["spec"]
+    [container] = pod["containers"]
+    [volume] = (one for one in pod["volumes"] if one["secret"]["secretName"] == "postgres")
+    [mount] = (one for one in container["volumeMounts"] if one["name"] == volume["name"])
+    assert (volume["secret"]["items"], volume["secret"]["optional"]) == ([{"key": "ca.crt", "path": "ca.crt"}], True)
+    assert {"name": "PGSSLROOTCERT", "value": f"{mount['mountPath']}/ca.crt"} in container["env"]
+
+
 def test_an_image_reaches_the_add_ons_only_after_the_members() -> None:
     updating = replace(deployed(exchange()), default_image="registry.example.com/orderbook:2")
     assert not addons.plan(updating) + plan_objects(updating)

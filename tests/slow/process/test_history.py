@@ -1,4 +1,4 @@
-"""Simulated traders trade while PostgreSQL and two history processes are killed. The archive's export is the truth."""
+"""Simulated traders trade while PostgreSQL, its pooler and two histories are killed. The archive has the truth."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import json
 import signal
 from collections import Counter
 from contextlib import AsyncExitStack
+from decimal import Decimal
 from pathlib import Path
 from random import Random, SystemRandom
 from typing import Any
@@ -34,7 +35,8 @@ async def test_the_history_is_complete_and_has_no_duplicates(tmp_path: Path, rou
     print(f"seed {seed}")
     async with AsyncExitStack() as stack:
         server = stack.enter_context(running_postgresql())
-        url, archive, runtime = server.new_database(), (tmp_path / "archive").as_uri(), AsyncioRuntime(raise_it)
+        server.start_pooler()
+        url, archive, runtime = server.empty_database(), (tmp_path / "archive").as_uri(), AsyncioRuntime(raise_it)
         group = LocalGroup(runtime, tmp_path, 1, OPTIONS, tls=True, history=True)
         stack.push_async_callback(end_group, group)
         variables = {"ORDERBOOK_DATABASE": url, "ORDERBOOK_ARCHIVE__INTERVAL": "1", **archiving_to(archive, tmp_path)}
@@ -74,7 +76,7 @@ async def test_the_history_is_complete_and_has_no_duplicates(tmp_path: Path, rou
 async def kill_at_random(
     random: Random, rounds: int, server: PostgreSql, group: LocalGroup, history: HistoryClient
 ) -> None:
-    victims = ["postgresql", "postgresql", "postgresql", "history", "second"] * rounds
+    victims = ["postgresql", "postgresql", "pooler", "history", "second"] * rounds
     random.shuffle(victims)
     for victim in victims:
         await history.status(consistency="strong")
@@ -82,6 +84,9 @@ async def kill_at_random(
         if victim == "postgresql":
             server.kill()
             await asyncio.to_thread(server.start)
+        elif victim == "pooler":
+            server.kill_pooler()
+            await asyncio.to_thread(server.start_pooler)
         else:
             assert group.services[victim].running, group.services[victim].log_file.read_text()
             await group.kill(group.services[victim])
@@ -98,6 +103,8 @@ def check_tables(url: str, events: list[dict[str, Any]], fills: list[dict[str, A
         trades = connection.execute("SELECT log_index, ordinal, price, quantity FROM trades ORDER BY id").fetchall()
         orders = connection.execute("SELECT id, filled, finished, complete FROM orders ORDER BY id").fetchall()
         transfers = connection.execute("SELECT reference, amount FROM transfers ORDER BY log_index, ordinal").fetchall()
+        values = connection.execute("SELECT value FROM decimal_trades ORDER BY id").fetchall()
+    assert values == [(Decimal(fill["price"] * fill["quantity"]).scaleb(-5),) for fill in fills]
     deposits = [(event["reference"], int(event["amount"])) for event in events if event["event"] == "transferred"]
     assert transfers == deposits != []
     assert trades == [(fill["index"], fill["ordinal"], fill["price"], fill["quantity"]) for fill in fills]

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from contextlib import closing
+from datetime import UTC, datetime
+from decimal import Decimal
 from pathlib import Path
 from random import Random
 from typing import Any
 
 import pytest
-from sqlalchemy import Connection
+from sqlalchemy import Connection, text
 
+from orderbook import book
 from orderbook.addons.history import reader, records, writer
 from orderbook.addons.history.database import POSITION, TABLES, Database, DatabaseError
 from orderbook.addons.history.records import Batch
@@ -30,6 +34,7 @@ from orderbook.protocol import history_queries as queries
 from orderbook.protocol.candles import DAY, INTERVALS, MINUTE
 from orderbook.protocol.history_queries import Aggregates, Candles, Fills, Orders, Page, Statistics, Transfers
 from support.history.logs import PAIRS, START_MS, Log, check_candles, figures, period_start, random_log
+from support.paths import ROOT
 
 PAIR = PAIRS[0]
 
@@ -339,3 +344,50 @@ async def test_an_endless_read_is_ended(database: Database, monkeypatch: pytest.
     endless = "WITH RECURSIVE ones(one) AS (SELECT 1 UNION ALL SELECT one FROM ones) SELECT count(*) FROM ones"
     with pytest.raises(DatabaseError, match=r"interrupted|statement timeout"):
         await database.read(lambda connection: connection.exec_driver_sql(endless).all())
+
+
+async def test_views_show_decimals_and_times(database: Database) -> None:
+    log, pair, name = Log(accounts=True), "ETH/USDC", "100%"
+    log.do(book.DefineAsset("USDC", 6), book.DefinePair(book.PairSpec(pair, "0.01", "0.001", taker_fee=1000)))
+    log.do(Deposit("1", START_MS, name, "ETH", 10**18 + 1), Deposit("2", START_MS, "bob", "USDC", 5 * 10**9))
+    log.context.now_ms += 7
+    log.do(PlaceOrder(Order(1, pair, Side.BID, 300_507, 1100, "bob")))
+    log.do(PlaceOrder(Order(2, pair, Side.ASK, 300_507, 300, name)))
+    await write(database, log.batch()._replace(assets=log.book.query(book.Assets())))
+
+    async def rows(query: str) -> list[list[str]]:
+        found = await database.read(lambda connection: connection.execute(text(query)).all())
+        return [[shown(value) for value in row] for row in found]
+
+    def shown(value: Any) -> str:
+        if isinstance(value, datetime):
+            return f"{value.astimezone(UTC):%Y-%m-%d %H:%M:%S.%f}"[:-3]
+        return f"{Decimal(str(value)).normalize():f}" if isinstance(value, float | Decimal) else str(value)
+
+    [example] = re.findall(r"```sql\n(.*?)```", (ROOT / "docs" / "history.md").read_text(), re.DOTALL)
+    assert [row[1:] for row in await rows(example)] == [[pair, "1", "901.521", "0.901521"]]
+    trade = ["2024-01-23 08:53:20.007", "3005.07", "0.3", name, "USDC"]
+    assert await rows("SELECT time, price, quantity, ask_trader, ask_fee_asset FROM decimal_trades") == [trade]
+    assert await rows("SELECT quantity, open, value, fee, funds, expires FROM decimal_orders ORDER BY id") == [
+        ["1.1", "0.8", "901.521", "0", "None", "None"],
+        ["0.3", "0", "901.521", "0.901521", "None", "None"],
+    ]
+    candle = ["2024-01-23 08:53:00.000", "3005.07", "901.521"]
+    assert await rows("SELECT start, close, value FROM decimal_candles WHERE length_ms = 60000") == [candle]
+    is_exact = await database.read(lambda connection: connection.dialect.name != "sqlite")
+    amounts = [["10000000000.00000001" if is_exact else "10000000000"], ["5000"]]
+    assert await rows("SELECT amount FROM decimal_transfers WHERE asset IN ('ETH', 'USDC') ORDER BY asset") == amounts
+
+
+async def test_an_order_keeps_the_steps_of_its_time(database: Database) -> None:
+    """The pair is defined again within a gap, which a restore then undoes."""
+    log, prices = Log(), text("SELECT price FROM decimal_orders ORDER BY id")
+    log.place(1, Side.BID, 100, 1, "bob")
+    log.do(CancelOrder(1))
+    log.place(2, Side.BID, 100, 1, "bob")
+    gap = Batch(3, 3, [], "no_archive", [log.book.query(book.Pairs())[0]._replace(tick="0.5")])
+    await write(database, log.batch(1, 2), gap, log.batch(4))
+    assert await database.read(lambda connection: connection.scalars(prices).all()) == [100, 50]
+    await database.write(writer.rewind, "one", "two", 2)
+    await database.write(writer.append, "two", log.batch(3))
+    assert await database.read(lambda connection: connection.scalars(prices).all()) == [100, 100]

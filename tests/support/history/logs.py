@@ -10,6 +10,7 @@ from orderbook import book
 from orderbook.addons.history.records import Batch, Entry
 from orderbook.book import Command, Order, OrderBook, OrderType, PlaceOrder, Side
 from orderbook.book.enums import SelfTrade, TimeInForce
+from orderbook.server.feeds.audit import audited
 from support.book.market import Context
 
 PAIRS = ("A/Q", "B/Q")
@@ -32,7 +33,8 @@ class Log:
     def do(self, *commands: Command) -> Entry:
         self.context.index += 1
         events = self.book.apply(self.context, self.book.encode(commands), len(commands))
-        self.entries.append(Entry(self.context.index, self.context.now_ms, list(events)))
+        records = list(audited(events, [(0, self.context.principal, self.context.role)], ()))
+        self.entries.append(Entry(self.context.index, self.context.now_ms, list(events), records))
         return self.entries[-1]
 
     def place(self, id: int | None, side: Side, price: int, quantity: int, trader: str, **terms: Any) -> None:

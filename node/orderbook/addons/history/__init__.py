@@ -4,7 +4,8 @@
 
 ===============  ================================================================================
 ``records``      how events become trades, orders, candles and transfers; no I/O
-``database``     the tables, and all that differs between SQLite and PostgreSQL
+``database``     the tables, and transactions in SQLite and PostgreSQL
+``views``        the views in decimals for SQL users
 ``writer``       the transactions that write each entry exactly once
 ``reader``       the answers to queries
 ``totals``       running totals of trades and transfers, for any quarter of an hour

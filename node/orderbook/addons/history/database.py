@@ -1,11 +1,13 @@
-"""The tables of the history, and its transactions. All that differs between SQLite and PostgreSQL is in this module."""
+"""The tables of the history, and its transactions. Only this module and ``views`` tell SQLite from PostgreSQL."""
 
 from __future__ import annotations
 
 import asyncio
+import re
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from decimal import Decimal
 from functools import cache
 from typing import Any, TypeVar, TypeVarTuple, get_args, get_type_hints
 
@@ -29,7 +31,21 @@ _POSTGRESQL_OPTIONS = {
     "keepalives_interval": "5",
     "tcp_user_timeout": "30000",
     "client_encoding": "utf8",
-    "options": f"-c idle_in_transaction_session_timeout={LOCK_SECONDS}s",
+    "fallback_application_name": "orderbook history",
+}
+# A pooler in transaction mode gives each transaction another session, and rejects startup options. So the settings are
+# local to a transaction. Only the first schema is searched, since later ones may have tables of other programs.
+_POSTGRESQL_SETTINGS = (
+    f"SET LOCAL idle_in_transaction_session_timeout = '{LOCK_SECONDS}s'; "
+    "SELECT set_config('search_path', quote_ident(coalesce(current_schema(), '')), true)"
+)
+_OWN_SCHEMA = "give the role a schema for the history alone; see docs/history.md#postgresql"
+_READ_ONLY = "25006"
+_ADVICE = {  # by SQLSTATE
+    "42501": f"the role must own the tables of the history, or be able to create them: {_OWN_SCHEMA}",
+    "3F000": _OWN_SCHEMA,
+    "42P07": _OWN_SCHEMA,
+    _READ_ONLY: "the URL must lead to the primary server",
 }
 
 T = TypeVar("T")
@@ -40,8 +56,8 @@ class DatabaseError(Exception):
     """The database is unavailable, or its content doesn't allow the change. A write may have been committed."""
 
 
-class _Sum(sql.TypeDecorator[int]):
-    """An integer of any size. SQLite stores its digits as text, since it would round a number above 2^63."""
+class _Exact(sql.TypeDecorator[Any]):
+    """A decimal of any size. SQLite stores its digits as text, since it would round fractions and large numbers."""
 
     impl = sql.Text
     cache_ok = True
@@ -49,8 +65,15 @@ class _Sum(sql.TypeDecorator[int]):
     def load_dialect_impl(self, dialect: Dialect) -> sql.types.TypeEngine[Any]:
         return dialect.type_descriptor(sql.Text() if dialect.name == "sqlite" else sql.Numeric())
 
-    def process_bind_param(self, value: int | None, dialect: Dialect) -> str | None:
+    def process_bind_param(self, value: int | Decimal | None, dialect: Dialect) -> str | None:
         return None if value is None else str(value)
+
+    def process_result_value(self, value: Any, dialect: Dialect) -> Any:
+        return None if value is None else Decimal(value)
+
+
+class _Sum(_Exact):
+    cache_ok = True
 
     def process_result_value(self, value: Any, dialect: Dialect) -> int | None:
         return None if value is None else int(value)
@@ -70,7 +93,13 @@ class _AnyText(sql.TypeDecorator[str]):
 
 
 TABLES = sql.MetaData()
-_TYPES: dict[type, Any] = {int: sql.BigInteger, str: sql.Text, bool: sql.Boolean, bytes: sql.LargeBinary}
+_TYPES: dict[type, Any] = {
+    int: sql.BigInteger,
+    str: sql.Text,
+    bool: sql.Boolean,
+    bytes: sql.LargeBinary,
+    Decimal: _Exact,
+}
 _FROM_CLIENTS = ("trader", "bid_trader", "ask_trader", "author", "reason", "principal")
 
 
@@ -95,6 +124,12 @@ LOST_TRANSFERS = _table("lost_transfers", {"incarnation": str, **get_type_hints(
 AUDIT = _table("audit_trail", get_type_hints(AuditRecord), key=2)
 LOST_AUDIT = _table("lost_audit_trail", {"incarnation": str, **get_type_hints(AuditRecord)}, key=0)
 ORDERS = _table("orders", get_type_hints(Order), key=2, sums=["value", "fee", "ticks"])
+PAIRS = _table(
+    "pairs",
+    {"pair": str, "first_index": int, "end_index": int, "base": str, "quote": str, "tick": Decimal, "lot": Decimal},
+    key=2,
+)
+ASSETS = _table("assets", {"asset": str, "decimals": int, "unit": Decimal}, key=1)
 # The last trade id that retention has deleted.
 EXPIRED_TRADES = _table("expired_trades", {"trader": str, "pair": str, "last_id": int}, key=2)
 # ``totals`` describes these two.
@@ -190,7 +225,11 @@ class Database:
                 begin(connection, only_reads)
                 return job(connection, *arguments)
         except exc.DBAPIError as error:
-            raise DatabaseError(" ".join(str(error.orig).split())) from error
+            state = getattr(error.orig, "sqlstate", None) or ""
+            if state == _READ_ONLY:
+                self._engine.dispose()  # after a switchover, new connections reach the new primary
+            message = " ".join(str(error.orig).partition("\nLINE ")[0].split())
+            raise DatabaseError(f"{message}; {_ADVICE[state]}" if state in _ADVICE else message) from error
 
 
 def _sqlite(path: str) -> Engine:
@@ -211,22 +250,27 @@ def _begin_sqlite(connection: Connection, only_reads: bool) -> None:
     connection.exec_driver_sql("BEGIN" if only_reads else "BEGIN IMMEDIATE")
 
 
-def _postgresql(text: str) -> Engine:
-    invalid = DatabaseError("the database must be a file or postgresql://USER:PASSWORD@HOST:PORT/NAME")
+def _postgresql(url: str) -> Engine:
     try:
-        url = sql.make_url(text)
-    except (exc.ArgumentError, ValueError):
-        raise invalid from None  # the cause may contain the password
-    if url.drivername not in ("postgresql", "postgres"):
-        raise invalid
-    url = url.set(drivername="postgresql+psycopg", query={**_POSTGRESQL_OPTIONS, **url.query})
-    try:
-        return sql.create_engine(url, isolation_level="READ COMMITTED")
+        import psycopg
     except ImportError as error:
         raise DatabaseError(f"PostgreSQL requires an extra: install orderbook-group[postgresql] ({error})") from error
+    try:
+        options = _POSTGRESQL_OPTIONS | psycopg.conninfo.conninfo_to_dict(url)
+        if "@" in str(options.get("host")) or not re.fullmatch("[0-9,]*", str(options.get("port", ""))):
+            raise ValueError  # an unescaped password ends there, and libpq would show it in its errors
+    except (psycopg.ProgrammingError, ValueError) as error:
+        typo = re.search(r'invalid URI query parameter: "\w+"', str(error))  # other messages may contain the password
+        expected = "the database must be a file or postgresql://USER:PASSWORD@HOST:PORT/NAME, with options of libpq"
+        raise DatabaseError(f"{typo[0]}; {expected}" if typo else expected) from None
+    return sql.create_engine(
+        "postgresql+psycopg://",
+        connect_args={**options, "prepare_threshold": None},  # a prepared statement belongs to a session
+        isolation_level="READ COMMITTED",
+        pool_pre_ping=True,  # poolers close idle connections
+    )
 
 
 def _begin_postgresql(connection: Connection, only_reads: bool) -> None:
-    if only_reads:
-        connection.exec_driver_sql("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
-        connection.exec_driver_sql(f"SET LOCAL statement_timeout = '{READ_SECONDS}s'")
+    reading = f"SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SET LOCAL statement_timeout = '{READ_SECONDS}s'; "
+    connection.exec_driver_sql(reading + _POSTGRESQL_SETTINGS if only_reads else _POSTGRESQL_SETTINGS)

@@ -21,7 +21,7 @@ from orderbook.addons.history import writer
 from orderbook.addons.history.database import Database, DatabaseError
 from orderbook.addons.history.records import Batch, Position, stored_events
 from orderbook.addons.history.source import Source
-from orderbook.book import Assets, Fills
+from orderbook.book import Assets, Fills, Pairs
 from orderbook.client.errors import ApiRejected
 from orderbook.protocol.market_data import Reset, SubscriptionRejected
 from orderbook.protocol.responses import GroupResponse
@@ -82,7 +82,7 @@ class Follower:
             self.position = await self._database.write(writer.append, incarnation, Batch(unused, unused, []))
         async with aclosing(self._source.batches(incarnation, self.position.log_index)) as batches:
             async for batch in batches:
-                self.position = await self._database.write(writer.append, incarnation, batch)
+                self.position = await self._database.write(writer.append, incarnation, await self._with_units(batch))
                 if batch.missing:
                     fields = {"first": batch.first, "last": batch.last, "reason": batch.missing}
                     logger.error("entries are missing in the history", extra={"fields": fields})
@@ -93,6 +93,15 @@ class Follower:
                 self._backoff.reset()
                 self.progress.check()
                 await self._expire()
+
+    async def _with_units(self, batch: Batch) -> Batch:
+        """Add what the views need. A pair defines its assets without an event, and a gap can hide any definition."""
+        events = {record.event for entry in batch.entries for record in entry.audited}
+        if batch.missing:
+            batch = batch._replace(pairs=await self._source.client.query(Pairs()))
+        if batch.missing or events & {"pair_defined", "asset_defined"}:
+            batch = batch._replace(assets=await self._source.client.query(Assets()) or ())
+        return batch
 
     async def _expire(self) -> None:
         """Delete old rows in short transactions, for ``EXPIRY_SECONDS``. New entries wait meanwhile."""

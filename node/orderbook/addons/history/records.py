@@ -19,6 +19,7 @@ from orderbook.book import PairRevised
 from orderbook.book import constants as c
 from orderbook.book.enums import Execution, Side
 from orderbook.book.events import Accepted, Amended, Cancelled, Expired, Fill, Report, Transferred
+from orderbook.book.queries import AssetView, PairView
 from orderbook.book.raw_events import position_of, typed
 from orderbook.protocol.candles import NO_TRADES, SECOND, STORED, Candle
 from orderbook.protocol.feed_frames import Audited
@@ -76,13 +77,34 @@ def entry_of(log_index: int, time_ms: int, stored: dict[int, RawEvent]) -> Entry
     return Entry(log_index, time_ms, [stored.get(ordinal, (c.REJECTED,)) for ordinal in range(max(stored) + 1)])
 
 
+class Definition(NamedTuple):
+    """The steps of a pair from an index on."""
+
+    log_index: int
+    pair: str
+    tick: str
+    lot: str
+
+
+def definitions_of(entries: Iterable[Entry]) -> Iterator[Definition]:
+    for entry in entries:
+        for record in entry.audited:
+            if record.event == "pair_defined":
+                yield Definition(entry.log_index, *(record.detail[name] for name in Definition._fields[1:]))
+
+
 class Batch(NamedTuple):
-    """The entries with events or audit records from ``first`` to ``last``, or the reason why they are ``missing``."""
+    """The entries with events or audit records from ``first`` to ``last``, or the reason why they are ``missing``.
+
+    The group is asked for what events don't tell: the ``pairs`` after missing entries, and the ``assets``.
+    """
 
     first: int
     last: int
     entries: list[Entry]
     missing: str = ""
+    pairs: Sequence[PairView] = ()
+    assets: Sequence[AssetView] = ()
 
 
 class Trade(NamedTuple):

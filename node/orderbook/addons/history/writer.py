@@ -12,9 +12,9 @@ from typing import Any
 
 import msgspec
 from msgspec.structs import astuple
-from sqlalchemy import Connection, Table, func, literal, select, tuple_
+from sqlalchemy import Connection, Table, func, inspect, literal, select, tuple_
 
-from orderbook.addons.history import records, totals
+from orderbook.addons.history import records, totals, views
 from orderbook.addons.history.database import (
     AUDIT,
     CANDLES,
@@ -36,7 +36,7 @@ from orderbook.addons.history.database import (
     store,
 )
 from orderbook.addons.history.reader import last_time_ms
-from orderbook.addons.history.records import Batch, Entry, Order, Position, Trade
+from orderbook.addons.history.records import Batch, Definition, Entry, Order, Position, Trade
 from orderbook.book import Fill
 from orderbook.protocol.candles import DAY, END_OF_TIME, STORED, Candle
 from raftgroup.state_machine import RawEvent
@@ -46,12 +46,11 @@ EXPIRY_BYTES = 100_000  # of the stored events that a transaction of ``expire`` 
 
 def prepare(connection: Connection) -> Position:
     """Create the tables of a new database, and return the position."""
-    TABLES.create_all(connection)
-    version = connection.scalar(select(POSITION.c.schema_version))  # another version may lack the other columns
-    if version is None:
+    if not inspect(connection).has_table(POSITION.name):
+        TABLES.create_all(connection, checkfirst=False)  # fails if another program has a table with one of the names
+        views.create(connection)
         connection.execute(POSITION.insert().values(schema_version=SCHEMA_VERSION, **Position("", 0)._asdict()))
-    else:
-        _check_version(version)
+    _check_version(connection.execute(select(POSITION.c.schema_version)).scalar_one())  # other columns may differ
     return _lock(connection)
 
 
@@ -62,7 +61,9 @@ def append(connection: Connection, incarnation: str, batch: Batch) -> Position:
         raise _moved(position)
     if position.log_index >= batch.last:
         return position
+    views.define_assets(connection, batch.assets)
     if batch.missing:
+        views.define_pairs(connection, (Definition(position.log_index + 1, *pair[:3]) for pair in batch.pairs))
         store(
             connection,
             GAPS,
@@ -81,6 +82,7 @@ def append(connection: Connection, incarnation: str, batch: Batch) -> Position:
     store(connection, TRANSFERS, transfers)
     totals.add(connection, [*trades, *transfers])
     totals.add_quarters(connection, entries)
+    views.define_pairs(connection, records.definitions_of(entries))
     store(connection, AUDIT, (record for entry, _ in stored for record in records.audit_records_of(entry)))
     orders = _open_orders(connection, records.earlier_order_ids(entries))
     store(connection, ORDERS, map(astuple, records.apply(orders, entries)), replace=True)
@@ -206,6 +208,7 @@ def rewind(connection: Connection, old: str, new: str, shared: int) -> Position:
     _move_aside(connection, TRANSFERS, LOST_TRANSFERS, old, shared)
     _move_aside(connection, AUDIT, LOST_AUDIT, old, shared)
     _rewind_orders(connection, shared)
+    views.rewind(connection, shared)
     connection.execute(ENTRIES.delete().where(ENTRIES.c.log_index > shared))
     connection.execute(GAPS.delete().where(GAPS.c.first > shared))
     connection.execute(GAPS.update().where(GAPS.c.last > shared).values(last=shared))

@@ -21,6 +21,7 @@ from orderbook.cli.archive import control, records
 from orderbook.cli.archive import export as exporting
 from orderbook.cli.archive.keys import KEY_SOURCES, ensure_signing_key
 from orderbook.cli.connection import EXIT_REJECTED, EXIT_UNAVAILABLE, AsJson
+from orderbook.cli.options import LastDay, OnlyDay, Zone, period_of
 from orderbook.cli.output import check_files, make_output_optional, open_output, required
 from orderbook.cli.program import Subcommands, check_pattern
 from orderbook.cli.tables import PlainTable, printable, show, show_values
@@ -30,7 +31,7 @@ from raftgroup.archive.bucket import ArchiveError, Reason
 from raftgroup.archive.catalog import Catalog
 from raftgroup.archive.fences import read_fence
 from raftgroup.archive.objects import Log, Snapshot
-from raftgroup.archive.reader import Archive, index_of
+from raftgroup.archive.reader import Archive
 from raftgroup.archive.replay import Replay
 from raftgroup.archive.replay import verify as verify_chain
 from raftgroup.archive.target import END, Target, parse_target, time_text
@@ -209,6 +210,9 @@ def export(
     unverified: Unverified = False,
     after: Annotated[str, typer.Option(metavar="INDEX|TIME", help="Start after this entry.")] = "",
     until: Until = "",
+    day: OnlyDay = None,
+    last_day: LastDay = None,
+    zone: Zone = "UTC",
     audit: Annotated[bool, typer.Option("--audit", help="Export only the audit trail.")] = False,
     format: Annotated[Format, typer.Option(help="Parquet requires orderbook-group[parquet].")] = Format.JSONL,
     output: Annotated[Path | None, typer.Option(help="Write to this file instead of standard output.")] = None,
@@ -217,11 +221,17 @@ def export(
 ) -> None:
     """Write the events of the book, or the audit trail.
 
-    Discard the output unless the exit code is 0, because records are written before the next hash is compared.
+    Discard the output unless the exit code is 0, because records are written before the next hash is compared. A period
+    without entries is empty. If it ends after the archive, the command writes what is archived, and prints a warning.
 
     Example: orderbook archive export s3://backups/exchange --public-key $PUBLIC_KEY --audit
     """
     start, end = _target("--after", after), _target("--until", until)
+    if (period := period_of(day, last_day, zone)) is not None:  # an explicit bound cuts the days short
+        start = start if after else Target(time_ms=period.start_ms - 1)
+        end = end if until else Target(time_ms=period.end_ms - 1)
+    if start.time_ms is not None and end.time_ms is not None and start.time_ms > end.time_ms:
+        raise typer.BadParameter(f"the period ends at {time_text(end.time_ms)}, before its start")
     if format is Format.PARQUET and (output is None or find_spec("pyarrow") is None):
         raise typer.BadParameter("--format parquet requires --output, and the package orderbook-group[parquet]")
     check_files({}, {"--output": output})
@@ -230,8 +240,10 @@ def export(
     async def job(runtime: Runtime, archive: Archive, catalog: Catalog) -> None:
         for line in _ignored(archive.ignored):
             typer.echo(f"warning: {line}", err=True)
-        last = await index_of(archive, catalog, end)
-        before = await index_of(archive, catalog, start) if after else catalog.chains[0].first
+        last = await exporting.last_index(archive, catalog, end)
+        before = catalog.chains[0].first if start == END else await exporting.last_index(archive, catalog, start)
+        if max(start.time_ms or 0, end.time_ms or 0) > (end_ms := catalog.logs[-1].time_ms):
+            typer.echo(f"warning: the archive ends at {time_text(end_ms)}; the group may have later entries", err=True)
         with open_output(output) if output else nullcontext(sys.stdout.buffer) as file, writing(file) as write:
             await exporting.export(runtime, archive, catalog, range(before + 1, last + 1), write, audit=audit)
 

@@ -13,9 +13,9 @@ from orderbook.book import EventKind, OrderBook, to_json
 from orderbook.server.feeds.audit import Trail
 from raftgroup.archive.bucket import ArchiveError, Reason
 from raftgroup.archive.catalog import Catalog, gap_error
-from raftgroup.archive.reader import Archive
+from raftgroup.archive.reader import Archive, index_of
 from raftgroup.archive.replay import Replay
-from raftgroup.archive.target import time_text
+from raftgroup.archive.target import Target, time_text
 from raftgroup.groups.state import Applied
 from raftgroup.raft import Entry
 from raftgroup.runtime import Runtime
@@ -40,6 +40,8 @@ async def export(
 
     The records are the audit trail, or the events of one ``kind``, or all events.
     """
+    if indexes.start == indexes.stop:
+        return
     for gap in catalog.gaps:
         if gap.first < indexes.stop and gap.last >= indexes.start:
             raise gap_error(gap)
@@ -67,6 +69,25 @@ async def export(
 
     replay.observer = observe
     await replay.follow(chain.logs_for(state.index, indexes.stop - 1))
+
+
+async def last_index(archive: Archive, catalog: Catalog, target: Target) -> int:
+    """Return the last archived entry up to a target, or 0 if the group began later. Raises ArchiveError.
+
+    Unlike a restore, an export accepts times without entries. It rejects a time before entries that the archive lacks.
+    """
+    catalog.require_chains()
+    if target.time_ms is not None and target.time_ms > catalog.logs[-1].time_ms:
+        return catalog.end
+    try:
+        return await index_of(archive, catalog, target)
+    except ArchiveError as error:
+        if error.reason is not Reason.OUT_OF_RANGE:
+            raise
+        if first := catalog.chains[0].first:
+            message = f"{error}, which lacks the entries through {first}; --after {first} exports the later ones"
+            raise ArchiveError(Reason.OUT_OF_RANGE, message) from error
+        return 0
 
 
 async def transfers_after(
