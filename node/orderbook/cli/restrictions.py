@@ -82,7 +82,14 @@ def revoke(
 
     Example: orderbook admin revoke bob
     """
-    valid_from_ms = run(node, lambda client: client.revoke(name), patience=patience, as_json=as_json)
+
+    async def job(client: AsyncClient) -> int:
+        if (await client.status(consistency="weak")).auth == "none":
+            typer.echo("Warning: this group has auth none, so it asks for no token", err=True)
+        await warn_if_unknown(client, name)
+        return await client.revoke(name)
+
+    valid_from_ms = run(node, job, patience=patience, as_json=as_json)
     moment = datetime.fromtimestamp(valid_from_ms // 1000, UTC).isoformat()
     text = f"revoked the tokens of {name}, but not its API keys; tokens that are issued from {moment} on are valid"
     print_result({"name": name, "valid_from_ms": valid_from_ms}, text, as_json)

@@ -8,6 +8,7 @@ import pytest
 
 from orderbook import book
 from orderbook.book import DefinePair, Order, OrderType, PairSpec, PlaceOrder, Side, TimeInForce
+from raftgroup.roles import Role
 from support.book.comparison import Comparison
 from support.book.laws import EVENT_NAMES
 from support.book.model.state import MAX_INTEGER
@@ -17,6 +18,7 @@ from support.paths import ROOT
 PAIR = "ETH/USDC"
 NOW = 1_000_000
 NEED_LARGE_BOOKS = {"rejected level_full", "rejected too_many_pairs", "rejected too_many_assets"}  # see the tests below
+RARE_RESTRICTIONS = {"tokens_revoked", "rejected token_revoked", "rejected withdrawals_frozen"}
 NEED_LISTINGS = {"pair_delisted", "pair_revised"} | {
     f"rejected {reason}" for reason in ("pair_delisted", "pair_in_use", "wrong_revision", "name_collides")
 }
@@ -25,7 +27,7 @@ NEED_LISTINGS = {"pair_delisted", "pair_revised"} | {
 @pytest.mark.timeout(900)
 def test_random_streams_have_the_same_results_and_reach_every_event_and_reason() -> None:
     seen = run_streams(range(len(MAGNITUDES)), 400)
-    assert EVENT_NAMES - set(seen) == NEED_LARGE_BOOKS
+    assert EVENT_NAMES - set(seen) - RARE_RESTRICTIONS == NEED_LARGE_BOOKS
     assert seen["fill"] > 4_000
     assert seen["report triggered"] > 500
     assert [name for name in HARD_STATES if seen[name] < 10] == []
@@ -116,6 +118,23 @@ def test_the_open_requests_of_a_trader_are_bounded() -> None:
         [book.VoidWithdrawal("out 7"), *requests],
     )
     assert (seen["rejected too_many_withdrawals"], seen["transfer_repeated"]) == (3, 100)
+
+
+def test_freezes_and_revocations_reject_the_same_commands() -> None:
+    comparison = Comparison()
+    request = book.RequestWithdrawal("held", NOW, "bob", "ETH", 1)
+    move = book.Move("move", NOW, (book.Movement("bob", "eve", "ETH", 1),), "why")
+    comparison.batch(
+        [book.EnableAccounts(), book.DefineAsset("ETH"), book.Deposit("in", NOW, "bob", "ETH", 9), request]
+    )
+    comparison.batch([book.Suspend("bob", freeze_withdrawals=True), book.Revoke("old")])
+    context = comparison.context
+    context.issued = 1
+    for context.principal, context.role in (("old", Role.ADMIN), ("wallet", Role.SERVICE), ("root", Role.ADMIN)):
+        comparison.restore()
+        comparison.batch([request, replace(request, reference="new"), move])
+    comparison.compare_queries(["old"])
+    assert [comparison.seen[name] for name in sorted(RARE_RESTRICTIONS)] == [3, 3, 1]
 
 
 def test_a_full_share_keeps_references_until_log_time_has_passed_them() -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import time
 from collections.abc import AsyncIterator
@@ -199,6 +200,18 @@ async def test_a_socket_is_closed_when_its_key_may_no_longer_sign_the_token(
     node.access.keys = TokenKeys.parse(json.dumps({"keys": [json.loads(MINTER.jwks)["keys"][0] | limit]}))
     node.sockets.check_grants()
     assert await closed(socket) == (1008, "token_claims")
+
+
+async def test_a_read_that_has_waited_for_a_revocation_is_rejected(api: tuple[ClientApi, CheckedClient]) -> None:
+    node, http = api
+    root = MINTER.header("admin", "root")
+    index = (await http.call("POST", "/v1/revoke", {"name": "other"}, headers=root)).document["index"]
+    path = f"/v1/orders?consistency=weak&min_index={index + 20}"
+    reading = asyncio.ensure_future(http.call("GET", path, expect=401, headers=MINTER.header("trader", "thief")))
+    await until(lambda: len(cast("TokenAccess", node.access)._verified) == 2, "the token to be verified")
+    for _ in range(20):
+        await http.call("POST", "/v1/revoke", {"name": "thief"}, headers=root)
+    assert (await reading).error["reason"] == "token_revoked"
 
 
 async def test_a_body_that_arrives_after_a_revocation_is_rejected(api: tuple[ClientApi, CheckedClient]) -> None:

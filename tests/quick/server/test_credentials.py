@@ -270,7 +270,7 @@ def test_files_that_keep_changing_are_read_three_times(
         load(secret.files)
 
 
-async def test_a_change_is_read_within_two_seconds_and_retried_every_thirty(
+async def test_a_change_is_read_within_a_second_and_retried_every_thirty(
     secret: Secret, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     runtime, attempts = ImmediateRuntime(), []
@@ -291,7 +291,7 @@ async def test_a_change_is_read_within_two_seconds_and_retried_every_thirty(
     secret.write(tokens_json="{}")
     watcher.start()
     await asyncio.wait(runtime.tasks)
-    assert attempts == [2, 32, 62]
+    assert attempts == [1, 31, 61]
 
 
 async def test_outgoing_connections_get_a_renewed_certificate(secret: Secret, watched: Watched) -> None:

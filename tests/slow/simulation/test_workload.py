@@ -35,6 +35,8 @@ BEYOND_SMALL_WORLDS = {  # these need huge books or unusual values; the streams 
     RejectReason.TOO_MANY_WITHDRAWALS,
     RejectReason.REFERENCES_FULL,
     RejectReason.HAS_FILLS,
+    RejectReason.WITHDRAWALS_FROZEN,
+    RejectReason.TOKEN_REVOKED,
     RejectReason.ACCOUNT_NOT_EMPTY,
 }
 RARE_REJECTIONS = {  # to save time, these commands are more frequent until their rejections were seen

@@ -41,6 +41,7 @@ from orderbook.book import (
     Resume,
     ResumeAfterTakeover,
     ResumePair,
+    Revoke,
     SelfTrade,
     SettleWithdrawal,
     Side,
@@ -215,10 +216,10 @@ class Trading:
         return CancelAllAfter(self._random.choice((-1, 0, 300, 1_000, 4_000)), self._trader())
 
     def _suspend(self, earlier: int) -> Command:
-        return Suspend(TRADERS[-1], self._random.random() < 0.5)
+        return Suspend(TRADERS[-1], self._random.random() < 0.5, "a review")
 
     def _reinstate(self, earlier: int) -> Command:
-        return Reinstate(TRADERS[-1])
+        return Reinstate(TRADERS[-1]) if earlier % 5 else Revoke(TRADERS[-1])
 
     def _change_controls(self, earlier: int) -> Command:
         value, collar = self._random.choice((0, 0, 1_500, 15_000)), self._random.choice((0, 300, 800))
