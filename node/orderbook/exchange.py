@@ -32,6 +32,8 @@ from orderbook.book import (
 )
 from orderbook.book.constants import MAX_EXPIRY
 from orderbook.book.visibility import private
+from orderbook.book import EventKind
+from orderbook.book.raw_events import FIRST_FIELD
 from orderbook.client.backend import Consistency, Document, Start
 from orderbook.client.batches import BATCH_COMMANDS, results_of
 from orderbook.client.blocking import Trading
@@ -290,9 +292,8 @@ class _History:
             for trade in records.trades_of(entry):
                 self._trades[trade.pair].append(trade)
             self._orders |= {order.sequence: order for order in records.apply(self._by_id, [entry])}
-            for _, ordinal, pair in records.revisions_of([entry]):  # earlier orders count in other ticks and lots
-                since = index, ordinal
-                self._orders = {at: order for at, order in self._orders.items() if order.pair != pair or at > since}
+            for pair in (event[FIRST_FIELD] for event in entry.events if event[0] == EventKind.PAIR_REVISED):
+                self._orders = {at: order for at, order in self._orders.items() if order.pair != pair or at[0] == index}
             self._transfers += records.transfers_of(entry)
         self._index = len(entries)
 

@@ -489,7 +489,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
         return await self._administer(DefineAsset(asset, decimals, small_supply))
 
     async def define_pair(
-        self, pair: str, tick: Amount, lot: Amount, *, fills_kept: int = 1000, halted: bool = False, **settings: Any
+        self, /, pair: str, tick: Amount, lot: Amount, *, fills_kept: int = 1000, halted: bool = False, **settings: Any
     ) -> Result:
         """List a pair in one step: ``define_pair("ETH/USDC", tick="0.01", lot="0.001", taker_fee="0.1%")``.
 
@@ -501,7 +501,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
             spec = pair_spec(pair, self._listing.decimals, tick, lot, fills_kept=fills_kept, halted=halted, **settings)
             return await self._run_alone(DefinePair(spec))
 
-    async def change_pair(self, pair: str, **settings: Any) -> Result:
+    async def change_pair(self, /, pair: str, **settings: Any) -> Result:
         """Change limits and fees of a pair: ``change_pair("ETH/USDC", max_value="1000000 USDC", max_price="none")``.
 
         min_price, max_price, min_quantity, max_quantity, min_value, max_value, reference_price: amounts. A string may

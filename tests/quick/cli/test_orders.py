@@ -24,7 +24,7 @@ ACCEPTED = ORDER | TERMS | {"event": "accepted", "sequence": [4, 0], "order_id":
 
 def listing(*pairs: str) -> web.Response:
     views = [PairView(pair, "0.5", "1", 1000, 1000, 1, 1000, False)._asdict() for pair in pairs]
-    return web.json_response({"pairs": views, "decimals": {}, "halted": False})
+    return web.json_response({"pairs": views, "accounts": "none", "decimals": {}, "halted": False})
 
 
 @pytest.mark.parametrize("options", [("--tif", "gtd"), ("--expires", "2030-01-01T00:00:00Z")])

@@ -360,7 +360,7 @@ async def test_closing_during_a_change_leaves_its_outcome_unknown(nodes) -> None
 
 
 async def test_an_unanswered_deposit_names_its_reference_and_time(nodes) -> None:
-    node = FakeNode("a", (200, {"pairs": [], "decimals": {"ETH": 8}, "halted": False}), "breaks")
+    node = FakeNode("a", (200, {"pairs": [], "accounts": "spot", "decimals": {"ETH": 8}, "halted": False}), "breaks")
     await nodes(node)
     async with AsyncClient(node.url, patience=0) as client:
         with pytest.raises(

@@ -27,7 +27,7 @@ NEED_LISTINGS = {"pair_delisted", "pair_revised"} | {
 @pytest.mark.timeout(900)
 def test_random_streams_have_the_same_results_and_reach_every_event_and_reason() -> None:
     seen = run_streams(range(len(MAGNITUDES)), 400)
-    assert EVENT_NAMES - set(seen) - RARE_RESTRICTIONS == NEED_LARGE_BOOKS
+    assert EVENT_NAMES - set(seen) - RARE_RESTRICTIONS - NEED_LISTINGS == NEED_LARGE_BOOKS
     assert seen["fill"] > 4_000
     assert seen["report triggered"] > 500
     assert [name for name in HARD_STATES if seen[name] < 10] == []

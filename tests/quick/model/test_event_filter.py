@@ -5,7 +5,7 @@ from random import Random
 
 import msgpack
 
-from orderbook.book import DefinePair, DelistPair, EventKind, PairSpec, Role
+from orderbook.book import CloseAccount, DefinePair, DelistPair, EventKind, OpenAccount, PairSpec, Revoke, Role
 from orderbook.book.codec import pack
 from orderbook.book.visibility import visible
 from orderbook.protocol import order_frames as frames
@@ -32,7 +32,8 @@ def events_with_unusual_names() -> Iterator[Sequence[RawEvent]]:
         yield machine.tick(context)
         yield machine.apply(context, pack(rows), len(rows))
     rare = [DefinePair(PairSpec("A/B", halted=True)), DelistPair("A/B"), DefinePair(PairSpec("A/B", "2"))]
-    yield machine.apply(context, machine.encode(rare), len(rare))
+    rare += [OpenAccount("erin"), CloseAccount("erin"), Revoke("erin")]
+    yield Market(assets={}).machine.apply(context, machine.encode(rare), len(rare))
 
 
 def test_packed_events_are_filtered_like_tuples() -> None:

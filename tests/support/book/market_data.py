@@ -13,7 +13,7 @@ OF_THE_VENUE = {
     EventKind[name]
     for name in (
         "PAIR_DEFINED", "PAIR_CHANGED", "HALTED", "RESUMED", "KILLED", "CONFIGURED", "ACCOUNTS_ENABLED",
-        "ASSET_DEFINED", "TAKEN_OVER", "TAKEOVER_RESUMED",
+        "ASSET_DEFINED", "TAKEN_OVER", "TAKEOVER_RESUMED", "PAIR_DELISTED", "PAIR_REVISED",
     )
 }  # fmt: skip
 PUBLIC_REASONS = {CancelReason[name] for name in ("REQUESTED", "TRADING_HALTED")}

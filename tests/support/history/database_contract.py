@@ -20,10 +20,14 @@ from orderbook.addons.history.database import POSITION, TABLES, Database, Databa
 from orderbook.addons.history.records import Batch
 from orderbook.book import (
     CancelOrder,
+    DefinePair,
+    DelistPair,
     Deposit,
+    HaltPair,
     Move,
     Movement,
     Order,
+    PairSpec,
     PlaceOrder,
     RequestWithdrawal,
     SettleWithdrawal,
@@ -63,6 +67,17 @@ async def content_after(batch: Batch, directory: Path, incarnation: str = "one")
     with closing(Database(str(directory / "expected.sqlite"))) as database:
         await write(database, batch, incarnation=incarnation)
         return await database.read(content)
+
+
+async def test_orders_in_the_ticks_of_an_earlier_definition_are_only_in_sql(database: Database) -> None:
+    log = Log()
+    log.do(*(PlaceOrder(Order(id, pair, Side.BID, 5, 1, "bob")) for id, pair in enumerate(PAIRS, 1)))
+    log.do(HaltPair(PAIR, cancel=True), DelistPair(PAIR), DefinePair(PairSpec(PAIR, "0.1")))
+    log.do(PlaceOrder(Order(3, PAIR, Side.BID, 50, 1, "bob", revision=1)))
+    await write(database, log.batch())
+    assert [order["id"] for order in (await ask(database, Orders(Page(9), "bob")))["orders"]] == [2, 3]
+    prices = await database.read(lambda connection: connection.scalars(text("SELECT price FROM decimal_orders")).all())
+    assert [*map(float, prices)] == [5, 5, 5]
 
 
 async def test_concurrent_writers_write_each_entry_once(

@@ -18,6 +18,7 @@ from orderbook.addons.history.database import (
     EXPIRED_TRADES,
     GAPS,
     ORDERS,
+    PAIRS,
     POSITION,
     TRADES,
     TRANSFERS,
@@ -39,6 +40,14 @@ class Behind(Exception):
 
 class NotRetained(Exception):
     """A query begins or ends among the rows that retention deletes, or must be complete and includes a gap."""
+
+
+# Clients would misread an order that counts in the tick and lot of an earlier definition of its pair.
+_IN_PRESENT_STEPS = (
+    ~PAIRS.select()
+    .where(PAIRS.c.pair == ORDERS.c.pair, PAIRS.c.end_index < END_OF_TIME, PAIRS.c.end_index > ORDERS.c.log_index)
+    .exists()
+)
 
 
 def last_time_ms(connection: Connection, index: int = END_OF_TIME) -> int:
@@ -117,7 +126,7 @@ def _answer(connection: Connection, query: queries.RowQuery, now_ms: int, gaps: 
             wanted = _equal(ORDERS, query, "trader", "pair", "id", "client_order_id", "client_list_id", "finished")
             if query.linked or query.client_list_id:
                 wanted.append(ORDERS.c.linked_order_id.is_not(None))
-            rows, more = _page(connection, ORDERS, query.page, [wanted])
+            rows, more = _page(connection, ORDERS, query.page, [[*wanted, _IN_PRESENT_STEPS]])
             return {"orders": [Order(*row).document() for row in rows], "more": more}
         case queries.Transfers():
             rows, more = _page(connection, TRANSFERS, query.page, [_equal(TRANSFERS, query, "trader", "reference")])

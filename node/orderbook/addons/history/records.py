@@ -64,14 +64,6 @@ def stored_events(entry: Entry) -> dict[int, RawEvent]:
     }
 
 
-def revisions_of(entries: Iterable[Entry]) -> Iterator[tuple[int, int, str]]:
-    """Yield the sequence and the pair of each definition that gave a name another tick or lot."""
-    for entry in entries:
-        for ordinal, event in enumerate(entry.events):
-            if event[0] == c.PAIR_REVISED:
-                yield entry.log_index, ordinal, event[position_of(PairRevised, "pair")]
-
-
 def entry_of(log_index: int, time_ms: int, stored: dict[int, RawEvent]) -> Entry:
     """Return an entry in which the result of ``stored_events`` has its ordinals again."""
     return Entry(log_index, time_ms, [stored.get(ordinal, (c.REJECTED,)) for ordinal in range(max(stored) + 1)])

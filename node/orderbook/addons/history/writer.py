@@ -86,9 +86,6 @@ def append(connection: Connection, incarnation: str, batch: Batch) -> Position:
     store(connection, AUDIT, (record for entry, _ in stored for record in records.audit_records_of(entry)))
     orders = _open_orders(connection, records.earlier_order_ids(entries))
     store(connection, ORDERS, map(astuple, records.apply(orders, entries)), replace=True)
-    for log_index, ordinal, pair in records.revisions_of(entries):  # its earlier orders count in other ticks and lots
-        is_earlier = tuple_(ORDERS.c.log_index, ORDERS.c.ordinal) < (log_index, ordinal)
-        connection.execute(ORDERS.delete().where(ORDERS.c.pair == pair, is_earlier))
     return _move(connection, position._replace(log_index=batch.last, gaps=position.gaps + bool(batch.missing)))
 
 

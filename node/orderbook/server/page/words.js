@@ -166,7 +166,8 @@ const REASONS = {
       ? `The lowest price that this pair allows is ${tick.show(pair.min_price)}.`
       : `The highest price that this pair allows is ${tick.show(pair.max_price)}.`,
   price_outside_collar: (_order, { pair, tick }) => {
-    const [lowest, highest] = collarOf(pair, pair.last_price) ?? [pair.min_price, pair.max_price];
+    const [lowest, highest] = collarOf(pair, pair.last_price) ?? [];
+    if (highest === undefined) return "The price was too far from the last trade.";
     return `At the moment, this pair allows prices from ${tick.show(lowest)} to ${tick.show(highest)}.`;
   },
   quantity_above_limit: (_order, { pair, lot }) => `The largest quantity that this pair allows is ${lot.show(pair.max_quantity)}.`,
