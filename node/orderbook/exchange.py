@@ -20,6 +20,7 @@ from orderbook.book import (
     Command,
     CommandResult,
     EnableAccounts,
+    EventKind,
     Fill,
     FindOrder,
     FindTransfer,
@@ -31,9 +32,8 @@ from orderbook.book import (
     typed,
 )
 from orderbook.book.constants import MAX_EXPIRY
-from orderbook.book.visibility import private
-from orderbook.book import EventKind
 from orderbook.book.raw_events import FIRST_FIELD
+from orderbook.book.visibility import private
 from orderbook.client.backend import Consistency, Document, Start
 from orderbook.client.batches import BATCH_COMMANDS, results_of
 from orderbook.client.blocking import Trading

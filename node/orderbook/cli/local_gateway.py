@@ -59,7 +59,7 @@ async def _is_ready(http: aiohttp.ClientSession, probe_port: int) -> bool:
 
 async def _fund(client: AsyncClient) -> None:
     """Deposit each asset of which the trader has nothing."""
-    while not await client.pairs():  # noqa: ASYNC110 - a new group is still defining them
+    while not await client.pairs(delisted=True):  # noqa: ASYNC110 - a new group is still defining them
         await asyncio.sleep(_POLL_SECONDS)
     funded = {asset for asset, balance in (await client.balances()).items() if balance.total}
     for asset, decimals, _ in sorted(await client.query(Assets())):

@@ -15,7 +15,6 @@ from typing import Any, NamedTuple
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
-from orderbook.book import PairRevised
 from orderbook.book import constants as c
 from orderbook.book.enums import Execution, Side
 from orderbook.book.events import Accepted, Amended, Cancelled, Expired, Fill, Report, Transferred

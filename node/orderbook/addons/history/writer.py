@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 from msgspec.structs import astuple
-from sqlalchemy import Connection, Table, func, inspect, literal, select, tuple_
+from sqlalchemy import Connection, Table, func, inspect, literal, select
 
 from orderbook.addons.history import records, totals, views
 from orderbook.addons.history.database import (
