@@ -50,7 +50,7 @@ class AsyncTraders(Converting):
         after: str = "",
         consistency: Consistency = "strong",
     ) -> Page[Trader]:
-        """Return the traders whose names begin with ``prefix``, sorted by name, with their balances.
+        """Return the traders with their balances, sorted by name. ``prefix`` selects by the start of the name.
 
         ``suspended`` selects the suspended ones, and ``asset`` its owners. If ``limit`` ends the list early, pass its
         ``next`` as ``after``. A long list takes several reads, so its rows are not from one moment.
