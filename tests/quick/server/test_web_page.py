@@ -20,6 +20,7 @@ from support.server.tokens import Minter
 
 NODES = ("http://127.0.0.1:8443", "https://node-2.example")
 MOST_BYTES = 66_000  # of our own files, compressed
+MOST_ADMIN_BYTES = 12_000  # in addition, for administrators and auditors
 LIBRARY = "lightweight-charts"  # its files are pinned by their hashes
 LARGE_TEXT, TEXT = 3.0, 4.5  # minimum contrasts of WCAG 2
 
@@ -77,7 +78,8 @@ async def test_files_are_uncompressed_for_clients_without_gzip(page: Client) -> 
 def test_the_whole_page_is_small() -> None:
     sent = {name: len(file.gzipped) for name, file in page_files().items() if not name.startswith(LIBRARY)}
     assert {"index.html", "main.js", "style.css"} <= sent.keys()
-    assert sum(sent.values()) < MOST_BYTES, sent
+    of_admins = sum(size for name, size in sent.items() if name.startswith("admin"))
+    assert sum(sent.values()) - of_admins < MOST_BYTES and of_admins < MOST_ADMIN_BYTES, sent
     assert all(gzip.decompress(file.gzipped) == file.body for file in page_files().values())
 
 

@@ -327,7 +327,7 @@ async def test_an_order_that_never_arrived_is_not_placed_late(browser: Browser, 
         await has_text(page, "#entry-outcome", "no answer. It may have been placed.")
         relay.flow()
         await has_text(
-            page, "#entry-outcome", "not placed. No node answered in time. Check your orders before you send it again."
+            page, "#entry-outcome", "not placed. No node answered in time. Check the result before you send it again."
         )
         assert await exchange.open_orders(pair) == [], "a stale order is not placed"
         await page.click("#entry-send")  # the form has kept its values

@@ -5,7 +5,6 @@ from __future__ import annotations
 from pathlib import Path
 
 import aiohttp
-from playwright.async_api import Page
 
 from orderbook.client.credentials import ClientCredentials
 from orderbook.server.local_group import LocalGroup
@@ -17,6 +16,7 @@ from support.browser.browsing import (
     load,
     needs_chromium,
     shown,
+    use_token,
 )
 from support.browser.market import enter
 from support.client.json_api import ApiClient
@@ -25,13 +25,6 @@ from support.server.tokens import Minter
 
 pytestmark = needs_chromium
 PAIR = "ETH/USDC"
-
-
-async def use(page: Page, token: str, *, keep: bool = False) -> None:
-    await page.locator("#access-open").click()
-    await page.fill("#token", token)
-    await page.set_checked("#token-keep", keep)
-    await page.click("#token-use")
 
 
 async def test_the_page_follows_the_permissions_of_the_token(tmp_path: Path) -> None:
@@ -56,22 +49,22 @@ async def test_the_page_follows_the_permissions_of_the_token(tmp_path: Path) -> 
             for tab in ("depth", "fills", "own"):
                 await page.click(f"#{tab}-tab")
                 await has_text(page, f"#{tab}-panel", "Visible with a valid token only.")
-            await use(page, "no token")
+            await use_token(page, "no token")
             await has_text(page, "#token-error", "This is not a token")
             await page.keyboard.press("Escape")
-            await use(page, Minter("trading").token("trader", "eve"))
+            await use_token(page, Minter("trading").token("trader", "eve"))
             await has_text(page, "#state", "The token was rejected")
-            await use(page, minter.token("trader", "late", lifetime=1.0, now=1_000_000.0))
+            await use_token(page, minter.token("trader", "late", lifetime=1.0, now=1_000_000.0))
             await has_text(page, "#state", "The token has expired")
 
-            await use(page, minter.token("observer", "olga"))
+            await use_token(page, minter.token("observer", "olga"))
             await is_live(page)
             await has_text(page, "#asks", "30")
             await has_text(page, "#entry-who", "To trade, use the token of a trader")
             await has_text(page, "#own-note", "Visible with the token of a trader only.")
             assert await page.locator("#entry-send").is_disabled()
 
-            await use(page, minter.token("trader", "alice"), keep=True)
+            await use_token(page, minter.token("trader", "alice"), keep=True)
             await has_text(page, "#entry-who", "You act as alice.")
             await enter(page, "buy", "29", "7")
             await has_text(page, "#own tbody", "Limit 29")

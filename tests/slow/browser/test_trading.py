@@ -277,3 +277,14 @@ async def test_the_title_of_a_background_tab_follows_the_price(browser: Browser,
         for price in (30, 31):  # a frame that was already requested may draw the first
             await exchange.trade(pair, price * 100)
             await page.wait_for_function("(price) => document.title.includes(price)", arg=f"{price}.00", polling=50)
+
+
+async def test_the_administration_says_that_accounts_and_a_history_are_missing(
+    browser: Browser, exchange: Exchange
+) -> None:
+    async with shown(browser, exchange.page_of(await exchange.pair())) as page:
+        await page.click("#admin-open")
+        lacks = {"accounts": "accounts", "withdrawals": "accounts", "audit": "history", "report": "history"}
+        for tab, what in lacks.items():
+            await page.click(f"#admin-{tab}-tab")
+            await has_text(page, f"#admin-{tab}", f"This group has no {what}")

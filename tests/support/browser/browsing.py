@@ -131,6 +131,13 @@ async def was_notified(page: Page, text: str) -> None:
     await page.locator("#notifications", has_text=text).wait_for(state="attached")
 
 
+async def use_token(page: Page, token: str, *, keep: bool = False) -> None:
+    await page.locator("#access-open").click()
+    await page.fill("#token", token)
+    await page.set_checked("#token-keep", keep)
+    await page.click("#token-use")
+
+
 async def agree(page: Page) -> None:
     await page.wait_for_selector("#question[open]")
     await page.evaluate("orderBookPage.commands.question.askedAt = -Infinity")  # the dialog opened long ago

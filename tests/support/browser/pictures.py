@@ -2,7 +2,7 @@
 
     python -m support.browser.pictures docs/images/page.png [--seconds 100]
 
-The picture of a phone is written beside it.
+The pictures of a phone and of the administration are written beside it.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from support.client.json_api import ApiClient
 from support.process.processes import STABLE_LEADER, running_group
 
 PAIR = "ETH/USDC"
-SETTINGS = f"{PAIR}:tick=0.01:lot=0.001:maker_fee=800:taker_fee=1000"
+SETTINGS = f"{PAIR}:tick=0.01:lot=0.001:maker_fee=0.08%:taker_fee=0.1%"
 PHONE = {"viewport": {"width": 390, "height": 844}, "is_mobile": True, "has_touch": True}
 
 
@@ -60,6 +60,14 @@ async def take(to: Path, seconds: float, scheme: str) -> None:
                     await page.wait_for_function("() => orderBookPage.market.candles.isStored")
                     await asyncio.sleep(2)  # the chart is drawn
                     await page.screenshot(path=path)
+            suspension = {"trader": "alice", "reason": "Identity check is overdue", "freeze_withdrawals": True}
+            await running.api.deposit("alice", "USDC", 5000 * 10**8)
+            await running.api.call("POST", "/v1/suspend", body=suspension)
+            async with shown(browser, url, color_scheme=scheme, viewport={"width": 1200, "height": 600}) as page:
+                await page.click("#admin-open")
+                await page.click("#admin-accounts-tab")
+                await has_text(page, "#admin-accounts", "Suspended since")
+                await page.screenshot(path=to.with_stem(f"{to.stem}-admin"))
 
 
 def main() -> None:

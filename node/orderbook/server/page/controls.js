@@ -26,7 +26,7 @@ export function connectNavigation(onShown) {
   document.addEventListener("keydown", pressShortcut);
 }
 
-function connectTabs(tabs, onShown) {
+export function connectTabs(tabs, onShown) {
   const select = (chosen) => {
     for (const tab of tabs) {
       tab.setAttribute("aria-selected", String(tab === chosen));
@@ -59,7 +59,7 @@ function pressShortcut(event) {
     return;
   }
   const target = [...document.querySelectorAll("[data-key]")].find(({ dataset }) => dataset.key === event.key.toLowerCase());
-  if (target === undefined || target.hidden || !byId("shortcuts-on").checked) return;
+  if (target === undefined || target.closest("[hidden]") || !byId("shortcuts-on").checked) return;
   event.preventDefault();
   target.click();
 }
@@ -84,14 +84,21 @@ export class Question {
       if (timeStamp - this.askedAt >= READING_MS) this.close(true);
     });
     byId("question-no").addEventListener("click", () => this.close(false));
+    byId("question-fields").addEventListener("keydown", (event) => {
+      if (event.key !== "Enter" || event.repeat || !event.target.matches("input")) return;
+      event.preventDefault(); // or the key would also press the button that gets the focus next
+      this.close(true);
+    });
     this.dialog.addEventListener("cancel", () => this.close(false));
   }
 
-  /** Return whether the user agrees. `yes` and `no` are the labels of the buttons. */
-  ask(title, why, yes, no) {
+  /** Return whether the user agrees. `yes` and `no` are the labels of the buttons. The caller reads its `fields` afterwards. */
+  ask(title, why, yes, no, ...fields) {
     this.close(false);
+    byId("question-fields").replaceChildren(...fields);
     for (const [part, text] of Object.entries({ title, why, yes, no })) write(byId(`question-${part}`), text);
     this.dialog.showModal();
+    (byId("question-fields").querySelector("input:not([type=checkbox])") ?? byId("question-no")).focus();
     this.askedAt = performance.now();
     return new Promise((resume) => (this.answer = resume));
   }

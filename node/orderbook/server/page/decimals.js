@@ -43,6 +43,11 @@ export class Increment {
   /** Parse a decimal number that the user typed, and return whole units. `what` names the field in messages. Throws
    *  OffIncrement, also for ambiguous text: a comma before three digits may separate thousands. */
   parse(text, what) {
+    return Number(this.parseUnits(text, what, MAX_UNITS));
+  }
+
+  /** Like `parse`, but return a BigInt of at most `most`. */
+  parseUnits(text, what, most) {
     const typed = text.trim();
     if (typed === "") throw new OffIncrement(`The ${what} is missing.`);
     const [, whole, mark, fraction] = TYPED.exec(typed) ?? [];
@@ -62,12 +67,12 @@ export class Increment {
     const value = digits * 10n ** BigInt(scale - places);
     const unit = this.unit * 10n ** BigInt(scale - this.places);
     const units = value / unit;
-    if (units > MAX_UNITS) throw new OffIncrement(`The ${what} is at most ${this.format(MAX_UNITS)}.`);
+    if (units > most) throw new OffIncrement(`The ${what} is at most ${this.format(most)}.`);
     if (units * unit !== value) {
-      const near = [units, units + 1n].filter((one) => one > 0n && one <= MAX_UNITS).map((one) => this.format(one));
+      const near = [units, units + 1n].filter((one) => one > 0n && one <= most).map((one) => this.format(one));
       throw new OffIncrement(`The ${what} goes in steps of ${this.format(1)}. Next to ${typed}: ${near.join(" or ")}.`);
     }
-    return Number(units);
+    return units;
   }
 }
 

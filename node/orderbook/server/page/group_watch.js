@@ -95,6 +95,7 @@ export function merged(answers, current) {
       commit: own?.commit ?? member.match,
       lag: leads ? 0 : (member.lag ?? (own === undefined ? null : Math.max(0, best.commit - own.commit))),
       heard: own !== undefined || (member.connected && member.active !== false),
+      status: own, // its own answer, if this page reaches it
       current: current !== undefined && current.name === member.name,
     };
   });
@@ -111,6 +112,6 @@ export function merged(answers, current) {
 
 /** Return the last known status for a time when no node answers. */
 function unheard(seen) {
-  const members = seen.members.map((member) => ({ ...member, term: null, commit: null, lag: null, heard: false }));
+  const members = seen.members.map((member) => ({ ...member, term: null, commit: null, lag: null, status: undefined, heard: false }));
   return { ...seen, leader: null, members };
 }

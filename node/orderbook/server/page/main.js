@@ -17,6 +17,7 @@ import { drawLastPrice, drawStatistics, PairSearch } from "./ticker.js";
 import { fillNews, HISTORY_NOTES, inWords, orderNews, percent, since, suspensionNotice } from "./words.js";
 
 const PANELS = { Book: 100, Trades: 100, Chart: 250, Statistics: 500, Account: 100, State: 0 }; // least ms between two draws
+const TRADERS = ["trader", "admin"], AUDITORS = ["auditor", "admin"]; // roles
 const CLOCK_EVERY_MS = 1000;
 
 class Page {
@@ -82,7 +83,7 @@ class Page {
     if (pair === undefined) market = NO_MARKET;
     else if (["pair", "tick", "lot", "revision"].every((key) => pair[key] === market.pair[key])) market.pair = pair;
     else market = new Market(session, pair, this.interval, (...news) => market === this.market && this.onMarket(...news));
-    if (account === NO_ACCOUNT && market !== NO_MARKET && who.role !== "observer") {
+    if (account === NO_ACCOUNT && market !== NO_MARKET && TRADERS.includes(who.role)) {
       account = new Account(session, who.name, pairs.hasAccounts, (news) => account === this.account && this.onAccount(news));
     }
     if (market !== this.market || account !== this.account) this.use(market, account);
@@ -182,7 +183,7 @@ class Page {
     write(byId("suspension"), suspensionNotice(this.account.suspension));
     const { name, role } = this.who;
     const obstacle = [
-      [role !== "trader" && role !== "admin", "To trade, use the token of a trader."],
+      [!TRADERS.includes(role), "To trade, use the token of a trader."],
       [market === NO_MARKET, "No pair is selected."],
       [this.group.seen?.awaitsResume, "Trading waits for an administrator."],
       [this.account.suspension, "Your trading is suspended."],
@@ -192,6 +193,18 @@ class Page {
     ].find(([holds]) => holds);
     this.form.admit(!obstacle, obstacle?.[1] ?? `You act as ${name}${role === "admin" && name !== role ? " (admin)" : ""}.`);
     write(byId("access-open"), session.token === null ? "Token" : `Token: ${holder(session.token, "tokens")?.name}`);
+    mark(document.body, "role", role);
+    this.offerAdministration(AUDITORS.includes(role) && pairs.known);
+  }
+
+  /** Load it before it is opened, because this page's own node may be down when it is needed. */
+  offerAdministration(isOffered) {
+    this.administration?.offer(isOffered);
+    if (!isOffered) return;
+    this.administrationLoads ??= import("./admin.js").then(
+      ({ Administration }) => (this.administration = new Administration(this)),
+      () => notify("The administration could not be loaded. Reload the page.", "bad"),
+    );
   }
 
   /** Return the state of the page and its description. */
@@ -199,6 +212,7 @@ class Page {
     const { refusal, reached, seen } = this.group;
     const known = this.market.book.known ? " This is the last known book." : "";
     if (refusal !== null) return ["refused", inWords(refusal)];
+    if (this.who.role === "wallet") return ["refused", "The token of a wallet cannot read the market: press Token."];
     if (seen === null) return ["connecting", "Connecting…"];
     if (!reached) return ["disconnected", `Disconnected: no node answers.${known}`];
     if (!seen.leader) return ["leaderless", `No leader: orders wait until one is elected.${known}`];

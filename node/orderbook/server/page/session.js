@@ -33,6 +33,8 @@ export class TooLate extends ErrorResponse {}
 /** Return whether an error comes from a node or the connection. */
 export const isOfNode = (error) => error instanceof ErrorResponse;
 
+export const randomKey = () => Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
+
 /** The nodes of the group. All requests use the current one until one of them fails. */
 export class Nodes {
   constructor(origins) {
@@ -124,8 +126,7 @@ export class Session {
    *  Any other command is no longer executed, and this only finds out whether it was.
    *  Throws ApiError, Unreachable, TooLate, OutcomeUnknown. */
   async execute(method, path, body, late) {
-    const key = Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
-    const command = { method, path, body, key, token: this.token, until: Date.now() + KEY_KEPT_MS };
+    const command = { method, path, body, key: randomKey(), token: this.token, until: Date.now() + KEY_KEPT_MS };
     try {
       return await this.repeat({ ...command, until: Date.now() + PATIENCE_MS });
     } catch (error) {
@@ -134,10 +135,10 @@ export class Session {
     late();
     const cancelsOne = method === "DELETE" && path.startsWith("/v1/orders/");
     try {
-      if (!cancelsOne && !(await this.wasExecuted(command))) throw new TooLate("No node answered in time. Check your orders before you send it again.");
+      if (!cancelsOne && !(await this.wasExecuted(command))) throw new TooLate("No node answered in time. Check the result before you send it again.");
       return await this.repeat(command, true);
     } catch (error) {
-      throw error instanceof Unanswered ? new OutcomeUnknown("No node answered for an hour. Look at your open orders and fills.") : error;
+      throw error instanceof Unanswered ? new OutcomeUnknown("No node answered for an hour. Check the result before you send it again.") : error;
     }
   }
 
@@ -165,7 +166,7 @@ export class Session {
         const busy = error.status === 429; // the trader's limit at this node; not executed
         const rejected = error instanceof ApiError && error.status < 500 && !busy;
         if (rejected && (!maybe || error.status === 422)) throw error; // 422 is the group's own answer, the same for each repeat
-        if (rejected) throw new OutcomeUnknown(`${error.message} Look at your open orders and fills.`);
+        if (rejected) throw new OutcomeUnknown(`${error.message} Check the result before you send it again.`);
         maybe ||= error.status !== 503 && !busy;
         failure = error;
         if (!busy) this.nodes.leave(origin);

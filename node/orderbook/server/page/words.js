@@ -187,6 +187,8 @@ const REASONS = {
   too_many_open_orders: (_order, _units, { max_open_orders: most }) => `You may have at most ${most} open orders.`,
   rate_limited: (_order, _units, { rate_commands: most, rate_window_ms: window }) =>
     `You may send at most ${most} orders in ${window / 1000} s: wait a moment.`,
+  reference_conflict: "Another transfer has this reference. It may be an earlier deposit of the same payment.",
+  history: "The history does not answer or is behind.",
   unknown_order: "The order is no longer open.",
 };
 
@@ -196,6 +198,8 @@ export function inWords(error, order, units, limits) {
   if (!(error instanceof ApiError)) return error.message;
   const reason = REASONS[error.reason];
   if (reason !== undefined) return typeof reason === "string" ? reason : reason(order, units, limits);
+  if (error.code === "no_history") return "This group has no history.";
+  if (error.code === "no_accounts") return "This group has no accounts.";
   if (error.status === 401) return `The token was rejected: ${error.message}`;
   if (error.status === 403) return `Not allowed: ${error.message}`;
   if (error.status === 503) return "Not executed: the group has no leader, or this node can't reach it. Try again.";
