@@ -71,10 +71,10 @@ def test_the_add_ons_are_deployed_once_and_only_sqlite_gets_a_claim() -> None:
 
 
 def test_the_history_gets_the_ca_of_its_database_if_the_secret_has_one() -> None:
-    actions = addons.plan(exchange(history={"databaseSecret": "postgres"})).actions
+    actions = addons.plan(exchange(history={"databaseSecret": "database"})).actions
     pod = actions[0].manifest["spec"]["template"]["spec"]
     [container] = pod["containers"]
-    [volume] = (one for one in pod["volumes"] if one["secret"]["secretName"] == "postgres")
+    [volume] = (one for one in pod["volumes"] if one["secret"]["secretName"] == "database")
     [mount] = (one for one in container["volumeMounts"] if one["name"] == volume["name"])
     assert (volume["secret"]["items"], volume["secret"]["optional"]) == ([{"key": "ca.crt", "path": "ca.crt"}], True)
     assert {"name": "PGSSLROOTCERT", "value": f"{mount['mountPath']}/ca.crt"} in container["env"]

@@ -11,6 +11,7 @@ from decimal import Decimal
 from functools import cache
 from typing import Any, TypeVar, TypeVarTuple, get_args, get_type_hints
 
+import msgspec
 import sqlalchemy as sql
 from sqlalchemy import Column, Connection, Dialect, Engine, Index, Table, exc
 from sqlalchemy.dialects import postgresql, sqlite
@@ -177,10 +178,20 @@ Index(
 
 
 def store(connection: Connection, table: Table, rows: Iterable[Sequence[Any]], *, replace: bool = False) -> None:
-    """Insert rows. Without ``replace``, an existing key is an error."""
-    names = table.c.keys()
-    if values := [dict(zip(names, row, strict=True)) for row in rows]:
-        connection.execute(_upsert(connection.dialect.name, table) if replace else table.insert(), values)
+    """Insert rows with different keys. Without ``replace``, an existing key is an error."""
+    names, dialect = table.c.keys(), connection.dialect
+    values = [dict(zip(names, row, strict=True)) for row in rows]
+    if values and dialect.name == "sqlite":
+        connection.execute(_insert(dialect.name, table, replace), values)
+    elif values:  # one statement, since PostgreSQL would parse and plan an unprepared one again for each row
+        for name, column in table.c.items():
+            if isinstance(kind := column.type, sql.TypeDecorator):
+                for value in values:
+                    value[name] = kind.process_bind_param(value[name], dialect)
+            elif isinstance(kind, sql.LargeBinary):
+                for value in values:
+                    value[name] = "\\x" + value[name].hex()
+        connection.execute(_insert(dialect.name, table, replace), {"rows": msgspec.json.encode(values).decode()})
 
 
 def chunks(items: Sequence[T]) -> Iterator[Sequence[T]]:
@@ -188,10 +199,12 @@ def chunks(items: Sequence[T]) -> Iterator[Sequence[T]]:
 
 
 @cache
-def _upsert(dialect: str, table: Table) -> sql.Insert:
-    insert = sqlite.insert(table) if dialect == "sqlite" else postgresql.insert(table)
+def _insert(dialect: str, table: Table, replace: bool) -> sql.Insert:
+    names, document = table.c.keys(), sql.cast(sql.bindparam("rows", type_=sql.Text), sql.JSON)
+    rows = sql.func.json_populate_recordset(sql.literal_column(f"NULL::{table.name}"), document).table_valued(*names)
+    insert = sqlite.insert(table) if dialect == "sqlite" else postgresql.insert(table).from_select(names, rows.select())
     changes = {column.name: insert.excluded[column.name] for column in table.c if not column.primary_key}
-    return insert.on_conflict_do_update(index_elements=list(table.primary_key), set_=changes)
+    return insert.on_conflict_do_update(index_elements=list(table.primary_key), set_=changes) if replace else insert
 
 
 class Database:
