@@ -31,7 +31,7 @@ def audit(
     patience: Patience = 15.0,
     as_json: AsJson = False,
 ) -> None:
-    """Show who changed the venue or the group, and when.
+    """Show the changes of the venue and the group, with their authors.
 
     It shows the latest 100 records, or all of --day, oldest first. It needs a history, and the role admin or auditor.
     Limits are in ticks, lots and units.

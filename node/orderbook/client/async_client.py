@@ -219,7 +219,7 @@ class AsyncClient(AsyncTrading):
         end_ms: int | None = None,
         limit: int | None = None,
     ) -> list[AuditRecord]:
-        """Return who changed what in a period of log time, oldest first. It needs a history, and an admin or auditor.
+        """Return the changes of the venue and the group, oldest first. It needs a history, and an admin or auditor.
 
         ``principal`` selects the author, ``event`` a kind such as "halted", and ``trader`` the account concerned.
         """

@@ -64,7 +64,7 @@ KEPT_CHECKS = 16
 _WRITER = Role.WRITER
 _SET_MACHINE_VERSION = EntryType.SET_MACHINE_VERSION
 
-Sender = tuple[int, str, Role]  # the ordinal at which the events of a proposal begin, its principal and its role
+Sender = tuple[int, str, int]  # the ordinal at which the events of a proposal begin, its principal and its role
 
 
 class Applied(Struct, gc=False):

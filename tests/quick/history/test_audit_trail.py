@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
+import re
 from contextlib import AsyncExitStack, closing
 from pathlib import Path
 from typing import Any
 
 from orderbook import AsyncClient
 from orderbook.addons.history.database import LOST_AUDIT, Database
+from orderbook.book import EventKind
 from orderbook.cli.archive.export import export
+from orderbook.server.feeds.audit import EVENTS
 from raftgroup.archive.objects import public_key_of
 from raftgroup.archive.reader import Archive
 from raftgroup.archive.target import Target
 from support.faults.bucket import FaultyBucket
 from support.history.venue import MINTER, Venue, alone
+from support.paths import ROOT
 
 
 async def trail(venue: Venue, **filters: Any) -> list[tuple[int, int, str, str]]:
@@ -83,3 +87,10 @@ async def test_a_change_of_the_members_is_read_at_once(tmp_path: Path, database:
             requested, changed = await client.audit_trail(limit=2)
     assert (requested.principal, requested.event) == ("a", "members_change_requested")
     assert (changed.event, len(changed.detail["voters"])) == ("members_changed", 2)
+
+
+def test_the_trail_has_every_event_that_is_not_routine_and_the_docs_list_them() -> None:
+    of_orders = {"accepted", "rejected", "fill", "cancelled", "amended", "expired", "continued", "report"}
+    assert {kind.name.lower() for kind in EventKind} - {*EVENTS} == of_orders | {"transfer_repeated", "pair_revised"}
+    table = (ROOT / "docs" / "backups.md").read_text().partition("| event | meaning |")[2].partition("\n\n")[0]
+    assert {name for row in table.splitlines()[2:] for name in re.findall(r"\w+", row.split("|")[1])} == {*EVENTS}

@@ -40,7 +40,7 @@ MINTER = Minter()
 
 
 class Venue(Members):
-    """A group whose feeds keep ``retained`` entries. After ``serve``, one member has an API with tokens."""
+    """A group with feeds that keep ``retained`` entries. After ``serve``, one member has an API with tokens."""
 
     def __init__(self, root: Path, stack: AsyncExitStack, retained: int = 10_000, accounts: bool = False) -> None:
         super().__init__(root, accounts=accounts)

@@ -162,7 +162,10 @@ for _rows, *_names in (
     (TRANSFERS, "time_ms"),
     (LOST_TRADES, "time_ms"),
     (LOST_TRANSFERS, "time_ms"),
-    *((AUDIT, name) for name in ("time_ms", "principal", "event", "trader")),
+    (AUDIT, "time_ms"),
+    (AUDIT, "principal"),
+    (AUDIT, "event"),
+    (AUDIT, "trader"),
 ):
     Index("_".join([_rows.name, "by", *_names]), *_rows.c[(*_names, "log_index", "ordinal")])
 Index("running_totals_by_time", *RUNNING_TOTALS.c["trader", "before_ms"])

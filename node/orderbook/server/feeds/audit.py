@@ -1,4 +1,4 @@
-"""The audit trail: who changed the venue or the group, and when. No I/O.
+"""The audit trail: the changes of the venue and the group, with their authors and times. No I/O.
 
 Feeds, and so the history, and ``archive export --audit`` all get their records here. The records of an entry depend
 only on the log, so they are equal on every node and in every replay.
@@ -103,6 +103,12 @@ class GroupChanges:
         self._state = state
         self._remember()
 
+    def _remember(self) -> None:
+        state = self._state
+        self._now_ms, self._elapsed_ms = state.now_ms, state.elapsed_ms
+        self._settings, self._version = state.settings, state.machine_version
+        self._recovery_number, self._archive = state.recovery_number, state.archive
+
     def of(self, applied: Applied) -> Sequence[Change]:
         """Return the changes of the entry that has just ended. Call it for each entry, in order."""
         state = self._state
@@ -116,12 +122,6 @@ class GroupChanges:
         changes += _archive_changes(applied, self._archive, state.archive)
         self._remember()
         return changes
-
-    def _remember(self) -> None:
-        state = self._state
-        self._now_ms, self._elapsed_ms = state.now_ms, state.elapsed_ms
-        self._settings, self._version = state.settings, state.machine_version
-        self._recovery_number, self._archive = state.recovery_number, state.archive
 
     def _takeover(self) -> Iterator[Change]:
         if (origin := self._state.archive.origin) and self._state.recovery_number and not self._recovery_number:
