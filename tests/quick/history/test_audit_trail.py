@@ -76,13 +76,13 @@ async def test_a_change_of_the_members_is_read_at_once(tmp_path: Path, database:
     async with AsyncExitStack() as stack:
         venue = Venue(tmp_path, stack)
         await venue.begin("a", "b", "c")
-        await venue.serve("a")
+        await venue.serve(next(name for name, group in venue.groups.items() if group.replica.leads))
         async with venue.following(database):
             http, nodes, credentials = venue.connection("admin")
             client = AsyncClient(nodes, credentials=credentials, http=http)
             status = await client.status(consistency="strong")
             members = status.configuration.members
-            staying = sorted(members, key=lambda member: member.name not in ("a", status.leader))[:2]
+            staying = sorted(members, key=lambda member: not member.leader)[:2]
             await client.change_members([(one.name, one.id) for one in staying], [], status.configuration.index)
             requested, changed = await client.audit_trail(limit=2)
     assert (requested.principal, requested.event) == ("a", "members_change_requested")
