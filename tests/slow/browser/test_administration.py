@@ -24,6 +24,7 @@ pytestmark = [pytest.mark.asyncio(loop_scope="module"), needs_chromium]
 PAIR = "ETH/USDC"
 MARKUP = "<img src=x onerror=alert(1)>"
 UNIT = 10**8
+FITS = "[...document.querySelectorAll('html, #admin .scroll')].every((node) => node.scrollWidth <= node.clientWidth)"
 TABS = {
     "members": "node-1",
     "pairs": PAIR,
@@ -88,7 +89,7 @@ async def test_only_administrators_and_auditors_load_the_view(browser: Browser, 
         for tab, text in TABS.items():
             await page.click(f"#admin-{tab}-tab")
             await has_text(page, f"#admin-{tab}", text)
-            assert await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), tab
+            assert await page.evaluate(FITS), tab
         buttons = await page.locator("#admin [role=tabpanel] button").all_text_contents()
         assert set(buttons) == {"Previous", "Next", "Download CSV"}
         await press(page, "Market")
@@ -101,9 +102,10 @@ async def test_only_administrators_and_auditors_load_the_view(browser: Browser, 
 
 
 async def test_an_administrator_halts_suspends_and_deposits_after_a_question(browser: Browser, venue: Venue) -> None:
-    async with shown(browser, venue.url) as page:
+    async with shown(browser, venue.url, viewport=PHONE) as page:
         await venue.enter(page, "admin", "pairs")
         await press(page, f"Halt: {PAIR}")
+        assert await page.evaluate(FITS)
         await page.keyboard.press("Enter")  # the focus is on Back
         await press(page, "Halt all")
         await agree(page)
@@ -128,7 +130,7 @@ async def test_an_administrator_halts_suspends_and_deposits_after_a_question(bro
         await page.keyboard.press("Enter")
         await has_text(page, "#admin-accounts", f"withdrawals frozen {MARKUP}")
         await page.click("#admin-withdrawals-tab")
-        await has_text(page, "#admin-withdrawals", "alice Frozen")
+        await has_text(page, "#admin-withdrawals", "Frozen")
         await page.click("#admin-audit-tab")
         await page.fill("#admin-audit [name=principal]", "ada")
         await has_text(page, "#admin-audit tbody tr", f'Suspended ada trader: alice · reason: "{MARKUP}"')
