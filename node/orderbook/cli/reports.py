@@ -38,7 +38,7 @@ def statement(
 ) -> None:
     """Show the opening balances of a trader, its transfers, trades and fees, and its closing balances.
 
-    Exit codes: 0 done, 1 rejected or different from the group, 2 invalid arguments, 3 unavailable.
+    Exit codes: 0 done, 1 rejected, incomplete or different from the group, 2 invalid arguments, 3 unavailable.
 
     Example: orderbook statement --trader bob --day 2026-03-01 --last-day 2026-03-31 --zone Europe/Berlin
     """
@@ -66,7 +66,7 @@ def report(
 ) -> None:
     """Show the volume and the fees of each pair, the supply of each asset, and the fee account.
 
-    Exit codes: 0 done, 1 rejected or different from the group, 2 invalid arguments, 3 unavailable.
+    Exit codes: 0 done, 1 rejected, incomplete or different from the group, 2 invalid arguments, 3 unavailable.
 
     Example: orderbook report --day 2026-03-29 --zone Europe/Berlin --csv
     """
@@ -101,7 +101,7 @@ def _print(
             typer.echo(f"\n{printable(title)}{'' if rows else ': none'}")
             if rows:
                 show(_table(columns, rows))
-    if any(note.code == "mismatch" for note in document.notes):
+    if any(note.code in ("mismatch", "incomplete") for note in document.notes):
         raise typer.Exit(EXIT_REJECTED)
 
 

@@ -17,7 +17,9 @@ from pydantic import Field, PlainSerializer
 from orderbook.protocol import fields as f
 
 Money = Annotated[Decimal, Field(strict=False), PlainSerializer("{:f}".format, return_type=str, when_used="json")]
-NoteCode = Literal["open", "behind", "began_late", "gap", "derived", "mismatch", "takeover", "expired", "empty"]
+NoteCode = Literal[
+    "open", "behind", "began_late", "gap", "incomplete", "derived", "mismatch", "takeover", "clock", "expired", "empty"
+]
 
 # In many countries, spreadsheets split lines at semicolons, and then ignore the quotes around a cell.
 _FORMULA = re.compile(r'(^|[;\t\r\n])(?=[\s"]*[-+=@\uff0d\uff0b\uff1d\uff20])')
@@ -85,7 +87,7 @@ class PeriodDocument(f.Document):
     start_ms: int
     end_ms: Annotated[int, Field(description="the first time after the period")]
     closing_index: Annotated[f.Index, Field(description="the closing balances are those after this log entry")]
-    reconciled: Annotated[bool, Field(description="the period has no gap, and no asset has a `difference`")]
+    reconciled: Annotated[bool, Field(description="no gap affects the period, and no asset has a `difference`")]
     notes: list[Note]
 
     def heading(self) -> Iterator[tuple[str, str]]:
@@ -127,7 +129,7 @@ class Statement(PeriodDocument):
 
 
 class Report(PeriodDocument):
-    """The volume and the fees of a period, the sum of all balances, and the balances of the fee account."""
+    """The volume and the fees of a period, the supply of each asset, and the balances of the fee account."""
 
     pairs: list[PairTotals]
     supply: list[AssetTotals]

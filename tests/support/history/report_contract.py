@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from orderbook import book
-from orderbook.addons.history import reader, writer
+from orderbook.addons.history import reader, totals, writer
 from orderbook.addons.history.database import TRADES, Database
 from orderbook.addons.history.records import Batch, Entry
 from orderbook.book import FEE_ACCOUNT, Side
@@ -186,11 +186,32 @@ async def test_the_days_after_a_gap_follow_from_the_group(database: Database, fi
     before = [log.batch(1, first - 1)] if first > 1 else []
     await write(database, *before, Batch(first, 9, [], "no_archive"), log.batch(10))
     within, after = [await log.statement(database, log.period(index), "bob") for index in (9, 13)]
-    assert (within.reconciled, codes(within)) == (False, [code, "gap"])
+    assert (within.reconciled, codes(within)) == (False, [code, "incomplete"])
     assert (after.reconciled, codes(after)) == (False, [code, "derived"])
     assert [column(after.balances, name) for name in ("opening", "closing")] == [
         log.balances[n]["bob"] for n in (11, 13)
     ]
+
+
+async def test_a_day_between_two_gaps_that_cancel_out_is_not_reconciled(database: Database) -> None:
+    log = trade_each_day(1)
+    for day, names in enumerate([("alice", "bob"), None, None, None, ("bob", "alice"), None]):
+        now_ms = log.context.now_ms = log.context.now_ms + DAY
+        log.do(book.Move(str(day), now_ms, [book.Movement(*names or ("alice", FEE_ACCOUNT), "A", 1)], "loan"))
+    gaps = [Batch(index, index, [], "no_archive") for index in (8, 12)]
+    await write(database, log.batch(1, 7), gaps[0], log.batch(9, 11), gaps[1], log.batch(13))
+    found = await log.statement(database, log.period(10), "bob")
+    assert column(found.balances, "closing") != log.balances[10]["bob"] and not column(found.balances, "difference")
+    assert (found.reconciled, codes(found)) == (False, ["gap", "incomplete"])
+
+
+async def test_a_node_that_is_far_behind_gets_no_statement(database: Database, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(totals, "MAX_UNDONE", 2)
+    log = trade_each_day(4)
+    await write(database, log.batch())
+    assert (await log.statement(database, log.period(7), "bob", index=9)).reconciled
+    with pytest.raises(reader.Behind, match="the node is far behind"):
+        await log.statement(database, log.period(7), "bob", index=7)
 
 
 async def test_sums_stay_exact_above_64_bits_and_after_log_time_was_set_back(database: Database) -> None:
@@ -208,6 +229,8 @@ async def test_sums_stay_exact_above_64_bits_and_after_log_time_was_set_back(dat
     assert first.reconciled and column(first.balances, "withdrawals") == {"A": -5 * amount}
     assert column(second.balances, "opening")["A"] == column(first.balances, "closing")["A"] == 10**17 + 5
     assert {line.reference for line in second.lines} == {"in 3", "out 3"}
+    assert codes(first) == codes(second) == ["clock"], "each lacks a transfer from before its closing index"
+    assert codes(await log.statement(database, Period.of("2090-01-01"), "bob")) == []
 
 
 async def test_balances_and_volumes_need_no_earlier_trades(database: Database) -> None:

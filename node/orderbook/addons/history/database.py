@@ -168,7 +168,9 @@ for _rows, *_names in (
     (AUDIT, "trader"),
 ):
     Index("_".join([_rows.name, "by", *_names]), *_rows.c[(*_names, "log_index", "ordinal")])
-Index("running_totals_by_time", *RUNNING_TOTALS.c["trader", "before_ms"])
+# Without the last two columns, SQLite prefers the primary key, and reads all quarters of a trader.
+Index("running_totals_by_time", *RUNNING_TOTALS.c["trader", "before_ms", "item", "kind"])
+Index("quarters_by_index", QUARTERS.c.last_index)
 _LINKED = ORDERS.c.linked_order_id.is_not(None)
 Index("linked_orders", *ORDERS.c["trader", "log_index", "ordinal"], sqlite_where=_LINKED, postgresql_where=_LINKED)
 Index("unfinished_orders", ORDERS.c.id, sqlite_where=~ORDERS.c.finished, postgresql_where=~ORDERS.c.finished)

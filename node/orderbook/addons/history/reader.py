@@ -35,7 +35,7 @@ Conditions = Sequence[ColumnElement[bool]]
 
 
 class Behind(Exception):
-    """The history has not reached the incarnation or the index of a request."""
+    """The history has not reached the incarnation or the index of a request, or the node is far behind it."""
 
 
 class NotRetained(Exception):
@@ -74,6 +74,8 @@ def answer(connection: Connection, request: queries.Request) -> Document:
     gaps = connection.execute(GAPS.select().order_by(GAPS.c.first)).all() if at.gaps else []
     if isinstance(request.query, queries.Statement | queries.Report):
         is_current = node is request.node  # the history may be further, but the group's balances are of this index
+        if is_current and totals.is_far_ahead(connection, node.index):
+            raise Behind("the node is far behind it; ask another node")
         end = (node.index, node.time_ms) if is_current else (index, now_ms)
         reach = reports.Reach(at.incarnation, *end, is_current, gaps, at.kept_from_ms)
         return _of_period(connection, request.query, reach)

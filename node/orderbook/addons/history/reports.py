@@ -127,8 +127,13 @@ def _balances(
 
 
 def _is_derived(period: Period, reach: Reach) -> bool:
-    """If all gaps are before a period, its balances follow from those of the group and the changes since then."""
+    """Return whether all gaps are before a period. Its balances then follow from the group's and the later changes."""
     return reach.is_current and bool(reach.gaps) and all(gap.end_ms < period.start_ms for gap in reach.gaps)
+
+
+def _is_incomplete(period: Period, reach: Reach) -> bool:
+    """Return whether a gap can affect the figures. Two gaps can cancel out, so a difference of 0 proves nothing."""
+    return any(gap.start_ms < period.end_ms for gap in reach.gaps) and not _is_derived(period, reach)
 
 
 # --- notes ------------------------------------------------------------------------------------------------------------
@@ -136,15 +141,17 @@ def _is_derived(period: Period, reach: Reach) -> bool:
 
 def _head(connection: Connection, period: Period, reach: Reach, trader: str, rows: list[AssetTotals]) -> dict[str, Any]:
     differing = sorted({row.asset for row in rows if row.difference})
-    has_gap = any(gap.start_ms < period.end_ms and gap.end_ms >= period.start_ms for gap in reach.gaps)
     notes = [*_notes(period, reach, differing), *_takeover_notes(connection, period, trader)]
+    if any(totals.was_set_back(connection, time_ms) for time_ms in (period.start_ms, period.end_ms)):
+        message = "log time was set back across the start or the end of the period; entries count for the day of"
+        notes.append(Note(code="clock", message=f"{message} their wrong time, so a balance can lack earlier changes"))
     return {
         **period._asdict(),
         **{name: getattr(reach, name) for name in ("incarnation", "time_ms", "kept_from_ms")},
         "index": reach.log_index,
         "gaps": len(reach.gaps),
         "closing_index": min(totals.index_range(connection, period.start_ms, period.end_ms)[1], reach.log_index),
-        "reconciled": reach.is_current and not has_gap and not differing,
+        "reconciled": reach.is_current and not _is_incomplete(period, reach) and not differing,
         "notes": notes,
     }
 
@@ -166,8 +173,8 @@ def _notes(period: Period, reach: Reach, differing: list[str]) -> Iterator[Note]
         if _is_derived(period, reach):
             message = "the period is complete; its balances are computed back from those of the group"
             yield Note(code="derived", message=message)
-        elif first.start_ms < period.end_ms:
-            yield Note(code="gap", message="the figures lack the changes in the missing entries")
+        if _is_incomplete(period, reach):
+            yield Note(code="incomplete", message="the figures lack the changes in the missing entries")
     elif differing:
         yield Note(code="mismatch", message=f"the history differs from the group in {', '.join(differing)}")
 

@@ -21,6 +21,7 @@ from orderbook.protocol.candles import END_OF_TIME
 from orderbook.protocol.periods import QUARTER
 
 VENUE = ""  # as a trader: the sum of all traders
+MAX_UNDONE = 50_000  # trades or transfers that a query may subtract
 
 
 class Key(NamedTuple):
@@ -109,6 +110,12 @@ def before(connection: Connection, traders: Sequence[str], times: Sequence[int],
     return found
 
 
+def is_far_ahead(connection: Connection, index: int) -> bool:
+    """Return whether ``before`` would have to read too many rows after an index."""
+    later = (select(table.c.log_index).where(table.c.log_index > index) for table in (TRADES, TRANSFERS))
+    return any(connection.scalar(rows.offset(MAX_UNDONE).limit(1)) for rows in later)
+
+
 def rewind(connection: Connection, shared: int) -> None:
     """Undo the entries after an index. Their trades and transfers must still be stored."""
     for rows in _rows_after(connection, shared):
@@ -149,3 +156,10 @@ def index_range(connection: Connection, start_ms: int, end_ms: int) -> tuple[int
     earlier = select(QUARTERS.c.last_index).where(QUARTERS.c.start_ms < end_ms).order_by(QUARTERS.c.start_ms.desc())
     last = connection.scalar(earlier.limit(1)) or 0
     return last + 1, last
+
+
+def was_set_back(connection: Connection, time_ms: int) -> bool:
+    """Return whether an entry from before a quarter follows one from that quarter or a later one."""
+    first_later = connection.scalar(select(func.min(QUARTERS.c.first_index)).where(QUARTERS.c.start_ms >= time_ms))
+    earlier = select(QUARTERS.c.last_index).where(QUARTERS.c.start_ms < time_ms).order_by(QUARTERS.c.last_index.desc())
+    return (connection.scalar(earlier.limit(1)) or 0) > (first_later or END_OF_TIME)

@@ -19,11 +19,11 @@ from orderbook.server.api.errors import ApiError, invalid
 from orderbook.server.api.history import ask_history, history_of, parse_sequence
 from orderbook.server.api.permissions import ACCOUNT_READERS, AUDITORS
 
-_Day = Annotated[str, StringConstraints(max_length=10), Field(json_schema_extra={"format": "date"})]
+_Day = Annotated[str, StringConstraints(max_length=10)]
 
 
 class PeriodReading(f.Reading):
-    day: Annotated[_Day | None, Field(description="the first day; by default today")] = None
+    day: Annotated[_Day | None, Field(description="the first day, such as 2026-03-29; by default today")] = None
     last_day: Annotated[_Day | None, Field(description="by default the first one")] = None
     zone: Annotated[str, Field(max_length=64, description="IANA time zone, such as Europe/Berlin")] = "UTC"
     format: Literal["json", "csv"] = "json"
@@ -57,7 +57,7 @@ async def get_report(call: Call[NoParameters, PeriodReading, None]) -> Response:
 
 async def _read_group(call: Call[NoParameters, Any, None], trader: str) -> tuple[dict[str, Any], int]:
     """Return the fields of ``queries.OfPeriod``, and their index. It stays the present one until the next await."""
-    history, query, machine = history_of(call), call.query, call.group.machine
+    history, query = history_of(call), call.query
     state, wall_ms = call.group.state, call.group.setup.runtime.wall_ms()
     try:
         period = Period.of(query.day or local_time(wall_ms, query.zone).date(), query.last_day, query.zone)
@@ -66,6 +66,7 @@ async def _read_group(call: Call[NoParameters, Any, None], trader: str) -> tuple
     if query.consistency == "strong" and state is not None and state.now_ms < period.end_ms <= wall_ms:
         await history.clock.advance(call.group)  # in an idle group, yesterday has not ended yet
     account, index = await call.ask(Balances(trader), query)
+    machine = call.group.machine  # a snapshot may have replaced it during the read
     pairs = machine.query(Pairs())
     return {
         "period": period,
