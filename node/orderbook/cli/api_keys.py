@@ -169,10 +169,13 @@ def new_key(
         raise typer.BadParameter(str(error)) from error
 
 
-def store_key(keys: KeyStore, key: ApiKey) -> None:
-    """Append a key, and report on standard error when it works."""
+def store_key(keys: KeyStore, key: ApiKey, *, is_first: bool = False) -> None:
+    """Append a key, and report on standard error when it works. With ``is_first``, its trader must have no other."""
 
     def change(content: bytes) -> bytes:
+        if is_first and any(line.belongs_to(key.trader) for line in read_lines(content)):
+            typer.echo(f"Error: {keys} has keys of {key.trader!r}; revoke them if they are another person's", err=True)
+            raise typer.Exit(EXIT_REJECTED)
         return b"".join(line + b"\n" for line in (*content.splitlines(), msgspec.json.encode(key)))
 
     typer.echo(f"added the API key {key_id(key.key)}; {keys.update(change)}", err=True)

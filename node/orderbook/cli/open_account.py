@@ -124,7 +124,7 @@ def open_with(
     make_output_optional(False)  # the output is the purpose of this command
     if gateway is not None:
         try:
-            api_keys.store_key(gateway.keys, gateway.key)
+            api_keys.store_key(gateway.keys, gateway.key, is_first=not existing)
         except Exception:
             typer.echo("storing its API key failed; correct this, and repeat the command with --existing", err=True)
             raise

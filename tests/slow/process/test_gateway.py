@@ -470,6 +470,8 @@ async def test_the_script_of_a_new_account_works_and_a_second_trader_cannot_get_
     assert (await opening("--audience=typo")).exit_code == 1 and spot.keys.read_bytes() == before
     script = (await opening()).stdout
     assert "already has an account" in (await opening()).stderr
+    await asyncio.to_thread(run, "traders", "--close=o'hara $x", *admin)
+    assert "has keys of" in (await opening()).stderr, "the key of the closed account would open the new one"
     opened = json.loads((await opening("--existing", "--json")).stdout)["gateway"]
     client = SpotClient(spot.http, opened["url"], "", opened["key"], opened["secret"])
     while "canTrade" not in await client("GET account"):  # noqa: ASYNC110
