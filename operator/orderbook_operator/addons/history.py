@@ -18,6 +18,7 @@ from orderbook_operator.policy.actions import ApplyObject, GrowClaim
 from orderbook_operator.policy.decision import NOTHING, Plan, do
 from orderbook_operator.policy.observation import Observation, ObservedSecret
 
+SUBJECT = "@history"  # a trader with the same name would share its limits and its revocation
 TOKEN_RENEWED = credentials.DAY
 _TLS_FILES = names.HISTORY_CERTIFICATE, names.HISTORY_KEY
 
@@ -63,7 +64,7 @@ def secret_data(
     """Return the certificate, and a token that is the same for ``TOKEN_RENEWED``. Raises UnreadableSecret."""
     audience = names.audience(observed.name, observed.resource.namespace)
     issued_at = (observed.now - credentials.SKEW) // TOKEN_RENEWED * TOKEN_RENEWED
-    token = credentials.token(authority, names.HISTORY, "auditor", audience, credentials.TOKEN_LIFETIME, issued_at)
+    token = credentials.token(authority, SUBJECT, "auditor", audience, credentials.TOKEN_LIFETIME, issued_at)
     certificate = credentials.addon_certificate(observed, authority, names.HISTORY, _TLS_FILES, random_bytes)
     return {**certificate, names.HISTORY_TOKEN: token.encode()}
 

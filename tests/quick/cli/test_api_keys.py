@@ -67,3 +67,7 @@ def test_a_file_keeps_its_links_and_a_private_mode(file: Path, before: int, afte
 )
 def test_an_invalid_option_adds_no_key(file: Path, option: str) -> None:
     assert run("api-keys", "add", "alice", option).exit_code == 2 and not file.exists()
+
+
+def test_no_key_has_the_name_with_which_the_gateway_reads_market_data(file: Path) -> None:
+    assert run("api-keys", "add", "@gateway").exit_code == 2 and not file.exists()

@@ -186,7 +186,8 @@ def test_the_history_is_an_auditor_without_the_keys_of_a_member() -> None:
     assert observed.credentials is not None and observed.addon_credentials is not None
     trusted = tokens.TokenKeys.parse(observed.credentials.data[names.TOKEN_KEYS].decode())
     token = observed.addon_credentials.data[names.HISTORY_TOKEN].decode()
-    assert trusted.verify(token, names.audience("eth", NAMESPACE), observed.now).role is tokens.ROLES["auditor"]
+    claims = trusted.verify(token, names.audience("eth", NAMESPACE), observed.now)
+    assert (claims.subject, claims.role) == ("@history", tokens.ROLES["auditor"])
     volumes = addons.deployment(observed.resource, "history", "image")["spec"]["template"]["spec"]["volumes"]
     secrets = [one["secret"] for one in volumes if "secret" in one]
     assert {f"{one['secretName']}/{item['key']}" for one in secrets for item in one["items"]} == {

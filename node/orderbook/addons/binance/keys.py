@@ -56,8 +56,8 @@ class ApiKey(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True, dic
     def __post_init__(self) -> None:
         if (self.secret is None) == (self._verifier is None):
             raise ValueError("a key needs either secret or public_key")
-        if subject_problem(self.trader):
-            raise ValueError("trader must have 1 to 256 bytes of printable characters, and must not be @fees")
+        if subject_problem(self.trader) or self.trader.startswith("@"):  # such as @fees, @gateway and @history
+            raise ValueError("trader must have 1 to 256 bytes of printable characters, and must not begin with @")
         if self.addresses is not None and not self._networks:
             raise ValueError("addresses must not be empty; omit the field to allow all addresses")
 
