@@ -68,10 +68,10 @@ class KeySecret:
 
     def _changed(self, secret: Json, change: Callable[[bytes], bytes]) -> Json:
         data, labels = secret["data"], secret["metadata"].setdefault("labels", {})
-        # The label would let everyone who can edit a group mount the other data.
-        if data and names.API_KEYS not in data and labels.get(names.MOUNTABLE) != "true":
+        if data.keys() <= {names.API_KEYS}:  # the label would let everyone who can edit a group mount other data
+            labels[names.MOUNTABLE] = "true"
+        elif names.API_KEYS not in data and labels.get(names.MOUNTABLE) != "true":
             raise CommandError(f"{self} has other data and no API keys; name another one in spec.gateway.keysSecret")
-        labels[names.MOUNTABLE] = "true"
         data[names.API_KEYS] = base64.b64encode(change(base64.b64decode(data.get(names.API_KEYS, "")))).decode()
         return secret
 

@@ -87,3 +87,6 @@ def test_a_secret_with_other_data_does_not_become_mountable(cluster: PluginClust
     cluster.secret("api-keys", {"password": b"x"})
     result = cluster.run("api-keys", "add", "eth", "alice")
     assert (result.exit_code, result.stdout, "has other data" in result.stderr) == (1, "", True)
+    cluster.secret("api-keys", {"password": b"x", names.API_KEYS: b""})
+    assert cluster.run("api-keys", "add", "eth", "alice").exit_code == 0
+    assert names.MOUNTABLE not in cluster.server.objects[f"{OBJECTS}/secrets/api-keys"]["metadata"]["labels"]
