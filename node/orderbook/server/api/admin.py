@@ -204,7 +204,7 @@ async def resume_after_takeover(call: Call[NoParameters, NoParameters, None]) ->
 
 
 async def suspend(call: Call[NoParameters, NoParameters, NewSuspension]) -> Response:
-    return await execute(call, Suspend(**call.body.model_dump()))
+    return await _restrict(call, Suspend(**call.body.model_dump()))
 
 
 async def reinstate(call: Call[NoParameters, NoParameters, Reinstatement]) -> Response:
@@ -212,9 +212,14 @@ async def reinstate(call: Call[NoParameters, NoParameters, Reinstatement]) -> Re
 
 
 async def revoke(call: Call[NoParameters, NoParameters, Revocation]) -> Response:
-    response = await execute(call, Revoke(call.body.name))
+    return await _restrict(call, Revoke(call.body.name))
+
+
+async def _restrict(call: Call[NoParameters, NoParameters, Any], command: Suspend | Revoke) -> Response:
+    """Execute a command and archive it at once, because a takeover loses what is not archived."""
+    response = await execute(call, command)
     if call.node.archiver is not None:
-        call.node.archiver.hurry(response.document["index"])  # a takeover loses what is not archived
+        call.node.archiver.hurry(response.document["index"])
     return response
 
 
