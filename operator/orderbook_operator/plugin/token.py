@@ -29,8 +29,7 @@ def token(
 ) -> None:
     """Create an access token for a client of a group.
 
-    A single token can't be revoked, so prefer short lifetimes. This command needs the right to get the Secret
-    GROUP-authority.
+    This command needs the right to get the Secret GROUP-authority. To end all tokens of a name, use admin revoke.
 
     Exit codes: 0 created, 1 not permitted, 2 invalid arguments, 3 the API server does not answer.
 
