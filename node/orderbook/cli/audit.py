@@ -7,11 +7,13 @@ from typing import Annotated, Any
 
 import typer
 
+from orderbook.book.constants import MAX_INTEGER
 from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
 from orderbook.cli.options import LastDay, OnlyDay, Zone, period_of
 from orderbook.cli.tables import PlainTable, print_json, show
 from orderbook.client.async_client import AsyncClient
-from orderbook.client.pairs import plain
+from orderbook.client.pair_settings import percent
+from orderbook.client.pairs import MILLIONTH, plain
 from orderbook.client.records import AuditRecord
 from orderbook.client.routes import joined
 from orderbook.protocol.periods import local_time
@@ -53,13 +55,20 @@ def audit(
         return
     table = PlainTable("sequence", "time", "principal", "event", "detail")
     for record in records:
-        detail = " ".join(f"{name}={_text(value)}" for name, value in record.detail.items() if value not in ("", None))
+        given = {name: value for name, value in record.detail.items() if value not in ("", None) and name != "is_new"}
+        detail = " ".join(f"{name}={_text(name, value)}" for name, value in given.items())
         time = local_time(record.time_ms, zone).isoformat(" ", "seconds")
         table.add_row(f"{joined(record.sequence)}", time, record.principal or "(group)", record.event, detail)
     show(table)
 
 
-def _text(value: Any) -> str:
+def _text(name: str, value: Any) -> str:
+    if name in ("maker_fee", "taker_fee"):
+        return percent(MILLIONTH.times(value))
+    if value == MAX_INTEGER:
+        return "none"
     if isinstance(value, list):
         return ",".join(map(str, value))
-    return plain(value) if isinstance(value, Decimal) else str(value).lower() if isinstance(value, bool) else str(value)
+    if isinstance(value, bool):
+        return str(value).lower()
+    return plain(value) if isinstance(value, Decimal) else str(value)

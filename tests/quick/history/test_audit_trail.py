@@ -76,7 +76,7 @@ async def test_a_change_of_the_members_is_read_at_once(tmp_path: Path, database:
     async with AsyncExitStack() as stack:
         venue = Venue(tmp_path, stack)
         await venue.begin("a", "b", "c")
-        await venue.serve(next(name for name, group in venue.groups.items() if group.replica.leads))
+        await venue.serve(venue.leader())
         async with venue.following(database):
             http, nodes, credentials = venue.connection("admin")
             client = AsyncClient(nodes, credentials=credentials, http=http)
