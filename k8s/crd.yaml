@@ -323,8 +323,8 @@ spec:
                           - message: must be a percentage with up to 4 decimals, such as '0.1%', or 'none'
                             rule: self.matches('^(([0-9]{1,2}([.][0-9]{1,4})?|100) ?%|none|no limit)$')
                     startHalted:
-                      description: Whether the pair is halted when it is defined, until `kubectl orderbook resume`. It has
-                        no effect later.
+                      description: Whether the pair starts halted, until `kubectl orderbook admin resume`. A later change
+                        has no effect.
                       type: boolean
                       default: false
                   required:

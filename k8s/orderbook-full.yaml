@@ -21,7 +21,7 @@ spec:
     tickSize: "0.01"              # a price of 1 is 0.01 USDC
     lotSize: "0.001"              # a quantity of 1 is 0.001 ETH
     fillsKept: 1000               # default; 0 to 100000, immutable
-    startHalted: false            # default; with true it trades only after `kubectl orderbook resume`
+    startHalted: false            # default; with true it trades only after `kubectl orderbook admin resume`
     limits:                       # default: none
       maxQuantity: 1000 ETH
       minPrice: 0.01 USDC

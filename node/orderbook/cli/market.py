@@ -133,7 +133,7 @@ def pairs(
     lot: Annotated[
         str | None, typer.Option(metavar="STEP", help="Required by --define: smallest quantity step.")
     ] = None,
-    halted: Annotated[bool, typer.Option("--halted", help="With --define: trade only after `resume`.")] = False,
+    halted: Annotated[bool, typer.Option("--halted", help="With --define: trade after `admin resume`.")] = False,
     change: Annotated[str | None, typer.Option(metavar="BASE/QUOTE", help="Change a pair first.")] = None,
     settings: Annotated[
         list[str] | None,
@@ -175,7 +175,7 @@ def pairs(
         if define is not None and tick is not None and lot is not None:
             [event, *_] = (await client.define_pair(define, tick, lot, halted=halted, **values)).events
             if (values or halted) and isinstance(event, PairDefined) and not event.is_new:
-                typer.echo(f"Warning: {define} exists and was not changed; use --change, or `halt`", err=True)
+                typer.echo(f"Warning: {define} exists and was not changed; use --change, or `admin halt`", err=True)
         if change is not None:
             await client.change_pair(change, **values)
         if delist is not None:

@@ -107,7 +107,7 @@ class _Soak:
     async def _pairs(self) -> Sequence[str]:
         names = list(await self._client.pairs())
         if not names:
-            typer.echo("Error: the group has no pairs; define one with: orderbook pairs --define BASE/QUOTE", err=True)
+            typer.echo("Error: the group has no pairs; define one with `orderbook pairs --define`", err=True)
             raise typer.Exit(EXIT_USAGE)
         return names
 

@@ -108,7 +108,7 @@ class Converting:
         return self._trader or self._backend.principal()
 
     async def pairs(self, *, delisted: bool = False, consistency: Consistency = "strong") -> dict[str, Pair]:
-        """Return the pairs by name, in the order of their definition. ``delisted`` includes those that are."""
+        """Return the pairs by name, in the order of their definition. ``delisted`` adds the delisted ones."""
         self._listing = await self._backend.listing(_checked(consistency))
         return {name: pair for name, pair in self._listing.pairs.items() if delisted or not pair.delisted}
 

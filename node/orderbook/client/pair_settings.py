@@ -68,7 +68,10 @@ def read_settings(pair: Pair, settings: Mapping[str, Any]) -> dict[str, Any]:
             field, step = _RATES[name]
             fields[field] = _read_rate(step, value, name)
         else:
-            fields[name] = _read_amount(pair, value, name) if name in _AMOUNTS else value
+            field = name
+            fields[field] = _read_amount(pair, value, name) if name in _AMOUNTS else value
+        if name in ("max_value", "collar") and fields[field] == 0 and value not in NO_LIMIT:  # the book's 0 allows all
+            raise ValueError(f"{name} must be above 0, not {value}; to remove the limit, write none")
     return fields
 
 

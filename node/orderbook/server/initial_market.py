@@ -1,4 +1,4 @@
-"""The accounts, assets and pairs in a node's configuration. Each new leader defines those that it never had."""
+"""A node's configured accounts, assets and pairs. Each new leader defines those that the group never had."""
 
 from __future__ import annotations
 

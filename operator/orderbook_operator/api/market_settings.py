@@ -168,7 +168,7 @@ class Pair(Model):
     """Fees as a part of what an order receives. They require accounts: spot."""
 
     start_halted: bool = False
-    """Whether the pair is halted when it is defined, until `kubectl orderbook resume`. It has no effect later."""
+    """Whether the pair starts halted, until `kubectl orderbook admin resume`. A later change has no effect."""
 
     rules = (
         _is_in("base", "min_quantity", "max_quantity"),

@@ -114,7 +114,7 @@ def report(observed: Observation, plan: Plan) -> Report:
         ready=f"{_ready(observed)}/{observed.resource.spec.replicas}",
         replicas=len(observed.pods),
         selector=",".join(f"{key}={value}" for key, value in sorted(names.selector(observed.name).items())),
-        pairs=len(group.pairs) if group is not None else before.pairs,
+        pairs=sum(not pair.delisted for pair in group.pairs) if group is not None else before.pairs,
         version=group.version if group is not None else before.version,
         incarnation=(observed.identity.incarnation or None) if observed.identity is not None else None,
         archive_public_key=archive_status.public_key(observed),

@@ -29,6 +29,8 @@ def test_settings_are_printed_as_they_are_written_and_no_limit_is_no_number() ->
         ("taker_fee=0.1", "expected a percentage such as 0.1%"),
         ("taker_fee=101%", "a multiple of 0.0001% up to 100%"),
         ("collar=0.001%", "a multiple of 0.01%"),
+        ("collar=0%", "to remove the limit, write none"),
+        ("max_value=0 USDC", "to remove the limit, write none"),
         ("max_value=5 ETH", "is in USDC, not in 'ETH'"),
         ("max_price=1.001", "not a multiple of the tick"),
         ("max_prize=1", "unknown or repeated setting 'max_prize'"),

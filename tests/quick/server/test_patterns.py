@@ -57,7 +57,8 @@ async def test_an_invalid_pair_and_a_missing_expiry(http: CheckedClient) -> None
     refused = (await http.call("POST", "/v1/orders", order, 400)).error
     (problem,) = refused["problems"]
     assert problem["message"] == (
-        "expected a pair BASE/QUOTE, each of 1 to 32 characters from A-Z a-z 0-9 . _ -, not 'ETHUSDC'"
+        "expected a pair BASE/QUOTE, each of 1 to 32 characters from A-Z a-z 0-9 . _ -, the first a letter or digit,"
+        " not 'ETHUSDC'"
     )
     rejected = await http.call("POST", "/v1/orders", order | {"pair": "ETH/USDC", "time_in_force": "gtd"}, 422)
     assert "gtd requires expires" in rejected.error["message"]

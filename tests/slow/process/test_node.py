@@ -25,7 +25,7 @@ OPTIONS = ("--auth", "none", "--peer-port", 0, "--client-port", 0, "--probe-port
         (("--name", "a"), "data is missing"),
         (
             ("--name", "a", "--data", "d", "--pair", "ETH"),
-            "BASE/QUOTE, each of 1 to 32 characters from A-Z a-z 0-9 . _ -, not 'ETH'",
+            "BASE/QUOTE, each of 1 to 32 characters from A-Z a-z 0-9 . _ -, the first a letter or digit, not 'ETH'",
         ),
         (("--name", "a", "--data", "d", "--config", "none.toml"), "none.toml"),
         (("--name", "a", "--data", "d", "--auth", "maybe"), "auth.mode = 'maybe'"),

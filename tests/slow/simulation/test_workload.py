@@ -38,6 +38,13 @@ BEYOND_SMALL_WORLDS = {  # these need huge books or unusual values; the streams 
     RejectReason.WITHDRAWALS_FROZEN,
     RejectReason.TOKEN_REVOKED,
     RejectReason.ACCOUNT_NOT_EMPTY,
+    RejectReason.NAME_COLLIDES,
+}
+DELISTING = {  # it would end the trading of a world; the streams of support/book have it
+    "DelistPair",
+    "pair_delisted",
+    "pair_revised",
+    *(f"rejected {reason}" for reason in ("pair_delisted", "pair_in_use", "wrong_revision")),
 }
 RARE_REJECTIONS = {  # to save time, these commands are more frequent until their rejections were seen
     Trading._malformed: [f"invalid_{name}" for name in ("side", "pair", "trader", "expiry", "self_trade")],
@@ -80,7 +87,7 @@ def _wanted() -> set[object]:
     kept_out |= {EntryType.ARCHIVE_CUT, EntryType.ARCHIVED, EntryType.RESTORED}  # see test_archive
     kept_out |= {EntryType.ARCHIVE_CHANGED, EntryType.DEMOTE, EntryType.UNDEMOTE}  # see test_money
     entries = {entry.name.lower() for entry in set(EntryType) - kept_out}
-    return names | _places() | _events() | {MalformedCommand.__name__} | entries | modes
+    return (names | _places() | _events() | {MalformedCommand.__name__} | entries | modes) - DELISTING
 
 
 def _places() -> set[str]:

@@ -4,13 +4,14 @@ A resumed replay must send exactly the same batches as the interrupted one. Ther
 on ``BatchLimits``, never on timing.
 
 If the pairs are known beforehand, the first batch is a preamble that defines them. Otherwise each pair is defined just
-before the line that first names it. Defining a pair that the group already has changes nothing. These commands also
-have numbers in the session, but no line.
+before the line that first names it. Defining a pair that the group has, or has delisted, changes nothing. These
+commands also have numbers in the session, but no line.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 import msgpack
@@ -56,14 +57,18 @@ def divide(lines: Iterable[Line], pairs: Iterable[PairSpec] | None, limits: Batc
     divider = _Divider(limits)
     known: set[str] | None = None if pairs is not None else set()
     for pair in pairs or ():
-        yield from divider.add(NO_LINE, None, DefinePair(pair).encoded())
+        yield from divider.add(NO_LINE, None, _definition(pair))
     yield from divider.end()
     for line in lines:
         if known is not None and line.pair is not None and line.pair not in known:
             known.add(line.pair)
-            yield from divider.add(NO_LINE, line.time_ms, DefinePair(PairSpec(line.pair)).encoded())
+            yield from divider.add(NO_LINE, line.time_ms, _definition(PairSpec(line.pair)))
         yield from divider.add(line.number, line.time_ms, line.row)
     yield from divider.end()
+
+
+def _definition(pair: PairSpec) -> tuple[Any, ...]:
+    return DefinePair(replace(pair, unless_delisted=True)).encoded()
 
 
 class _Divider:
