@@ -44,8 +44,9 @@ def spot_api(
     ] = "127.0.0.1",
     port: Annotated[int, typer.Option(help="Port for clients.", min=0, max=65535)] = 8480,
     probe_port: Annotated[int, typer.Option(help="Port for probes and metrics.", min=0, max=65535)] = 8481,
-    tls_cert: Annotated[
-        Path | None, typer.Option(envvar="ORDERBOOK_GATEWAY_TLS_CERT", help="Certificate (PEM) of the clients' port.")
+    tls_certificate: Annotated[
+        Path | None,
+        typer.Option(envvar="ORDERBOOK_GATEWAY_TLS_CERTIFICATE", help="Certificate (PEM) of the clients' port."),
     ] = None,
     tls_key: Annotated[Path | None, typer.Option(envvar="ORDERBOOK_GATEWAY_TLS_KEY", help="Its private key.")] = None,
     request_weight: Annotated[int, typer.Option(help="Limit of a trader or address in a minute.", min=20)] = 6000,
@@ -67,8 +68,8 @@ def spot_api(
 
     Example: orderbook gateway spot-api --keys keys.jsonl --signing-key gateway.pem
     """
-    if (tls_cert is None) != (tls_key is None):
-        raise typer.BadParameter("--tls-cert and --tls-key must be set together")
+    if (tls_certificate is None) != (tls_key is None):
+        raise typer.BadParameter("--tls-certificate and --tls-key must be set together")
     if not audience:
         raise typer.BadParameter("--audience must not be empty")
     try:
@@ -78,7 +79,7 @@ def spot_api(
         raise typer.BadParameter(str(error)) from error
     use_credentials(trust)
     nodes = parse_nodes(node, mints_tokens=signing_key is not None)
-    tls = (tls_cert, tls_key) if tls_cert and tls_key else None
+    tls = (tls_certificate, tls_key) if tls_certificate and tls_key else None
     settings = Settings(
         nodes, keys, trust, signing_key, audience, host, port, probe_port, tls,
         request_weight, orders, patience, proxies,

@@ -33,7 +33,10 @@ async def start_gateway(group: LocalGroup, directory: Path, port: int) -> None:
     probe_port = group.reserve_port()
     options = [f"--keys={file}", f"--port={port}", f"--probe-port={probe_port}"]
     if group.ca is not None:
-        options += [f"--tls-cert={group.ca.with_name(CERTIFICATE_FILE)}", f"--tls-key={group.ca.with_name(KEY_FILE)}"]
+        options += [
+            f"--tls-certificate={group.ca.with_name(CERTIFICATE_FILE)}",
+            f"--tls-key={group.ca.with_name(KEY_FILE)}",
+        ]
     gateway = await group.start_service("gateway", ["gateway", "spot-api", *options])
     async with group.http_session() as http:
         while not await _is_ready(http, probe_port):

@@ -62,6 +62,7 @@ def node(
         typer.Option(metavar="tokens|none", help="tokens: clients need a token; none: every client is an admin."),
     ] = None,
     auth_keys: Annotated[Path | None, typer.Option(help="Public keys (JWKS) that verify clients' tokens.")] = None,
+    history_url: Annotated[str | None, typer.Option(metavar="URL", help="Address of orderbook history.")] = None,
     log: Annotated[str | None, typer.Option(metavar="auto|human|json", help="Log format.")] = None,
 ) -> None:
     """Run one node of a group.
@@ -95,6 +96,7 @@ def node(
         "tls.ca": tls_ca,
         "auth.mode": auth,
         "auth.keys": auth_keys,
+        "history.url": history_url,
         "log": log,
     }
     try:

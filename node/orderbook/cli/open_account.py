@@ -56,6 +56,7 @@ class GatewayAccess(NamedTuple):
 
 
 def open_account(
+    context: typer.Context,
     trader: api_keys.Trader,
     keys: Annotated[KeyStore | None, api_keys.KEYS_OPTION] = None,
     gateway_url: GatewayUrl = None,
@@ -75,7 +76,7 @@ def open_account(
 ) -> None:
     """Open an account, and print a shell script with all that its trader needs.
 
-    With --keys the trader gets an API key for the gateway, and with --signing-key a token for the nodes. The script
+    With --keys and --gateway-url the trader gets an API key, and with --signing-key a token for the nodes. The script
     contains the secrets, and the certificates of --ca.
 
     Exit codes: 0 done, 1 rejected or the account exists, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
@@ -87,7 +88,7 @@ def open_account(
     if keys is not None and gateway_url:
         key = api_keys.new_key(trader, label, right, expires, allow, public_key)
         gateway = GatewayAccess(gateway_url, ca, key, keys)
-    elif any((keys, gateway_url, label, right, expires, allow, public_key)):
+    elif any((_is_typed(context, "keys"), gateway_url, label, right, expires, allow, public_key)):
         raise typer.BadParameter("an API key needs both --keys and --gateway-url")
     if ttl and not signing_key:
         raise typer.BadParameter("--ttl needs --signing-key")
@@ -95,6 +96,12 @@ def open_account(
         token = new_token(signing_key, trader, "trader", ttl, audience) if signing_key else None
         nodes = NodeAccess(nodes_url or ",".join(parse_nodes(node)), ca, own.server_name, token)
     open_with(trader, nodes, gateway, existing, node, patience, as_json)
+
+
+def _is_typed(context: typer.Context, option: str) -> bool:
+    """Return whether an option is on the command line, and not from its variable."""
+    source = context.get_parameter_source(option)
+    return source is not None and source.name == "COMMANDLINE"
 
 
 def open_with(
@@ -143,6 +150,8 @@ def certificates_in(pem: bytes) -> str:
 
 def _for_nodes(trader: str, nodes: NodeAccess) -> Iterator[str]:
     variables = {"NODES": nodes.url, "SERVER_NAME": nodes.server_name, "TOKEN": nodes.token}
+    if nodes.token:
+        yield "unset ORDERBOOK_TOKEN_FILE"  # the two variables exclude each other
     yield from (f"export ORDERBOOK_{name}={shlex.quote(value)}" for name, value in variables.items() if value)
     if nodes.ca:
         yield _write_certificates("ORDERBOOK_CA", "nodes-ca.crt", nodes.ca)
@@ -152,7 +161,7 @@ def _for_nodes(trader: str, nodes: NodeAccess) -> Iterator[str]:
 def _for_gateway(gateway: GatewayAccess) -> Iterator[str]:
     yield f"export API_URL={shlex.quote(gateway.url.rstrip('/'))}"
     yield api_keys.export_line(gateway.key)
-    curl = "curl -sS"
+    curl = r"curl -sS -w '\n'"
     if gateway.ca and gateway.url.startswith("https:"):
         yield _write_certificates("API_CA", "gateway-ca.crt", gateway.ca)
         curl += ' --cacert "$API_CA"'

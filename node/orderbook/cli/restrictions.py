@@ -86,7 +86,7 @@ def revoke(
     async def job(client: AsyncClient) -> int:
         if (await client.status(consistency="weak")).auth == "none":
             typer.echo("Warning: this group has auth none, so it asks for no token", err=True)
-        await warn_if_unknown(client, name)
+        await warn_if_unknown(client, name, "That is normal for a name that is not a trader.")
         return await client.revoke(name)
 
     valid_from_ms = run(node, job, patience=patience, as_json=as_json)

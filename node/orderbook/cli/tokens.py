@@ -28,7 +28,7 @@ class RoleName(StrEnum):
 
 
 def token(
-    key: Annotated[Path, typer.Option(help="Private key (PEM) that signs the token; see orderbook keys.")],
+    signing_key: Annotated[Path, typer.Option(help="Private key (PEM) that signs the token; see orderbook keys.")],
     subject: Annotated[str, typer.Option(metavar="NAME", help="Name of the user or trader.")],
     role: Annotated[RoleName, typer.Option(help="Permissions.")] = RoleName.TRADER,
     ttl: Annotated[
@@ -39,13 +39,13 @@ def token(
 ) -> None:
     """Create an access token for a client.
 
-    The nodes accept it if auth.keys contains the public key of --key. The key limits the role and the lifetime.
+    The nodes accept it if auth.keys contains the public key of --signing-key, which limits role and lifetime.
 
     Exit codes: 0 created, 2 invalid key or arguments.
 
-    Example: orderbook token --key signing.pem --subject alice --role trader --ttl 1h
+    Example: orderbook token --signing-key signing.pem --subject alice --role trader --ttl 1h
     """
-    print(new_token(key, subject, role.value, ttl, audience))
+    print(new_token(signing_key, subject, role.value, ttl, audience))
 
 
 def new_token(key: Path, subject: str, role: str, ttl: str | None, audience: str) -> str:

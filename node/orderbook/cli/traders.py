@@ -65,9 +65,9 @@ def confirm_new_account(trader: str, node: str, patience: float, as_json: bool) 
     typer.confirm(f"{doubt} Open an account for {printable(trader)}?", abort=True, err=True)
 
 
-async def warn_if_unknown(client: AsyncClient, trader: str) -> None:
+async def warn_if_unknown(client: AsyncClient, trader: str, note: str = "") -> None:
     if (doubt := await _doubt_about(client, trader)) is not None:
-        typer.echo(f"Warning: {doubt}", err=True)
+        typer.echo(f"Warning: {doubt} {note}".rstrip(), err=True)
 
 
 async def _doubt_about(client: AsyncClient, trader: str) -> str | None:

@@ -43,7 +43,11 @@ CLIENT_VARIABLES = (  # read by the commands that connect to nodes
     "ORDERBOOK_CA",
     "ORDERBOOK_DATABASE",
     "ORDERBOOK_SERVER_NAME",
+    "ORDERBOOK_ZONE",
+    "ORDERBOOK_RETENTION_DAYS",
+    "ORDERBOOK_SKIP_ARCHIVE",
 )
+GATEWAY_PREFIX = "ORDERBOOK_GATEWAY_"
 FLAGS = {
     "pairs": "--pair",
     "assets": "--asset",
@@ -432,7 +436,7 @@ def _variables(environment: Mapping[str, str]) -> dict[str, str]:
         name: text
         for name, text in environment.items()
         if name.startswith(ENVIRONMENT_PREFIX) and name not in CLIENT_VARIABLES and text
-        if not name.startswith(of_services) and not (name.endswith("_PORT") and "://" in text)
+        if not name.startswith((GATEWAY_PREFIX, *of_services)) and not (name.endswith("_PORT") and "://" in text)
     }
 
 

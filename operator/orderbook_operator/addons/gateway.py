@@ -37,7 +37,8 @@ def workload(group: OrderBookGroup, gateway: Gateway) -> Workload:
         variables["GATEWAY_AUDIENCE"] = names.audience(group.name, group.namespace)
     if gateway.tls_secret is not None or group.spec.tls.auto:
         secrets["tls"] = secret_volume(gateway.tls_secret or own, *_TLS_FILES)
-        variables["GATEWAY_TLS_CERT"], variables["GATEWAY_TLS_KEY"] = (f"{SECRETS}/tls/{file}" for file in _TLS_FILES)
+        certificate, key = (f"{SECRETS}/tls/{file}" for file in _TLS_FILES)
+        variables |= {"GATEWAY_TLS_CERTIFICATE": certificate, "GATEWAY_TLS_KEY": key}
     args = ["gateway", "spot-api", f"--request-weight={gateway.request_weight}", f"--orders={gateway.orders}"]
     args += [f"--proxy={network}" for network in gateway.proxies]
     clients = [document(peer) for peer in gateway.clients_from]

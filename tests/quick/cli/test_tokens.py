@@ -23,7 +23,9 @@ def test_a_new_key_signs_a_valid_token(tmp_path: Path) -> None:
     keys = run("keys", *NEW, file)
     assert keys.exit_code == 0 and stat.S_IMODE(file.stat().st_mode) == 0o600
     assert run("keys", file).stdout == keys.stdout
-    minted = run("token", "--key", file, "--subject", "alice", "--role", "observer", "--ttl", "2m", "--audience", "g")
+    minted = run(
+        "token", "--signing-key", file, "--subject", "alice", "--role", "observer", "--ttl", "2m", "--audience", "g"
+    )
     claims = TokenKeys.parse(keys.stdout).verify(minted.stdout.strip(), "g", time.time())
     assert (claims.subject, claims.role) == ("alice", Role.OBSERVER)
     assert 100 < claims.expires - time.time() <= 120
@@ -59,7 +61,7 @@ def test_a_new_key_is_created_only_if_its_public_key_is_printed(tmp_path: Path) 
 )
 def test_invalid_tokens(tmp_path: Path, arguments: tuple[str, ...], problem: str) -> None:
     run("keys", *NEW, tmp_path / "key")
-    result = run("token", "--key", tmp_path / "key", *arguments)
+    result = run("token", "--signing-key", tmp_path / "key", *arguments)
     assert result.exit_code == 2 and problem in result.stderr
 
 
@@ -70,7 +72,7 @@ def test_a_new_key_needs_roles_and_a_lifetime(tmp_path: Path, arguments: tuple[s
 
 def test_invalid_keys(tmp_path: Path) -> None:
     (tmp_path / "key").write_text("x")
-    for command in (("keys", tmp_path / "key"), ("token", "--key", tmp_path / "key", "--subject", "a")):
+    for command in (("keys", tmp_path / "key"), ("token", "--signing-key", tmp_path / "key", "--subject", "a")):
         result = run(*command)
         assert result.exit_code == 2 and "not an unencrypted private key in PEM" in result.stderr
 

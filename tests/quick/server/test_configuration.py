@@ -50,7 +50,8 @@ def test_page_nodes_are_written_like_the_origin_header() -> None:
 
 
 def test_variables_of_the_client_commands_are_ignored() -> None:
-    assert load(None, {"ORDERBOOK_NODES": "http://127.0.0.1:8443"}, FLAGS).name == "a"
+    for name in ("NODES", "ZONE", "GATEWAY_KEYS", "RETENTION_DAYS"):
+        assert load(None, {f"ORDERBOOK_{name}": "1"}, FLAGS).name == "a"
 
 
 def test_an_unknown_key_is_rejected_with_its_source(tmp_path: Path) -> None:

@@ -476,7 +476,7 @@ async def test_the_script_of_a_new_account_works_and_a_second_trader_cannot_get_
     client = SpotClient(spot.http, opened["url"], "", opened["key"], opened["secret"])
     while "canTrade" not in await client("GET account"):  # noqa: ASYNC110
         await asyncio.sleep(0.02)
-    stubs = 'orderbook() { echo "$2"; }; curl() { echo "$3"; echo "$4"; }\n'
+    stubs = 'orderbook() { echo "$2"; }; curl() { echo "$5"; echo "$6"; }\n'
     trader, header, url = (await finish(await start_command("-ec", stubs + script, program=["sh"]))).out.splitlines()
     assert trader == "--trader=o'hara $x"
     async with spot.http.get(url, headers=[header.split(": ")]) as response:

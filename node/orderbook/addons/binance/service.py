@@ -116,7 +116,8 @@ class Gateway:
         try:
             self._load_keys(settings.keys.read_bytes())
         except OSError as error:
-            raise InvalidFile(f"{settings.keys}: {error.strerror}") from error
+            advice = "; to start without API keys, create an empty file" if isinstance(error, FileNotFoundError) else ""
+            raise InvalidFile(f"{settings.keys}: {error.strerror}{advice}") from error
         application = rest.application(self._dispatcher)
         for path in ("/ws-api/v3", "/ws", "/ws/{names:.*}", "/stream", "/stream/{names:.*}"):
             application.router.add_get(path, self._serve_socket, allow_head=False)
