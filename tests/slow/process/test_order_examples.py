@@ -12,6 +12,7 @@ import pytest
 
 from orderbook.server.local_group import LocalGroup
 from raftgroup.asyncio_runtime import AsyncioRuntime
+from support.cli.documented import is_as_documented
 from support.cli.run import json_lines, run
 from support.client.json_api import ApiClient
 from support.client.programs import python
@@ -24,7 +25,7 @@ PAGE = (ROOT / "docs" / "orders.md").read_text()
 
 
 async def check_console(block: str) -> None:
-    """Run the commands of a block. In the documented output, three dots stand for any text."""
+    """Run the commands of a block, and compare their output."""
     for command, documented in re.findall(r"^\$ orderbook (.*)\n((?:[^$].*\n)*)", block, re.MULTILINE):
         patience = [] if command.startswith("match") else ["--patience", SECONDS]
         arguments = [*shlex.split(command), *patience]
@@ -33,8 +34,7 @@ async def check_console(block: str) -> None:
         else:
             result = await asyncio.to_thread(run, *arguments)
             code, output = result.exit_code, result.output
-        pattern = ".*".join(map(re.escape, " ".join(documented.split()).split("...")))
-        assert re.fullmatch(pattern, " ".join(output.split())), f"{command} printed:\n{output}"
+        assert is_as_documented(output, documented), f"{command} printed:\n{output}"
         assert code == (1 if documented.startswith("Error") else 0), command
 
 
