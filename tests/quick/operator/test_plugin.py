@@ -143,7 +143,7 @@ def test_nodes_accept_the_token(role: str, cluster: PluginCluster) -> None:
     [
         (("--ttl", "1y"), "--ttl is a number followed by s, m, h or d"),
         (("--ttl", "31d"), "at most 30 days"),
-        (("--ttl", "0s"), "the lifetime must be between 1 second"),
+        (("--ttl", "0s"), "the lifetime must be at least 1 second"),
         (("--subject", "a\nb"), "printable characters"),
     ],
 )
