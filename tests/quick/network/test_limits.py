@@ -256,7 +256,7 @@ async def test_a_client_has_30_seconds_to_read(monkeypatch, loop):
 async def test_an_unauthenticated_client_may_send_1088_kibibytes_for_each_request(monkeypatch, authenticated):
     accepted, parsed = Mock(), []
     monkeypatch.setattr(web.RequestHandler, "data_received", lambda _, data: parsed.append(len(data)))
-    connection = http_server._Connection(Mock(), accepted, 30)
+    connection = http_server._Connection(Mock(), accepted, 30, http_server.UNAUTHENTICATED_BYTES)
     connection.data_received(bytes(1088 * KIB))
     if authenticated:
         connection.authenticate("alice")

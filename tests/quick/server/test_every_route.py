@@ -111,6 +111,6 @@ async def move_to_a_standby(root: Path) -> set[tuple[str, str, int]]:
         await old.call("GET", "/v1/group")
         await standby.http.call("POST", "/v1/group/promote", {"token": token})
         await standby.http.call("GET", "/v1/group")
-        unconfigured = await sites.serve(sites.first.group, None)
-        await unconfigured.call("POST", "/v1/group/archive/abandon", {"url": "s3://first"})
+        unconfigured = await sites.serve(standby.group, None)
+        await unconfigured.call("POST", "/v1/group/archive/abandon", {"url": "s3://standby"})
         return old.seen | standby.http.seen | unconfigured.seen

@@ -456,7 +456,7 @@ def test_other_state_machines_have_only_events_for_admins():
     node = LogNode(machine=Counter())
     with pytest.raises(FeedNotFound, match="counter"):
         node.listen(FeedKind.FILLS)
-    with pytest.raises(FeedNotFound, match="admins only"):
+    with pytest.raises(FeedNotFound, match="for admins and auditors"):
         node.listen(role=Role.WRITER)
     assert node.listen().kinds() == ["SUBSCRIBED"]
 
