@@ -38,10 +38,11 @@ COMMANDS: list[book.Command] = [
     book.AmendOrder("first", 99, 7, "alice"),
     book.CancelAll("alice", PAIR),
     book.CancelAllAfter(1, "alice"),
-    book.DefinePair(PairSpec("BTC/USDC", "0.5", "2", 1, 9, 1, 9, 9, 9, 9, 0, 0)),
+    book.DefinePair(PairSpec("BTC/USDC", "0.5", "2", 1, 9, 1, 9, 9, 9, 9, 0, 0, halted=True, unless_delisted=True)),
     book.ChangePair(PAIR, 99, 1, 999, 10**9, 900, 100, 0, 0),
     book.HaltPair(PAIR, True),
     book.ResumePair(PAIR),
+    book.DelistPair("SOL/USDC"),
     book.Configure(9, 9, 9, "", 9, 9, 9),
     book.Halt(True),
     book.Resume(),
@@ -66,7 +67,11 @@ ACCOUNTS: list[book.Command] = [
     book.RequestWithdrawal("first", 1, "bob", "ETH", 5),
     book.DefinePair(PairSpec(PAIR, maker_fee=999, taker_fee=999_999)),
 ]
-BEFORE = [book.DefinePair(PairSpec(PAIR)), PlaceOrder(replace(ASK, client_order_id="first", display=3))]
+BEFORE = [
+    book.DefinePair(PairSpec(PAIR)),
+    book.DefinePair(PairSpec("SOL/USDC", halted=True)),
+    PlaceOrder(replace(ASK, client_order_id="first", display=3)),
+]
 AFTER = [PlaceOrder(order) for order in (LIMIT, replace(ASK, price=1, quantity=30), LIMIT, ASK, MARKET, MARKET)]
 
 

@@ -46,12 +46,13 @@ DELISTING = {  # it would end the trading of a world; the streams of support/boo
     "pair_revised",
     *(f"rejected {reason}" for reason in ("pair_delisted", "pair_in_use", "wrong_revision")),
 }
-RARE_REJECTIONS = {  # to save time, these commands are more frequent until their rejections were seen
-    Trading._malformed: [f"invalid_{name}" for name in ("side", "pair", "trader", "expiry", "self_trade")],
-    Trading._amend: ["quantity_below_filled", "not_amendable"],
-    Trading._configure: ["too_many_stops"],
-    Trading._change_pair: ["quantity_above_limit"],
-    Trading._halt_pair: ["cancels_pending"],
+RARE_EVENTS = {  # to save time, these commands are more frequent until their events were seen
+    Trading._malformed: [f"rejected invalid_{name}" for name in ("side", "pair", "trader", "expiry", "self_trade")],
+    Trading._amend: ["rejected quantity_below_filled", "rejected not_amendable"],
+    Trading._configure: ["rejected too_many_stops"],
+    Trading._change_pair: ["rejected quantity_above_limit"],
+    Trading._halt_pair: ["rejected cancels_pending"],
+    Trading._define_an_asset: ["account_opened", "account_closed"],
 }
 
 
@@ -60,8 +61,8 @@ def test_every_command_is_sent_and_every_event_seen(monkeypatch):
     usual = dict(KINDS)
     seen: Counter[object] = Counter()
     for world in _worlds():
-        for kind, reasons in RARE_REJECTIONS.items():
-            is_missing = any(not seen[f"rejected {reason}"] for reason in reasons)
+        for kind, events in RARE_EVENTS.items():
+            is_missing = any(not seen[event] for event in events)
             monkeypatch.setitem(KINDS, kind, usual[kind] * (10 if is_missing else 1))
         report = world.run()
         seen += report.commands + report.events + report.entries
