@@ -99,6 +99,6 @@ def _places() -> set[str]:
 
 def _events() -> set[str]:
     after_takeovers = {"taken_over", "rejected awaits_resume"}  # these need other shapes
-    rare = {"cancelled out_of_funds", "cancelled value_limit"}  # too rare; see BEYOND_SMALL_WORLDS
+    rare = {f"cancelled {why}" for why in ("out_of_funds", "value_limit", "price_limit")}  # see BEYOND_SMALL_WORLDS
     unseen = after_takeovers | rare
     return EVENT_NAMES - unseen - {f"rejected {reason.name.lower()}" for reason in BEYOND_SMALL_WORLDS}
