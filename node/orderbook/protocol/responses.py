@@ -27,8 +27,7 @@ ERROR_CODES = (
     "key_reused", "not_leader", "membership_rejected", "transfer_rejected", "not_transferred",
     "recovery_refused", "snapshot_failed", "unavailable", "outcome_unknown", "upgrade_required", "internal",
     "too_many_requests", "not_standby", "no_accounts", "no_history", "demoted", "promotion_refused", "fenced",
-    "not_retained",
-    "no_archive", "archive_refused",
+    "not_retained", "unknown_asset", "no_archive", "archive_refused",
 )  # fmt: skip
 
 

@@ -143,7 +143,7 @@ async def test_a_command_asks_before_it_credits_an_unknown_name(venue: Venue, mo
     assert (await command("deposit carol 5 USDC", b"y\n"))[0] == 0
     assert (await command("traders --limit 2", role="auditor"))[1].endswith("continue with --after bob\n")
     assert [row["trader"] for row in (await venue.call("root", "GET traders"))["traders"]] == ["alice", "bob", "carol"]
-    for path, status in (("traders?asset=USCD", 400), ("open_orders?after=bob", 400), ("open_orders?pair=A/B", 404)):
+    for path, status in (("traders?asset=USCD", 404), ("open_orders?after=bob", 400), ("open_orders?pair=A/B", 404)):
         await venue.call("root", f"GET {path}", expect=status)
 
 

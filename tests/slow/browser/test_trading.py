@@ -191,7 +191,8 @@ async def test_everything_has_a_name_for_a_screen_reader(browser: Browser, excha
             assert await page.get_by_role(landmark).count() == 1
         assert await page.evaluate("document.documentElement.lang") == "en"
         live = await page.evaluate("[...document.querySelectorAll('[aria-live], [role=status]')].map(node => node.id)")
-        assert set(live) == {"state", "entry-outcome", "leaders", "notifications"}, "price changes are not announced"
+        announced = {"state", "entry-outcome", "leaders", "notifications", "statement-progress"}
+        assert set(live) == announced, "price changes are not announced"
         levels = await page.evaluate(
             "[...document.querySelectorAll('h1, h2, h3')].map(node => Number(node.tagName[1]))"
         )

@@ -12,7 +12,6 @@ from contextlib import AsyncExitStack
 from functools import partial
 from hashlib import sha256
 from ipaddress import ip_network
-from itertools import count
 from pathlib import Path
 from typing import Any
 from unittest.mock import AsyncMock, Mock, patch
@@ -28,7 +27,7 @@ from orderbook.addons.binance.endpoints import ENDPOINTS
 from orderbook.addons.binance.keys import Keys
 from orderbook.addons.binance.venue import UnsuitableGroup, Venue
 from orderbook.book import CancelOrder, PlaceOrder
-from orderbook.client.credentials import ClientCredentials, trusting
+from orderbook.client.credentials import trusting
 from orderbook.client.feed import Feed
 from orderbook.protocol.market_data import Gap
 from orderbook.protocol.tokens import GATEWAY_LIMITS, new_private_key, public_jwks, read_private_key
@@ -37,19 +36,13 @@ from orderbook.server.local_group import LocalGroup
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import OutcomeUnknown
 from support.cli.run import run
-from support.client.json_api import ApiClient, HistoryClient
+from support.client.json_api import HistoryClient
+from support.gateway.running import GATEWAY_KEY, MINTER, PRIVATE_KEY, SECONDS, Spot
 from support.gateway.spot_client import SpotClient, check, key_entry, key_of, signature, stamped
 from support.process.processes import finish, start_command
-from support.server.tokens import Minter
 from support.waiting import until
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
-
-SECONDS = 120.0
-MINTER = Minter("orderbook")
-GATEWAY_KEY = Minter(limits=GATEWAY_LIMITS).key
-PRIVATE_KEY = new_private_key()
-_numbers = count()
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
@@ -63,59 +56,6 @@ async def group(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Local
         yield nodes
     finally:
         await nodes.stop()
-
-
-class Spot:
-    """Alice and Bob each have 100 of the base asset and 10,000 USD. The maker pays 0.1 %, and the taker 0.2 %."""
-
-    def __init__(self, group: LocalGroup, root: Path, http: aiohttp.ClientSession, cleanup: AsyncExitStack) -> None:
-        self.failures: list[BaseException] = []
-        self.runtime = AsyncioRuntime(self.failures.append)
-        self.http = http
-        self.nodes = group.addresses()[0]
-        self.base = f"C{next(_numbers)}"
-        self.pair, self.symbol = f"{self.base}/USD", f"{self.base}USD"
-        self.traders = {name: f"{name}-{self.base}" for name in ("alice", "bob")}
-        admin = ClientCredentials(MINTER.token("admin", "admin"))
-        self.admin = ApiClient(self.runtime, http, group.addresses(), admin, patience=SECONDS)
-        self.keys = root / "keys.jsonl"
-        entries = [key_entry(trader, name) for name, trader in self.traders.items()]
-        entries += [key_entry(self.traders["alice"], right, right) for right in ("read", "trade")]
-        self.keys.write_bytes(b"".join(entries) + key_entry(self.traders["alice"], "ed25519", private_key=PRIVATE_KEY))
-        (root / "signing.pem").write_text(GATEWAY_KEY.text())
-        self._settings = service.Settings(
-            group.addresses(), self.keys, signing_key=root / "signing.pem", patience=SECONDS
-        )
-        self._cleanup = cleanup
-
-    async def start(self) -> None:
-        await self.admin.define_pair(
-            {"pair": self.pair, "tick": "0.01", "lot": "0.1", "maker_fee": 1000, "taker_fee": 2000}
-        )
-        for trader in self.traders.values():
-            await self.admin.deposit(trader, self.base, 100 * 10**8)
-            await self.admin.deposit(trader, "USD", 10_000 * 10**8)
-        self.gateway = await self.another_gateway(request_weight=10**9)
-        self.alice, self.bob = self.client("alice"), self.client("bob")
-
-    async def another_gateway(self, **changes: Any) -> service.Gateway:
-        return await self._cleanup.enter_async_context(
-            service.running(self.runtime, self._settings._replace(**changes))
-        )
-
-    def client(self, name: str, gateway: service.Gateway | None = None) -> SpotClient:
-        return SpotClient(self.http, (gateway or self.gateway).server.url, self.symbol, key_of(name))
-
-    async def socket(self, path: str, gateway: service.Gateway | None = None) -> Any:
-        url = (gateway or self.gateway).server.url + path.replace("*", self.symbol.lower())
-        return await self._cleanup.enter_async_context(self.http.ws_connect(url))
-
-    async def user_data(self, gateway: service.Gateway | None = None) -> Any:
-        return await self.socket("/ws/" + (await self.alice("POST userDataStream"))["listenKey"], gateway)
-
-    async def metrics(self) -> str:
-        async with self.http.get(f"{self.gateway.probes.url}/metrics") as response:
-            return await response.text()
 
 
 @pytest_asyncio.fixture(loop_scope="module")

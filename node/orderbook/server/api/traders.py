@@ -14,7 +14,7 @@ from orderbook.protocol import responses
 from orderbook.protocol.strict import whole_number
 from orderbook.server.api.accounts import ask_accounts
 from orderbook.server.api.calls import Call, Response, Route, document_of, read_at
-from orderbook.server.api.errors import invalid
+from orderbook.server.api.errors import ApiError
 from orderbook.server.api.orders import create, execute
 from orderbook.server.api.permissions import ACCOUNT_READERS, ADMINS, AUDITORS, WALLETS
 from raftgroup.groups.member import Consistency, QueryResult
@@ -104,10 +104,8 @@ async def list_traders(call: Call[f.NoParameters, TradersReading, None]) -> Resp
     wanted = call.query
     query = Traders(wanted.prefix, wanted.suspended == "true", wanted.asset, wanted.limit, wanted.after or "")
     page, index = await _ask(call, query)
-    if wanted.asset is not None and all(
-        each.asset != wanted.asset for each in call.group.machine.query(Assets()) or ()
-    ):
-        raise invalid([("query.asset", f"the asset {wanted.asset} is not defined")])
+    if wanted.asset and wanted.asset not in {each.asset for each in call.group.machine.query(Assets()) or ()}:
+        raise ApiError(404, "unknown_asset", f"the asset {wanted.asset} is not defined")
     return read_at(index, traders=[*map(_trader_document, page.rows)], next=page.next)
 
 
@@ -173,6 +171,7 @@ TRADER_ROUTES = (
         {200: TradersResponse},
         roles=AUDITORS,
         query_model=TradersReading,
+        missing="The asset is not defined.",
     ),
     Route(
         "GET",
