@@ -16,7 +16,9 @@ from pydantic import Field, PlainSerializer
 
 from orderbook.protocol import fields as f
 
-Money = Annotated[Decimal, Field(strict=False), PlainSerializer("{:f}".format, return_type=str, when_used="json")]
+Money = Annotated[
+    Decimal, Field(strict=False), PlainSerializer(lambda amount: f"{amount:f}", return_type=str, when_used="json")
+]
 NoteCode = Literal[
     "open", "behind", "began_late", "gap", "incomplete", "derived", "mismatch", "takeover", "clock", "expired", "empty"
 ]
