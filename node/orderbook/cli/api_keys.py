@@ -169,13 +169,23 @@ def new_key(
         raise typer.BadParameter(str(error)) from error
 
 
-def store_key(keys: KeyStore, key: ApiKey, *, is_first: bool = False) -> None:
-    """Append a key, and report on standard error when it works. With ``is_first``, its trader must have no other."""
+def require_no_keys(keys: KeyStore, trader: str) -> None:
+    """Exit if the trader has a key, or if the store cannot be written. A missing store is created."""
+
+    def unchanged(content: bytes) -> bytes:
+        if any(line.belongs_to(trader) for line in read_lines(content)):
+            advice = "revoke them if they are another person's, or add --existing if this trader may keep them"
+            typer.echo(f"Error: {keys} has keys of {trader!r}; {advice}", err=True)
+            raise typer.Exit(EXIT_REJECTED)
+        return content
+
+    keys.update(unchanged)
+
+
+def store_key(keys: KeyStore, key: ApiKey) -> None:
+    """Append a key, and report on standard error when it works."""
 
     def change(content: bytes) -> bytes:
-        if is_first and any(line.belongs_to(key.trader) for line in read_lines(content)):
-            typer.echo(f"Error: {keys} has keys of {key.trader!r}; revoke them if they are another person's", err=True)
-            raise typer.Exit(EXIT_REJECTED)
         return b"".join(line + b"\n" for line in (*content.splitlines(), msgspec.json.encode(key)))
 
     typer.echo(f"added the API key {key_id(key.key)}; {keys.update(change)}", err=True)

@@ -124,6 +124,8 @@ def open_with(
         use_credentials(ClientCredentials(nodes.token, tls=own.tls, server_name=own.server_name))
         run(node, lambda client: client.pairs(), patience=patience, as_json=as_json)
         use_credentials(own)
+    if gateway is not None and not existing:  # the key of a closed account would open the new one
+        api_keys.require_no_keys(gateway.keys, trader)
     if not run(node, lambda client: client.open_account(trader), patience=patience, as_json=as_json) and not existing:
         message = f"{trader!r} already has an account; to create more credentials for it, add --existing"
         fail(ApiRejected(409, {"code": "account_exists", "message": message}), as_json=as_json)
@@ -131,7 +133,7 @@ def open_with(
     make_output_optional(False)  # the output is the purpose of this command
     if gateway is not None:
         try:
-            api_keys.store_key(gateway.keys, gateway.key, is_first=not existing)
+            api_keys.store_key(gateway.keys, gateway.key)
         except Exception:
             typer.echo("storing its API key failed; correct this, and repeat the command with --existing", err=True)
             raise

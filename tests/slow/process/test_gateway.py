@@ -409,9 +409,12 @@ async def test_the_script_of_a_new_account_works_and_a_second_trader_cannot_get_
     before = spot.keys.read_bytes()
     assert (await opening("--audience=typo")).exit_code == 1 and spot.keys.read_bytes() == before
     script = (await opening()).stdout
-    assert "already has an account" in (await opening()).stderr
+    only_token = await asyncio.to_thread(run, "open-account", "o'hara $x", *admin, options[-1])
+    assert "already has an account" in only_token.stderr
     await asyncio.to_thread(run, "traders", "--close=o'hara $x", *admin)
     assert "has keys of" in (await opening()).stderr, "the key of the closed account would open the new one"
+    assert (await opening(f"--keys={tmp_path}/typo/keys.jsonl")).exit_code == 2
+    assert "o'hara" not in (await asyncio.to_thread(run, "traders", "o'h", *admin, "--json")).stdout, "still closed"
     opened = json.loads((await opening("--existing", "--json")).stdout)["gateway"]
     client = SpotClient(spot.http, opened["url"], "", opened["key"], opened["secret"])
     while "canTrade" not in await client("GET account"):  # noqa: ASYNC110
