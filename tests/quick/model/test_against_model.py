@@ -18,6 +18,10 @@ from support.paths import ROOT
 PAIR = "ETH/USDC"
 NOW = 1_000_000
 NEED_LARGE_BOOKS = {"rejected level_full", "rejected too_many_pairs", "rejected too_many_assets"}  # see the tests below
+RESTRICTIONS = {"tokens_revoked", "rejected token_revoked", "rejected withdrawals_frozen"}
+LISTINGS = {"pair_delisted", "pair_revised"} | {
+    f"rejected {reason}" for reason in ("pair_delisted", "pair_in_use", "wrong_revision", "name_collides")
+}
 TOO_RARE = {"rejected withdrawals_frozen", "rejected pair_delisted"}  # see the tests below
 
 
@@ -82,7 +86,7 @@ def test_pairs_are_delisted_and_defined_again() -> None:
         comparison.batch(batch)
         comparison.restore()
         comparison.compare_queries(ids=["a"])
-    assert all(comparison.seen[name] for name in NEED_LISTINGS)
+    assert all(comparison.seen[name] for name in LISTINGS)
 
 
 def test_the_number_of_trailing_stops_is_bounded() -> None:
@@ -131,7 +135,7 @@ def test_freezes_and_revocations_reject_the_same_commands() -> None:
         comparison.restore()
         comparison.batch([request, replace(request, reference="new"), move])
     comparison.compare_queries(["old"])
-    assert [comparison.seen[name] for name in sorted(RARE_RESTRICTIONS)] == [3, 3, 1]
+    assert [comparison.seen[name] for name in sorted(RESTRICTIONS)] == [3, 3, 1]
 
 
 def test_a_full_share_keeps_references_until_log_time_has_passed_them() -> None:
