@@ -15,7 +15,7 @@ from typing import NamedTuple
 import msgspec
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
-from orderbook.addons.binance.keys import ApiKey
+from orderbook.addons.gateway.keys import ApiKey
 from orderbook.bench.http_orders import Dialler
 from orderbook.bench.nodes import (
     POLL_SECONDS,
@@ -123,7 +123,7 @@ async def local_venue(root: Path, traders: int, resting: int, *, gateway: bool, 
             await asyncio.sleep(POLL_SECONDS)
         await _prepare(admin, names, resting)
         if gateway:
-            keys = [ApiKey(token_hex(32), name, token_hex(32), rights=("trade",)) for name in names]
+            keys = [ApiKey(token_hex(32), token_hex(32), trader=name, rights=("trade",)) for name in names]
             urls = [await _start_gateway(group, root, gateway_key, keys)]
             connected = await _connect(access, urls, [partial(GatewayTrader, each) for each in keys], cleanup)
         else:

@@ -25,7 +25,7 @@ from typing import cast
 import msgspec
 
 from orderbook.addons.binance.errors import Code
-from orderbook.addons.binance.keys import ApiKey
+from orderbook.addons.gateway.keys import ApiKey
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL
 
 PAIR, TICK, LOT = "BENCH/TEST", "0.01", "0.001"  # with separate assets, so that no real money is created

@@ -1,10 +1,11 @@
-"""``orderbook api-keys``: the keys with which traders use the gateway. ``kubectl orderbook`` has the same commands."""
+"""``orderbook api-keys``: the keys with which traders use the gateways. ``kubectl orderbook`` has the same commands."""
 
 from __future__ import annotations
 
 import secrets
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from datetime import UTC, datetime
 from enum import StrEnum
 from pathlib import Path
@@ -13,7 +14,8 @@ from typing import Annotated, Any
 import msgspec
 import typer
 
-from orderbook.addons.binance.keys import ApiKey, Keys, key_id, read_lines
+from orderbook.addons.gateway.keys import ApiKey, FixKey, Key, Keys, SessionKind, read_lines
+from orderbook.book import SelfTrade
 from orderbook.cli.connection import EXIT_REJECTED, AsJson
 from orderbook.cli.key_file import KeyFile, KeyStore
 from orderbook.cli.output import make_output_optional
@@ -52,15 +54,35 @@ def add(
     expires: Expires = None,
     allow: Addresses = None,
     public_key: PublicKey = None,
+    fix: Annotated[
+        str | None, typer.Option(metavar="COMP_ID", help="Create a FIX session with this SenderCompID instead.")
+    ] = None,
+    kind: Annotated[SessionKind | None, typer.Option(help="Purpose of the FIX session; by default orders.")] = None,
+    cancel_on_disconnect: Annotated[
+        bool, typer.Option("--cancel-on-disconnect", help="Cancel the orders of a FIX connection when it ends.")
+    ] = False,
+    self_trade: Annotated[
+        SelfTrade | None, typer.Option(help="Self-trade mode of the FIX session's orders; by default allow.")
+    ] = None,
     as_json: AsJson = False,
 ) -> None:
-    """Create an API key, and print it with its secret.
+    """Create an API key or a FIX session, and print it with its secret.
 
     Exit codes: 0 done, 2 invalid arguments or file.
 
     Example: orderbook api-keys add alice --keys keys.jsonl --label bot --expires 90d --allow 192.0.2.0/24
     """
-    key = new_key(trader, label, right, expires, allow, public_key)
+    key: Key
+    if fix is None:
+        if kind or cancel_on_disconnect or self_trade:
+            raise typer.BadParameter("--kind, --cancel-on-disconnect and --self-trade need --fix")
+        key = new_key(trader, label, right, expires, allow, public_key)
+    elif right or public_key:
+        raise typer.BadParameter("--fix excludes --right and --public-key; use --kind drop_copy for a reader")
+    else:
+        settings = kind or SessionKind.ORDERS, cancel_on_disconnect, self_trade or SelfTrade.ALLOW
+        with _checking():
+            key = FixKey(fix, new_password(), *settings, **_terms(trader, label, expires, allow))
     store_key(keys, key)
     print_result(with_secrets(key), export_line(key), as_json)
 
@@ -70,7 +92,7 @@ def list_(
     trader: Annotated[str | None, typer.Option(metavar="NAME", help="List only the keys of this trader.")] = None,
     as_json: AsJson = False,
 ) -> None:
-    """List the API keys by their ids, without keys and secrets.
+    """List the API keys and FIX sessions by their ids, without keys and secrets.
 
     Exit codes: 0 done, 2 invalid arguments or file.
 
@@ -86,17 +108,18 @@ def list_(
     for row in rows:
         end = (row["expires"] or "never") + (" (expired)" if row["expired"] else "")
         addresses = ",".join(row["addresses"] or ["all"])
-        table.add_row(row["id"], row["trader"], row["label"], ",".join(row["rights"]), end, addresses)
+        rights = f"fix:{row['kind']}" if "kind" in row else ",".join(row["rights"])
+        table.add_row(row["id"], row["trader"], row["label"], rights, end, addresses)
     show(table)
 
 
 def revoke(
     keys: Store,
-    key: Annotated[str | None, typer.Argument(help="The id of a key, or the key itself.")] = None,
+    key: Annotated[str | None, typer.Argument(help="The id of a key, the key itself, or a SenderCompID.")] = None,
     trader: Annotated[str | None, typer.Option(metavar="NAME", help="Revoke all keys of this trader.")] = None,
     as_json: AsJson = False,
 ) -> None:
-    """Remove an API key. Its streams end; open orders stay.
+    """Remove an API key or a FIX session. Its connections end; open orders stay unless they cancel on disconnect.
 
     Exit codes: 0 done, 1 no such key, 2 invalid arguments or file.
 
@@ -150,21 +173,33 @@ def new_key(
     public_key: Path | None = None,
 ) -> ApiKey:
     """Return a random key with the values of the options. Raises typer.BadParameter."""
-    if not label.isprintable():
-        raise typer.BadParameter("--label must have only printable characters")
-    try:
+    with _checking():
         return ApiKey(
             key=secrets.token_hex(16),
-            trader=trader,
             secret=None if public_key else secrets.token_hex(32),
             public_key=public_key.read_text() if public_key else None,
             rights=tuple(right.value for right in RightName if not rights or right in rights),
-            label=label,
-            expires=None if expires is None else _end(expires),
-            addresses=tuple(addresses) if addresses else None,
+            **_terms(trader, label, expires, addresses),
         )
+
+
+def new_password() -> str:
+    return secrets.token_hex(16)
+
+
+def _terms(trader: str, label: str, expires: str | None, addresses: Sequence[str] | None) -> dict[str, Any]:
+    if not label.isprintable():
+        raise ValueError("--label must have only printable characters")
+    end = None if expires is None else _end(expires)
+    return {"trader": trader, "label": label, "expires": end, "addresses": tuple(addresses) if addresses else None}
+
+
+@contextmanager
+def _checking() -> Iterator[None]:
+    try:
+        yield
     except OSError as error:
-        raise typer.BadParameter(f"{public_key}: {error.strerror}") from error
+        raise typer.BadParameter(f"{error.filename}: {error.strerror}") from error
     except ValueError as error:
         raise typer.BadParameter(str(error)) from error
 
@@ -182,30 +217,37 @@ def require_no_keys(keys: KeyStore, trader: str) -> None:
     keys.update(unchanged)
 
 
-def store_key(keys: KeyStore, key: ApiKey) -> None:
+def store_key(keys: KeyStore, key: Key) -> None:
     """Append a key, and report on standard error when it works."""
 
     def change(content: bytes) -> bytes:
+        if any(line.names(key.name) for line in read_lines(content)):
+            raise typer.BadParameter(f"{keys} already has {key.id}; revoke it first, or choose another SenderCompID")
         return b"".join(line + b"\n" for line in (*content.splitlines(), msgspec.json.encode(key)))
 
-    typer.echo(f"added the API key {key_id(key.key)}; {keys.update(change)}", err=True)
+    what = "FIX session" if isinstance(key, FixKey) else "API key"
+    typer.echo(f"added the {what} {key.id}; {keys.update(change)}", err=True)
 
 
-def export_line(key: ApiKey) -> str:
+def export_line(key: Key) -> str:
+    if isinstance(key, FixKey):
+        return f"export FIX_SENDER_COMP_ID={key.comp_id} FIX_PASSWORD={key.password}"
     return f"export API_KEY={key.key}" + (f" API_SECRET={key.secret}" if key.secret else "")
 
 
-def with_secrets(key: ApiKey) -> dict[str, Any]:
-    return description(key) | {"key": key.key, "secret": key.secret}
+def with_secrets(key: Key) -> dict[str, Any]:
+    names = ("comp_id", "password") if isinstance(key, FixKey) else ("key", "secret")
+    return description(key) | {name: getattr(key, name) for name in names}
 
 
-def description(key: ApiKey) -> dict[str, Any]:
+def description(key: Key) -> dict[str, Any]:
     """Return the fields of a key that are not confidential."""
+    own = ("kind", "cancel_on_disconnect", "self_trade") if isinstance(key, FixKey) else ("rights",)
     return {
-        "id": key_id(key.key),
+        "id": key.id,
         "trader": key.trader,
         "label": key.label,
-        "rights": key.rights,
+        **{name: getattr(key, name) for name in own},
         "expires": key.expires and key.expires.isoformat(),
         "expired": key.has_expired(int(time.time() * 1000)),
         "addresses": key.addresses,
@@ -232,7 +274,7 @@ def _warn(keys: KeyStore, found: Keys) -> None:
 
 
 api_keys = Subcommands(
-    "Manage the API keys of the gateway's traders.\n\nExample: orderbook api-keys add alice --keys keys.jsonl",
+    "Manage the API keys and FIX sessions of traders.\n\nExample: orderbook api-keys add alice --keys keys.jsonl",
     [add, list_, revoke, check],
     has_default=False,
 )

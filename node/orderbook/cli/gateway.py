@@ -12,8 +12,9 @@ from typing import Annotated
 import typer
 import uvloop
 
-from orderbook.addons.binance.service import InvalidFile, Settings, running
-from orderbook.addons.binance.venue import PATIENCE_SECONDS, UnsuitableGroup
+from orderbook.addons.binance.service import Gateway, Settings
+from orderbook.addons.gateway.access import PATIENCE_SECONDS, UnsuitableGroup
+from orderbook.addons.gateway.process import InvalidFile, running
 from orderbook.cli.connection import (
     DEFAULT_NODES,
     EXIT_REJECTED,
@@ -108,7 +109,7 @@ async def _run(settings: Settings) -> None:
     for number in (signal.SIGINT, signal.SIGTERM):
         asyncio.get_running_loop().add_signal_handler(number, task.cancel)
     with suppress(asyncio.CancelledError):
-        async with running(AsyncioRuntime(fail), settings):
+        async with running(Gateway, AsyncioRuntime(fail), settings):
             await asyncio.Future()
     if failures:
         raise failures[0]

@@ -12,7 +12,7 @@ import aiohttp
 import msgspec
 import typer
 
-from orderbook.addons.binance.keys import Keys
+from orderbook.addons.gateway.keys import ApiKey, Keys
 from orderbook.book import Assets
 from orderbook.book.constants import MAX_AMOUNT
 from orderbook.cli.api_keys import export_line, new_key
@@ -48,7 +48,7 @@ async def start_gateway(group: LocalGroup, directory: Path, port: int) -> None:
     if group.ca is not None:
         typer.echo(f"trading programs must trust the CA in {group.ca}")
     for found in Keys(file.read_bytes()):
-        if found.trader == TRADER and found.secret:
+        if isinstance(found, ApiKey) and found.trader == TRADER and found.secret:
             typer.echo(export_line(found))
 
 

@@ -10,7 +10,7 @@ from typing import Annotated, NamedTuple
 
 import typer
 
-from orderbook.addons.binance.keys import ApiKey
+from orderbook.addons.gateway.keys import ApiKey
 from orderbook.cli import api_keys
 from orderbook.cli.connection import (
     DEFAULT_NODES,

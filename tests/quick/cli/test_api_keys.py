@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from orderbook.addons.binance.keys import Keys, key_id
+from orderbook.addons.gateway.keys import Keys, key_id
 from orderbook.cli.api_keys import new_key, store_key
 from orderbook.cli.key_file import KeyFile
 from support.cli.run import run
@@ -43,6 +43,34 @@ def test_revoke_removes_the_invalid_lines_of_a_key_too_and_keeps_all_others(file
     assert checked.exit_code == 1 and "invalid lines: 3" in checked.stdout and f"{file}: line 6: " in checked.stderr
     assert run("api-keys", "revoke", which).stdout == "revoked keys: 2\n"
     assert file.read_bytes() == others
+
+
+def test_a_fix_session_is_added_once_listed_without_its_password_and_revoked(file: Path) -> None:
+    terms = ("--fix=ALICE1", "--cancel-on-disconnect", "--self-trade=cancel_newest")
+    added = json.loads(run("api-keys", "add", "alice", *terms, "--json").stdout)
+    [key] = Keys(file.read_bytes())
+    assert (key.comp_id, key.cancel_on_disconnect, key.self_trade) == ("ALICE1", True, "cancel_newest")
+    assert key.has_password(added["password"]) and added["password"] not in repr(key)
+    assert run("api-keys", "list").stdout.splitlines()[1].split() == ["ALICE1", "alice", "fix:orders", "never", "all"]
+    assert added["password"] not in run("api-keys", "list", "--json").stdout
+    assert run("api-keys", "add", "bob", "--fix=ALICE1").exit_code == 2
+    with file.open("ab") as opened:
+        opened.write(file.read_bytes()[:-5])  # its repair would bring the session back
+    assert run("api-keys", "revoke", "ALICE1").stdout == "revoked keys: 2\n"
+
+
+@pytest.mark.parametrize(
+    ("options", "problem"),
+    [
+        (["--fix=A B"], "comp_id must"),
+        (["--kind=drop_copy"], "need --fix"),
+        (["--fix=A", "--right=read"], "--fix excludes"),
+        (["--fix=A", "--kind=drop_copy", "--cancel-on-disconnect"], "kind orders"),
+    ],
+)
+def test_options_that_do_not_fit_a_fix_session_are_rejected(file: Path, options: list[str], problem: str) -> None:
+    result = run("api-keys", "add", "alice", *options)
+    assert (result.exit_code, problem in result.stderr, file.exists()) == (2, True, False)
 
 
 def test_concurrent_commands_lose_no_key(file: Path) -> None:

@@ -15,12 +15,13 @@ from yarl import URL
 from orderbook.addons.binance import rest
 from orderbook.addons.binance.endpoints import Dispatcher
 from orderbook.addons.binance.errors import SpotError
-from orderbook.addons.binance.keys import MAX_AHEAD_MS, MAX_WINDOW_MS, Keys
+from orderbook.addons.binance.key_checks import MAX_AHEAD_MS, MAX_WINDOW_MS
 from orderbook.addons.binance.stream_sockets import StreamConnection
 from orderbook.addons.binance.streams import Streams
 from orderbook.addons.binance.time_units import in_microseconds
-from orderbook.addons.binance.venue import PATIENCE_SECONDS
 from orderbook.addons.binance.websocket_api import ApiConnection
+from orderbook.addons.gateway.access import PATIENCE_SECONDS
+from orderbook.addons.gateway.keys import Keys
 from orderbook.book import Command, CommandResult, FindOrder
 from orderbook.book.constants import RESERVED_MS
 from orderbook.protocol.candles import DAY, HOUR

@@ -12,11 +12,12 @@ import pytest
 from orderbook.addons.binance import errors, new_orders, reports
 from orderbook.addons.binance.endpoints import ENDPOINTS
 from orderbook.addons.binance.errors import SpotError
-from orderbook.addons.binance.keys import Keys, check_timestamp
+from orderbook.addons.binance.key_checks import check_timestamp
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.rate_limits import RateLimit
 from orderbook.addons.binance.symbols import Symbols
-from orderbook.addons.binance.venue import Issuer
+from orderbook.addons.gateway.access import Issuer
+from orderbook.addons.gateway.keys import Keys
 from orderbook.book import CommandResult, Order, PlaceOrder, Rejected, RejectReason
 from orderbook.client.errors import ApiRejected, CommandRejected, Unreachable
 from orderbook.protocol.tokens import TokenKeys

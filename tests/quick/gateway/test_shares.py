@@ -17,13 +17,13 @@ from prometheus_client import CollectorRegistry
 from orderbook.addons.binance import endpoints, rest
 from orderbook.addons.binance.endpoints import Dispatcher, Endpoint, Request
 from orderbook.addons.binance.errors import Code, SpotError
-from orderbook.addons.binance.keys import Keys
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.rate_limits import client_address
 from orderbook.addons.binance.sockets import MAX_QUEUED_BYTES, ClientSocket, Totals
 from orderbook.addons.binance.stream_sockets import StreamConnection
 from orderbook.addons.binance.streams import Streams
 from orderbook.addons.binance.venue import Reader, Venue
+from orderbook.addons.gateway.keys import Keys
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.groups.fair_queue import Budgets
 from raftgroup.network.connection_slots import ConnectionSlots

@@ -16,7 +16,6 @@ from prometheus_client import CollectorRegistry
 from orderbook.addons.binance import sockets
 from orderbook.addons.binance.endpoints import ENDPOINTS, Dispatcher, Request
 from orderbook.addons.binance.errors import SpotError
-from orderbook.addons.binance.keys import Keys
 from orderbook.addons.binance.market import Books, Market
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.sockets import (
@@ -30,6 +29,7 @@ from orderbook.addons.binance.stream_sockets import StreamConnection
 from orderbook.addons.binance.streams import Streams, Subscriber
 from orderbook.addons.binance.symbols import Symbols
 from orderbook.addons.binance.websocket_api import ApiConnection
+from orderbook.addons.gateway.keys import Keys
 from orderbook.book import EventKind, Side
 from orderbook.protocol.market_data import Depth, LoggedEvent, ResumeToken
 from raftgroup.sessions.errors import Unavailable
@@ -135,8 +135,7 @@ def test_a_new_secret_revokes_the_listen_key() -> None:
     entry = key_entry("alice")
     (old,) = Keys(entry)
     assert Keys(entry).with_listen_key(old.listen_key) == old
-    with pytest.raises(SpotError, match="unknown listen key"):
-        Keys(key_entry("alice", secret="another secret of alice")).with_listen_key(old.listen_key)
+    assert Keys(key_entry("alice", secret="another secret of alice")).with_listen_key(old.listen_key) is None
 
 
 async def test_invalid_messages_count_towards_the_rate_limit() -> None:

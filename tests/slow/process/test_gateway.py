@@ -22,10 +22,11 @@ import pytest
 import pytest_asyncio
 
 from orderbook import AsyncClient
-from orderbook.addons.binance import service
 from orderbook.addons.binance.endpoints import ENDPOINTS
-from orderbook.addons.binance.keys import Keys
-from orderbook.addons.binance.venue import UnsuitableGroup, Venue
+from orderbook.addons.binance.venue import Venue
+from orderbook.addons.gateway import process
+from orderbook.addons.gateway.access import UnsuitableGroup
+from orderbook.addons.gateway.keys import Keys
 from orderbook.book import CancelOrder, PlaceOrder
 from orderbook.client.credentials import trusting
 from orderbook.client.feed import Feed
@@ -61,7 +62,7 @@ async def group(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Local
 
 @pytest_asyncio.fixture(loop_scope="module")
 async def spot(group: LocalGroup, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Spot]:
-    monkeypatch.setattr(service, "RELOAD_SECONDS", 0.05)
+    monkeypatch.setattr(process, "RELOAD_SECONDS", 0.05)
     async with aiohttp.ClientSession() as http, AsyncExitStack() as cleanup:
         made = Spot(group, tmp_path, http, cleanup)
         await made.start()

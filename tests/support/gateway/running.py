@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import AsyncExitStack
+from dataclasses import replace
 from itertools import count
 from pathlib import Path
 from typing import Any
@@ -10,6 +11,7 @@ from typing import Any
 import aiohttp
 
 from orderbook.addons.binance import service
+from orderbook.addons.gateway.process import running
 from orderbook.client.credentials import ClientCredentials
 from orderbook.protocol.tokens import GATEWAY_LIMITS, new_private_key
 from orderbook.server.local_group import LocalGroup
@@ -60,7 +62,7 @@ class Spot:
 
     async def another_gateway(self, **changes: Any) -> service.Gateway:
         return await self._cleanup.enter_async_context(
-            service.running(self.runtime, self._settings._replace(**changes))
+            running(service.Gateway, self.runtime, replace(self._settings, **changes))
         )
 
     def client(self, name: str, gateway: service.Gateway | None = None) -> SpotClient:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from orderbook.addons.binance.keys import ApiKey
 from orderbook.addons.binance.market import Market
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.rate_limits import RateLimit
 from orderbook.addons.binance.symbols import Symbol
 from orderbook.addons.binance.venue import Reader, Venue
+from orderbook.addons.gateway.keys import ApiKey
 from orderbook.book import Command, CommandResult
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.backend import Document

@@ -18,11 +18,12 @@ from prometheus_client import CollectorRegistry, Counter, Histogram
 from orderbook.addons.binance import account, amends, market_data, order_lists, reports, trading
 from orderbook.addons.binance.calls import Call
 from orderbook.addons.binance.errors import RETRY_MS, Code, SpotError, translate
-from orderbook.addons.binance.keys import ApiKey, Keys, check_timestamp
+from orderbook.addons.binance.key_checks import check_timestamp, check_use, named_key, require_right
 from orderbook.addons.binance.market import Market
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.rate_limits import Proxies, RateLimit, client_address
 from orderbook.addons.binance.venue import Reader, Venue
+from orderbook.addons.gateway.keys import ApiKey, Keys
 from raftgroup.groups.fair_queue import Budgets
 from raftgroup.network.connection_slots import network_of
 from raftgroup.network.http_server import mark_authenticated
@@ -152,7 +153,7 @@ class Dispatcher:
                     trader = signer.trader
                 elif request.key_name:
                     with suppress(SpotError):  # a public request needs no valid key
-                        trader = self.usable(self.keys.named(request.key_name), request.http).trader
+                        trader = self.usable(named_key(self.keys, request.key_name), request.http).trader
                         client = f"key {request.key_name}"
             finally:  # a failed attempt counts for the address, so that it cannot use up a trader's limit
                 self._weight.charge(lane + client, endpoint.weight, now)
@@ -180,7 +181,7 @@ class Dispatcher:
 
     def usable(self, key: ApiKey, request: web.Request) -> ApiKey:
         """Return the key. Raises SpotError if it has expired, or does not allow the address of the request."""
-        key.check_use(client_address(request, self._proxies) if key.addresses else "", self._venue.runtime.wall_ms())
+        check_use(key, client_address(request, self._proxies) if key.addresses else "", self._venue.runtime.wall_ms())
         return key
 
     async def turn(self, request: web.Request) -> None:
@@ -234,7 +235,7 @@ class Dispatcher:
         session = request.session if request.key_name is None else None
         default_id = ""
         if "signature" in parameters or (needs_signature and session is None):
-            key, signature = session or self.keys.named(request.key_name), parameters.text("signature")
+            key, signature = session or named_key(self.keys, request.key_name), parameters.text("signature")
             signed = next((payload for payload in request.payloads if key.has_signed(payload, signature)), None)
             if signed is None:
                 raise SpotError(Code.INVALID_SIGNATURE, "the signature does not match the request and the API key")
@@ -244,7 +245,7 @@ class Dispatcher:
             check_timestamp(parameters, now_ms)
         if endpoint.access == "public":
             return None, default_id
-        key = self.usable(session or self.keys.named(request.key_name), request.http)
-        key.require("trade" if endpoint.access == "trade" else "read")
+        key = self.usable(session or named_key(self.keys, request.key_name), request.http)
+        require_right(key, "trade" if endpoint.access == "trade" else "read")
         mark_authenticated(request.http, key.trader)
         return key, default_id

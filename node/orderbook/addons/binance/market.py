@@ -17,7 +17,8 @@ from typing import Any
 
 from orderbook.addons.binance.streams import Streams
 from orderbook.addons.binance.symbols import Symbol, Symbols
-from orderbook.addons.binance.venue import STREAM_OBSERVER, UnsuitableGroup, Venue
+from orderbook.addons.binance.venue import Venue
+from orderbook.addons.gateway.access import STREAM_OBSERVER, UnsuitableGroup
 from orderbook.book import EventKind, Fill, Side
 from orderbook.book.levels import level_changes
 from orderbook.book.raw_events import position_of

@@ -11,7 +11,7 @@ from orderbook.addons.binance.calls import Call
 from orderbook.addons.binance.errors import Code, SpotError
 from orderbook.addons.binance.summaries import AVERAGE_MINUTES
 from orderbook.addons.binance.symbols import Symbol
-from orderbook.addons.binance.venue import OBSERVER
+from orderbook.addons.gateway.access import OBSERVER
 from orderbook.client.backend import Document
 from orderbook.protocol.candles import DAY, HOUR, INTERVALS, MINUTE
 

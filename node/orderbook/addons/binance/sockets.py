@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from aiohttp import WSCloseCode, WSMsgType, web
 
 from orderbook.addons.binance.errors import Code, SpotError
-from orderbook.addons.binance.keys import ApiKey
+from orderbook.addons.gateway.keys import ApiKey
 from raftgroup.groups.fair_queue import Budgets
 from raftgroup.network.connection_slots import ConnectionSlots
 from raftgroup.network.http_server import mark_authenticated, mark_processed

@@ -16,13 +16,13 @@ import msgspec
 from orderbook.addons.binance import market, summaries
 from orderbook.addons.binance.endpoints import Dispatcher
 from orderbook.addons.binance.errors import Code, SpotError
-from orderbook.addons.binance.keys import ApiKey
 from orderbook.addons.binance.parameters import Parameters, decode_message, unique
 from orderbook.addons.binance.sockets import MAX_SUBSCRIPTIONS, ClientSocket
 from orderbook.addons.binance.streams import Streams, Subscriber
 from orderbook.addons.binance.time_units import wants_microseconds
 from orderbook.addons.binance.user_data import UserData
 from orderbook.addons.binance.venue import Venue
+from orderbook.addons.gateway.keys import ApiKey
 
 _SILENT = {"markPrice"}  # of futures; XChange asks for it together with the streams of a spot pair
 _KINDS = market.STREAMS | summaries.STREAMS | _SILENT
@@ -123,7 +123,9 @@ class StreamConnection:
         return None
 
     def _key_of(self, listen_key: str) -> ApiKey:
-        return self._dispatcher.usable(self._dispatcher.keys.with_listen_key(listen_key), self._socket.request)
+        if (key := self._dispatcher.keys.with_listen_key(listen_key)) is None:
+            raise SpotError(Code.UNKNOWN_LISTEN_KEY, "unknown listen key")
+        return self._dispatcher.usable(key, self._socket.request)
 
     def _unsubscribe(self, names: Iterable[str]) -> None:
         for name in names:

@@ -13,7 +13,8 @@ from typing import Any
 
 from orderbook.addons.binance.market import Books, Market
 from orderbook.addons.binance.symbols import Symbol
-from orderbook.addons.binance.venue import STREAM_OBSERVER, Reader, Venue
+from orderbook.addons.binance.venue import Reader, Venue
+from orderbook.addons.gateway.access import STREAM_OBSERVER
 from orderbook.client.backend import Document
 from orderbook.client.pairs import Step
 from orderbook.protocol.candles import DAY, HOUR, INTERVALS, MINUTE, SECOND, Candle

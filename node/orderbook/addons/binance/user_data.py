@@ -7,7 +7,7 @@ import logging
 
 from orderbook.addons.binance.account import balances_of
 from orderbook.addons.binance.errors import unavailable
-from orderbook.addons.binance.keys import ApiKey
+from orderbook.addons.binance.key_checks import require_right
 from orderbook.addons.binance.reports import (
     OrdersById,
     execution_report,
@@ -19,6 +19,7 @@ from orderbook.addons.binance.reports import (
 from orderbook.addons.binance.streams import Streams, Subscriber
 from orderbook.addons.binance.symbols import Symbol
 from orderbook.addons.binance.venue import Venue
+from orderbook.addons.gateway.keys import ApiKey
 from orderbook.book import (
     Balances,
     Event,
@@ -49,7 +50,7 @@ class UserData:
 
     async def subscribe(self, key: ApiKey, subscriber: Subscriber) -> None:
         """Return when the subscriber is certain to receive the events of all later requests. Raises SpotError."""
-        key.require("read")
+        require_right(key, "read")
         subscriber.socket.authenticate(key)
         if key.trader not in self._followers:
             self._followers[key.trader] = _Follower(self._venue, self._streams, key.trader)

@@ -10,12 +10,12 @@ import msgspec
 from orderbook.addons.binance.calls import Call
 from orderbook.addons.binance.endpoints import ENDPOINTS, Answer, Dispatcher, Endpoint, Request
 from orderbook.addons.binance.errors import Code, SpotError
-from orderbook.addons.binance.keys import ApiKey
 from orderbook.addons.binance.parameters import Parameters, decode_message, unique
 from orderbook.addons.binance.sockets import MAX_SUBSCRIPTIONS, ClientSocket
 from orderbook.addons.binance.streams import Subscriber
 from orderbook.addons.binance.time_units import in_microseconds, wants_microseconds
 from orderbook.addons.binance.user_data import UserData
+from orderbook.addons.gateway.keys import ApiKey
 from orderbook.client.backend import Document
 from raftgroup.runtime import Runtime
 

@@ -1,0 +1,107 @@
+"""A gateway's access to the group: as an observer for market data, and with a trader's own token for all else."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+import aiohttp
+
+from orderbook.client.async_client import AsyncClient
+from orderbook.client.credentials import ClientCredentials
+from orderbook.protocol import tokens
+from raftgroup.runtime import Runtime
+from raftgroup.sessions.errors import GroupError
+
+OBSERVER = "@gateway"
+STREAM_OBSERVER = "@gateway-streams"  # its queries don't wait behind the requests of clients without a key
+TOKEN_SECONDS = tokens.GATEWAY_LIMITS.max_ttl
+# Together below the 10 s after which most clients give up, so that they receive the reason of a failure.
+PATIENCE_SECONDS = 6.0
+ATTEMPT_SECONDS = 3.0
+
+
+class UnsuitableGroup(Exception):
+    """The gateway cannot work with this group. The message says what to change."""
+
+
+class Issuer:
+    """Creates tokens, and renews them after half of their lifetime. Call ``load`` first."""
+
+    def __init__(self, runtime: Runtime, audience: str) -> None:
+        self._runtime = runtime
+        self._audience = audience
+        self._issued: dict[str | None, tuple[str, float]] = {}
+
+    def load(self, pem: str) -> None:
+        """Use another signing key. The limits in its file don't count; see ``Access.check_key``. Raises ValueError."""
+        self._key = tokens.SigningKey(tokens.read_private_key(pem), tokens.GATEWAY_LIMITS)
+        self._issued.clear()
+
+    def forget(self, trader: str | None) -> None:
+        """Create a new token next time. After a revocation, a key of the trader must work again."""
+        self._issued.pop(trader, None)
+
+    def token(self, trader: str | None) -> str:
+        now = self._runtime.wall_ms() / 1000
+        if trader not in self._issued or not 0 <= now - self._issued[trader][1] < TOKEN_SECONDS / 2:
+            subject, role = trader or OBSERVER, "observer" if trader in (None, STREAM_OBSERVER) else "trader"
+            self._issued[trader] = tokens.mint(self._key, subject, role, self._audience, TOKEN_SECONDS, now), now
+        return self._issued[trader][0]
+
+
+class Access:
+    """Clients of the group for each trader; the trader None is the observer.
+
+    Without an ``issuer``, the group has no authentication and every client is an admin. Requests therefore always name
+    their trader.
+    """
+
+    def __init__(
+        self,
+        runtime: Runtime,
+        http: aiohttp.ClientSession,
+        nodes: Sequence[str],
+        trust: ClientCredentials,
+        issuer: Issuer | None,
+        patience: float,
+    ) -> None:
+        self.runtime = runtime
+        self.patience = patience
+        self._http = http
+        self._nodes = nodes
+        self._trust = trust
+        self._issuer = issuer
+        self._clients: dict[str | None, AsyncClient] = {}
+
+    def client(self, trader: str | None = None) -> AsyncClient:
+        """Return a trader's client. It needs no closing: it shares the pool, and commands with keys open no session."""
+        if trader not in self._clients:
+            self._clients[trader] = self.new_client(trader)
+        return self._clients[trader]
+
+    def new_client(self, trader: str | None) -> AsyncClient:
+        trust, issuer = self._trust, self._issuer
+        if issuer is not None:
+            trust = trust.with_token(partial(issuer.token, trader), partial(issuer.forget, trader))
+        return AsyncClient(
+            self.runtime.random.sample(self._nodes, len(self._nodes)),  # spreads the traders over the nodes
+            credentials=trust,
+            patience=self.patience,
+            attempt_timeout=ATTEMPT_SECONDS,
+            http=self._http,
+        )
+
+    async def check_key(self) -> None:
+        """Raise UnsuitableGroup unless each node that answers has exactly the needed limits for the signing key."""
+        if self._issuer is None:
+            return
+        needed = tokens.GATEWAY_LIMITS
+        for node, status in (await self.client(STREAM_OBSERVER).statuses()).items():
+            key = None if isinstance(status, GroupError) else status.token_key
+            if key is not None and (tuple(key.roles), key.max_ttl) != needed:
+                options = " ".join(f"--role {role}" for role in needed.roles)
+                raise UnsuitableGroup(
+                    f"{node} accepts the signing key for {', '.join(key.roles)} and tokens of up to {key.max_ttl} s; "
+                    f"give the gateway its own key: orderbook keys --new FILE {options} --max-ttl {needed.max_ttl}s"
+                )
