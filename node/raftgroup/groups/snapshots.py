@@ -94,6 +94,7 @@ class Snapshots:
         self.taken = 0  # statistics
         self.failed = 0
         self.last_seconds = 0.0  # duration of the last one that was written here
+        self.child = asyncio.Lock()  # for any forked child that reads the whole state, because each copies its memory
         self._runtime = runtime
         self._store = store
         self._owner = owner
@@ -151,12 +152,13 @@ class Snapshots:
     async def _take(self) -> Exception | None:
         started = self._runtime.monotonic()
         try:
-            await self._owner.between_entries()
-            if self._stopped or self._installing is not None:
-                return Unavailable("stopped" if self._stopped else "restoring")
-            if self._owner.state.index == self._newest_index():
-                return None
-            info = await self._write()
+            async with self.child:
+                await self._owner.between_entries()
+                if self._stopped or self._installing is not None:
+                    return Unavailable("stopped" if self._stopped else "restoring")
+                if self._owner.state.index == self._newest_index():
+                    return None
+                info = await self._write()
         except Exception as error:  # noqa: BLE001 - returned to the caller
             self.failed += 1
             if not self._stopped and isinstance(machine := self._owner.state.machine, SelfChecking):

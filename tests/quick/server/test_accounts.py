@@ -193,6 +193,22 @@ async def test_laws_that_hold_are_not_checked_by_the_node_itself(venue: Venue, m
     assert checks == []
 
 
+async def test_the_children_for_laws_and_for_a_snapshot_do_not_run_together(venue: Venue, monkeypatch) -> None:
+    runtime, steps = venue.group.setup.runtime, []
+    fork = runtime.fork
+
+    def observed_fork(job, done) -> None:
+        steps.append("began")
+        if len(steps) == 1:
+            venue.group.replica.snapshots.take()
+        fork(job, lambda error: (steps.append("ended"), done(error)))
+
+    monkeypatch.setattr(runtime, "fork", observed_fork)
+    await venue.call("root", "GET laws")
+    await until(lambda: len(steps) == 4, "both children")
+    assert steps == ["began", "ended", "began", "ended"]
+
+
 async def test_a_check_of_the_laws_that_waits_for_an_index_does_not_delay_others(venue: Venue) -> None:
     index = venue.group.state.index + 5
     waiting = asyncio.create_task(venue.call("olga", f"GET laws?consistency=weak&min_index={index}"))

@@ -59,7 +59,7 @@ def test_an_error_says_what_is_allowed(change: dict[str, Any], message: str) -> 
     assert str(raised.value).startswith(message)
 
 
-@pytest.mark.parametrize("value", [5, [], [SHORT] * 4097], ids=["number", "empty", "long"])
+@pytest.mark.parametrize("value", [5, []], ids=["number", "empty"])
 def test_a_body_is_an_order_or_a_list(value: Any) -> None:
     with pytest.raises(ApiError, match="body: expected an object, or a list of 1 to 4096 objects"):
         parse(json.dumps(value).encode())
@@ -77,6 +77,14 @@ def test_colons_in_texts_do_not_hide_a_repeated_key(trader: str, again: str) -> 
 def test_an_error_names_a_field_of_a_nested_order() -> None:
     with pytest.raises(MalformedRequest, match=r"^message.batch.commands\[1\].oco.order.side: Field required$"):
         read_request(batch([{"op": "cancel_all"}, {"op": "oco", "trigger_price": 1, "order": {"pair": "A/B"}}]))
+
+
+def test_a_large_document_is_not_checked_again_to_explain_its_error() -> None:
+    place = {"op": "place", **SHORT}
+    with pytest.raises(MalformedRequest, match=r"Expected `int` >= 1 - at `\$.commands\[4000\].price`"):
+        read_request(batch([place] * 4000 + [place | {"price": 0}]))
+    with pytest.raises(ApiError, match="body: Expected `array` of length <= 4096"):
+        parse(json.dumps([SHORT] * 4097).encode())
 
 
 def test_the_commands_of_the_longest_message_fit_into_a_request() -> None:

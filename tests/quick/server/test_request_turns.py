@@ -135,6 +135,11 @@ async def test_a_flood_of_small_commands_does_not_delay_another_principal(world:
     assert world.order.index("alice") <= 5
 
 
+def test_many_principals_together_skip_a_limited_number_of_turns() -> None:
+    turns = RequestTurns(VirtualRuntime())
+    assert sum(turns.skip(f"trader-{number}") for number in range(1000)) == 16
+
+
 def test_each_principal_skips_one_turn_in_each_turn_of_the_loop() -> None:
     runtime = VirtualRuntime()
     turns = RequestTurns(runtime)

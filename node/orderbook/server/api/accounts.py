@@ -38,6 +38,7 @@ from raftgroup.asyncio_runtime import ForkedJobFailed
 from raftgroup.groups.member import GroupMember, QueryResult
 from raftgroup.roles import Role
 from raftgroup.runtime import run_forked
+from raftgroup.sessions.errors import Unavailable
 
 MAX_WAIT_MS = 10_000
 
@@ -187,7 +188,9 @@ async def check_laws(call: Call[NoParameters, Reading, None]) -> Response:
             raise ValueError("a law is broken")
 
     await ask_accounts(call, Assets())  # without the lock, because this may wait for a leader or an index
-    async with call.node.checking_laws:  # each child copies the memory of the orders
+    if (replica := call.group.replica) is None:
+        raise Unavailable("not_online")
+    async with call.node.checking_laws, replica.snapshots.child:  # so a snapshot waits for at most one check
         _, index = await call.ask(Assets(), Reading(consistency="weak"))
         with suppress(ForkedJobFailed, OSError):
             await run_forked(call.group.setup.runtime, check)

@@ -4,7 +4,7 @@ Orders are structs of msgspec, which decodes and checks them in one step, for HT
 bodies are rare, and are models of pydantic. Both accept no unknown or repeated key, and no float or text as an integer.
 
 msgspec reports only the first problem, and not what is allowed. After it has rejected a document, ``_problems``
-therefore checks each part against its own type.
+therefore checks each part against its own type. That takes ten times as long, so large documents get msgspec's message.
 """
 
 from __future__ import annotations
@@ -26,6 +26,7 @@ from orderbook.server.api.errors import MAX_PROBLEMS, invalid, invalid_by, quoti
 
 MAX_CONTAINERS = 8192  # twice as many as the largest batch of orders has
 MAX_VALUES = 65_536
+MAX_EXPLAINED_BYTES = 100_000
 _NOT_PUNCTUATION = bytes(byte for byte in range(256) if byte not in b'"[{,')
 
 _decode, _encode = msgspec.json.Decoder().decode, msgspec.json.Encoder().encode
@@ -79,7 +80,8 @@ def parser(place: str, model: Any) -> Callable[[bytes], Any]:
         except pydantic.ValidationError as error:
             raise invalid_by(place, error) from error
         except (ValueError, RecursionError) as error:
-            raise invalid(_problems(place, value, model) or [(place, str(error))]) from error
+            problems = _problems(place, value, model) if len(data) <= MAX_EXPLAINED_BYTES else []
+            raise invalid(problems or [(place, str(error)[:200])]) from error
 
     return parse
 

@@ -23,6 +23,7 @@ from raftgroup.sessions.errors import Unavailable
 
 MAX_REQUESTS = 2048
 SLICE_SECONDS = 0.001  # for requests in one turn of the loop
+MAX_SKIPS = 16  # in one turn of the loop; each lets an order stream process a few dozen messages
 FIRST_PACE = 0.0001  # seconds for a request of a new principal
 _WEIGHT = 0.25  # of the latest request in a principal's average
 
@@ -76,8 +77,8 @@ class RequestTurns:
         self._at_once_until = 0.0
 
     def skip(self, principal: str) -> bool:
-        """Return whether a principal may go on without a turn. It may do so once in each turn of the loop."""
-        if principal in self._exempt:
+        """Return whether a principal may go on without a turn. In each turn of the loop, a few may do so once."""
+        if principal in self._exempt or len(self._exempt) >= MAX_SKIPS:
             return False
         if not self._exempt:
             self._runtime.call_soon(self._exempt.clear)
