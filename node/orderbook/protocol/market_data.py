@@ -95,9 +95,10 @@ class Depth:
         prices = reversed(levels) if side == Side.BID else levels
         return [(price, *levels[price]) for price in islice(prices, limit)]
 
-    def quantity(self, pair: str, side: Side, price: int) -> int:
-        """Return the quantity of a level, or 0 if there is none at this price."""
-        return int(self._levels[pair, side].get(price, (0, 0))[0])
+    def level(self, pair: str, side: Side, price: int) -> tuple[int, int]:
+        """Return the quantity and the number of orders of a level, or zeros if there is none at this price."""
+        level: tuple[int, int] = self._levels[pair, side].get(price, (0, 0))
+        return level
 
 
 class FeedBroken(Exception):

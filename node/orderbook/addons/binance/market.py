@@ -11,40 +11,27 @@ import asyncio
 import logging
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
+from contextlib import aclosing
 from itertools import groupby
-from typing import Any
 
 from orderbook.addons.binance.streams import Streams
 from orderbook.addons.binance.symbols import Symbol, Symbols
 from orderbook.addons.binance.venue import Venue
 from orderbook.addons.gateway.access import STREAM_OBSERVER, UnsuitableGroup
+from orderbook.addons.gateway.market_feed import LISTING_EVENTS, RETRY_SECONDS, MarketFeed, read_books
 from orderbook.book import EventKind, Fill, Side
 from orderbook.book.levels import level_changes
 from orderbook.book.raw_events import position_of
 from orderbook.client.backend import Document
 from orderbook.client.errors import ApiRejected
-from orderbook.client.feed import Feed
-from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import BookDelta, Depth, FeedBroken, LoggedEvent, ResumeToken, SubscriptionRejected
-from raftgroup.sessions.errors import GroupError, Unavailable
+from raftgroup.sessions.errors import GroupError
 
 SPEEDS = {"@100ms": 100, "@1000ms": 1000, "": 1000}  # the end of a stream's name: milliseconds between updates
 PARTIAL_DEPTHS = (5, 10, 20)
 STREAMS = {"trade", "aggTrade", "bookTicker"} | {f"depth{n}{speed}" for n in ("", *PARTIAL_DEPTHS) for speed in SPEEDS}
-_IDLE_SECONDS = 0.05
-_RETRY_SECONDS = 1.0
 _FILL = EventKind.FILL  # a lookup in an enum is slow
 _FILL_PAIR = position_of(Fill, "pair")
-_SYMBOL_EVENTS = {
-    EventKind.PAIR_DEFINED,
-    EventKind.PAIR_CHANGED,
-    EventKind.PAIR_DELISTED,
-    EventKind.ASSET_DEFINED,
-    EventKind.HALTED,
-    EventKind.RESUMED,
-    EventKind.KILLED,
-}
 logger = logging.getLogger("orderbook.gateway")
 
 
@@ -112,7 +99,7 @@ class Books:
             update: Document = {"e": "depthUpdate", "E": self._time_ms, "s": symbol.name, "U": first, "u": self.index}
             for field, side in (("b", Side.BID), ("a", Side.ASK)):
                 prices = sorted((price for at, price in updates.touched[pair] if at == side), reverse=side is Side.BID)
-                update[field] = symbol.levels((price, self._depth.quantity(pair, side, price)) for price in prices)
+                update[field] = symbol.levels((price, self._depth.level(pair, side, price)[0]) for price in prices)
             self._streams.publish(name, update)
 
     def _publish_trades(self, symbol: Symbol, fills: list[Fill[int]]) -> None:
@@ -155,47 +142,28 @@ class Market:
         self._books = Books(self.streams, Depth(), 0)
         self.is_loaded = asyncio.Event()
         self._venue = venue
-        self._events: Feed[LoggedEvent] | None = None
-        self._has_leader = True
-        self._due_index = 0  # was committed ``_RETRY_SECONDS`` ago
+        self._feed = MarketFeed(venue.runtime)
 
     @property
     def is_live(self) -> bool:
-        """Whether the books follow the group. The feed may come from a node that lags or is cut off."""
-        token = self._events.token if self._events is not None and self._events.live else None
-        return self._has_leader and token is not None and token.next[0] > self._due_index
+        """Whether the books follow the group."""
+        return self._feed.is_live
 
     async def live_books(self) -> Books:
         """Return the books as soon as they follow the group. Raises Unavailable after the venue's patience."""
-        deadline = self._venue.runtime.monotonic() + self._venue.patience
-        while not self.is_live:
-            if self._venue.runtime.monotonic() >= deadline:
-                raise Unavailable("not_online")
-            await asyncio.sleep(_IDLE_SECONDS)
+        await self._feed.until_live(self._venue.patience)
         return self._books
 
     async def close_stale_streams(self) -> None:
         """Close the streams during each outage, because a client can't tell it from a quiet market."""
-        index = 0
         while True:
             try:
-                self._due_index, index = index, await self._confirm_leader()
-                await self.live_books()
+                await self._feed.check(self._venue.client(STREAM_OBSERVER), self._venue.patience)
             except GroupError as error:
                 if self.streams.names():
                     logger.warning("closing the streams of market data: %s", error)
                 self._close_streams()
-            await asyncio.sleep(_RETRY_SECONDS)
-
-    async def _confirm_leader(self) -> int:
-        """Return the index of a strong read, because a node that is cut off from its group still lets a feed resume."""
-        try:
-            status = await self._venue.client(STREAM_OBSERVER).request("GET", "/v1/group", {"consistency": "strong"})
-        except GroupError:
-            self._has_leader = False
-            raise
-        self._has_leader = True
-        return int(status["index"])
+            await asyncio.sleep(RETRY_SECONDS)
 
     async def run(self) -> None:
         """Follow the group. Raises UnsuitableGroup."""
@@ -208,14 +176,10 @@ class Market:
                     raise UnsuitableGroup(f"the group rejects the gateway: {error}") from error
                 self._venue.recent_orders.clear()
                 logger.warning("no market data; retrying: %s", error)
-                await asyncio.sleep(_RETRY_SECONDS)
+                await asyncio.sleep(RETRY_SECONDS)
 
     async def _load_books(self) -> ResumeToken:
-        depth = Depth()
-        async with self._venue.client().open_feed(FeedKind.BOOK) as feed:
-            while (token := feed.token) is None:
-                if (item := await _next_or_none(feed)) is not None:
-                    depth.apply(item)
+        depth, token = await read_books(self._venue.client())
         await self._venue.load_symbols()  # a pair may have been defined before the snapshots
         self._books = Books(self.streams, depth, token.next[0] - 1)
         self._close_streams()
@@ -227,40 +191,20 @@ class Market:
             self.streams.disconnect(name, "market data was interrupted")
 
     async def _follow(self, start: ResumeToken) -> None:
-        entry: list[LoggedEvent] = []
-        async with self._venue.client().open_feed(FeedKind.EVENTS, start=start) as feed:
-            self._events = feed
-            while True:
-                if (event := await _next_or_none(feed)) is not None:
-                    if entry and event.sequence[0] > entry[0].sequence[0]:
-                        await self._apply(entry)
-                    entry.append(event)
-                    if feed.buffered:
-                        continue
-                if entry and (feed.token or start).next[0] > entry[0].sequence[0]:
+        async with aclosing(self._feed.entries(self._venue.client(), start)) as entries:
+            async for entry in entries:
+                if entry:
                     await self._apply(entry)
-                if self.is_live:
+                elif self.is_live:
                     self._books.publish_depth(self._venue.symbols, self._venue.runtime.wall_ms())
 
     async def _apply(self, entry: list[LoggedEvent]) -> None:
-        """Apply a complete entry, and empty the list."""
         if any(_changes_symbols(event, self._venue.symbols) for event in entry):
             await self._venue.load_symbols()
         self._books.apply(entry, self._venue.symbols)
-        entry.clear()
 
 
 def _changes_symbols(event: LoggedEvent, symbols: Symbols) -> bool:
     if event.fields[0] == _FILL:  # it clears the reference price
         return symbols.has_reference_price(event.fields[_FILL_PAIR])
-    return event.fields[0] in _SYMBOL_EVENTS
-
-
-async def _next_or_none(feed: Feed[Any]) -> Any:
-    """Return the next item, or None after a short time, because a feed's position also advances without items."""
-    if feed.buffered:
-        return await anext(feed)
-    with suppress(TimeoutError):
-        async with asyncio.timeout(_IDLE_SECONDS):
-            return await anext(feed)
-    return None
+    return event.fields[0] in LISTING_EVENTS
