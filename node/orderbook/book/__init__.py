@@ -4,6 +4,7 @@ A batch enters at ``machine``, and passes through the modules of the second grou
 
 ============================  =================================================================
 commands, codec               orders and commands as users write them, and their encoding
+mailbox_commands              those for mailboxes
 machine                       ``OrderBook``: apply, tick, query, snapshot, restore, state hash
 events, results, enums        the events of commands, ``CommandResult``, and the enums of their fields
 raw_events                    events as tuples and as JSON, and their public part
@@ -15,6 +16,7 @@ command_fields                the positions of the fields of each command
 trading                       runs a batch, and the commands of traders in it
 administration, assets        the commands of admins
 transfers                     deposits, withdrawals and moves
+deliveries                    the commands for mailboxes, and the events that become items
 order_reader, order_checks    validate an order: its fields, and then against the state
 execution, matching           execute accepted orders and triggered stops; trade them
 mass_cancel, endings          cancel and expire orders
@@ -27,6 +29,7 @@ orders, order_index           orders, the lists that contain them, and their ind
 order_table                   finished orders in a compact form
 stops, timers                 waiting stops; the deadlines of "cancel all after"
 ledger, references            assets and open withdrawals; the digests of other transfers
+mailboxes                     the numbers and items of sessions that outlive their gateway
 amounts, minimum_tree         exact arithmetic; a search tree
 pending_cancels, directory    the remaining work of mass cancels; the names of traders, sorted
 state_hash, snapshots         the state as a number, and as bytes (with ``order_rows``)
@@ -62,6 +65,7 @@ from orderbook.book.commands import (
     PlaceOco,
     PlaceOrder,
     Reinstate,
+    ReportOrder,
     RequestWithdrawal,
     Resume,
     ResumeAfterTakeover,
@@ -101,6 +105,8 @@ from orderbook.book.events import (
     Fill,
     Halted,
     Killed,
+    MailboxChanged,
+    MailboxDropped,
     Number,
     PairChanged,
     PairDefined,
@@ -120,6 +126,8 @@ from orderbook.book.events import (
 )
 from orderbook.book.lists import OpenOrders, Traders
 from orderbook.book.machine import OrderBook
+from orderbook.book.mailbox_commands import Append, Attach, Deliver, DropMailbox
+from orderbook.book.mailboxes import Mailboxes, MailboxItem, MailboxItems, MailboxPage, MailboxView
 from orderbook.book.order_state import OrderState
 from orderbook.book.queries import (
     Assets,
@@ -181,6 +189,11 @@ __all__ = [
     "Move",
     "Movement",
     "ResumeAfterTakeover",
+    "ReportOrder",
+    "Attach",
+    "Deliver",
+    "Append",
+    "DropMailbox",
     "Command",
     "encode_commands",
     # their fields
@@ -222,6 +235,8 @@ __all__ = [
     "TransferRepeated",
     "TakenOver",
     "TakeoverResumed",
+    "MailboxChanged",
+    "MailboxDropped",
     "EventKind",
     "RejectReason",
     "CancelReason",
@@ -255,4 +270,9 @@ __all__ = [
     "Suspension",
     "References",
     "BrokenLaws",
+    "Mailboxes",
+    "MailboxView",
+    "MailboxItems",
+    "MailboxPage",
+    "MailboxItem",
 ]

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Final
 
 OPERATION: Final = 0
-ID: Final = 1  # of the order in PLACE, PLACE_OCO, CANCEL and AMEND; in the last two, it may be a client order id
+ID: Final = 1  # of the order; in CANCEL, AMEND and REPORT_ORDER, it may be a client order id
 PAIR: Final = 1  # in DEFINE_PAIR, CHANGE_PAIR, HALT_PAIR, RESUME_PAIR and DELIST_PAIR
 
 # PLACE and PLACE_OCO. Only the latter continues with a stop.
@@ -50,6 +50,12 @@ AMEND_PRICE: Final = 2
 AMEND_QUANTITY: Final = 3
 AMEND_TRADER: Final = 4
 AMEND_ONLY_REDUCE: Final = 5
+AMEND_CLIENT_ORDER_ID: Final = 6
+AMEND_PAIR: Final = 7
+AMEND_REVISION: Final = 8
+
+# REPORT_ORDER
+REPORT_TRADER: Final = 2
 
 # CANCEL_ALL
 CANCEL_ALL_TRADER: Final = 1
@@ -124,3 +130,18 @@ MOVEMENT_ASSET: Final = 1
 MOVEMENT_AMOUNT: Final = 2
 MOVEMENT_RECEIVER: Final = 3
 MOVEMENT_FIELDS: Final = 4
+
+# ATTACH, DELIVER, APPEND and DROP_MAILBOX. They omit no fields.
+MAILBOX_NAME: Final = 1
+MAILBOX_TRADER: Final = 2
+MAILBOX_SENT: Final = 3  # in DELIVER and APPEND
+ATTACH_WITH_REPORTS: Final = 3
+ATTACH_NUMBER: Final = 4
+ATTACH_RESET: Final = 5
+DELIVER_NUMBER: Final = 4
+DELIVER_NEXT: Final = 5
+DELIVER_REQUEST: Final = 6
+DELIVERED: Final = 7  # the fields of the delivered command follow, if there is one
+APPEND_TEXT: Final = 4
+APPEND_ADMIN: Final = 5
+APPEND_SKIP: Final = 6

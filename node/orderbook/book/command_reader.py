@@ -96,6 +96,11 @@ class CommandReader:
         self.length = self._values[end]
         self._start = end + 1
 
+    def skip(self, count: i64) -> None:
+        """Make the fields after the first ``count`` the current command. It must have that many."""
+        self._start += count
+        self.length -= count
+
     def ends_at(self, position: i64) -> bool:
         """Return whether the last field of the current command has this position."""
         return self.length == position + 1

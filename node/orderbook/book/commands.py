@@ -170,6 +170,8 @@ class AmendOrder:
     """Change the price or the total quantity (filled plus open) of an order. None leaves a value unchanged.
 
     With ``only_reduce``, the amend is rejected unless the quantity decreases and the price stays.
+    ``client_order_id`` replaces that of the order, which is free at once. If ``pair`` is given, the order must be
+    in it, and the pair must have this ``revision``: the numbers count in its ticks and lots.
     """
 
     id: int | str
@@ -177,9 +179,24 @@ class AmendOrder:
     quantity: int | None = None
     trader: str = ""
     only_reduce: bool = False
+    client_order_id: str = ""
+    pair: str = ""
+    revision: int = 0
 
     def encoded(self) -> Row:
-        return (c.AMEND, self.id, *_trimmed((self.price, self.quantity, self.trader or None, self.only_reduce or None)))
+        terms = (self.price, self.quantity, self.trader or None, self.only_reduce or None, self.client_order_id or None)
+        return (c.AMEND, self.id, *_trimmed((*terms, self.pair or None, self.revision or None)))
+
+
+@dataclass(frozen=True, slots=True)
+class ReportOrder:
+    """Report an open or kept order, and change nothing. Unlike a query, the report has a place among the events."""
+
+    id: int | str
+    trader: str = ""
+
+    def encoded(self) -> Row:
+        return (c.REPORT_ORDER, self.id, *_trimmed((self.trader or None,)))
 
 
 @dataclass(frozen=True, slots=True)

@@ -47,6 +47,12 @@ MAX_WITHDRAWALS_OF_ONE: Final = 100  # open requests of one trader
 DAY_MS: Final = 86400000
 MAX_REFERENCE_DAYS: Final = 3650
 DEFAULT_REFERENCE_DAYS: Final = 35
+MAX_MAILBOXES: Final = 1024
+MAILBOXES_OF_ONE: Final = 8  # trader
+MAX_MAILBOX_NUMBER: Final = 2000000000  # some clients count in 32 bits
+MAX_ITEM_TEXT: Final = 1024  # bytes
+MAX_REQUEST: Final = 256  # bytes
+MAX_SKIP: Final = 10000
 IDS_PER_INCARNATION: Final = 100000000000  # that a takeover skips for each predecessor
 BASIS_POINTS: Final = 10000  # in a whole
 MILLIONTHS: Final = 1000000
@@ -59,6 +65,7 @@ TRADER_BYTES: Final = 230  # for a trader,
 SUSPENSION_BYTES: Final = 400  # for its suspension,
 DETAILS_BYTES: Final = 300  # for the details of an order,
 RESERVED_BYTES: Final = 56  # for a reserved client order id,
+ITEM_BYTES: Final = 100  # for an item of a mailbox, besides its bytes,
 BALANCE_BYTES: Final = 24  # and for each asset of an account
 ROOM_PER_FINISHED: Final = 4096  # bytes of the book's memory limit that allow one finished order,
 ROOM_PER_RESERVED: Final = 128  # one reserved client order id,
@@ -73,6 +80,8 @@ ORDERS_PER_TICK: Final = 2048  # replaces both limits in a TICK entry, because n
 BUSY_MATCHES_PER_SECOND: Final = 8192  # of a trader without a rate limit, in pairs that it keeps busy
 SEARCH_STEPS_PER_BATCH: Final = 100000  # resting orders that fill-or-kill and post-only orders examine
 SEARCH_STEPS_PER_LEVEL: Final = 16  # the cost of examining a price level, in orders
+MAILBOX_TRIMS_PER_BATCH: Final = 1000
+ITEMS_PER_TRIM: Final = 100
 
 # Operations: the first field of a command
 PLACE: Final = 1
@@ -81,6 +90,7 @@ AMEND: Final = 3
 CANCEL_ALL: Final = 4
 PLACE_OCO: Final = 5
 CANCEL_ALL_AFTER: Final = 6
+REPORT_ORDER: Final = 7
 DEFINE_PAIR: Final = 10
 CHANGE_PAIR: Final = 11
 HALT_PAIR: Final = 12
@@ -102,6 +112,10 @@ DELIST_PAIR: Final = 27
 REVOKE: Final = 29
 OPEN_ACCOUNT: Final = 31
 CLOSE_ACCOUNT: Final = 32
+ATTACH: Final = 33
+DELIVER: Final = 34
+APPEND: Final = 35
+DROP_MAILBOX: Final = 36
 
 # The values of raftgroup.roles.Role that may send commands
 TRADER: Final = 2
@@ -144,6 +158,7 @@ EXECUTION_AMENDED: Final = 4
 EXECUTION_ENDED: Final = 5
 EXECUTION_DUPLICATE: Final = 6
 EXECUTION_WAITING: Final = 7
+EXECUTION_STATUS: Final = 8
 
 # Types of transfers
 TYPE_DEPOSIT: Final = 1
@@ -185,6 +200,8 @@ PAIR_REVISED: Final = 26
 TOKENS_REVOKED: Final = 27
 ACCOUNT_OPENED: Final = 29
 ACCOUNT_CLOSED: Final = 30
+MAILBOX_CHANGED: Final = 31
+MAILBOX_DROPPED: Final = 32
 
 # Reasons for a cancellation. From IOC_REMAINDER on, the order was not resting.
 REQUESTED: Final = 1
@@ -286,7 +303,16 @@ PAIR_IS_DELISTED: Final = 78
 PAIR_IN_USE: Final = 79
 WRONG_REVISION: Final = 80
 NAME_COLLIDES: Final = 81
-LAST_REASON: Final = 81
+INVALID_MAILBOX: Final = 82
+UNKNOWN_MAILBOX: Final = 83
+TOO_MANY_MAILBOXES: Final = 84
+MAILBOX_DIFFERS: Final = 85
+MAILBOX_IN_USE: Final = 86
+RESET_REQUIRED: Final = 87
+NUMBER_TOO_LOW: Final = 88
+WRONG_NUMBER: Final = 89
+NOT_ATTACHED: Final = 90
+LAST_REASON: Final = 90
 
 # The first byte of a msgpack value, with the names of its specification
 MAX_FIXINT: Final = 0x7F  # up to here, the byte is the integer

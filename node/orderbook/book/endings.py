@@ -23,6 +23,7 @@ def finish(book: Book, order: LiveOrder, status: i64, reason: i64) -> None:
 
 def end(book: Book, order: LiveOrder, status: i64, reason: i64) -> None:
     """Finish an order without a fill, report it, and cancel its linked order."""
+    book.start_reports(order)
     finish(book, order, status, reason)
     if order.details is not None:
         book.events.report(order, c.EXECUTION_ENDED)
@@ -59,6 +60,7 @@ def cancel_quantity(book: Book, order: LiveOrder, quantity: i64, reason: i64) ->
         cancel_order(book, order, reason)
         return
     shown = order.shown()
+    book.start_reports(order)
     book.reduce(order, quantity)
     update_hold(book, order)
     book.events.cancelled(order, shown - order.shown(), order.shown(), _reason_in_event(book, order, reason))

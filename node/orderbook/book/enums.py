@@ -90,7 +90,7 @@ class OrderStatus(CodedEnum):
 
 
 class Execution(CodedEnum):
-    """The cause of a report. ENDED is any end without a fill. DUPLICATE repeats an order without changing it."""
+    """The cause of a report. ENDED is any end without a fill. DUPLICATE and STATUS repeat an unchanged order."""
 
     NEW = "new", c.EXECUTION_NEW
     TRIGGERED = "triggered", c.EXECUTION_TRIGGERED
@@ -99,6 +99,7 @@ class Execution(CodedEnum):
     ENDED = "ended", c.EXECUTION_ENDED
     DUPLICATE = "duplicate", c.EXECUTION_DUPLICATE
     WAITING = "waiting", c.EXECUTION_WAITING  # the rest of a market stop waits again
+    STATUS = "status", c.EXECUTION_STATUS
 
 
 class CancelReason(CodedEnum):
@@ -225,6 +226,15 @@ class RejectReason(CodedEnum):
     PAIR_IN_USE = "pair_in_use", c.PAIR_IN_USE
     WRONG_REVISION = "wrong_revision", c.WRONG_REVISION
     NAME_COLLIDES = "name_collides", c.NAME_COLLIDES
+    INVALID_MAILBOX = "invalid_mailbox", c.INVALID_MAILBOX
+    UNKNOWN_MAILBOX = "unknown_mailbox", c.UNKNOWN_MAILBOX
+    TOO_MANY_MAILBOXES = "too_many_mailboxes", c.TOO_MANY_MAILBOXES
+    MAILBOX_DIFFERS = "mailbox_differs", c.MAILBOX_DIFFERS
+    MAILBOX_IN_USE = "mailbox_in_use", c.MAILBOX_IN_USE
+    RESET_REQUIRED = "reset_required", c.RESET_REQUIRED
+    NUMBER_TOO_LOW = "number_too_low", c.NUMBER_TOO_LOW
+    WRONG_NUMBER = "wrong_number", c.WRONG_NUMBER
+    NOT_ATTACHED = "not_attached", c.NOT_ATTACHED
 
 
 class EventKind(IntEnum):
@@ -259,3 +269,5 @@ class EventKind(IntEnum):
     ACCOUNT_CLOSED = c.ACCOUNT_CLOSED
     PAIR_DELISTED = c.PAIR_DELISTED
     PAIR_REVISED = c.PAIR_REVISED
+    MAILBOX_CHANGED = c.MAILBOX_CHANGED
+    MAILBOX_DROPPED = c.MAILBOX_DROPPED

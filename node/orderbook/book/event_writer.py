@@ -33,9 +33,13 @@ _shared: Final = lru_cache(maxsize=4096)(str)
 
 @final
 class EventWriter:
-    """Collects the events of one call of the state machine. ``offset`` is that of the current command."""
+    """Collects the events of one call of the state machine. ``offset`` is that of the current command.
 
-    __slots__ = ("_out", "_resting_end", "_resting_start", "count", "offset", "unrequested")
+    ``copies`` are the events for mailboxes: trader, cause of the report, position in this call, and bytes. The cause
+    is 0 for the other answers to a delivered command.
+    """
+
+    __slots__ = ("_out", "_resting_end", "_resting_start", "copies", "count", "is_delivering", "offset", "unrequested")
 
     def __init__(self) -> None:
         self.offset: i64 = NO_COMMAND
@@ -44,6 +48,8 @@ class EventWriter:
         self._out: Final = BytesWriter()
         self._resting_start: i64 = 0
         self._resting_end: i64 = 0
+        self.is_delivering = False
+        self.copies: Final[list[tuple[str, int, int, bytes]]] = []
 
     def take(self) -> Sequence[tuple[Any, ...]]:
         """Return the events, and reset the writer."""
@@ -59,6 +65,7 @@ class EventWriter:
 
     def write(self, kind: i64, *fields: int | str) -> None:
         """Write any event. ``fields`` are those after the offset."""
+        start: i64 = len(self._out)
         self._begin(kind, 2 + len(fields))
         for field in fields:
             if isinstance(field, str):
@@ -67,6 +74,8 @@ class EventWriter:
                 self._boolean(field)
             else:
                 self._integer(field)
+        if self.is_delivering:
+            self._copy("", 0, start)
 
     def accepted(self, order: LiveOrder) -> None:
         """Write ``accepted``. Its last three fields are omitted if all of them have their defaults."""
@@ -145,14 +154,26 @@ class EventWriter:
         """Write an execution report without a fill, if the order has reports."""
         details = order.details
         if details is not None:
-            self._report_state(order, details, execution)
-            self._out.write(_NO_TRADE)
-            self._report_terms(order, details)
+            self._report(order, details, execution)
+
+    def report_status(self, order: LiveOrder) -> None:
+        """Write the state of an order, even if it has no reports."""
+        details = order.details
+        self._report(order, Details() if details is None else details, c.EXECUTION_STATUS)
+
+    def _report(self, order: LiveOrder, details: Details, execution: i64) -> None:
+        start: i64 = len(self._out)
+        self._report_state(order, details, execution)
+        self._out.write(_NO_TRADE)
+        self._report_terms(order, details)
+        if order.trader.has_mailbox:
+            self._copy(order.trader.name, execution, start)
 
     def report_trade(self, order: LiveOrder, trade: Trade, fee: i64) -> None:
         """Write the execution report of a fill, if the order has reports."""
         details = order.details
         if details is not None:
+            start: i64 = len(self._out)
             self._report_state(order, details, c.EXECUTION_TRADE)
             self._wide_integer(trade.number)
             self._integer(trade.price)
@@ -160,6 +181,15 @@ class EventWriter:
             self._integer(fee)
             self._boolean(order.side.code != trade.taker_side)
             self._report_terms(order, details)
+            if order.trader.has_mailbox:
+                self._copy(order.trader.name, c.EXECUTION_TRADE, start)
+
+    def _copy(self, trader: str, execution: i64, start: i64) -> None:
+        """Copy the last event. The writer has no slices, and ``getvalue`` would copy all earlier events too."""
+        event = BytesWriter()
+        for at in range(start, i64(len(self._out))):
+            event.append(self._out[at])
+        self.copies.append((trader, execution, self.count - 1, event.getvalue()))
 
     def _report_state(self, order: LiveOrder, details: Details, execution: i64) -> None:
         self._begin(c.REPORT, _REPORT_FIELDS)

@@ -46,7 +46,13 @@ _RULES = {
     RejectReason.INVALID_TRIGGER: "a stop has one of trigger_price, trailing_ticks and trailing_bps, and is neither "
     "fok nor post-only; take_profit requires a stop, and activation_price a trailing stop",
     RejectReason.NOT_AMENDABLE: "waiting stops and linked orders can only be cancelled completely; with "
-    "only_reduce, the quantity must decrease and the price must stay",
+    "only_reduce, the quantity must decrease and the price must stay; a new client order id needs an old one that "
+    "was not reused",
+    RejectReason.INVALID_MAILBOX: "its name has 1 to 36 of A-Z a-z 0-9 . : / _ -",
+    RejectReason.TOO_MANY_MAILBOXES: "a trader can have 8, and the book 1024; an administrator can drop unused ones",
+    RejectReason.MAILBOX_DIFFERS: "whether it gets reports is fixed until an administrator drops it",
+    RejectReason.MAILBOX_IN_USE: "a session owns it until that session ends",
+    RejectReason.RESET_REQUIRED: "its numbers may have gone back in a takeover, or are above 2000000000",
     RejectReason.NO_ACCOUNTS: "this group was created with accounts = none",
     RejectReason.INVALID_REFERENCE: "a reference has 1 to 128 ASCII characters from space to ~",
     RejectReason.INVALID_TIME: "time_ms is in milliseconds since 1970, and at most a day after log time",
@@ -517,6 +523,32 @@ class TakeoverResumed(BaseEvent):
     is_new: bool
 
 
+@dataclass(slots=True)
+class MailboxChanged(BaseEvent):
+    """The numbers of a mailbox after a command for it, and before the command that this delivers.
+
+    ``number`` is that of the item that it has appended, or 0.
+    """
+
+    kind = EventKind.MAILBOX_CHANGED
+
+    trader: str
+    name: str
+    number: int
+    next_in: int
+    next_out: int
+
+
+@dataclass(slots=True)
+class MailboxDropped(BaseEvent):
+    """An admin has removed a mailbox."""
+
+    kind = EventKind.MAILBOX_DROPPED
+
+    trader: str
+    name: str
+
+
 Event: TypeAlias = (
     Accepted[Number]
     | Rejected
@@ -547,4 +579,6 @@ Event: TypeAlias = (
     | TransferRepeated
     | TakenOver
     | TakeoverResumed
+    | MailboxChanged
+    | MailboxDropped
 )

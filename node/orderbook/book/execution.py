@@ -25,6 +25,7 @@ def accept(book: Book, order: LiveOrder) -> None:
     order.created = order.updated = book.now
     order.fee_rates = pair.fee_rates
     order.side.accepted += 1
+    book.start_reports(order)
     update_hold(book, order)
     book.events.accepted(order)
     if order.details is not None:

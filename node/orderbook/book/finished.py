@@ -91,7 +91,7 @@ def _drop_in_turn(book: Book, newest: Trader) -> None:
 
 def _reserve_ids(book: Book, order: LiveOrder, details: Details) -> None:
     trader, until = order.trader, book.elapsed + c.RESERVED_MS
-    if details.client_order_id:
+    if details.client_order_id and not details.is_delivered:
         reserve(book, trader, details.digest, order.number, until)
     if details.client_list_id:
         order.claim(details.client_list_id)
@@ -112,6 +112,13 @@ def end_reservations(book: Book, most: i64) -> None:
         most -= 1
         book.size -= c.RESERVED_BYTES
         book.forget_idle(trader)
+
+
+def replace_id(order: LiveOrder, details: Details, name: str) -> None:
+    """Give an open order another client order id. The caller must update its hash."""
+    _free_id(order, details.client_order_id)
+    details.client_order_id, details.digest = name, order.trader.digest_of(name)
+    order.seal()
 
 
 def _free_id(order: LiveOrder, name: str) -> None:

@@ -24,6 +24,7 @@ from orderbook.book.commands import Command, DefineAsset, DefinePair, EnableAcco
 from orderbook.book.constants import NEVER, VERSION
 from orderbook.book.finished import kept_objects
 from orderbook.book.lists import OpenOrders, Traders, page_of
+from orderbook.book.mailboxes import Key, Mailboxes, MailboxItems
 from orderbook.book.mass_cancel import clear_session
 from orderbook.book.orders import LiveOrder, release
 from orderbook.book.queries import Statistics, answer, statistics
@@ -32,7 +33,7 @@ from orderbook.book.restrictions import Revocations
 from orderbook.book.results import CommandResult
 from orderbook.book.snapshots import dump, load
 from orderbook.book.state import Book
-from orderbook.book.trading import only_cancels, run_batch, run_tick
+from orderbook.book.trading import end_step, only_cancels, run_batch, run_tick
 from orderbook.book.visibility import visible
 from raftgroup.state_machine import ApplyContext, RawEvent
 
@@ -66,6 +67,11 @@ class OrderBook:
     def revocations(self) -> Revocations:
         """The revoked tokens. Nodes read them for each request, which a query would slow down."""
         return self._book.revocations
+
+    @property
+    def changed_mailboxes(self) -> set[Key]:
+        """The mailboxes that have got an item or another owner since the caller cleared this set."""
+        return self._book.mailboxes.changed
 
     def fresh(self) -> OrderBook:
         """Return an empty book with the same configuration."""
@@ -108,7 +114,7 @@ class OrderBook:
         """Expire due orders, run timers, and continue mass cancels and busy pairs."""
         book = self._begin(context)
         run_tick(book)
-        return book.end()
+        return end_step(book)
 
     def next_deadline(self) -> int | None:
         """Return the log time in ms at which ``tick`` has work, or None."""
@@ -120,11 +126,12 @@ class OrderBook:
         return None if earliest == NEVER else earliest
 
     def session_closed(self, context: ApplyContext, cancel: bool) -> Sequence[RawEvent]:
-        """Handle the end of the context's session. With ``cancel``, cancel its orders."""
+        """Handle the end of the context's session: release its mailboxes, and with ``cancel``, cancel its orders."""
         book = self._begin(context)
+        book.mailboxes.detach(context.session)
         if cancel:
             clear_session(book, context.session)
-        return book.end()
+        return end_step(book)
 
     def counters(self) -> tuple[int, ...]:
         """Return the highest assigned order id, and the highest trade id of any pair."""
@@ -137,9 +144,11 @@ class OrderBook:
         return book.end()
 
     def query(self, query: Any) -> Any:
-        """Answer one of ``queries`` or ``lists``. Raises ValueError for anything else."""
+        """Answer one of ``queries``, ``lists`` or ``mailboxes``. Raises ValueError for anything else."""
         if isinstance(query, Traders | OpenOrders):
             return page_of(self._book, query)
+        if isinstance(query, Mailboxes | MailboxItems):
+            return self._book.mailboxes.answer(query, self._book.recovery())
         return answer(self._book, query)
 
     def statistics(self) -> Statistics:

@@ -212,6 +212,7 @@ def _sells_more(taker: LiveOrder, maker: LiveOrder, trade: Trade) -> bool:
 
 def _credit(book: Book, order: LiveOrder, trade: Trade, is_last: bool) -> None:
     """Add a fill to the sums and the account of one of its orders, and report it."""
+    book.start_reports(order)
     fee: i64 = 0
     value = order.side.pair.value_of(trade.price, trade.quantity)
     order.value = capped_sum(order.value, value)

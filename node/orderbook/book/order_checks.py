@@ -14,6 +14,7 @@ from orderbook.book.accounts import can_hold, cost, free_for
 from orderbook.book.amounts import exceeds_share, product
 from orderbook.book.endings import unless_leaving
 from orderbook.book.matching import check_fill, self_trade_mode
+from orderbook.book.order_reader import is_client_order_id
 from orderbook.book.orders import LiveOrder, Trader, Trigger
 from orderbook.book.pairs import Pair
 from orderbook.book.state import Book
@@ -56,8 +57,23 @@ def _check_client_order_id(book: Book, order: LiveOrder) -> i64:
         return c.DUPLICATE_CLIENT_ORDER_ID
     if details.client_order_id and _is_taken(book, trader, details.client_order_id, details.digest):
         return c.DUPLICATE_CLIENT_ORDER_ID
+    if details.is_delivered:
+        return c.OK
     has_room = book.reserved.admits(trader, book.room) and book.may_grow(trader, trader.reserved * c.RESERVED_BYTES)
     return c.OK if has_room else c.TOO_MANY_CLIENT_ORDER_IDS
+
+
+def check_new_id(book: Book, order: LiveOrder, name: str) -> i64:
+    """Check the client order id that an amend gives an order.
+
+    A reused id cannot be replaced, because it would have to return to the kept order that had it before.
+    """
+    details = order.details
+    if details is None or not details.client_order_id or details.reuses_id or not order.is_amendable():
+        return c.NOT_AMENDABLE
+    if not is_client_order_id(name):
+        return c.INVALID_CLIENT_ORDER_ID
+    return c.DUPLICATE_CLIENT_ORDER_ID if _is_taken(book, order.trader, name, order.trader.digest_of(name)) else c.OK
 
 
 def _is_taken(book: Book, trader: Trader, name: str, digest: tuple[i64, i64]) -> bool:

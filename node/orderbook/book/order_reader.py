@@ -149,6 +149,8 @@ def _read_details(book: Book, order: LiveOrder, command: CommandReader) -> i64:
     reused = command.field(at.PLACE_REUSES_ID_OF)
     if reused != ABSENT and (reused < 1 or reused == order.number or command.field(at.PLACE_CLIENT_ORDER_ID) == ABSENT):
         return c.INVALID_CLIENT_ORDER_ID
+    if reused != ABSENT:
+        book.details_of(order).reuses_id = True
     display = command.field(at.PLACE_DISPLAY)
     if display != ABSENT:
         if not order.can_rest() or not display <= order.quantity <= display * c.MAX_ICEBERG_PARTS:
@@ -173,6 +175,7 @@ def _read_client_order_id(book: Book, order: LiveOrder, command: CommandReader, 
         return False
     details = book.details_of(order)
     details.client_order_id, details.digest = text, order.trader.digest_of(text)
+    details.is_delivered = book.events.is_delivering
     return True
 
 

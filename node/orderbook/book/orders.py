@@ -54,9 +54,9 @@ class Trader:
 
     __slots__ = (
         "balances", "by_client_id", "contribution", "deadline", "detailed", "dropped", "finished", "first",
-        "first_finished", "has_account", "is_dirty", "is_registered", "is_suspended", "last", "last_finished",
-        "last_row", "max_open_orders", "max_stops", "name", "open_orders", "packed_name", "rate_commands",
-        "rate_window_ms", "reserved", "slot", "stops", "text", "window_count", "window_end",
+        "first_finished", "has_account", "has_mailbox", "is_dirty", "is_registered", "is_suspended", "last",
+        "last_finished", "last_row", "max_open_orders", "max_stops", "name", "open_orders", "packed_name",
+        "rate_commands", "rate_window_ms", "reserved", "slot", "stops", "text", "window_count", "window_end",
     )  # fmt: skip
 
     def __init__(self, name: str) -> None:
@@ -65,6 +65,7 @@ class Trader:
         self.is_suspended = False
         self.is_dirty = False
         self.has_account = False  # from OPEN_ACCOUNT or its first balance, until CLOSE_ACCOUNT
+        self.has_mailbox = False  # one that gets reports
         self.name: Final = name
         self.packed_name: Final = pack_text(name)
         self.text: i64 = mix_text(name, _TRADER_SEED)
@@ -103,7 +104,7 @@ class Trader:
         return self.max_stops >= 0 or self.is_suspended or self.deadline != 0
 
     def is_idle(self) -> bool:
-        if self.open_orders or self.finished or self.reserved or self.has_account:
+        if self.open_orders or self.finished or self.reserved or self.has_account or self.has_mailbox:
             return False
         return self.window_end == 0 and not self.has_limits() and not self.has_controls()
 
@@ -310,14 +311,16 @@ class Details:
     """The fields that most orders do not need. An order has execution reports if it has details. 0 means none."""
 
     __slots__ = (
-        "client_list_id", "client_order_id", "digest", "display", "fee", "funds", "hidden", "linked_id", "partner",
-        "serial", "terms_hash", "trigger", "worst_price",
+        "client_list_id", "client_order_id", "digest", "display", "fee", "funds", "hidden", "is_delivered", "linked_id",
+        "partner", "reuses_id", "serial", "terms_hash", "trigger", "worst_price",
     )  # fmt: skip
 
     def __init__(self) -> None:
-        # Terms, which never change
+        # Terms. An amend can change the client order id, and the others never change.
         self.client_order_id = ""
         self.digest: tuple[i64, i64] = (0, 0)  # of that id
+        self.is_delivered = False  # through a mailbox, whose numbers replace the reservation of that id
+        self.reuses_id = False  # a kept order may have that id too
         self.client_list_id = ""
         self.display: i64 = 0
         self.funds: i64 = 0
@@ -340,6 +343,8 @@ class Details:
         if trigger is not None:  # ``Stops`` hashes prices that move
             terms += [int(trigger.take_profit), trigger.ticks, trigger.points, trigger.activation]
             terms.append(0 if trigger.is_trailing() else int(trigger.price))
+        if self.is_delivered or self.reuses_id:
+            terms += [int(self.is_delivered), int(self.reuses_id)]
         if self.client_order_id or any(terms):
             high, _ = self.digest
             self.terms_hash = stir(mix_integers(terms), high)

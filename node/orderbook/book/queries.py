@@ -334,6 +334,9 @@ class Statistics(NamedTuple):
     reserved: int  # client order ids of finished orders
     references: ReferencesView
     awaits_resume: bool
+    mailboxes: int
+    mailbox_bytes: int
+    unsent_items_dropped: int
 
 
 def answer(book: Book, query: Any) -> Any:
@@ -392,7 +395,9 @@ def statistics(book: Book) -> Statistics:
         if not pair.is_delisted
     ]
     memory = (book.size, book.room, book.finished, book.reserved.count, _references(book))
-    return Statistics(pairs, list(book.rejected), _count_orders(book), len(book.traders), *memory, book.awaits_resume)
+    counts = (list(book.rejected), _count_orders(book), len(book.traders))
+    mailboxes = (len(book.mailboxes.by_key), book.mailboxes.size, book.mailboxes.unsent_dropped)
+    return Statistics(pairs, *counts, *memory, book.awaits_resume, *mailboxes)
 
 
 def _count_orders(book: Book) -> int:

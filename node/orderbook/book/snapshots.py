@@ -24,6 +24,7 @@ k    kept orders, by trader in turn
 r    reservations: trader, the halves of the digest, order id, end
 c    mass cancels: ["p", pair], ["s", session], ["t", trader, again, id of the next order, last arrival to cancel,
      reason], each followed by its ["m", pair, last arrival to cancel]
+x    a mailbox and its first items, or further items of it; see ``mailboxes``
 e    once, without rows: the number of open orders
 ===  ================================================================================================================
 
@@ -95,6 +96,8 @@ def dump(book: Book) -> Iterator[bytes]:
     yield from _chunks("k", [], _order_rows(kept, places), _ORDERS_PER_CHUNK)
     yield from _chunks("r", [], book.reserved.rows(places), _SHORT_ROWS_PER_CHUNK)
     yield from _chunks("c", [], _cancel_rows(book), _CANCELS_PER_CHUNK)
+    for rows in book.mailboxes.chunks():
+        yield _packed("x", rows)
     yield _packed("e", [len(book.orders)])
 
 
@@ -139,6 +142,8 @@ class _Loader:
             self.pairs[place].stops.fills.extend(fills)
         elif letter == "c":
             _load_cancels(self.book, rows)
+        elif letter == "x":
+            self.book.note_mailboxes(self.book.mailboxes.load(rows))
         elif letter in ("o", "k", "r", "t", "s", "v", "m", "w", "d", "p", "u", "a"):
             for row in rows:
                 self._load_row(letter, row)

@@ -23,6 +23,7 @@ from orderbook.book.command_reader import CommandReader, Name
 from orderbook.book.directory import Directory
 from orderbook.book.event_writer import EventWriter
 from orderbook.book.ledger import Ledger
+from orderbook.book.mailboxes import MailboxTable
 from orderbook.book.order_index import OrderIndex
 from orderbook.book.order_table import OrderTable
 from orderbook.book.orders import Details, Level, LiveOrder, Session, Trader
@@ -42,13 +43,12 @@ class Book:
 
     __slots__ = (
         "arrivals", "awaits_resume", "base", "busy", "commands", "directory", "dirty", "duplicate", "duplicate_id",
-        "elapsed",
-        "events", "expiries", "fee_account", "finished", "finished_hash", "finished_kept", "has_accounts",
-        "has_run_batch", "index", "is_halted", "keepers", "ledger", "matches_left", "matches_limit",
-        "max_open_orders", "max_stops", "message", "next_id", "now", "orders", "orders_hash", "overdue", "pairs",
-        "pending", "places", "principal", "rate_commands", "rate_window_ms", "rejected", "reserved", "revocations",
-        "role", "room", "search_steps_left", "session", "sessions", "size", "suspensions", "table", "takers",
-        "timers", "trade_floor", "traders", "traders_hash", "unfinished", "windows",
+        "elapsed", "events", "expiries", "fee_account", "finished", "finished_hash", "finished_kept", "has_accounts",
+        "has_mailboxes", "has_run_batch", "index", "is_halted", "keepers", "ledger", "mailboxes", "matches_left",
+        "matches_limit", "max_open_orders", "max_stops", "message", "next_id", "now", "orders", "orders_hash",
+        "overdue", "pairs", "pending", "places", "principal", "rate_commands", "rate_window_ms", "rejected", "reserved",
+        "revocations", "role", "room", "search_steps_left", "session", "sessions", "size", "suspensions", "table",
+        "takers", "timers", "trade_floor", "traders", "traders_hash", "unfinished", "windows",
     )  # fmt: skip
 
     def __init__(self) -> None:
@@ -68,6 +68,8 @@ class Book:
         self.timers: Final = Timers()
         self.suspensions: Final = Suspensions()
         self.revocations: Final = Revocations()
+        self.mailboxes: Final = MailboxTable()
+        self.has_mailboxes = False  # they are interpreted, so other books skip them
         self.finished: i64 = 0  # kept orders of all traders; see ``finished``
         self.finished_kept: i64 = c.DEFAULT_FINISHED_KEPT
         self.finished_hash: i64 = 0  # of all orders that ever finished, including dropped ones
@@ -165,6 +167,8 @@ class Book:
         for order in self.unfinished.values():
             total = (total + mix_integers([order.number, order.kind, order.time_in_force])) & HASH_MASK
         total = (total + self.pending.mixed()) & HASH_MASK
+        if self.has_mailboxes:
+            total = (total + self.mailboxes.mixed()) & HASH_MASK
         return total or 1
 
     def pair_of(self, name: Name) -> Pair | None:
@@ -190,6 +194,10 @@ class Book:
         for pair in self.pairs.values():
             last_trade_id = max(last_trade_id, pair.last_trade_id)
         return self.next_id - 1, last_trade_id
+
+    def recovery(self) -> i64:
+        """Return a number that is 0 at first, and greater after each takeover than in all predecessors."""
+        return self.trade_floor // c.IDS_PER_INCARNATION
 
     def take_over(self, known: Sequence[int], predecessors: int) -> None:
         """Skip all ids that the predecessors may have assigned after the ``known`` counters, and await a resume."""
@@ -221,6 +229,11 @@ class Book:
                 self.size += c.DETAILS_BYTES
                 order.trader.detailed += 1
         return details
+
+    def start_reports(self, order: LiveOrder) -> None:
+        """Give an order reports from its next change on, if its trader has a mailbox for them."""
+        if order.trader.has_mailbox:
+            self.details_of(order)
 
     def add(self, order: LiveOrder, part: i64) -> None:
         """Add an order to the end of its price level. An iceberg displays ``part`` lots, or if that is 0, as usual."""
@@ -435,6 +448,13 @@ class Book:
             self.size += c.TRADER_BYTES
             self.traders[trader.name] = trader
             self.directory.add(trader)
+
+    def note_mailboxes(self, name: str) -> None:
+        """Record that a trader has gained or lost a mailbox."""
+        trader = self.trader_named(name)
+        trader.has_mailbox, self.has_mailboxes = self.mailboxes.gets_reports(name), bool(self.mailboxes.by_key)
+        self.register(trader)
+        self.forget_idle(trader)
 
     def set_timer(self, trader: Trader, deadline: i64) -> None:
         self.timers.set(trader, deadline)

@@ -1,4 +1,4 @@
-"""Execute a batch, and the commands of traders in it: place, cancel, amend and cancel all.
+"""Execute a batch, and the commands of traders in it: place, cancel, amend, report and cancel all.
 
 The function for a command validates it, and returns OK or the reason for a rejection. A rejected command changes
 nothing, except that it counts towards a rate limit, and may remove an order that is due or has a pending cancel.
@@ -16,11 +16,12 @@ from orderbook.book import constants as c
 from orderbook.book.accounts import update_hold
 from orderbook.book.administration import administer, is_pair_name
 from orderbook.book.command_reader import ABSENT, IS_COMPILED, NO, YES, CommandReader, Name
+from orderbook.book.deliveries import post_delivery, post_rest, run_mailbox_command
 from orderbook.book.endings import cancel_order, cancel_quantity, expire_due, unless_leaving
 from orderbook.book.execution import accept, continue_busy_pairs, execute, start_stops
-from orderbook.book.finished import end_reservations
+from orderbook.book.finished import end_reservations, find_kept, replace_id
 from orderbook.book.mass_cancel import cancel_of_trader, continue_cancelling, run_timers
-from orderbook.book.order_checks import check_amend, check_least, check_liquidity, check_order
+from orderbook.book.order_checks import check_amend, check_least, check_liquidity, check_new_id, check_order
 from orderbook.book.order_reader import is_client_order_id, read_linked_stop, read_order
 from orderbook.book.orders import LiveOrder
 from orderbook.book.pairs import Pair
@@ -37,6 +38,11 @@ _TRADER_FIELDS: Final = {
     c.CANCEL_ALL: at.CANCEL_ALL_TRADER,
     c.PLACE_OCO: at.PLACE_TRADER,
     c.CANCEL_ALL_AFTER: at.TIMER_TRADER,
+    c.REPORT_ORDER: at.REPORT_TRADER,
+    c.ATTACH: at.MAILBOX_TRADER,
+    c.DELIVER: at.MAILBOX_TRADER,
+    c.APPEND: at.MAILBOX_TRADER,
+    c.DROP_MAILBOX: at.MAILBOX_TRADER,
 }
 _PAIR_FIELDS: Final = {
     c.PLACE: at.PLACE_PAIR,
@@ -80,6 +86,13 @@ def run_batch(
         if reason != c.OK:
             _reject(book, operation, command, reason)
     book.count_matches(is_busy=book.matches_left == 0)
+    return end_step(book)
+
+
+def end_step(book: Book) -> Sequence[tuple[Any, ...]]:
+    """Finish a call of the state machine, and return its events."""
+    if book.has_mailboxes:
+        post_rest(book)
     return book.end()
 
 
@@ -89,6 +102,8 @@ def only_cancels(command: CommandReader, body: bytes, count: i64) -> bool:
     for _offset in range(count):
         command.advance()
         operation = command.field(at.OPERATION)
+        if operation == c.DELIVER:
+            operation = command.field(at.DELIVERED)
         if operation not in (c.CANCEL, c.CANCEL_ALL, c.CANCEL_ALL_AFTER):
             return False
     return True
@@ -121,7 +136,45 @@ def _run(book: Book, operation: i64, command: CommandReader) -> i64:
         return place(book, command, at.STOP_TRIGGER_PRICE, at.CLIENT_LIST_ID)
     if operation == c.CANCEL_ALL_AFTER:
         return cancel_all_after(book, command)
+    if operation == c.REPORT_ORDER:
+        return report_order(book, command)
+    if c.ATTACH <= operation <= c.DROP_MAILBOX:
+        return _use_mailbox(book, operation, command)
     return administer(book, operation, command)
+
+
+def _use_mailbox(book: Book, operation: i64, command: CommandReader) -> i64:
+    name = command.name(at.MAILBOX_TRADER)
+    reason = _may_trade(book, name, command.field(at.MAILBOX_TRADER))
+    if reason != c.OK:
+        return reason
+    owner = name or book.principal
+    if not owner.is_valid_trader:
+        return c.INVALID_TRADER
+    reason = run_mailbox_command(book, operation, command, owner.text)
+    if reason == c.OK and operation == c.DELIVER and command.length > at.DELIVERED:
+        principal, role = book.principal, book.role
+        book.principal, book.role = owner, c.TRADER  # the rights of an admin must not pass to the mailbox's user
+        _run_delivered(book, command)
+        book.principal, book.role = principal, role
+    return reason
+
+
+def _run_delivered(book: Book, command: CommandReader) -> None:
+    mailbox, request = command.text(at.MAILBOX_NAME) or "", command.text(at.DELIVER_REQUEST) or ""
+    command.skip(at.DELIVERED)
+    operation = command.field(at.OPERATION)
+    reason: i64 = c.MALFORMED
+    book.events.is_delivering = True
+    if c.PLACE <= operation <= c.CANCEL_ALL or operation == c.REPORT_ORDER:
+        reason = _run(book, operation, command)
+    named: LiveOrder | None = None
+    if reason != c.OK:
+        _reject(book, operation, command, reason)
+        if c.CANCEL <= operation <= c.AMEND:
+            named = _known_order(book, command, None)
+    book.events.is_delivering = False
+    post_delivery(book, mailbox, request, named)
 
 
 def _reject(book: Book, operation: i64, command: CommandReader, reason: i64) -> None:
@@ -131,7 +184,7 @@ def _reject(book: Book, operation: i64, command: CommandReader, reason: i64) -> 
     """
     book.rejected[reason] += 1
     number: i64 = 0
-    if (c.PLACE <= operation <= c.AMEND or operation == c.PLACE_OCO) and command.field(at.ID) > 0:
+    if (c.PLACE <= operation <= c.AMEND or operation in (c.PLACE_OCO, c.REPORT_ORDER)) and command.field(at.ID) > 0:
         number = command.field(at.ID)
     trader = command.name(_TRADER_FIELDS[operation]) if operation in _TRADER_FIELDS else None
     if trader is None or book.role != c.ADMIN or not trader.is_valid_trader:
@@ -164,7 +217,8 @@ def place(book: Book, command: CommandReader, last_required: i64, last: i64) -> 
     pair = book.pair_of(pair_name)
     if pair is None:
         return c.UNKNOWN_PAIR
-    if (pair.revision != 0 or command.length > at.PLACE_REVISION) and _is_outdated(book, pair, command):
+    has_revision = pair.revision != 0 or command.length > at.PLACE_REVISION
+    if has_revision and _is_outdated(book, pair, command, at.PLACE_REVISION):
         return c.WRONG_REVISION
     code = command.field(at.PLACE_SIDE)
     if code != c.BID and code != c.ASK:
@@ -181,8 +235,8 @@ def place(book: Book, command: CommandReader, last_required: i64, last: i64) -> 
     return reason
 
 
-def _is_outdated(book: Book, pair: Pair, command: CommandReader) -> bool:
-    if command.field_or(at.PLACE_REVISION, 0) == pair.revision:
+def _is_outdated(book: Book, pair: Pair, command: CommandReader, position: i64) -> bool:
+    if command.field_or(position, 0) == pair.revision:
         return False
     book.message = f"the pair now has tick {pair.tick} and lot {pair.lot}; orders must name revision {pair.revision}"
     return True
@@ -278,6 +332,37 @@ def _named_order(book: Book, command: CommandReader, trader: Name | None) -> Liv
     return None if order is None or order.is_finished() else unless_leaving(book, order)
 
 
+def _known_order(book: Book, command: CommandReader, name: Name | None) -> LiveOrder | None:
+    """Return the open or kept order that a command refers to. A search among the kept ones uses steps of the batch."""
+    trader, number = book.trader_of(name or book.principal), command.field(at.ID)
+    order = book.orders.get(number) if number > 0 else trader.by_client_id.get(command.text(at.ID) or "")
+    if number > 0 and (order is None or not _owns(book, order, name)):
+        if book.search_steps_left <= 0:
+            return None
+        book.search_steps_left -= trader.finished
+        order = find_kept(book, [trader], number)
+    if order is None or order.side.pair.revision != book.pairs[order.side.pair.name].revision:
+        return None
+    return order
+
+
+def report_order(book: Book, command: CommandReader) -> i64:
+    if not command.ends_between(at.ID, at.REPORT_TRADER):
+        return c.MALFORMED
+    name = command.name(at.REPORT_TRADER)
+    reason = _may_trade(book, name, command.field(at.REPORT_TRADER))
+    if reason != c.OK:
+        return reason
+    if not _names_order(book, command):
+        return c.INVALID_ID
+    could_search = book.search_steps_left > 0 or command.field(at.ID) < 1
+    order = _known_order(book, command, name)
+    if order is None:
+        return c.UNKNOWN_ORDER if could_search else c.SEARCH_LIMIT_EXCEEDED
+    book.events.report_status(order)
+    return c.OK
+
+
 def _owns(book: Book, order: LiveOrder, trader: Name | None) -> bool:
     """Return whether the command acts for the order's owner. An admin that names no trader always does."""
     if trader is None and book.role == c.ADMIN:
@@ -288,7 +373,7 @@ def _owns(book: Book, order: LiveOrder, trader: Name | None) -> bool:
 def amend(book: Book, command: CommandReader) -> i64:
     """Change the price or the total quantity. A new price or a larger displayed quantity loses the priority."""
     only_reduce = command.field_or(at.AMEND_ONLY_REDUCE, NO)
-    if not command.ends_between(at.ID, at.AMEND_ONLY_REDUCE) or only_reduce not in (NO, YES):
+    if not command.ends_between(at.ID, at.AMEND_REVISION) or only_reduce not in (NO, YES):
         return c.MALFORMED
     name = command.name(at.AMEND_TRADER)
     reason = _may_trade(book, name, command.field(at.AMEND_TRADER))
@@ -301,15 +386,33 @@ def amend(book: Book, command: CommandReader) -> i64:
         return c.UNKNOWN_ORDER
     price = command.field_or(at.AMEND_PRICE, order.limit_price())
     quantity = command.field_or(at.AMEND_QUANTITY, order.quantity)
-    reason = check_amend(book, order, price, quantity, only_reduce == YES)
+    if command.length > at.AMEND_CLIENT_ORDER_ID:
+        reason = _check_names(book, order, command)
+    reason = reason or check_amend(book, order, price, quantity, only_reduce == YES)
     if reason == c.OK:
+        new_id = command.text(at.AMEND_CLIENT_ORDER_ID)
+        if new_id is not None:
+            replace_id(order, book.details_of(order), new_id)
         _change(book, order, price, quantity)
     return reason
+
+
+def _check_names(book: Book, order: LiveOrder, command: CommandReader) -> i64:
+    """Check the pair and the new client order id of an amend."""
+    if command.field(at.AMEND_PAIR) != ABSENT:
+        if command.text(at.AMEND_PAIR) != order.side.pair.name:
+            return book.explain(c.UNKNOWN_ORDER, f"it belongs to {order.side.pair.name}")
+        if _is_outdated(book, order.side.pair, command, at.AMEND_REVISION):
+            return c.WRONG_REVISION
+    if command.field(at.AMEND_CLIENT_ORDER_ID) == ABSENT:
+        return c.OK
+    return check_new_id(book, order, command.text(at.AMEND_CLIENT_ORDER_ID) or "")
 
 
 def _change(book: Book, order: LiveOrder, price: i64, quantity: i64) -> None:
     """Execute an amend. An order that loses its priority is matched like a new one."""
     old_price, old_quantity, old_open = order.price, order.shown_total(), order.open
+    book.start_reports(order)
     keeps_place = order.keeps_place(price, quantity)
     book.count(order.trader, 1 + order.further_parts(quantity - order.quantity))
     if not order.only_shrinks(price, quantity):

@@ -12,6 +12,7 @@ streams, errors        the iterators; the exceptions
 remote                 the backend that is a group; ``orderbook.exchange`` has the other one
 routes, http           commands and queries as requests; retries at other nodes
 batches, order_stream  commands in a session; its WebSocket
+mailboxes              the session and the reads of a gateway that owns mailboxes
 feed, websockets       feeds that resume at other nodes; their WebSockets
 addresses, credentials
 =====================  ===============================================================================

@@ -11,13 +11,14 @@ from typing import TYPE_CHECKING, Any, Self
 
 import aiohttp
 
-from orderbook.book import Revoke, TokensRevoked
+from orderbook.book import DropMailbox, MailboxView, Revoke, TokensRevoked
 from orderbook.client.addresses import LOCAL_NODES, node_urls
 from orderbook.client.backend import Consistency, Document, Start
 from orderbook.client.credentials import ClientCredentials
 from orderbook.client.errors import GroupError, OutcomeUnknown
 from orderbook.client.feed import Feed
 from orderbook.client.http import ANSWER_BYTES
+from orderbook.client.mailboxes import MailboxSession
 from orderbook.client.records import AuditRecord
 from orderbook.client.remote import HISTORY_ROWS, Remote, Settings
 from orderbook.client.trading import AsyncTrading
@@ -206,6 +207,16 @@ class AsyncClient(AsyncTrading):
         assert isinstance(event, TokensRevoked)
         return event.valid_from_ms
 
+    async def mailboxes(self, trader: str = "", *, consistency: Consistency = "strong") -> list[MailboxView]:
+        """Return the mailboxes of a trader, or all that this client may see, oldest first. Each FIX session has one."""
+        answer = await self.request("GET", "/v1/mailboxes", {"trader": trader or None, "consistency": consistency})
+        return [MailboxView(*(row[name] for name in MailboxView._fields)) for row in answer["mailboxes"]]
+
+    async def drop_mailbox(self, name: str, trader: str) -> None:
+        """Remove a mailbox with its numbers and items. Raises CommandRejected if it is unknown or has an owner."""
+        async with self._turn:
+            await self._run_alone(DropMailbox(name, trader))
+
     async def check_laws(self, node: str | None = None, *, consistency: Consistency = "strong") -> list[str]:
         """Check the laws of accounts on one node, and return a sentence for each violation."""
         return list((await self.request("GET", "/v1/laws", {"consistency": consistency}, node=node))["violations"])
@@ -352,6 +363,13 @@ class AsyncClient(AsyncTrading):
         the group, so that it can be resumed.
         """
         return self._remote.open_session(**options)
+
+    def open_mailbox_session(self, *, cancel_on_disconnect: bool = False) -> MailboxSession:
+        """Return a session on a separate connection, with which a gateway owns mailboxes.
+
+        With ``cancel_on_disconnect``, its end cancels the orders that were delivered in it.
+        """
+        return self._remote.open_mailbox_session(cancel_on_disconnect)
 
 
 def _period(day: date | str | None, last_day: date | str | None, zone: str, consistency: Consistency) -> Document:

@@ -54,7 +54,10 @@ class _Call:
 
 
 class Batches:
-    """Sends commands over ``stream``. ``new_session`` creates a session on it."""
+    """Sends commands over ``stream``. ``new_session`` creates a session on it.
+
+    ``read`` converts the answer to a batch into the result of each command. The default is ``results_of``.
+    """
 
     def __init__(
         self,
@@ -63,6 +66,7 @@ class Batches:
         new_session: Callable[[], SessionClient],
         patience: float,
         tracer: Tracer | None,
+        read: Callable[[BatchAnswer, int], list[Any]] | None = None,
     ) -> None:
         self._runtime = runtime
         self._stream = stream
@@ -70,6 +74,7 @@ class Batches:
         self._session = new_session()
         self._patience = patience
         self._tracer = tracer
+        self._read = read or results_of
         self._span: Span | None = None  # of the next batch
         self._rows: list[bytes] = []  # the next batch
         self._places: list[tuple[_Call, int]] = []  # for the result of each row
@@ -86,13 +91,15 @@ class Batches:
     def is_connected(self) -> bool:
         return self._stream.is_connected
 
-    def submit(self, commands: Sequence[Command]) -> asyncio.Future[list[CommandResult[int]]]:
-        """Send commands after all earlier ones, even if the future is cancelled.
+    def submit(self, commands: Sequence[Command]) -> asyncio.Future[list[Any]]:
+        """Send commands after all earlier ones, even if the future is cancelled. They share a batch if they fit one.
 
         Raises OverflowError, TypeError or ValueError if one can't be encoded. Then none of them is sent.
         """
         rows = [pack_command(command.encoded()) for command in commands]
         call = _Call(len(rows))
+        if len(rows) > 1 and self._rows and not self._has_room(rows):
+            self._send()
         for place, row in enumerate(rows):
             if self._tracer is not None and not self._rows:
                 self._span = self._tracer.begin("orderbook.execute", None, self._runtime.monotonic(), Kind.CLIENT)
@@ -107,6 +114,9 @@ class Batches:
             self._is_scheduled = True
             self._runtime.call_soon(self._flush)
         return call.future
+
+    def _has_room(self, rows: list[bytes]) -> bool:
+        return len(self._rows) + len(rows) <= BATCH_COMMANDS and self._bytes + sum(map(len, rows)) <= BATCH_BYTES
 
     async def settle(self) -> None:
         """Wait until all commands have ended."""
@@ -140,7 +150,7 @@ class Batches:
             self._in_flight -= 1
             if error is None:
                 self._progress_at = self._runtime.monotonic()
-                _answer(places, answer)
+                _answer(places, self._read(answer, len(places)))
             else:
                 _fail(places, self._explained(error) if self._is_giving_up else error)
             if span is not None:
@@ -185,8 +195,8 @@ def results_of(answer: BatchAnswer, commands: int) -> list[CommandResult[int]]:
     return [*map(CommandResult, events)]
 
 
-def _answer(places: list[tuple[_Call, int]], answer: BatchAnswer) -> None:
-    for (call, place), result in zip(places, results_of(answer, len(places)), strict=True):
+def _answer(places: list[tuple[_Call, int]], results: list[Any]) -> None:
+    for (call, place), result in zip(places, results, strict=True):
         call.results[place] = result
         call.waiting -= 1
         if not call.waiting:

@@ -203,6 +203,8 @@ class Client(Trading):
     report = _blocking(AsyncClient.report)
     audit_trail = _blocking(AsyncClient.audit_trail)
     revoke = _blocking(AsyncClient.revoke)
+    mailboxes = _blocking(AsyncClient.mailboxes)
+    drop_mailbox = _blocking(AsyncClient.drop_mailbox)
     check_laws = _blocking(AsyncClient.check_laws)
     transfer_leadership = _blocking(AsyncClient.transfer_leadership)
     change_members = _blocking(AsyncClient.change_members)

@@ -3,6 +3,7 @@
 GroupError
  ├── RequestRejected       not executed; a repeat has the same result
  │    ├── CommandRejected  by the book, for example for insufficient funds
+ │    ├── MailboxLost      because the session that owned a mailbox has ended
  │    └── ApiRejected      by a node, for example because a parameter is invalid
  │         └── NotAuthorized
  ├── Unavailable           not executed; safe to repeat
@@ -26,8 +27,8 @@ if TYPE_CHECKING:
     from orderbook.book import CommandResult, RejectReason
 
 __all__ = [
-    "ApiRejected", "CommandRejected", "GroupError", "NotAuthorized", "OutcomeUnknown", "RequestRejected", "Unavailable",
-    "Unreachable",
+    "ApiRejected", "CommandRejected", "GroupError", "MailboxLost", "NotAuthorized", "OutcomeUnknown",
+    "RequestRejected", "Unavailable", "Unreachable",
 ]  # fmt: skip
 
 UNAUTHORIZED = (401, 403)
@@ -50,6 +51,14 @@ class CommandRejected(RequestRejected):
 
     def __reduce__(self) -> tuple[Any, ...]:  # so that it can leave a worker process
         return type(self), (self.result,)
+
+
+class MailboxLost(RequestRejected):
+    """A ``MailboxSession`` does not own a mailbox: it has ended, or the mailbox was attached again."""
+
+    def __init__(self) -> None:
+        super().__init__(Outcome.SESSION_UNKNOWN)
+        self.args = ("the session no longer owns the mailbox; attach it in a new session",)
 
 
 class ApiRejected(RequestRejected):

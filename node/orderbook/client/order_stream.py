@@ -76,6 +76,7 @@ class OrderStream:
         self.problems: dict[str, str] = {}  # the last one of each node, since the last answer
         self.reason = ""  # of the last Unavailable
         self.reply_seconds = REPLY_TIMEOUT_SECONDS
+        self.ping_seconds = 5.0
         self._runtime = runtime
         self._http = http
         self._addresses = list(addresses)
@@ -155,7 +156,7 @@ class OrderStream:
                         protocols=(SUBPROTOCOL,),
                         **self._credentials.request_options(),
                         max_msg_size=64 << 20,
-                        heartbeat=5.0,
+                        heartbeat=self.ping_seconds,
                         compress=0,
                     )
                 async with socket:

@@ -20,6 +20,7 @@ from orderbook.client.credentials import ClientCredentials
 from orderbook.client.errors import ApiRejected, Unreachable
 from orderbook.client.feed import Feed
 from orderbook.client.http import Document, HttpConnection
+from orderbook.client.mailboxes import PATIENCE_SECONDS, READ_SECONDS, MailboxSession
 from orderbook.client.order_stream import OrderStream
 from orderbook.client.pairs import Listing
 from orderbook.client.websockets import WebSocketFeedSource
@@ -60,6 +61,7 @@ class Remote:
         self._batches: Batches | None = None
         self._feeds: list[Feed[Any]] = []
         self._sessions: list[tuple[SessionClient, OrderStream]] = []
+        self._mailbox_sessions: list[MailboxSession] = []
         self._is_closed = False
         self._failure: BaseException | None = None
 
@@ -197,6 +199,13 @@ class Remote:
         self._sessions.append((session, stream))
         return session
 
+    def open_mailbox_session(self, cancel_on_disconnect: bool) -> MailboxSession:
+        peers = (self._runtime, self._http(), self.nodes(), self.settings.credentials)
+        connection = HttpConnection(*peers, attempt_timeout=READ_SECONDS, patience=PATIENCE_SECONDS)
+        session = MailboxSession(self._runtime, OrderStream(*peers), connection, cancel_on_disconnect)
+        self._mailbox_sessions = [*(each for each in self._mailbox_sessions if not each.closed), session]
+        return session
+
     def principal(self) -> str:
         return self.settings.credentials.subject
 
@@ -215,6 +224,7 @@ class Remote:
         for session, stream in self._sessions:
             session.stop()
             await stream.close()
+        await asyncio.gather(*(each.close() for each in self._mailbox_sessions))
         if self._batches is not None:
             await self._batches.close()
         if self._own_http is not None:

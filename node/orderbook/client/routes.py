@@ -73,6 +73,7 @@ _POSTED: dict[type, str] = {  # commands whose fields are the body
     book.OpenAccount: "/v1/accounts",
     book.CloseAccount: "/v1/accounts/close",
     book.Revoke: "/v1/revoke",
+    book.DropMailbox: "/v1/mailboxes/drop",
     book.DefineAsset: "/v1/assets",
     book.Deposit: "/v1/deposits",
     book.RequestWithdrawal: "/v1/withdrawals",

@@ -27,7 +27,7 @@ ERROR_CODES = (
     "key_reused", "not_leader", "membership_rejected", "transfer_rejected", "not_transferred",
     "recovery_refused", "snapshot_failed", "unavailable", "outcome_unknown", "upgrade_required", "internal",
     "too_many_requests", "not_standby", "no_accounts", "no_history", "demoted", "promotion_refused", "fenced",
-    "not_retained", "unknown_asset", "no_archive", "archive_refused",
+    "not_retained", "unknown_asset", "no_archive", "archive_refused", "unknown_mailbox",
 )  # fmt: skip
 
 
@@ -92,7 +92,7 @@ _DESCRIPTIONS = {
 }
 
 
-def _names(enum: Any) -> Any:
+def names_of(enum: Any) -> Any:
     return Literal[tuple(member.value for member in enum)]
 
 
@@ -103,7 +103,7 @@ def _json_type(name: str, hint: Any) -> Any:
     if name == "sequence":
         return f.Sequence
     if enum := enum_in(hint):
-        json_type = _names(enum)
+        json_type = names_of(enum)
     elif name in AMOUNT_FIELDS:
         json_type = f.Amount
     elif name == "average_price":
@@ -177,7 +177,7 @@ class OrderResult(f.Document):
 
     outcome: Literal["accepted", "rejected"]
     order_id: Annotated[int, Field(ge=0, description="0 for a rejected order without an id")]
-    reason: _names(RejectReason) | None  # type: ignore[valid-type]
+    reason: names_of(RejectReason) | None  # type: ignore[valid-type]
     events: Events
 
 
@@ -273,8 +273,8 @@ class Transfer(f.Document):
     """`withdrawal` is the open request while the status is `held`."""
 
     reference: f.Reference
-    type: _names(TransferType)  # type: ignore[valid-type]
-    status: _names(TransferStatus)  # type: ignore[valid-type]
+    type: names_of(TransferType)  # type: ignore[valid-type]
+    status: names_of(TransferStatus)  # type: ignore[valid-type]
     time_ms: int
     withdrawal: Withdrawal | None
 

@@ -204,6 +204,8 @@ class SessionClient:
     def reconnected(self) -> None:
         """The transport is connected again: send the batches without an answer now instead of later."""
         self._backoff.reset()
+        if self._keeping_alive is not None:  # the disconnection may have used up most of the timeout
+            self._keep_alive()
         if self._retry is not None:
             self._retry.cancel()
             self._retry = None

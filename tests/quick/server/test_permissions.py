@@ -24,7 +24,7 @@ ROUTES = {
     """,
     "trader auditor": """
         GET orders, GET orders/{id}, GET client_order, GET finished_orders, GET balances, GET configuration,
-        GET history/orders, GET history/transfers, GET history/statement,
+        GET history/orders, GET history/transfers, GET history/statement, GET mailboxes, GET mailbox_items,
     """,
     "trader wallet auditor": "GET withdrawals, GET account",
     "wallet auditor": "GET transfer, GET assets",
@@ -40,6 +40,7 @@ ROUTES = {
         PUT configuration, POST log_time, PUT members, POST leadership, POST recovery, POST snapshot,
         POST group/promote, POST group/demotion, DELETE group/demotion, POST group/archive/check,
         POST group/archive/abandon, POST accounts, POST accounts/close, POST revoke, POST pairs/{base}/{quote}/delist,
+        POST mailboxes/drop,
     """,
 }
 ORDER = book.Order(5, PAIR, book.Side.BID, 300, 1)
@@ -51,6 +52,10 @@ COMMANDS: dict[str, list[book.Command]] = {
         book.CancelOrder(1),
         book.CancelAll(),
         book.CancelAllAfter(5000),
+        book.ReportOrder(1),
+        book.Attach("DESK", True, 1),
+        book.Deliver("DESK", 0, 1, 2),
+        book.Append("DESK", 0),
     ],
     "wallet": [
         book.Deposit("a", 1, "bob", "ETH", 1),
@@ -76,6 +81,7 @@ COMMANDS: dict[str, list[book.Command]] = {
         book.CloseAccount("bob"),
         book.Revoke("bob"),
         book.DelistPair(PAIR),
+        book.DropMailbox("DESK", "root"),
     ],
 }
 
@@ -103,7 +109,8 @@ async def test_each_route_admits_exactly_its_roles(alone: Members) -> None:
 
 
 def test_each_command_has_a_row() -> None:
-    classes = {one for one in vars(book.commands).values() if isinstance(one, type) and hasattr(one, "encoded")}
+    defined = (*vars(book.commands).values(), *vars(book.mailbox_commands).values())
+    classes = {one for one in defined if isinstance(one, type) and hasattr(one, "encoded")}
     assert {type(command) for commands in COMMANDS.values() for command in commands} == classes - {book.Command}
 
 
@@ -112,6 +119,7 @@ def test_the_book_executes_exactly_the_commands_of_a_role(role: str) -> None:
     for roles, commands in COMMANDS.items():
         for command in commands:
             market = Market(assets={"ETH": 0, "USDC": 0})
+            market.context.session = 1
             market.context.role, before = ROLES[role], market.machine.state_hash
             is_permitted = not market.do(command)[0].endswith("not_permitted")
             assert is_permitted == (role in ("admin", roles)), command

@@ -10,6 +10,7 @@ from orderbook.book.constants import (
     BALANCE_BYTES,
     DETAILS_BYTES,
     EXPIRY_BYTES,
+    ITEM_BYTES,
     LEVEL_BYTES,
     NEVER,
     ORDER_BYTES,
@@ -44,7 +45,19 @@ def check_structure(machine: OrderBook) -> None:
     _check_expiries(book)
     _check_size(book)
     _check_finished(book, index)
+    _check_mailboxes(book)
     assert machine.query(BrokenLaws()) == []
+
+
+def _check_mailboxes(book: Any) -> None:
+    mailboxes = book.mailboxes.by_key.values()
+    for each in mailboxes:
+        assert each.size == sum(len(item) + ITEM_BYTES for item in each.items[each.dropped :])
+        assert 1 <= each.first <= each.next_out > each.sent
+    assert (book.mailboxes.size, book.has_mailboxes) == (sum(each.size for each in mailboxes), bool(mailboxes))
+    flagged = {name for name, trader in book.traders.items() if trader.has_mailbox}
+    assert flagged == {each.trader for each in mailboxes if each.with_reports}
+    assert not book.events.copies
 
 
 def _check_stops(book: Any, index: list[Any]) -> list[Any]:
@@ -174,7 +187,7 @@ class Ledger:
                 change = named.quantity - named.old_quantity
                 assert change == named.open - named.old_open
                 self.open[named.order_id] += change
-            elif kind == EventKind.REPORT and named.execution != Execution.DUPLICATE:
+            elif kind == EventKind.REPORT and named.execution not in (Execution.DUPLICATE, Execution.STATUS):
                 assert named.display or named.funds or named.open == self.open[named.order_id]
                 self.open[named.order_id] = named.open
 

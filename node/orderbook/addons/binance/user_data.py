@@ -112,8 +112,8 @@ class _Follower:
                     await self._publish(event.typed)
 
     async def _publish(self, event: Event[int]) -> None:
-        is_repeat = getattr(event, "execution", None) is Execution.DUPLICATE or not getattr(event, "is_new", True)
-        if isinstance(event, Rejected) or is_repeat:
+        is_repeat = getattr(event, "execution", None) in (Execution.DUPLICATE, Execution.STATUS)
+        if isinstance(event, Rejected) or is_repeat or not getattr(event, "is_new", True):
             return
         pair = getattr(event, "pair", None)
         if isinstance(event, PairRevised) or not self._venue.symbols.includes(pair, getattr(event, "asset", None)):

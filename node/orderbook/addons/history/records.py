@@ -26,6 +26,8 @@ from raftgroup.state_machine import RawEvent
 
 _OF_ONE_ORDER = {c.ACCEPTED, c.CANCELLED, c.AMENDED, c.EXPIRED, c.REPORT}  # the id follows kind and offset
 _EXECUTION = position_of(Report, "execution")
+_NOT_STORED = (c.REJECTED, c.MAILBOX_CHANGED)
+_REPEATS = (c.EXECUTION_DUPLICATE, c.EXECUTION_STATUS)
 _REPORTED = (
     "quantity", "open", "filled", "value", "fee", "client_order_id", "client_list_id", "post_only", "take_profit",
 )  # fmt: skip
@@ -55,11 +57,11 @@ class Entry(NamedTuple):
 
 
 def stored_events(entry: Entry) -> dict[int, RawEvent]:
-    """Return the events by ordinal, without the answers to rejected commands. No rate limits the number of those."""
+    """Return the events by ordinal, without those that no rate limits and that change no order or balance."""
     return {
         ordinal: event
         for ordinal, event in enumerate(entry.events)
-        if event[0] != c.REJECTED and (event[0] != c.REPORT or event[_EXECUTION] != Execution.DUPLICATE.code)
+        if event[0] not in _NOT_STORED and (event[0] != c.REPORT or event[_EXECUTION] not in _REPEATS)
     }
 
 
@@ -378,7 +380,7 @@ def _after(order: Order | None, entry: Entry, ordinal: int) -> Order | None:
     if isinstance(event, Accepted):
         return _new_order(entry.time_ms, event)
     if isinstance(event, Report):
-        if event.execution is Execution.DUPLICATE:
+        if event.execution.code in _REPEATS:
             return None
         if order is None or (order.trader, order.time_ms) != (event.trader, event.created_ms):
             order = _new_order(event.created_ms, event)

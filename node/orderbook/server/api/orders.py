@@ -127,13 +127,17 @@ class Amendment(Input):
     quantity: f.Quantity | None = None
     trader: f.Name | None = None
     only_reduce: bool = False
+    client_order_id: Annotated[f.ClientOrderId | None, Meta(description="replaces that of the order")] = None
+    pair: Annotated[f.PairName | None, Meta(description="reject it unless the order has this pair and revision")] = None
+    revision: f.Revision = 0
 
     def __post_init__(self) -> None:
         if self.price is None and self.quantity is None:
             raise ValueError("expected price, quantity or both")
 
     def command(self, id: int | str) -> AmendOrder:
-        return AmendOrder(id, self.price, self.quantity, self.trader or "", self.only_reduce)
+        names = (self.client_order_id or "", self.pair or "", self.revision)
+        return AmendOrder(id, self.price, self.quantity, self.trader or "", self.only_reduce, *names)
 
 
 class OrderPath(f.Parameters):

@@ -6,6 +6,7 @@ from orderbook.protocol import archive_responses, fields, responses
 from orderbook.server.api import accounts, admin, archive, group, market, orders
 from orderbook.server.api.calls import Route
 from orderbook.server.api.history import HISTORY_ROUTES
+from orderbook.server.api.mailboxes import MAILBOX_ROUTES
 from orderbook.server.api.permissions import (
     ACCOUNT_READERS,
     ADMINS,
@@ -166,6 +167,7 @@ ROUTES: tuple[Route, ...] = (
         missing=_NO_ACCOUNTS,
     ),
     *TRADER_ROUTES,
+    *MAILBOX_ROUTES,
     Route(
         "POST",
         "/v1/deposits",

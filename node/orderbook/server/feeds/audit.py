@@ -38,6 +38,7 @@ _AUDITED = {
     EventKind.REINSTATED,
     EventKind.TOKENS_REVOKED,
     EventKind.TAKEN_OVER,
+    EventKind.MAILBOX_DROPPED,
 }
 # Each new leader repeats the definitions, and an administrator may repeat a resume.
 _AUDITED_IF_NEW = {

@@ -34,6 +34,11 @@ HORIZON = Family.gauge(
 )
 WITHDRAWALS = Family.gauge("orderbook_open_withdrawals", "Requests for withdrawals that are not settled or voided.")
 AWAITS_RESUME = Family.gauge("orderbook_awaits_resume", "1 from a takeover until an administrator resumes the book.")
+MAILBOXES = Family.gauge("orderbook_mailboxes", "Mailboxes, which keep the numbers and messages of FIX sessions.")
+MAILBOX_BYTES = Family.gauge("orderbook_mailbox_bytes", "Memory used by the items of all mailboxes, estimated.")
+UNSENT_DROPPED = Family.counter(
+    "orderbook_mailbox_unsent_items_dropped", "Items that a mailbox lost for lack of memory before they were sent."
+)
 
 FAMILIES = (
     ORDERS,
@@ -56,6 +61,9 @@ FAMILIES = (
     HORIZON,
     WITHDRAWALS,
     AWAITS_RESUME,
+    MAILBOXES,
+    MAILBOX_BYTES,
+    UNSENT_DROPPED,
 )
 
 
@@ -85,6 +93,9 @@ def book_metrics(statistics: Statistics) -> Iterator[Metric]:
     yield HORIZON.of(statistics.references.horizon_ms / 1000)
     yield WITHDRAWALS.of(statistics.references.open_withdrawals)
     yield AWAITS_RESUME.of(int(statistics.awaits_resume))
+    yield MAILBOXES.of(statistics.mailboxes)
+    yield MAILBOX_BYTES.of(statistics.mailbox_bytes)
+    yield UNSENT_DROPPED.of(statistics.unsent_items_dropped)
     if statistics.room:  # known from the first entry on
         yield BOOK_MAX_BYTES.of(statistics.room)
         yield MAX_REFERENCES.of(statistics.references.limit)

@@ -1,0 +1,119 @@
+"""``MailboxSession`` with three members in this process."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from orderbook import CommandRejected, Unavailable
+from orderbook.book import Append, Attach, CancelOrder, Deliver, MailboxItems, Order, PlaceOrder
+from orderbook.client import batches, mailboxes
+from orderbook.client.errors import MailboxLost
+from support.client.nodes import NAMES, PAIR, SECONDS, Nodes
+from support.waiting import until
+
+NAME = "A/../B"
+
+
+def place(number: int) -> Deliver:
+    order = Order(None, PAIR, "bid", 100, 1, client_order_id=str(number))
+    return Deliver(NAME, 0, number, number + 1, f"request {number}", PlaceOrder(order), "bob")
+
+
+async def items_of(pages, count):
+    items = []
+    async with asyncio.timeout(SECONDS):
+        while len(items) < count:
+            items += (await anext(pages)).items
+    return items
+
+
+async def test_each_order_is_executed_and_reported_once_although_its_node_and_the_leader_stop(tmp_path):
+    async with Nodes(tmp_path) as nodes:
+        session = nodes.client().open_mailbox_session()
+        [attached] = await session.send([Attach(NAME, True, 1, trader="bob")])
+        reading = asyncio.create_task(items_of(session.follow(attached, 2), 150))
+        for start, name in ((2, None), (52, "ada"), (102, await nodes.leader())):
+            sending = asyncio.gather(*(session.send([place(number)]) for number in range(start, start + 50)))
+            if name is not None:
+                await nodes.stop(name)
+            assert [changed.next_in for [changed] in await sending] == [*range(start + 1, start + 51)]
+            if name is not None:
+                await nodes.start(name)
+        found = [(item.number, item.text, item.event.client_order_id) for item in await reading]
+        assert found == [(number, f"request {number}", str(number)) for number in range(2, 152)]
+
+
+async def test_a_read_waits_for_the_next_item_and_has_all_its_fields(tmp_path, monkeypatch):
+    monkeypatch.setattr(mailboxes, "WAIT_MS", 5000)
+    async with Nodes(tmp_path) as nodes:
+        session = nodes.client("bea").open_mailbox_session()
+        attached, _ = await session.send([Attach(NAME, True, 1, trader="bob"), place(2)])
+        reading = asyncio.create_task(session.read(attached, 3))
+        member = nodes.groups["bea"]._member
+        listeners = len(member.on_applied)
+        await until(lambda: len(member.on_applied) > listeners)
+        cancel = Deliver(NAME, 0, 3, 4, "cancel", CancelOrder("2", 0), "bob")
+        await session.send([cancel, Append(NAME, 0, 'é\x01"', is_admin=True, trader="bob")])
+        page = await reading
+        assert page == member.machine.query(MailboxItems("bob", NAME, 3))
+        assert [(item.text, item.order_status) for item in page.items] == [("cancel", "open"), ('é\x01"', None)]
+
+
+async def test_an_orderly_close_frees_the_mailbox_at_once_and_cancels_its_orders(tmp_path):
+    async with Nodes(tmp_path) as nodes:
+        client = nodes.client()
+        first, second = client.open_mailbox_session(cancel_on_disconnect=True), client.open_mailbox_session()
+        attached, _ = await first.send([Attach(NAME, True, 1, trader="bob"), place(2)])
+        [refusal] = await second.send([Attach(NAME, True, 3, trader="bob")])
+        assert refusal.reason == "mailbox_in_use"
+        with pytest.raises(CommandRejected, match="mailbox in use"):
+            await client.drop_mailbox(NAME, "bob")
+        first.send([Append(NAME, 2, trader="bob")])
+        await first.close()
+        with pytest.raises(Unavailable):
+            await first.send([place(3)])
+        [view] = await client.mailboxes()
+        assert (view.is_attached, view.sent, view.next_out, await client.orders(trader="bob")) == (False, 2, 4, [])
+        await client.drop_mailbox(NAME, "bob")
+        with pytest.raises(MailboxLost):
+            await second.read(attached, 1)
+
+
+async def test_after_the_end_of_its_session_a_gateway_can_neither_send_nor_read(tmp_path):
+    async with Nodes(tmp_path) as nodes:
+        session = nodes.client().open_mailbox_session()
+        [attached] = await session.send([Attach(NAME, True, 1, trader="bob")])
+        reading = asyncio.create_task(anext(session.follow(attached, 2)))
+        session._stream.close_session(session._batches._session.session, lambda _answer, _error: None)
+        for ending in (reading, session.send([place(2)])):
+            with pytest.raises(MailboxLost):
+                await ending
+        with pytest.raises(MailboxLost):
+            await session.send([Attach(NAME, True, 2, trader="bob")])
+
+
+async def test_a_node_without_a_leader_sends_its_reader_elsewhere(tmp_path):
+    async with Nodes(tmp_path) as nodes:
+        client = nodes.client(NAMES[0], patience=0)
+        await client.execute(Attach(NAME, True, 1, trader="bob"))
+        for name in NAMES[1:]:
+            await nodes.stop(name)
+        member = nodes.groups[NAMES[0]]._member
+        await member.until(lambda: not member.is_online, SECONDS, "the loss of the leader")
+        wanted = {"trader": "bob", "name": NAME, "wait_ms": 1, "consistency": "weak"}
+        assert len((await client.request("GET", "/v1/mailbox_items", wanted))["items"]) == 1
+        with pytest.raises(Unavailable):
+            await client.request("GET", "/v1/mailbox_items", wanted | {"start": 2})
+
+
+async def test_the_commands_of_one_call_are_not_split(tmp_path, monkeypatch):
+    monkeypatch.setattr(batches, "BATCH_COMMANDS", 3)
+    async with Nodes(tmp_path) as nodes:
+        session, sizes = nodes.client().open_mailbox_session(), []
+        read = session._batches._read
+        session._batches._read = lambda answer, count: sizes.append(count) or read(answer, count)
+        await session.send([Attach(NAME, True, 1, trader="bob")])
+        await asyncio.gather(*(session.send([place(number), place(number + 1)]) for number in (2, 4)))
+        assert sizes == [1, 2, 2]
