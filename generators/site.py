@@ -40,7 +40,8 @@ def copy_documents(root: Path, copy: Path, source_url: str) -> None:
             return f"[{text}]({source_url.rstrip('/')}/{path}{link[3] or ''})"
         if target.is_dir():
             return text
-        as_text = f"source/{path}.txt".replace("/.", "/")  # the site has no hidden files
+        suffix = "" if target.suffix == ".ipynb" else ".txt"  # a browser saves a notebook, and shows all else
+        as_text = f"source/{path}{suffix}".replace("/.", "/")  # the site has no hidden files
         (copy / as_text).parent.mkdir(parents=True, exist_ok=True)
         shutil.copyfile(target, copy / as_text)
         return f"[{text}]({os.path.relpath(documents / as_text, page.parent)})"

@@ -69,7 +69,7 @@ class Exchange(Trading):
         print(exchange.place("bid", "ETH/USDC", "1"))
 
     pairs: are defined with ``tick`` and ``lot``; ``define_pair`` adds others.
-    accounts: keep balances, charge fees, and reject orders without funds. ``deposit`` provides those.
+    accounts: keep balances, and reject orders without funds. ``deposit`` provides those, and ``change_pair`` sets fees.
     trader: the default of all methods.
     start_ms: the first time of its clock, in milliseconds since 1970. Only ``sleep`` and ``Stream.next`` advance it.
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from importlib.metadata import PackageNotFoundError, version
 
 INTERPRETED = (
-    "the matching engine is interpreted, which is over 20 times slower; to compile it, run `make build` or "
-    "`pip install .` on a machine with a C compiler and Python's headers"
+    "the matching engine is interpreted, which is over 20 times slower; install a compiled wheel with "
+    "`pip install --force-reinstall`, or run `make build` in the sources, which needs a C compiler and Python's headers"
 )
 
 

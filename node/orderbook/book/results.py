@@ -73,6 +73,10 @@ class CommandResult(Generic[Number]):
             return f"order {event.order_id}: {_cancellation(event)}, {event.open} open"
         return f"order {event.order_id}: {', '.join(self._progress(event))}"
 
+    def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
+        """Show one line in a notebook, instead of all events."""
+        printer.text(str(self))
+
     def _order_event(self) -> Accepted[Number] | Amended[Number] | Cancelled[Number] | Rejected | None:
         """Return the event that names the order of the command."""
         for event in reversed(self.events):

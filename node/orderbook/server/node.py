@@ -13,6 +13,7 @@ import signal
 import ssl
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from errno import EADDRINUSE
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -269,7 +270,8 @@ class Node:
         except OSError as error:
             host, port = self.configuration.host, getattr(self.configuration, key)
             address = join_address(host, port)
-            raise CannotListen(f"{key} = {port}: can't listen on {address}: {error.strerror}") from error
+            advice = "; stop the node or sandbox that uses it, or choose another port" * (error.errno == EADDRINUSE)
+            raise CannotListen(f"{key} = {port}: can't listen on {address}: {error.strerror}{advice}") from error
 
 
 def _access(configuration: NodeConfiguration, credentials: Credentials, runtime: AsyncioRuntime) -> Access:

@@ -6,6 +6,7 @@ network   a process and its connections     group   a joined group     typed_mac
 from raftgroup.api.group import Group
 from raftgroup.api.network import Network
 from raftgroup.api.typed_machine import StateMachine
+from raftgroup.groups.administration import NotLeading
 from raftgroup.groups.member import Consistency, QueryResult
 from raftgroup.groups.options import ReplicaOptions
 from raftgroup.network.discovery import PeerUnreachable
@@ -30,5 +31,5 @@ __all__ = [
     "Producer", "Consumer", "Delivery",
     "NetworkOptions", "ReplicaOptions", "StoreOptions",
     "GroupError", "CommandFailed", "MemberStopped", "NotBootstrapped", "OutcomeUnknown", "RequestRejected",
-    "Unavailable", "Disconnected", "PeerUnreachable", "StorageError",
+    "Unavailable", "NotLeading", "Disconnected", "PeerUnreachable", "StorageError",
 ]  # fmt: skip

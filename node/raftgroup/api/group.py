@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Any, Generic, Literal, TypeVar
 
+from raftgroup.groups.administration import change_voters
 from raftgroup.groups.member import Consistency, GroupMember, QueryResult, When
 
 Command = TypeVar("Command")
@@ -66,11 +67,26 @@ class Group(Generic[Command, Result]):
         return await self._member.query(query, Consistency(consistency), min_index=min_index, timeout=timeout)
 
     def when(self, timeout: float | None = None) -> When:
-        """Wait for a condition: ``await group.when().online()``, ``.leader()`` or ``.committed().reaches(index)``.
+        """Wait for a condition, as in ``await group.when().online()``.
 
-        These raise TimeoutError after ``timeout`` seconds.
+        The others are ``.leader()``, ``.query(query, condition)`` and ``.committed().reaches(index)``. They raise
+        TimeoutError after ``timeout`` seconds.
         """
         return self._member.when(timeout)
+
+    async def change_members(self, *names: str, timeout: float = 60.0) -> None:
+        """Make the members with these names the only ones of the group. Call this on the leader.
+
+        A new member must have called ``join`` with an empty directory. It votes when it has caught up.
+
+        Raises:
+            NotLeading: another member is the leader.
+            TimeoutError: a new member did not connect or catch up within ``timeout`` seconds.
+            Unavailable, OutcomeUnknown: for example, the leader changed. It is safe to repeat the call.
+        """
+        if not names or not all(isinstance(name, str) for name in names):
+            raise TypeError(f'expected names, as in change_members("one", "two", "three"), not {names!r:.80}')
+        await change_voters(self._member, names, timeout)
 
     @property
     def leader(self) -> str | None:

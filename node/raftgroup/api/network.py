@@ -199,7 +199,7 @@ class Network:
 
         Args:
             machine: a ``StateMachine`` or ``ByteStateMachine`` in its initial state. The group works on a copy.
-            key: the secret that the members share.
+            key: the secret that the members share. Like the signature, it selects the data, so it can't be changed.
             initial_size: the number of members that bootstrap the group, 1 to 99; by default that of ``options``, 3.
             options, storage: times, limits and sizes of this member.
 
@@ -215,6 +215,7 @@ class Network:
         id = group_id(secret, replicated.signature)
         if id in self._members:
             raise ValueError(f"{self._name} has already joined the group of {replicated.signature!r} with this key")
+        self._warn_of_other_groups(id, replicated.signature)
         setup = GroupSetup(
             runtime=runtime,
             filesystem=Disk(),
@@ -230,6 +231,15 @@ class Network:
         )
         member = await self._open(setup)
         return Group(member, partial(self._leave, member))
+
+    def _warn_of_other_groups(self, id: bytes, signature: str) -> None:
+        """Warn if a new group may be a mistake. A member can belong to several groups, so this is no error."""
+        stored = {path.name for path in self._data_dir.glob("groups/*")}
+        if id.hex() not in stored and stored - {joined.hex() for joined in self._members}:
+            _logger.warning(
+                "%s starts %r with an empty state; %s has only data for other keys or signatures",
+                self._name, signature, self._data_dir,
+            )  # fmt: skip
 
     async def _open(self, setup: GroupSetup) -> GroupMember:
         try:

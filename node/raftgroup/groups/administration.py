@@ -9,14 +9,14 @@ is based on.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from typing import NamedTuple
 
 from raftgroup.groups.archive_state import Origin, Promotion
 from raftgroup.groups.leadership import VersionRaise
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica import Phase, Replica
-from raftgroup.raft import Configuration, Member, NotLeader, RaftRole, RawNode
+from raftgroup.raft import Configuration, Member, MembershipRejected, NotLeader, RaftRole, RawNode
 from raftgroup.raft.errors import TransferRejected
 from raftgroup.raft.progress import ProgressState, ProgressStatus
 from raftgroup.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, Unavailable
@@ -241,6 +241,35 @@ async def change_members(
     if overwritten():
         raise Unavailable("superseded")
     return node.configuration_index
+
+
+async def change_voters(group: GroupMember, names: Collection[str], timeout: float) -> None:
+    """Make the nodes with these names the only members. New ones are learners until they have caught up.
+
+    Waits for unknown nodes, and repeats rejected changes. Raises TimeoutError, NotLeading, Unavailable, OutcomeUnknown.
+    """
+    monotonic = group.setup.runtime.monotonic
+    deadline = monotonic() + timeout
+    while True:
+        replica = _serving(group)
+        if not replica.leads:
+            raise NotLeading(group.leader)
+        present, index = replica.node.configuration, replica.node.configuration_index
+        known = {each.name: each for each in (*group.unassigned_nodes.values(), *present.learners, *present.voters)}
+        try:
+            if unknown := sorted(set(names) - known.keys()):
+                raise UnknownMember(f"no node without a group is connected as {', '.join(unknown)}")
+            wanted = {known[name] for name in names}
+            if not wanted <= {*present.voters, *present.learners}:
+                await change_members(group, present.voters, sorted(wanted - {*present.voters}), index, timeout)
+                continue
+            if wanted != {*present.voters} or present.learners or present.outgoing:
+                await change_members(group, sorted(wanted), (), index, timeout)
+            return
+        except (UnknownMember, MembershipRejected) as error:
+            if monotonic() >= deadline:
+                raise TimeoutError(f"waited {timeout} s to change the members: {error}") from None
+        await asyncio.sleep(replica.options.tick)
 
 
 def _check_known(group: GroupMember, configuration: Configuration, wanted: Sequence[Member]) -> None:

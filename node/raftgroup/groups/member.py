@@ -491,6 +491,8 @@ class GroupMember:
 
         replica.read(done, timeout)
         if (error := await future) is not None:
+            if replica.leader == 0:
+                error.add_note("this member knows no leader; a majority of the members must be connected")
             raise self._with_cause(error)
 
     # --- waiting ------------------------------------------------------------------------------------------------------
@@ -551,6 +553,22 @@ class When:
             await self._member.until(lambda: self._member.leader is not None, self._timeout, "a leader")
             if (leader := self._member.leader) is not None:  # it may have changed before this task continued
                 return leader
+
+    async def query(self, query: Any, condition: Callable[[Any], object] = bool) -> Any:
+        """Wait until the value of a weak query meets ``condition``, by default until it is true. Return the value.
+
+        The query is repeated when the state changes. A value that lasts only for a moment can be missed.
+        """
+        member = self._member
+        try:
+            async with asyncio.timeout(self._timeout) as waiting:
+                while not condition((result := await member.query(query, Consistency.WEAK)).value):
+                    await Committed(member, None).reaches(result.at + 1)
+                return result.value
+        except TimeoutError:
+            if not waiting.expired():
+                raise
+            raise TimeoutError(f"waited {self._timeout} s for a condition of the query {query!r:.80}") from None
 
     def committed(self) -> Committed:
         """Wait for a log index, with ``reaches``."""

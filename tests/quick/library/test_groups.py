@@ -15,6 +15,7 @@ from raftgroup import (
     MemberStopped,
     Network,
     NotBootstrapped,
+    NotLeading,
     OutcomeUnknown,
     ReplicaOptions,
     StateMachine,
@@ -99,6 +100,46 @@ async def test_a_member_that_returns_gets_the_state_from_a_snapshot(tmp_path):
         assert (await back.query(None, Consistency.WEAK)).value == {f"x/{n}": [n] for n in range(40)}
         assert await back.execute_many(Pop(str(n)) for n in range(2)) == [[0], [1]]
     assert [network.failure for network in networks] == [None] * 3
+
+
+async def test_a_group_grows_and_shrinks_with_its_state(network, tmp_path):
+    first = await alone(network, Lists(""))
+    await first.execute(Put("a", [1]))
+    with pytest.raises(TimeoutError, match="no node without a group is connected as bo, cy"):
+        await first.change_members("ada", "bo", "cy", timeout=0.05)
+    async with Network("test", tmp_path / "bo") as bo, Network("test", tmp_path / "cy") as cy:
+        for each in (bo, cy):
+            await each.discovery.sync_with(network.local.address)
+        second, third = [await each.join(Lists(""), key="key", options=QUICK) for each in (bo, cy)]
+        await first.change_members("ada", "bo", "cy")
+        groups = {"ada": first, "bo": second, "cy": third}
+        await second.when(SECONDS).online()
+        leader = groups.pop(await first.when(SECONDS).leader())
+        follower = next(iter(groups.values()))
+        with pytest.raises(NotLeading):
+            await follower.change_members(*groups)
+        await leader.change_members(*groups)
+        await leader.close()
+        assert await follower.execute(Pop("a")) == [1]
+
+
+async def test_a_caller_waits_for_a_condition_of_the_state(network):
+    group = await alone(network, Lists(""))
+    waiting = asyncio.create_task(group.when(SECONDS).query(None, lambda state: "b" in state))
+    await group.execute(Put("a", [1]))
+    with pytest.raises(TimeoutError, match="for a condition of the query None"):
+        await group.when(0.01).query(None, lambda state: "b" in state)
+    assert not waiting.done()
+    await group.execute(Put("b", [2]))
+    assert await waiting == {"a": [1], "b": [2]}
+
+
+async def test_another_key_for_a_directory_with_data_causes_a_warning(network, caplog):
+    await (await alone(network, Lists(""))).close()
+    await (await alone(network, Lists(""))).close()
+    assert "empty state" not in caplog.text
+    await network.join(Lists(""), key="other")
+    assert "ada starts 'lists' with an empty state" in caplog.text
 
 
 async def test_a_restarted_member_continues_with_its_snapshot(network):

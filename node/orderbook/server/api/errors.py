@@ -118,7 +118,7 @@ def _message(problem: Any) -> str:
 def quoting(message: str, value: Any) -> str:
     """Append the invalid value to a message, if it is a short text or number."""
     is_short = isinstance(value, str | int | float) and len(str(value)[:50]) < 50
-    return f"{message}, not {value!a}" if is_short else message
+    return f"{message}, not {value!a}" if is_short and not message.endswith(f"not {value!r}") else message
 
 
 def error_of(error: Exception) -> ApiError | None:
