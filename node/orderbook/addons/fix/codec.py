@@ -95,6 +95,9 @@ class Decoder:
         self._text = ""
         self._at = 0
 
+    def __len__(self) -> int:
+        return len(self._text) - self._at
+
     def feed(self, data: bytes) -> None:
         self._text = self._text[self._at :] + data.decode("latin-1")
         self._at = 0

@@ -91,7 +91,6 @@ _SESSION_FORMATS = {
 }
 _MESSAGE_TYPE = re.compile(r"[0-9A-Za-z]|A[A-Z]|B[A-H]|U[0-9A-Za-z]{1,8}")
 _REVERSE_ROUTE = {115: 128, 116: 129, 144: 145, 128: 115, 129: 116, 145: 144}
-ECHOED_CHARACTERS = 256  # of a client's value in an answer, which must fit into an item of the mailbox
 _CACHED_TAGS = 64
 
 
@@ -162,6 +161,11 @@ def _entries(count: int) -> Format:
     return Format(lambda text: int(text) == count, Reason.INCORRECT_COUNT_OF_REPEATING_GROUP)
 
 
+def echoed(value: str, size: int = 64) -> str:
+    """Cut a client's value to ``size`` bytes of UTF-8, so that an answer with it fits into an item of the mailbox."""
+    return value.encode()[:size].decode(errors="ignore")
+
+
 def reject(message: Message, problem: Problem) -> str:
     """Return the body of a Reject."""
     return _answer("3", message, (371, problem.tag), (373, problem.reason.value), (58, problem))
@@ -169,9 +173,9 @@ def reject(message: Message, problem: Problem) -> str:
 
 def business_reject(message: Message, reason: int, text: str, reference: str | None = None) -> str:
     """Return the body of a BusinessMessageReject. ``reference`` is the id that the client gave its request."""
-    return _answer("j", message, (379, reference and reference[:ECHOED_CHARACTERS]), (380, reason), (58, text))
+    return _answer("j", message, (379, reference and echoed(reference)), (380, reason), (58, text))
 
 
 def _answer(type: str, message: Message, *fields: tuple[int, object]) -> str:
-    route = [(reverse, message.get(tag, "")[:ECHOED_CHARACTERS]) for tag, reverse in _REVERSE_ROUTE.items()]
-    return compose(type, [*route, (45, message.number), (372, message.type[:ECHOED_CHARACTERS]), *fields])
+    route = [(reverse, echoed(message.get(tag, ""))) for tag, reverse in _REVERSE_ROUTE.items()]
+    return compose(type, [*route, (45, message.number), (372, echoed(message.type)), *fields])

@@ -1,0 +1,223 @@
+"""The outbound half of a session. No message is written before the group has committed its number.
+
+``MailboxOutbox`` appends each message to the mailbox, and writes what it reads there. ``ReservedOutbox`` is for market
+data, which is never resent: it reserves numbers in the mailbox, and assigns them itself.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections import Counter, deque
+from collections.abc import Callable
+from typing import Protocol
+
+from orderbook.addons.fix.codec import SOH, compose, encode, timestamp
+from orderbook.book import Append, Command, MailboxChanged, MailboxItem, MailboxPage
+
+RESERVED_NUMBERS = 10_000
+_LOGOUT = compose("5")
+
+
+class Clock(Protocol):
+    """The part of ``raftgroup.runtime.Runtime`` that a session uses."""
+
+    def monotonic(self) -> float: ...
+
+    def wall_ms(self) -> int: ...
+
+
+class Mailbox(Protocol):
+    """The mailbox of a session, and how its events are written."""
+
+    @property
+    def name(self) -> str: ...
+
+    @property
+    def trader(self) -> str: ...
+
+    def render(self, item: MailboxItem) -> str:
+        """Return the body for an item that has an event."""
+        ...
+
+
+class Writer:
+    """Collects the bytes for the socket. ``active_at`` is when the last message was written or queued."""
+
+    def __init__(self, clock: Clock, sender: str, counts: Counter[str]) -> None:
+        self.target = ""
+        self.active_at = 0.0
+        self.has_logged_out = False
+        self.counts = counts
+        self._clock = clock
+        self._sender = sender
+        self._messages: list[bytes] = []
+
+    def write(self, body: str, number: int, header: str = "") -> None:
+        now = timestamp(self._clock.wall_ms())
+        self._messages.append(encode(body, number, self._sender, self.target, now, header))
+        self.has_logged_out |= body.startswith(_LOGOUT)
+
+    def rewrite(self, body: str, number: int, original_ms: int | None = None) -> None:
+        """Write a possible duplicate. Clients reject an OrigSendingTime after the SendingTime."""
+        now = self._clock.wall_ms()
+        header = f"43=Y{SOH}122={timestamp(min(original_ms or now, now))}{SOH}"
+        self._messages.append(encode(body, number, self._sender, self.target, timestamp(now), header))
+        self.counts["resent"] += 1
+
+    def fill_gap(self, first: int, end: int) -> None:
+        """Skip the numbers from ``first`` to before ``end``, if there are any."""
+        if first < end:
+            self.rewrite(compose("4", [(123, "Y"), (36, end)]), first)
+
+    def take(self) -> bytes:
+        messages, self._messages = self._messages, []
+        if messages:
+            self.counts["out"] += len(messages)
+            self.active_at = self._clock.monotonic()
+        return b"".join(messages)
+
+
+class Outbox(ABC):
+    """``sent`` is the last number written. ``attached`` is None while an ``Attach`` has no answer, and at the end."""
+
+    def __init__(self, mailbox: Mailbox, writer: Writer, submit: Callable[[Command], None]) -> None:
+        self.sent = 0
+        self.attached: MailboxChanged | None = None
+        self._mailbox = mailbox
+        self._writer = writer
+        self._submit = submit
+
+    def begin(self, attached: MailboxChanged, logon: str) -> None:
+        self._writer.write(logon, attached.number)
+        self.attached, self.sent = attached, attached.number
+
+    def suspend(self) -> None:
+        """Record ``sent``, and write nothing more. A reset may follow, after which that number means another item."""
+        if self.attached is not None:
+            self._append()
+        self.attached, self.sent = None, 0
+
+    @abstractmethod
+    def send(self, body: str, is_admin: bool = False) -> None:
+        """Send a message after all earlier ones. An admin message is never resent."""
+
+    @abstractmethod
+    def resend(self, first: int, last: int) -> None:
+        """Answer a ResendRequest for numbers that were sent."""
+
+    def _append(self, text: str | None = None, is_admin: bool = False, skip: int = 0) -> None:
+        self._submit(Append(self._mailbox.name, self.sent, text, is_admin, skip, self._mailbox.trader))
+
+
+class MailboxOutbox(Outbox):
+    """Writes the items of a mailbox in the order of their numbers. New items wait while old ones are resent."""
+
+    def __init__(self, mailbox: Mailbox, writer: Writer, submit: Callable[[Command], None]) -> None:
+        super().__init__(mailbox, writer, submit)
+        self._resend = range(0)
+
+    @property
+    def wanted(self) -> int | None:
+        if self.attached is None:
+            return None
+        return self._resend.start if self._resend else self.sent + 1
+
+    def begin(self, attached: MailboxChanged, logon: str) -> None:
+        super().begin(attached, logon)
+        self._resend = range(0)
+
+    def send(self, body: str, is_admin: bool = False) -> None:
+        self._append(body, is_admin)
+
+    def resend(self, first: int, last: int) -> None:
+        if self._resend:
+            first, last = min(first, self._resend[0]), max(last, self._resend[-1])
+        self._resend = range(first, last + 1)
+
+    def read(self, start: int, page: MailboxPage) -> bool:
+        """Write a page that was read from ``start``. Return whether unsent items were dropped."""
+        if self.attached is None or start != self.wanted or page.attached_index != self.attached.sequence[0]:
+            return False
+        if self._resend:
+            self._write_again(page)
+            return False
+        if page.first > start:
+            self._report_loss(start, page.first, self._writer.write)
+            self.sent = page.first - 1
+        self._write_new(page, self.attached.next_out)
+        return page.first > start
+
+    def _write_new(self, page: MailboxPage, renumbered_end: int) -> None:
+        writer, gap = self._writer, self.sent + 1
+        for item in page.items:
+            is_renumbered = item.number < renumbered_end  # by a reset; the client may have it under its old number
+            self.sent = item.number
+            if not (is_renumbered and item.is_admin):
+                writer.fill_gap(gap, item.number)
+                writer.write(self._body(item), item.number, f"97=Y{SOH}" if is_renumbered else "")
+                gap = item.number + 1
+                if writer.has_logged_out:
+                    break
+        writer.fill_gap(gap, self.sent + 1)
+
+    def _write_again(self, page: MailboxPage) -> None:
+        writer, start, stop = self._writer, self._resend.start, self._resend.stop
+        gap = end = min(max(start, page.first), stop)
+        if end > start:
+            self._report_loss(start, end, writer.rewrite)
+        for item in page.items[: stop - end]:
+            end = item.number + 1
+            if not item.is_admin:
+                writer.fill_gap(gap, item.number)
+                writer.rewrite(self._body(item), item.number, item.time_ms)
+                gap = end
+        writer.fill_gap(gap, end)
+        self._resend = range(end, stop)
+
+    def _report_loss(self, first: int, end: int, write: Callable[[str, int], None]) -> None:
+        """The News has the first number. The client may have queued a message with the last, and would ignore it."""
+        text = f"messages {first} to {end - 1} are no longer stored; request the status of your orders"
+        write(compose("B", [(148, "messages_dropped"), (33, 1), (58, text)]), first)
+        self._writer.fill_gap(first + 1, end)
+        self._writer.counts["dropped"] += end - first
+
+    def _body(self, item: MailboxItem) -> str:
+        return item.text if item.event is None else self._mailbox.render(item)
+
+
+class ReservedOutbox(Outbox):
+    """Reserves the next numbers when half of the last ones are used, so that messages rarely wait."""
+
+    def __init__(self, mailbox: Mailbox, writer: Writer, submit: Callable[[Command], None]) -> None:
+        super().__init__(mailbox, writer, submit)
+        self._waiting: deque[str] = deque()
+        self._end = 0  # of the reserved numbers
+        self._is_reserving = False
+
+    def begin(self, attached: MailboxChanged, logon: str) -> None:
+        super().begin(attached, logon)
+        self.reserved(attached)
+
+    def reserved(self, changed: MailboxChanged) -> None:
+        self._end, self._is_reserving = changed.next_out, False
+        self._flush()
+
+    def send(self, body: str, is_admin: bool = False) -> None:
+        self._waiting.append(body)
+        self._flush()
+
+    def resend(self, first: int, last: int) -> None:
+        """The client has queued the messages after the Logon, such as a snapshot. A gap fill must not skip them."""
+        if self.attached is not None and first <= self.attached.number:
+            last = min(last, self.attached.number)
+        self._writer.fill_gap(first, last + 1)
+
+    def _flush(self) -> None:
+        if self.attached is None:
+            return
+        while self._waiting and self.sent + 1 < self._end and not self._writer.has_logged_out:
+            self.sent += 1
+            self._writer.write(self._waiting.popleft(), self.sent)
+        if self._end - self.sent < RESERVED_NUMBERS // 2 and not self._is_reserving:
+            self._is_reserving = True
+            self._append(skip=RESERVED_NUMBERS)

@@ -1,0 +1,442 @@
+"""The session layer for one connection: bytes, time, answers and items in; commands and bytes out.
+
+Each inbound message becomes a ``Deliver``, which uses up its number in the same batch as all that it causes. Each
+outbound message has a number that the group has committed. So another gateway can continue at any point.
+
+The caller reports what happens with ``received``, ``tick``, ``answered``, ``read`` and ``close``. After each call, it
+
+1. writes ``take_bytes()`` to the socket,
+2. submits each of ``take_batches()`` whole and in order, all in one session of the group,
+3. reads the mailbox from ``wanted``, unless that is None or the socket's buffer is full,
+4. stops reading the socket while ``is_full``,
+5. closes the socket, and then the session of the group, if ``closed`` has a reason.
+
+A refused Logon gets no Logout. That would need a number, and QuickFIX for C++ counts any Logout and then skips a
+report.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from typing import NamedTuple, Protocol
+
+from orderbook.addons.fix.codec import (
+    MESSAGE_BYTES,
+    VERSION,
+    Decoder,
+    Garbled,
+    Message,
+    TooLarge,
+    compose,
+    milliseconds,
+)
+from orderbook.addons.fix.fields import ADMIN, Problem, Reason, Table, business_reject, echoed, reject
+from orderbook.addons.fix.outbound import Clock, Mailbox, MailboxOutbox, Outbox, ReservedOutbox, Writer
+from orderbook.book import Append, Attach, Command, Deliver, MailboxChanged, MailboxPage, Rejected, RejectReason
+
+LOGON_SECONDS = 10.0
+ATTACH_SECONDS = 8.0  # longer than the group keeps the session of a dead gateway
+ATTACH_PAUSE_SECONDS = 0.2
+ANSWER_SECONDS = 10.0
+HEARTBEAT_SECONDS = range(1, 301)
+TEST_AFTER, CLOSE_AFTER = 1.2, 2.4  # heartbeat intervals without an inbound message
+CLOCK_DIFFERENCE_MS = 120_000
+MAX_UNANSWERED = 1_000  # commands
+MAX_QUEUED = 1_000  # messages after a gap
+BATCH_COMMANDS = 200  # a batch ends with the message that reaches this number
+_UNSUPPORTED_MESSAGE_TYPE = 3
+_ADMIN_TABLE = Table({}, {})
+
+
+class Execute(NamedTuple):
+    """A command for the book. The item that answers it has ``request`` as its text."""
+
+    command: Command
+    request: str
+
+
+class Application(Mailbox, Protocol):
+    """What a session is used for. Without reports, its messages are never resent."""
+
+    @property
+    def with_reports(self) -> bool: ...
+
+    @property
+    def table(self) -> Table: ...
+
+    def receive(self, message: Message) -> Sequence[str | Execute] | None:
+        """Return the bodies and commands for a valid message. With None, input waits for ``Session.resume``."""
+        ...
+
+
+class Session:
+    """``admit`` returns the application for a valid Logon, or the reason to refuse it.
+
+    ``counts`` receives the messages "in", "out", "resent", "garbled", "rejected" and "dropped".
+    """
+
+    _application: Application
+    _outbox: Outbox
+
+    def __init__(
+        self, clock: Clock, comp_id: str, admit: Callable[[Message], Application | str], counts: Counter[str]
+    ) -> None:
+        self.closed: str | None = None
+        self.detail = ""  # about the end, for the log
+        self.is_logged_on = False
+        self.unanswered = 0  # commands
+        self._clock = clock
+        self._comp_id = comp_id
+        self._admit = admit
+        self._counts = counts
+        self._decoder = Decoder()
+        self._writer = Writer(clock, comp_id, counts)
+        self._batches: list[list[Command]] = [[]]
+        self._attach: Attach | None = None  # until it has succeeded
+        self._attach_again_at: float | None = None
+        self._next_in = 0
+        self._queue: dict[int, str] = {}  # the text of each message after a gap; empty if it was already served
+        self._gap_end = 0  # the number that caused the last ResendRequest
+        self._is_deferred = False
+        self._interval = 0
+        self._is_testing = False
+        self._logout: tuple[float, str] | None = None  # its time and reason
+        self._heard_at = self._answered_at = clock.monotonic()
+
+    # --- the caller's side --------------------------------------------------------------------------------------------
+
+    @property
+    def attached(self) -> MailboxChanged | None:
+        """The answer of the ``Attach`` in force."""
+        return self._outbox.attached if self.is_logged_on else None
+
+    @property
+    def wanted(self) -> int | None:
+        """The number from which the mailbox must be read."""
+        return self._outbox.wanted if self.is_logged_on and isinstance(self._outbox, MailboxOutbox) else None
+
+    @property
+    def is_full(self) -> bool:
+        """Whether input waits. A little is still read, so that the caller notices the end of the connection."""
+        return len(self._decoder) > MESSAGE_BYTES
+
+    def take_bytes(self) -> bytes:
+        return self._writer.take()
+
+    def take_batches(self) -> list[list[Command]]:
+        batches, self._batches = self._batches, [[]]
+        return batches if batches[-1] else batches[:-1]
+
+    def received(self, data: bytes) -> None:
+        if self.closed is None and self._logout is None:
+            self._decoder.feed(data)
+            self._advance()
+
+    def answered(self, batch: Sequence[Command], results: Sequence[MailboxChanged | Rejected]) -> None:
+        """Take the first event of each command of the oldest batch."""
+        self.unanswered -= len(batch)
+        self._answered_at = self._clock.monotonic()
+        for command, result in zip(batch, results, strict=True):
+            if self.closed is not None:
+                return
+            if isinstance(result, Rejected):
+                self._rejected(result)
+            elif isinstance(command, Attach):
+                self._begin(command, result)
+            elif isinstance(command, Append) and isinstance(self._outbox, ReservedOutbox) and command.skip:
+                self._outbox.reserved(result)
+        self._advance()
+
+    def read(self, start: int, page: MailboxPage) -> None:
+        """Take the page that was read from the number ``start``."""
+        if isinstance(self._outbox, MailboxOutbox) and self._outbox.read(start, page) and self._queue:
+            self._request_resend(max(self._queue))  # the last request may be among the dropped items
+        self._advance()
+
+    def resume(self, replies: Sequence[str | Execute]) -> None:
+        """Take the replies to the message for which ``Application.receive`` returned None."""
+        if self.closed is None:
+            self._is_deferred = False
+            self._reply(replies)
+            self._advance()
+
+    def send(self, body: str) -> None:
+        """Send a message that is not a reply."""
+        if self.closed is None:
+            self._outbox.send(body)
+
+    def close(self, reason: str, detail: str = "") -> None:
+        """End the session without a Logout. Only the first reason counts."""
+        if self.closed is None:
+            self.closed, self.detail = reason, detail or self.detail
+            if self.is_logged_on:
+                self._outbox.suspend()
+
+    def tick(self) -> None:
+        """Run the timers. Call this several times a second."""
+        now = self._clock.monotonic()
+        if self.closed is not None:
+            return
+        if self.unanswered and now - self._answered_at >= ANSWER_SECONDS:
+            self.close("no_answer", f"the group did not answer for {ANSWER_SECONDS:g} s")
+        elif self._attach is not None:
+            if self._attach_again_at is not None and now >= self._attach_again_at:
+                self._attach_again_at = None
+                self._submit(self._attach)
+        elif not self.is_logged_on:
+            if now - self._heard_at >= LOGON_SECONDS:
+                self.close("logon_timeout", f"no Logon arrived within {LOGON_SECONDS:g} s")
+        elif self._logout is None:
+            self._keep_alive(now)
+        elif now - self._logout[0] >= ANSWER_SECONDS:
+            self.close(self._logout[1])
+
+    def _keep_alive(self, now: float) -> None:
+        if self._is_blocked():  # the client's messages may be waiting
+            self._heard_at = now
+        silence = (now - self._heard_at) / self._interval
+        if silence >= CLOSE_AFTER:
+            self.close("heartbeat_timeout", f"no message arrived for {now - self._heard_at:.1f} s")
+        elif silence >= TEST_AFTER:
+            if not self._is_testing:
+                self._is_testing = True
+                self._send_admin("1", (112, "TEST"))
+        elif now - self._writer.active_at >= self._interval:
+            self._send_admin("0")
+
+    # --- Logon and Logout ---------------------------------------------------------------------------------------------
+
+    def _log_on(self, logon: Message) -> None:
+        if problem := self._logon_problem(logon):
+            self.close("invalid_logon", problem)
+            return
+        if self.is_logged_on:
+            self._outbox.suspend()
+        elif isinstance(application := self._admit(logon), str):
+            self.close(application)
+            return
+        else:
+            self._application, self._writer.target = application, logon[49]
+            outbox = MailboxOutbox if application.with_reports else ReservedOutbox
+            self._outbox = outbox(application, self._writer, self._submit)
+        mailbox, self._interval = self._application, int(logon[108])
+        self._attach = Attach(mailbox.name, mailbox.with_reports, logon.number, logon.get(141) == "Y", mailbox.trader)
+        self._submit(self._attach)
+
+    def _logon_problem(self, logon: Message) -> str | None:
+        if logon.type != "A" or logon[8] != VERSION:
+            return f"the first message must be a Logon of {VERSION}"
+        if problem := _ADMIN_TABLE.check(logon):
+            return str(problem)
+        if logon[56] != self._comp_id:
+            return f"TargetCompID must be {self._comp_id}"
+        if not self._is_on_time(logon):
+            return f"SendingTime must be within {CLOCK_DIFFERENCE_MS // 1000} s of the gateway's clock"
+        if int(logon[108]) not in HEARTBEAT_SECONDS:
+            return f"HeartBtInt must be {HEARTBEAT_SECONDS[0]} to {HEARTBEAT_SECONDS[-1]}"
+        return "MsgSeqNum must be a number from 1" if logon.number < 1 else None
+
+    def _rejected(self, rejection: Rejected) -> None:
+        now = self._clock.monotonic()
+        if rejection.reason is RejectReason.MAILBOX_IN_USE and now - self._heard_at < ATTACH_SECONDS:
+            self._attach_again_at = now + ATTACH_PAUSE_SECONDS
+        else:
+            self.close(rejection.reason.value)
+
+    def _begin(self, attach: Attach, attached: MailboxChanged) -> None:
+        self._attach, self.is_logged_on, self._heard_at = None, True, self._clock.monotonic()
+        self._next_in, self._queue, self._gap_end = attached.next_in, {}, 0
+        self._outbox.begin(attached, compose("A", [(98, 0), (108, self._interval), (141, "Y" * attach.reset)]))
+        if attach.number < self._next_in:
+            return
+        if attach.with_reports:
+            self._hold(attach.number, "")
+        else:  # subscriptions have ended with their connection, so old requests are not needed
+            self._deliver(attach.number + 1)
+
+    def _log_out(self, reason: str, text: str = "") -> None:
+        """Send a Logout after all that was committed before it. Then close, without waiting for the client's."""
+        self._logout, self.detail = (self._clock.monotonic(), reason), text
+        self._send_admin("5", (58, text))
+
+    # --- inbound messages ---------------------------------------------------------------------------------------------
+
+    def _is_blocked(self) -> bool:
+        return self._attach is not None or self._is_deferred or self.unanswered >= MAX_UNANSWERED
+
+    def _advance(self) -> None:
+        while self.closed is None and self._logout is None and not self._is_blocked():
+            if len(self._batches[-1]) >= BATCH_COMMANDS:
+                self._batches.append([])
+            if self._next_in in self._queue:
+                if text := self._queue.pop(self._next_in):
+                    self._process(Message(text))
+                else:
+                    self._deliver(self._next_in + 1)
+            elif not self._decode():
+                break
+        if self._logout is not None and self._writer.has_logged_out:
+            self.close(self._logout[1])
+
+    def _decode(self) -> bool:
+        """Handle the next message of the input. Return False if it is incomplete."""
+        try:
+            message = self._decoder.next()
+        except (Garbled, TooLarge) as error:
+            self._counts["garbled"] += 1
+            if not self.is_logged_on:
+                self.close("invalid_logon", str(error))
+            elif isinstance(error, TooLarge):
+                self._log_out("invalid_message", str(error))
+            return True
+        if message is None:
+            return False
+        self._counts["in"] += 1
+        self._heard_at, self._is_testing = self._clock.monotonic(), False
+        if not self.is_logged_on:
+            self._log_on(message)
+        elif self._has_valid_header(message):
+            self._sort(message)
+        return True
+
+    def _has_valid_header(self, message: Message) -> bool:
+        """Log out if a message cannot belong to this session. The table finds missing and malformed fields."""
+        sender, target = self._writer.target, self._comp_id
+        if message.values[0] != VERSION:
+            self._log_out("invalid_message", f"BeginString must be {VERSION}")
+        elif message.number < 0:
+            self._log_out("invalid_message", "MsgSeqNum is missing or not a number")
+        elif (message.get(49) or sender) != sender or (message.get(56) or target) != target:
+            self._reject_and_log_out(message, Reason.COMP_ID_PROBLEM)
+        elif not self._is_on_time(message):
+            self._reject_and_log_out(message, Reason.SENDING_TIME_ACCURACY_PROBLEM)
+        return self._logout is None
+
+    def _is_on_time(self, message: Message) -> bool:
+        """Compare SendingTime with the clock, and with OrigSendingTime."""
+        sent = milliseconds(message.get(52, ""))
+        if sent is None:
+            return True
+        if message.get(43) == "Y" and (milliseconds(message.get(122, "")) or 0) > sent:
+            return False
+        return abs(sent - self._clock.wall_ms()) <= CLOCK_DIFFERENCE_MS
+
+    def _sort(self, message: Message) -> None:
+        """Decide by its number whether a message is processed now, later or never."""
+        number, type = message.number, message.type
+        if type == "A" and message.get(141) == "Y" and message.get(43) != "Y":
+            self._log_on(message)
+        elif number == self._next_in or (type == "4" and message.get(123) != "Y"):
+            self._process(message)
+        elif type == "5" and number > self._next_in:
+            self._log_out("logout")
+        elif type == "2" and self._application.table.check(message) is None:
+            self._resend(message)  # at once, or both sides could wait for each other's resend
+            if number > self._next_in:
+                self._hold(number, "")
+        elif number > self._next_in:
+            self._hold(number, message.text)
+        elif message.get(43) != "Y":
+            self._log_out("number_too_low", f"MsgSeqNum too low, expecting {self._next_in} but received {number}")
+        elif problem := _without_original_time(message):
+            self._reject(message, problem)
+
+    def _hold(self, number: int, text: str) -> None:
+        if len(self._queue) >= MAX_QUEUED:
+            self.close("gap_not_filled", f"{MAX_QUEUED} messages arrived before number {self._next_in}")
+            return
+        self._queue[number] = text
+        if self._next_in > self._gap_end:
+            self._request_resend(number)
+
+    def _request_resend(self, gap_end: int) -> None:
+        if self.closed is None and self._logout is None:
+            self._gap_end = gap_end
+            self._send_admin("2", (7, self._next_in), (16, 0))
+
+    def _process(self, message: Message) -> None:
+        table = self._application.table
+        if problem := table.check(message) or _without_original_time(message):
+            self._reject(message, problem)
+        elif message.type == "4":
+            self._skip(message)
+        elif message.type in ADMIN:
+            self._deliver(self._next_in + 1)
+            self._process_admin(message)
+        elif message.type not in table.layouts:
+            self._reply([business_reject(message, _UNSUPPORTED_MESSAGE_TYPE, "unsupported message type")])
+        elif (replies := self._application.receive(message)) is None:
+            self._is_deferred = True
+        else:
+            self._reply(replies)
+
+    def _process_admin(self, message: Message) -> None:
+        if message.type == "1":
+            self._send_admin("0", (112, echoed(message[112], 512)))
+        elif message.type == "2":
+            self._resend(message)
+        elif message.type == "5":
+            self._log_out("logout")
+        elif message.type == "A":
+            self._log_out("invalid_message", "a further Logon needs ResetSeqNumFlag")
+
+    def _skip(self, reset: Message) -> None:
+        """Process a SequenceReset. Only a gap fill has a number of its own."""
+        next_in = int(reset[36])
+        if next_in < self._next_in + (reset.get(123) == "Y"):
+            self._reject(reset, Problem(Reason.VALUE_OUT_OF_RANGE))
+        elif next_in > self._next_in:
+            self._deliver(next_in)
+            self._queue = {number: text for number, text in self._queue.items() if number >= next_in}
+
+    def _resend(self, request: Message) -> None:
+        first, last = max(int(request[7]), 1), min(int(request[16]) or self._outbox.sent, self._outbox.sent)
+        if first <= last:
+            self._outbox.resend(first, last)
+
+    def _reject(self, message: Message, problem: Problem) -> None:
+        self._counts["rejected"] += 1
+        if message.number == self._next_in and (message.type != "4" or message.get(123) == "Y"):
+            self._deliver(self._next_in + 1)
+        self._outbox.send(reject(message, problem))
+
+    def _reject_and_log_out(self, message: Message, reason: Reason) -> None:
+        self._reject(message, Problem(reason))
+        self._log_out("invalid_message", str(Problem(reason)))
+
+    # --- commands -----------------------------------------------------------------------------------------------------
+
+    def _reply(self, replies: Sequence[str | Execute]) -> None:
+        """Use up the number of an application message with the first command."""
+        next_in = self._next_in + 1
+        if not replies or isinstance(replies[0], str):
+            self._deliver(next_in)
+        for reply in replies:
+            if len(self._batches[-1]) >= 2 * BATCH_COMMANDS:  # only the statuses of many orders are split
+                self._batches.append([])
+            if isinstance(reply, str):
+                self._outbox.send(reply)
+            else:
+                self._deliver(next_in, reply.request, reply.command)
+
+    def _deliver(self, next_in: int, request: str = "", command: Command | None = None) -> None:
+        mailbox = self._application
+        self._submit(Deliver(mailbox.name, self._outbox.sent, self._next_in, next_in, request, command, mailbox.trader))
+        self._next_in = next_in
+
+    def _send_admin(self, type: str, *fields: tuple[int, object]) -> None:
+        self._writer.active_at = self._clock.monotonic()
+        self._outbox.send(compose(type, fields), is_admin=True)
+
+    def _submit(self, command: Command) -> None:
+        if not self.unanswered:
+            self._answered_at = self._clock.monotonic()
+        self.unanswered += 1
+        self._batches[-1].append(command)
+
+
+def _without_original_time(message: Message) -> Problem | None:
+    if message.get(43) == "Y" and 122 not in message and message.type != "4":
+        return Problem(Reason.REQUIRED_TAG_MISSING, 122)
+    return None
