@@ -16,7 +16,7 @@ import typer
 from orderbook.book import FORM
 from orderbook.cli.archive.keys import KEY_SOURCES, ensure_signing_key
 from orderbook.cli.connection import EXIT_REJECTED, EXIT_USAGE
-from orderbook.cli.local_gateway import TRADER, fund, start_gateway
+from orderbook.cli.local_gateway import TRADER, fund, start_gateways
 from orderbook.cli.node import AccountsOption, AssetsOption, PairsOption
 from orderbook.cli.output import make_output_optional, required
 from orderbook.cli.program import check_pattern
@@ -60,6 +60,8 @@ PublicKeys = Annotated[
     list[str] | None, typer.Option(metavar="HEX", help="Key of the archive of --standby or --restore; repeatable.")
 ]
 GatewayPort = Annotated[int, typer.Option(help="Port of the gateway. 0 selects a free one.", min=0, max=65535)]
+WithFix = Annotated[bool, typer.Option("--fix", help="Serve FIX 4.4, with a session of each kind.")]
+FixPort = Annotated[int, typer.Option(help="Port of the FIX gateway. 0 selects a free one.", min=0, max=65535)]
 
 
 def local(
@@ -78,6 +80,8 @@ def local(
     no_history: Annotated[bool, typer.Option("--no-history", help="Don't keep trades and orders in SQLite.")] = False,
     gateway: WithGateway = False,
     gateway_port: GatewayPort = 8480,
+    fix: WithFix = False,
+    fix_port: FixPort = 9878,
 ) -> None:
     """Run a group of nodes on this machine.
 
@@ -94,7 +98,9 @@ def local(
     exists = has_group(directory, nodes)
     if gateway and (no_history or standby or accounts == "none"):
         raise typer.BadParameter("--gateway can't be combined with --no-history, --standby or --accounts none")
-    pairs = [*map(with_steps, pair or ())] or ([DEFAULT_PAIR] if gateway else [])
+    if fix and standby:
+        raise typer.BadParameter("--fix can't be combined with --standby")
+    pairs = [*map(with_steps, pair or ())] or ([DEFAULT_PAIR] if gateway or fix else [])
     environment = _market(accounts or ("spot" if gateway else "none"), asset or [], pairs)
     environment |= _bootstrap(archive, standby, restore, public_key or [])
     make_output_optional()  # a closed pipe must not stop the group
@@ -102,7 +108,7 @@ def local(
         typer.echo(f"continuing the group in {directory}; to start a new one or change --accounts, use another --dir")
     if archive is not None:
         environment |= _archive(archive, directory)
-    opening = partial(_open, directory, gateway_port if gateway else None)
+    opening = partial(_open, directory, gateway_port if gateway else None, fix_port if fix else None)
     running = run_group(directory, nodes, pairs, port, environment, opening, tls=tls, history=not no_history)
     raise typer.Exit(asyncio.run(running))
 
@@ -274,14 +280,16 @@ def _print_nodes(group: LocalGroup) -> None:
     typer.echo(f"logs: {group.nodes[0].directory.parent}/node-*/node.log")
 
 
-async def _open(directory: Path, gateway_port: int | None, group: LocalGroup, client: AsyncClient) -> None:
+async def _open(
+    directory: Path, gateway_port: int | None, fix_port: int | None, group: LocalGroup, client: AsyncClient
+) -> None:
     typer.echo(f"web page: {group.addresses()[0]}/")
     typer.echo(f"export ORDERBOOK_NODES={','.join(group.addresses())}")
     if group.ca is not None:
         typer.echo(f"export ORDERBOOK_CA={group.ca}")
-    if gateway_port is not None:
+    if (gateway_port, fix_port) != (None, None):
         await fund(client, TRADER, {})
-        await start_gateway(group, directory, gateway_port)
+        await start_gateways(group, directory, gateway_port, fix_port)
 
 
 async def _report_exit(child: NodeProcess | ServiceProcess) -> None:

@@ -18,7 +18,7 @@ from orderbook.addons.population.past import simulated_day
 from orderbook.addons.population.run import TYPICAL_VALUE
 from orderbook.cli import local
 from orderbook.cli.connection import DEFAULT_NODES, EXIT_REJECTED
-from orderbook.cli.local_gateway import TRADER, fund, start_gateway
+from orderbook.cli.local_gateway import TRADER, fund, start_gateways
 from orderbook.cli.output import make_output_optional, required
 from orderbook.cli.program import own_name
 from orderbook.client.async_client import AsyncClient
@@ -55,6 +55,8 @@ def sandbox(
     port: local.FirstPort = 8443,
     gateway: Annotated[bool, typer.Option("--gateway", help="Also serve Binance's spot API, with an API key.")] = False,
     gateway_port: local.GatewayPort = 8480,
+    fix: local.WithFix = False,
+    fix_port: local.FixPort = 9878,
 ) -> None:
     """Run a market with simulated traders and play money on this machine.
 
@@ -72,7 +74,7 @@ def sandbox(
     typer.echo(f"starting the sandbox in {directory}")
     asyncio.run(_store_past(directory / HISTORY_FILE))
     pairs = [f"{pair}:tick={tick}:lot={lot}:reference_price={at}:{FEES}" for pair, (tick, lot, at) in PAIRS.items()]
-    opening = partial(_open, directory, gateway_port if gateway else None)
+    opening = partial(_open, directory, gateway_port if gateway else None, fix_port if fix else None)
     raise typer.Exit(asyncio.run(local.run_group(directory, nodes, pairs, port, _ENVIRONMENT, opening)))
 
 
@@ -111,15 +113,16 @@ def _past(end_ms: int) -> Iterator[tuple[str, list[tuple[int, Candle]]]]:
         yield pair, simulated_day(pair, int(price / tick), int(TYPICAL_VALUE / price / lot), end_ms)
 
 
-async def _open(directory: Path, gateway_port: int | None, group: LocalGroup, client: AsyncClient) -> None:
+async def _open(
+    directory: Path, gateway_port: int | None, fix_port: int | None, group: LocalGroup, client: AsyncClient
+) -> None:
     """Fund the users and start the simulated traders. Print what to try when books and history are ready."""
     while not PAIRS.keys() <= (await client.pairs(delisted=True)).keys():  # noqa: ASYNC110 - they are being defined
         await asyncio.sleep(local.POLL_SECONDS)
     traders = await group.start_service("population", ["population", "--traders", str(SIMULATED_TRADERS)])
     for user in USERS:
         await fund(client, user, FUNDS)
-    if gateway_port is not None:
-        await start_gateway(group, directory, gateway_port)
+    await start_gateways(group, directory, gateway_port, fix_port)
     deadline = time.monotonic() + local.ONLINE_SECONDS  # limits that a user has set can keep a book empty
     while not await _is_liquid(client) and time.monotonic() < deadline:
         if not traders.running:

@@ -84,6 +84,7 @@ class GatewayProcess(ABC):
     """The parts of every gateway. ``running`` creates and starts one. Raises InvalidFile."""
 
     access: Access
+    tls_tickets = 2  # OpenSSL's default
 
     def __init__(self, runtime: Runtime, settings: ProcessSettings) -> None:
         self.keys = Keys()
@@ -204,6 +205,7 @@ class GatewayProcess(ABC):
 
         def load(*_contents: str) -> None:  # the module ssl reads only from files
             context.current = client_listener_context(str(certificate), str(key))
+            context.current.num_tickets = self.tls_tickets
 
         self._files.append(_Watched(load, certificate, key))
         return context

@@ -1,0 +1,208 @@
+"""The commands for the messages of order entry and drop copy. This module has no I/O.
+
+A price or a quantity that is no multiple of its step is rejected, and never rounded.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from decimal import Decimal
+from functools import lru_cache
+
+from orderbook.addons.fix.codec import Message, milliseconds
+from orderbook.addons.fix.fields import CHARACTER, DECIMAL, TIMESTAMP, Layout, Table, business_reject, one_of
+from orderbook.addons.fix.reports import NO_ORDER, SIDES, TIMES_IN_FORCE, Request, printable, rejection
+from orderbook.addons.fix.session import Execute
+from orderbook.book import (
+    AmendOrder,
+    CancelAll,
+    CancelOrder,
+    Command,
+    Order,
+    OrderState,
+    OrderType,
+    PlaceOrder,
+    ReportOrder,
+    SelfTrade,
+    TimeInForce,
+)
+from orderbook.book.constants import MAX_REQUEST
+from orderbook.client.pairs import Listing, Pair, Step
+from raftgroup.runtime import Runtime
+
+STALE_MS = 30_000
+REQUEST_BYTES = 180  # leaves room for the symbol and the counts of a mass status
+_DAY_MS = 86_400_000
+_SIDES = {code: side for side, code in SIDES.items()}
+_TIMES_IN_FORCE = {code: time_in_force for time_in_force, code in TIMES_IN_FORCE.items()}
+_REFERENCES = {"q": 530, "AF": 584, "H": 790}
+
+# Answers repeat Side and MassCancelRequestType, so they must have values of the standard.
+_FORMATS = {
+    **dict.fromkeys((38, 44, 99, 152, 210), DECIMAL),
+    **dict.fromkeys((40, 59), CHARACTER),
+    **dict.fromkeys((60, 126), TIMESTAMP),
+    54: one_of(*"123456789ABCDEFG"),
+    530: one_of(*"1234567"),
+    585: one_of(*"12345678"),
+}
+_STATUS = {"H": Layout((11, 54, 55), (37, 790)), "AF": Layout((584, 585))}
+_TRADING = {
+    "D": Layout((11, 54, 55, 40), (38, 152, 44, 99, 59, 126, 18, 210, 60)),
+    "F": Layout((11, 41), (37, 60)),
+    "G": Layout((11, 41, 55), (37, 38, 44, 60)),
+    "q": Layout((11, 530), (55, 54, 60)),
+}
+ORDERS_TABLE = Table(_FORMATS, _STATUS | _TRADING)
+DROP_COPY_TABLE = Table(_FORMATS, _STATUS)
+
+Reply = str | Execute
+
+
+class _Invalid(Exception):
+    """The gateway rejects a request. The text begins with the reason."""
+
+
+class OrderEntry:
+    """Translates the valid messages of one session. ``listing`` is updated by its owner."""
+
+    def __init__(self, runtime: Runtime, listing: Listing, self_trade: SelfTrade) -> None:
+        self._runtime = runtime
+        self._listing = listing
+        self._self_trade = self_trade
+
+    def translate(self, message: Message, open_orders: Sequence[OrderState[int]] = ()) -> list[Reply]:
+        """Return the commands for a message, or its answer. Only a mass status request needs ``open_orders``."""
+        request = _request_of(message)
+        packed = request.packed()
+        if len(packed.encode()) > REQUEST_BYTES:
+            return [business_reject(message, 0, f"ids, Symbol and OrderQty may have {REQUEST_BYTES} bytes in total")]
+        if message.type in ("D", "G") and message.get(97) == "Y":
+            text = "an order with PossResend is not executed; ask for its status with H"
+            return [business_reject(message, 0, text, request.client_id)]
+        try:
+            if message.type == "AF":
+                return self._mass_status(message, request, open_orders)
+            return [Execute(self._command(message), packed)]
+        except _Invalid as error:
+            if message.type != "G":
+                return [self._rejection(request, str(error))]
+            # The answer needs the status of the order. With "rejected", the client would take the order for ended.
+            packed = request._replace(problem=printable(str(error))).packed()
+            return [Execute(ReportOrder(_order_id(message, 41)), packed.encode()[:MAX_REQUEST].decode())]
+
+    def _rejection(self, request: Request, text: str) -> str:
+        return rejection(request, text, f"r-{self._runtime.random.getrandbits(96):024x}", self._runtime.wall_ms())
+
+    def _mass_status(self, message: Message, request: Request, orders: Sequence[OrderState[int]]) -> list[Reply]:
+        if message[585] != "7":
+            raise _Invalid("unsupported: MassStatusReqType (585) must be 7")
+        if not orders:
+            return [self._rejection(request._replace(total="0", is_last="Y"), "unknown_order: no order is open")]
+        replies: list[Reply] = []
+        for number, order in enumerate(orders, 1):
+            is_last = "Y" if number == len(orders) else "N"
+            each = request._replace(symbol=order.pair, side=SIDES[order.side], total=str(len(orders)), is_last=is_last)
+            replies.append(Execute(ReportOrder(order.id), each.packed()))
+        return replies
+
+    def _command(self, message: Message) -> Command:
+        if message.type == "F":
+            return CancelOrder(_order_id(message, 41))
+        if message.type == "H":
+            return ReportOrder(_order_id(message, 11))
+        if message.type == "q":
+            if message[530] not in "17" or 54 in message:
+                raise _Invalid("unsupported: MassCancelRequestType (530) must be 1 or 7, without a Side (54)")
+            return CancelAll(pair=self._pair(message).name if message[530] == "1" else None)
+        if 122 in message and self._runtime.wall_ms() - (milliseconds(message[122]) or 0) > STALE_MS:
+            raise _Invalid(f"stale_order: OrigSendingTime (122) is more than {STALE_MS // 1000} s old")
+        pair = self._pair(message)
+        price = _steps(pair.tick, message.get(44), "invalid_price", "Price")
+        quantity = _steps(pair.lot, message.get(38), "invalid_quantity", "OrderQty")
+        if message.type == "G":
+            id, new_id = _order_id(message, 41), message[11]
+            return AmendOrder(id, price, quantity, client_order_id=new_id, pair=pair.name, revision=pair.revision)
+        return PlaceOrder(self._order(message, pair, price, quantity))
+
+    def _pair(self, message: Message) -> Pair:
+        if (pair := self._listing.pairs.get(message.get(55, ""))) is None:
+            raise _Invalid("unknown_pair: Symbol (55) must be the name of a pair, such as ETH/USDC")
+        return pair
+
+    def _order(self, message: Message, pair: Pair, price: int | None, quantity: int | None) -> Order:
+        get, type = message.get, message[40]
+        if (side := _SIDES.get(message[54])) is None:
+            raise _Invalid("unsupported: Side (54) must be 1 or 2")
+        if type not in "1234J":
+            raise _Invalid("unsupported: OrdType (40) must be 1, 2, 3, 4 or J")
+        if get(18, "6") != "6":
+            raise _Invalid("unsupported: ExecInst (18) must be 6, or absent")
+        is_limit, is_stop = type in "24", type in "34J"
+        if is_limit and price is None:
+            raise _Invalid("invalid_price: this OrdType needs Price (44)")
+        if is_stop and 99 not in message:
+            raise _Invalid("invalid_trigger: this OrdType needs StopPx (99)")
+        funds = _steps(pair.quote_unit, get(152), "invalid_funds", "CashOrderQty")
+        if (quantity is None) == (funds is None):
+            raise _Invalid("invalid_quantity: an order needs either OrderQty (38) or CashOrderQty (152)")
+        time_in_force, expires = self._lifetime(message)
+        return Order(
+            None,
+            pair.name,
+            side,
+            price if is_limit else None,
+            quantity or 0,
+            type=OrderType.LIMIT if is_limit else OrderType.MARKET,
+            time_in_force=time_in_force,
+            expires=expires,
+            post_only=18 in message,
+            self_trade=self._self_trade,
+            client_order_id=message[11],
+            display=_steps(pair.lot, get(210), "invalid_display", "MaxFloor"),
+            funds=funds,
+            worst_price=None if is_limit else price,
+            trigger_price=_steps(pair.tick, get(99), "invalid_trigger", "StopPx") if is_stop else None,
+            take_profit=type == "J",
+            revision=pair.revision,
+        )
+
+    def _lifetime(self, message: Message) -> tuple[TimeInForce, int | None]:
+        code = message.get(59, "0")
+        if code == "0":
+            if message[40] == "1":
+                return TimeInForce.GTC, None
+            return TimeInForce.GTD, (self._runtime.wall_ms() // _DAY_MS + 1) * _DAY_MS
+        if code not in _TIMES_IN_FORCE:
+            raise _Invalid("unsupported: TimeInForce (59) must be 0, 1, 3, 4 or 6")
+        if code == "6" and 126 not in message:
+            raise _Invalid("invalid_expiry: TimeInForce 6 needs ExpireTime (126)")
+        return _TIMES_IN_FORCE[code], milliseconds(message[126]) if code == "6" else None
+
+
+def _request_of(message: Message) -> Request:
+    get, type = message.get, message.type
+    if type == "D":
+        return Request(type, message[11], message[55], message[54], get(38, ""))
+    if type in ("F", "G"):
+        return Request(type, message[11], original_id=message[41])
+    reference = get(_REFERENCES[type], "")
+    if type == "AF":
+        return Request(type, reference=reference)
+    return Request(type, message[11], get(55, ""), get(54, ""), reference=reference)
+
+
+def _order_id(message: Message, client_id_tag: int) -> int | str:
+    """Return OrderID, or else a client order id. An invalid OrderID is 0, which the book rejects."""
+    text = message.get(37, NO_ORDER)
+    if text == NO_ORDER:
+        return message[client_id_tag]
+    return int(text) if text.isdecimal() and len(text) <= 16 else 0
+
+
+@lru_cache(1 << 14)
+def _steps(step: Step, text: str | None, reason: str, name: str) -> int | None:
+    try:
+        return None if text is None else step.count(Decimal(text), name)
+    except ValueError as error:
+        raise _Invalid(f"{reason}: {error}") from None

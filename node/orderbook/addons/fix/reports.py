@@ -1,0 +1,195 @@
+"""The messages for the items of a mailbox, and the gateway's own rejections. This module has no I/O and no clock.
+
+A message depends only on its item and its pair, so every gateway resends the same one. It has only fields that FIX 4.4
+defines for its type. A comment after a constant is its tag.
+"""
+
+from __future__ import annotations
+
+from copy import copy
+from decimal import ROUND_HALF_EVEN, Decimal
+from functools import lru_cache
+from typing import NamedTuple
+
+from orderbook.addons.fix.codec import SOH, compose, timestamp
+from orderbook.book import (
+    CancelledAll,
+    Execution,
+    MailboxItem,
+    OrderStatus,
+    Rejected,
+    Report,
+    Side,
+    TimeInForce,
+)
+from orderbook.client.pairs import EXACT, Listing, Pair, Step, plain
+
+SIDES = {Side.BID: "1", Side.ASK: "2"}  # 54
+TIMES_IN_FORCE = {TimeInForce.GTC: "1", TimeInForce.IOC: "3", TimeInForce.FOK: "4", TimeInForce.GTD: "6"}  # 59
+NO_ORDER = "NONE"  # 37
+TEXT_CHARACTERS = 400  # 58
+_AVERAGE_PLACES = 8  # more than the tick has
+_ENDED = {OrderStatus.FILLED: "2", OrderStatus.CANCELLED: "4", OrderStatus.EXPIRED: "C"}  # 39
+_RESTATED = "D\x01378=99"  # FIX 4.4 has no ExecType for a trigger
+_EXEC_TYPES = {Execution.NEW: "0", Execution.TRADE: "F", Execution.STATUS: "I", Execution.AMENDED: "D\x01378=5"}  # 150
+_ENDINGS = {OrderStatus.CANCELLED: "4", OrderStatus.EXPIRED: "C"}  # 150
+
+
+def _codes(reasons: dict[int, str]) -> dict[str, int]:
+    return {reason: code for code, names in reasons.items() for reason in names.split()}
+
+
+# The reasons are those of the book, and the gateway's own: stale_order and unsupported.
+ORDER_REJECTIONS = _codes(  # 103
+    {
+        1: "unknown_pair invalid_pair pair_delisted",
+        2: "halted pair_halted awaits_resume",
+        3: "insufficient_funds quantity_above_limit value_above_limit too_many_open_orders too_many_stops rate_limited "
+        "share_of_book_full",
+        4: "expiry_passed",
+        5: "unknown_order invalid_id not_owner",
+        6: "duplicate_client_order_id",
+        8: "stale_order",
+        11: "unsupported invalid_time_in_force invalid_post_only",
+        13: "invalid_quantity quantity_below_limit invalid_display invalid_funds",
+    }
+)
+CANCEL_REJECTIONS = _codes({1: "unknown_order invalid_id not_owner", 6: "duplicate_client_order_id"})  # 102
+# 532. Its value 99 is never sent, because common dictionaries declare the field as one character.
+MASS_CANCEL_REJECTIONS = _codes({0: "unsupported", 1: "unknown_pair invalid_pair"})
+
+
+class Request(NamedTuple):
+    """What an answer repeats of the client's message. The mailbox keeps it with the answer."""
+
+    type: str = ""  # 35
+    client_id: str = ""  # 11
+    symbol: str = ""  # 55
+    side: str = ""  # 54
+    quantity: str = ""  # 38
+    original_id: str = ""  # 41
+    reference: str = ""  # 530, 584 or 790
+    total: str = ""  # 911
+    is_last: str = ""  # 912
+    problem: str = ""  # why the gateway rejects a replacement
+
+    def packed(self) -> str:
+        return SOH.join(self).rstrip(SOH)
+
+
+def render(item: MailboxItem, listing: Listing) -> str:
+    """Return the body for an item that has an event. ``listing`` must have the pair of a report."""
+    event, request = item.event, Request(*item.text.split(SOH, len(Request._fields) - 1))
+    assert event is not None
+    id = f"{item.recovery}-{event.sequence[0]}-{event.sequence[1]}"
+    if isinstance(event, CancelledAll):
+        fields = (11, request.client_id), (37, id), (530, request.reference), (531, request.reference)
+        count = None if event.more else event.orders
+        return compose("r", [*fields, (533, count), (55, event.pair), (60, timestamp(item.time_ms))])
+    if isinstance(event, Rejected):
+        status = _status(item.order_status, item.order_filled) if item.order_status else "8"
+        text = request.problem or _explanation(event, listing)
+        return rejection(request, text, id, item.time_ms, item.order_id, status)
+    if request.problem:
+        return rejection(
+            request, request.problem, id, item.time_ms, event.order_id, _status(event.status, event.filled)
+        )
+    return _execution_report(event, listing.pairs[event.pair], request, id)
+
+
+def rejection(request: Request, text: str, id: str, time_ms: int, order_id: int = 0, status: str = "8") -> str:
+    """Return the answer to a rejected request. ``text`` begins with the reason, and a colon if more follows."""
+    reason = text.partition(":")[0]
+    ids = (11, request.client_id), (37, id if request.type == "q" else order_id or NO_ORDER)
+    end = (60, timestamp(time_ms)), (58, printable(text))
+    if request.type == "q":
+        response = (530, request.reference), (531, 0), (532, MASS_CANCEL_REJECTIONS.get(reason))
+        return compose("r", [*ids, *response, (55, request.symbol), *end])
+    if request.type in ("F", "G"):
+        code = CANCEL_REJECTIONS.get(reason, 99)
+        is_too_late = code == 1 and status in _ENDED.values()
+        response = (39, status), (434, 1 if request.type == "F" else 2), (102, 0 if is_too_late else code)
+        return compose("9", [*ids, (41, request.original_id), *response, *end])
+    order = (55, request.symbol or "[N/A]"), (54, request.side or 7), (38, request.quantity), (151, 0), (14, 0), (6, 0)
+    outcome = (17, id), (150, 8 if request.type == "D" else "I"), (39, 8), (103, ORDER_REJECTIONS.get(reason, 99))
+    return compose("8", [*ids, *outcome, *order, *end]) + _references(request)
+
+
+def printable(text: str) -> str:
+    """Return a text for the field 58. It may come from a client or an administrator."""
+    return "".join(character if " " <= character <= "~" else "?" for character in text[:TEXT_CHARACTERS])
+
+
+def _explanation(event: Rejected, listing: Listing) -> str:
+    event = copy(event)
+    listing.convert(event)
+    return event.reason + event.explanation[len(event.reason) :]
+
+
+def _status(status: OrderStatus, filled: int) -> str:
+    return _ENDED.get(status) or ("1" if filled else "0")
+
+
+def _references(request: Request) -> str:
+    """Return the fields that connect a status to its request."""
+    if request.type == "AF":
+        counts = f"911={request.total}\x01912={request.is_last}\x01" if request.total else ""
+        return f"584={request.reference}\x01{counts}"
+    return f"790={request.reference}\x01" if request.type == "H" and request.reference else ""
+
+
+@lru_cache(1 << 14)
+def _text(step: Step, steps: int) -> str:
+    return step.text(steps)
+
+
+def _execution_report(report: Report[int], pair: Pair, request: Request, id: str) -> str:
+    """This runs for each report, and so does not use ``compose``."""
+    execution, lot = report.execution, pair.lot
+    if execution is Execution.ENDED:
+        exec_type = _ENDINGS.get(report.status, _RESTATED)
+    else:
+        exec_type = "5" if request.type == "G" else _EXEC_TYPES.get(execution, _RESTATED)
+    status = _ENDED.get(report.status)
+    body = (
+        f"35=8\x0137={report.order_id}\x0117={id}\x01150={exec_type}\x0139={status or int(report.filled > 0)}\x01"
+        f"55={pair.name}\x0154={SIDES[report.side]}\x01{_terms(report, pair)}"
+        f"151={_text(lot, 0 if status else report.open)}\x0114={_text(lot, report.filled)}\x01"
+        f"6={_average_price(report, pair) if report.filled else 0}\x0160={timestamp(report.time_ms)}\x01"
+    )
+    if client_id := request.client_id or report.client_order_id:
+        body += f"11={client_id}\x01"
+    if request.original_id:
+        body += f"41={request.original_id}\x01"
+    if execution is Execution.TRADE:
+        unit, asset = (pair.base_unit, pair.base) if report.side is Side.BID else (pair.quote_unit, pair.quote)
+        body += (
+            f"31={_text(pair.tick, report.last_price)}\x0132={_text(lot, report.last_quantity)}\x01"
+            f"851={1 if report.is_maker else 2}\x01527={report.trade_id}\x01"
+            f"12={plain(unit.times(report.last_fee))}\x0113=3\x01479={asset}\x01"
+        )
+    if report.reason is not None:
+        body += f"58={report.reason}\x01"
+    return body + _references(request) if execution is Execution.STATUS else body
+
+
+def _terms(report: Report[int], pair: Pair) -> str:
+    is_stop = report.trigger_price or report.trailing_ticks or report.trailing_bps
+    type = "J" if report.take_profit else (2 if report.price else 1) + (2 if is_stop else 0)
+    size = f"152={pair.quote_unit.text(report.funds)}" if report.funds else f"38={_text(pair.lot, report.quantity)}"
+    terms = f"{size}\x0140={type}\x0159={TIMES_IN_FORCE[report.time_in_force]}\x01"
+    if price := report.price or report.worst_price:
+        terms += f"44={_text(pair.tick, price)}\x01"
+    if report.expires:
+        terms += f"126={timestamp(report.expires)}\x01"
+    if report.trigger_price:
+        terms += f"99={_text(pair.tick, report.trigger_price)}\x01"
+    if report.display:
+        terms += f"210={_text(pair.lot, report.display)}\x01"
+    return terms + "18=6\x01" if report.post_only else terms
+
+
+def _average_price(report: Report[int], pair: Pair) -> str:
+    average = EXACT.divide(pair.quote_unit.times(report.value), pair.lot.times(report.filled))
+    places = max(-int(pair.tick.size.as_tuple().exponent), 0) + _AVERAGE_PLACES
+    return plain(average.quantize(Decimal(f"1E-{places}"), ROUND_HALF_EVEN, EXACT))
