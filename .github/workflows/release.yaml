@@ -83,8 +83,9 @@ jobs:
         LOGIN: ${{ vars.REGISTRY_USER || github.actor }}
         PASSWORD: ${{ secrets.REGISTRY_PASSWORD || github.token }}
     - run: make checksums publish
-    - run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes "See $SOURCE_URL/CHANGELOG.md" dist/*
+    - run: gh release create "$GITHUB_REF_NAME" --verify-tag --prerelease="$EARLY" --notes "See $SOURCE_URL/CHANGELOG.md" dist/*
       env:
+        EARLY: ${{ contains(github.ref_name, '-') }}
         GH_TOKEN: ${{ github.token }}
     - run: mkdir packages && cp dist/orderbook_group-* packages
     - uses: pypa/gh-action-pypi-publish@release/v1
