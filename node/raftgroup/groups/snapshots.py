@@ -31,6 +31,7 @@ from raftgroup.state_machine import ByteStateMachine, SelfChecking
 from raftgroup.storage import SnapshotInfo, StorageError, Store
 
 HELD_SNAPSHOTS = 2
+FREED_PER_TICK = 2_000  # entries of the log; all of them at once would block the event loop for about 50 ms
 RESEND_SECONDS = 1.0
 GIVE_UP_SECONDS = 20.0
 
@@ -120,6 +121,7 @@ class Snapshots:
             owner.node.id,
             self._members(),
         )
+        self._obsolete: tuple[int, SnapshotMeta] | None = None  # the log up to this index, and what replaces it
         self._installing: SnapshotMeta | None = None
         self._offered = 0  # index of the newest snapshot that a leader has started to send here
         self._stopped = False
@@ -216,8 +218,15 @@ class Snapshots:
             )
         keep_from = max(min(tail, self._needed_from(info.index)), 0)
         if keep_from >= node.first_index and not self._sender.is_sending():  # the receiver needs the log after it
-            node.compact(keep_from, meta_of(info))
+            self._obsolete = keep_from, meta_of(info)
+            self._free_entries()
             self._store.compact(keep_from)
+
+    def _free_entries(self) -> None:
+        node = self._owner.node
+        if self._obsolete is not None and self._obsolete[0] >= node.first_index:
+            last, snapshot = self._obsolete
+            node.compact(min(last, node.first_index - 1 + FREED_PER_TICK), snapshot)
 
     def _tail(self, newest: int, entries: int, size: int) -> int:
         """Return the index after which at most ``entries`` entries of ``size`` bytes lead up to ``newest``."""
@@ -279,6 +288,7 @@ class Snapshots:
 
     def tick(self) -> None:
         self._sender.tick()
+        self._free_entries()
 
     def stop_sending(self) -> None:
         self._sender.stop()

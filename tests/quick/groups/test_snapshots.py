@@ -76,6 +76,16 @@ async def test_the_shorter_tail_is_kept(scene, first, by_size, removed):
     assert scene.node.compact.mock_calls == ([call(removed, meta_of(info(100)))] if removed else [])
 
 
+async def test_a_long_log_is_freed_over_several_ticks(scene):
+    scene.node.compact.side_effect = lambda index, _: setattr(scene.node, "first_index", index + 1)
+    assert await scene.apply(5005) == 5000
+    firsts = []
+    for _ in range(4):
+        firsts.append(scene.node.first_index)
+        scene.snapshots.tick()
+    assert firsts == [2001, 4001, 5001, 5001]
+
+
 async def test_a_state_is_written_once(scene):
     scene.owner.state.index = 7
     assert scene.snapshots.take() is scene.snapshots.take()
