@@ -90,7 +90,7 @@ async def fund(client: AsyncClient, trader: str, amounts: Mapping[str, int]) -> 
     while not await client.pairs(delisted=True):  # noqa: ASYNC110 - a new group is still defining them
         await asyncio.sleep(_POLL_SECONDS)
     funded = {asset for asset, balance in (await client.balances(trader=trader)).items() if balance.total}
-    for asset, decimals, _ in sorted(await client.query(Assets())):
+    for asset, decimals, _ in sorted(await client.query(Assets()) or ()):  # None without accounts
         if asset not in funded:
             most = Decimal(f"{MAX_AMOUNT // 4}E-{decimals}")
             await client.deposit(trader, min(Decimal(amounts.get(asset, FUNDS)), most), asset)

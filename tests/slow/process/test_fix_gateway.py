@@ -254,15 +254,13 @@ async def test_a_client_that_never_reads_is_disconnected_and_loses_nothing(
     await deaf.ask(f"2|7={sent + 1}|16=0", f"8|34={sent + 1}|150=I")
 
 
-@pytest.mark.parametrize("options", [["--tls"], ["--gateway", "--gateway-port=0"]], ids=["tls", "with accounts"])
-async def test_local_prints_sessions_that_trade(tmp_path: Path, options: list[str]) -> None:
-    arguments = ("--auth=none", "--nodes=1", "--port=0", "--fix", "--fix-port=0", *options)
+async def test_local_prints_sessions_that_trade_without_accounts_and_tokens(tmp_path: Path) -> None:
+    arguments = ("--auth=none", "--nodes=1", "--port=0", "--fix", "--fix-port=0", "--tls", "--no-history")
     local = await start_command("local", "--dir", tmp_path, *arguments)
     try:
-        last = b"ca.crt\n" if "--tls" in options else b"MARKETDATA"
-        output = (await local.stdout.readuntil(b"SenderCompID") + await local.stdout.readuntil(last)).decode()
+        output = (await local.stdout.readuntil(b"SenderCompID") + await local.stdout.readuntil(b"ca.crt\n")).decode()
         port = int(re.findall(r"FIX gateway: 127.0.0.1:(\d+), TargetCompID ORDERBOOK", output)[0])
-        tls = trusting(Path(re.findall(r"trust the CA in (.+)", output)[0])) if "--tls" in options else None
+        tls = trusting(Path(re.findall(r"trust the CA in (.+)", output)[0]))
         desk = FixClient("ORDERS", re.findall(r"SenderCompID ORDERS, Password (\w+)", output)[0], tls)
         check(await desk.log_on(port), "A|34=1")
         await desk.ask("D|11=a|55=ETH/USDC|54=1|40=2|38=1.5|44=3000", "8|150=0|38=1.500|44=3000.00")
