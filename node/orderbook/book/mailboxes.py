@@ -245,7 +245,7 @@ class MailboxTable:
         start = max(query.start, mailbox.first)
         at = mailbox.dropped + start - mailbox.first
         packed = mailbox.items[at : at + PAGE_ITEMS]
-        items = packed if isinstance(query, PackedItems) else [_item(*each) for each in enumerate(packed, start)]
+        items = packed if isinstance(query, PackedItems) else [typed_item(*each) for each in enumerate(packed, start)]
         return MailboxPage(items, mailbox.first, mailbox.next_out, mailbox.attached_index)
 
     def mixed(self) -> int:
@@ -287,6 +287,6 @@ def _view(mailbox: Mailbox, recovery: int) -> MailboxView:
     return MailboxView(mailbox.trader, mailbox.name, *state, *numbers, mailbox.size)
 
 
-def _item(number: int, data: bytes) -> MailboxItem:
+def typed_item(number: int, data: bytes) -> MailboxItem:
     item, event, sequence = unpack_item(number, data)
     return item if event is None else item._replace(event=typed(event, sequence))

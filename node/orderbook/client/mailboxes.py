@@ -1,8 +1,7 @@
 """``MailboxSession``: what a gateway needs to own a mailbox. docs/reference/mailboxes.md has the rules.
 
-Commands travel in a session on a separate order stream. Items are read over HTTP from the node of that stream, which
-applies them first. A request waits for the next item and returns all that exist by then, so under load many orders
-share one.
+Commands travel in a session on a separate order stream, and items are read on the same stream. A read waits for the
+next item and returns all that exist by then, usually in the frame that answers their command.
 """
 
 from __future__ import annotations
@@ -16,28 +15,25 @@ from typing import Any
 from orderbook.book import (
     Command,
     MailboxChanged,
-    MailboxItem,
     MailboxPage,
-    OrderStatus,
     Rejected,
     RejectReason,
-    from_json,
     typed,
 )
+from orderbook.book.mailboxes import typed_item
 from orderbook.book.raw_events import OFFSET
 from orderbook.client.batches import CLOSE_SECONDS, Batches
-from orderbook.client.errors import ApiRejected, MailboxLost, Unavailable
-from orderbook.client.http import Document, HttpConnection
+from orderbook.client.errors import GroupError, MailboxLost, RequestRejected, Unavailable
 from orderbook.client.order_stream import OrderStream
-from orderbook.protocol.order_frames import BatchAnswer
+from orderbook.protocol.order_frames import BatchAnswer, ItemsReply
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.client import SessionClient
 
 TIMEOUT_MS = 5000  # after the death of a gateway, its mailboxes are in use for so long
 PING_SECONDS = 1.0  # a node without power must be noticed within that timeout
 PATIENCE_SECONDS = 10.0
-WAIT_MS = 1000  # of a read
-READ_SECONDS = 2.5
+REPLY_SECONDS = 2.5
+RETRY_SECONDS = 0.05  # of a read at a node that is behind
 
 Answer = MailboxChanged | Rejected
 
@@ -52,16 +48,16 @@ class MailboxSession:
     It ends 5 seconds after its last contact with the group. All numbers are ticks, lots and units.
     """
 
-    def __init__(
-        self, runtime: Runtime, stream: OrderStream, connection: HttpConnection, cancel_on_disconnect: bool
-    ) -> None:
-        stream.ping_seconds, stream.reply_seconds = PING_SECONDS, READ_SECONDS
+    def __init__(self, runtime: Runtime, stream: OrderStream, cancel_on_disconnect: bool) -> None:
+        stream.ping_seconds, stream.reply_seconds = PING_SECONDS, REPLY_SECONDS
         session = partial(SessionClient, runtime, stream, timeout_ms=TIMEOUT_MS, cancel_on_close=cancel_on_disconnect)
         self.closed = False
         self._stream = stream
-        self._connection = connection
+        self._runtime = runtime
         self._batches = Batches(runtime, stream, session, PATIENCE_SECONDS, None, _first_events)
         self._failure: BaseException | None = None
+        self._reads: set[asyncio.Future[Any]] = set()
+        self._watch = runtime.call_later(PATIENCE_SECONDS, self._check_contact, 0)
 
     def send(self, commands: Sequence[Command]) -> asyncio.Future[list[Answer]]:
         """Send up to 1,000 ``Attach``, ``Deliver`` and ``Append`` in one batch, after all earlier ones.
@@ -92,25 +88,40 @@ class MailboxSession:
             result.set_exception(error)
 
     async def read(self, attached: MailboxChanged, start: int) -> MailboxPage:
-        """Return the items from the number ``start`` on. If there are none, wait a second for one.
+        """Return the items from the number ``start`` on. If there are none, wait for one.
 
         ``attached`` is the answer to the last ``Attach``. Raises MailboxLost if that no longer holds, and Unavailable
-        after 10 seconds without a node.
+        after 10 to 20 seconds without contact with the group, or if another read of the mailbox begins.
         """
         index, _ = attached.sequence
-        query = {"trader": attached.trader, "name": attached.name, "start": start, "wait_ms": WAIT_MS}
-        query |= {"consistency": "weak", "min_index": index}
-        if self._stream.is_connected:
-            self._connection.address = self._stream.address
-        try:
-            answer = await self._connection.call("GET", "/v1/mailbox_items", query=query)
-        except ApiRejected as error:
-            if error.code == "unknown_mailbox":
+        while self._failure is None:
+            self._reads.add(future := asyncio.get_running_loop().create_future())
+            self._stream.read(attached.trader, attached.name, index, start, partial(_settle, future))
+            try:
+                reply, error = await future
+            finally:
+                self._reads.remove(future)
+            if isinstance(reply, ItemsReply):
+                items = [typed_item(*each) for each in enumerate(reply.items, max(start, reply.first))]
+                return MailboxPage(items, reply.first, reply.next_out, index)
+            if isinstance(error, RequestRejected):
                 raise MailboxLost from error
-            raise
-        if answer["attached_index"] != index:
-            raise MailboxLost
-        return MailboxPage([*map(_item, answer["items"])], answer["first"], answer["next_out"], index)
+            if error is None:
+                raise Unavailable("stopped")
+            await asyncio.sleep(RETRY_SECONDS)
+        raise self._failure
+
+    def _check_contact(self, earlier_answers: int) -> None:
+        """Even an idle session has answers, to its keep-alives."""
+        if self._stream.answers == earlier_answers:
+            self._fail(Unavailable("not_online"))
+        self._watch = self._runtime.call_later(PATIENCE_SECONDS, self._check_contact, self._stream.answers)
+
+    def _fail(self, error: GroupError) -> None:
+        self._failure = self._failure or error
+        for future in self._reads:
+            if not future.done():
+                future.set_exception(error)
 
     async def follow(self, attached: MailboxChanged, start: int) -> AsyncIterator[MailboxPage]:
         """Yield all items from ``start`` on, also if nodes fail. Raises the errors of ``read``.
@@ -119,15 +130,16 @@ class MailboxSession:
         """
         while True:
             page = await self.read(attached, start)
-            if page.items or page.first > start:
-                start = max(start, page.first) + len(page.items)
-                yield page
+            start = max(start, page.first) + len(page.items)
+            yield page
 
     async def close(self) -> None:
         """Wait briefly for the answers to what was sent, and end the session. This frees its mailboxes."""
         if self.closed:
             return
-        self.closed, self._failure = True, self._failure or Unavailable("stopped")
+        self.closed = True
+        self._watch.cancel()
+        self._fail(Unavailable("stopped"))
         try:
             with suppress(TimeoutError):
                 async with asyncio.timeout(CLOSE_SECONDS):
@@ -144,8 +156,6 @@ def _first_events(answer: BatchAnswer, commands: int) -> list[Any]:
     return firsts
 
 
-def _item(document: Document) -> MailboxItem:
-    event, status = document["event"], document["order_status"]
-    text = (document["number"], document["time_ms"], document["text"], document["is_admin"])
-    order = (document["order_id"], status and OrderStatus(status), document["order_filled"])
-    return MailboxItem(*text, event and from_json(event), document["recovery"], *order)
+def _settle(future: asyncio.Future[Any], reply: Any, error: GroupError | None) -> None:
+    if not future.done():
+        future.set_result((reply, error))

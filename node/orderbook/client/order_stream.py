@@ -1,6 +1,6 @@
 """The client's side of the order stream: a ``SessionTransport`` over a WebSocket to one of several nodes.
 
-It doesn't repeat requests; ``SessionClient`` does. If the connection breaks, all requests without a reply fail with
+It doesn't repeat commands; ``SessionClient`` does. If the connection breaks, all requests without a reply fail with
 OutcomeUnknown, and the stream connects to the next node. It also leaves a node that doesn't reply in time, or that has
 only replied with Unavailable for a second.
 """
@@ -25,6 +25,7 @@ from orderbook.protocol.order_frames import (
     AnswerReply,
     BatchAnswer,
     DoneReply,
+    ItemsReply,
     OpenedReply,
     RejectedReply,
     Reply,
@@ -48,7 +49,7 @@ CHECK_SECONDS = 0.5
 GROUP_REASONS = ("overloaded", "over_budget", "transferring")  # of Unavailable; other nodes would reply the same
 
 # These run for each batch. A lookup in an enum takes longer than one in the module.
-_BATCH, _BINARY = RequestKind.BATCH.value, aiohttp.WSMsgType.BINARY
+_BATCH, _READ, _BINARY = RequestKind.BATCH.value, RequestKind.READ.value, aiohttp.WSMsgType.BINARY
 _logger = logging.getLogger("orderbook.client")
 
 
@@ -69,6 +70,7 @@ class OrderStream:
         if not addresses:
             raise ValueError("an order stream needs the address of at least one node")
         self.connections = 0  # statistics
+        self.answers = 0  # replies other than Unavailable
         self.address = ""  # of the connected node
         self.on_connected: Callable[[], None] = lambda: None
         self.on_refused: Callable[[], None] = lambda: None
@@ -86,6 +88,7 @@ class OrderStream:
         self._warning = ""  # the last one, so that it is logged once
         self._next_request = 1
         self._waiting: dict[int, Answered] = {}  # by request
+        self._reads: dict[int, tuple[Answered, bytes]] = {}  # by request
         self._checks: deque[tuple[float, int]] = deque()  # (time, next request) at each recent check
         self._queue: deque[bytes] = deque()
         self._queued = asyncio.Event()
@@ -123,6 +126,14 @@ class OrderStream:
     def close_session(self, session: int, done: Answered) -> None:
         self._request(done, pack(RequestKind.CLOSE, self._next_request, session))
 
+    def read(self, trader: str, name: str, attached: int, start: int, done: Answered) -> None:
+        """Wait for the items of a mailbox. The request has no deadline, and is repeated on each new connection."""
+        message = pack(_READ, self._next_request, trader, name, attached, start)
+        self._reads[self._next_request] = done, message
+        self._next_request += 1
+        if self.is_connected:
+            self._send(message)
+
     def _request(self, done: Answered, message: bytes) -> None:
         """Queue a request. Those of one iteration of the event loop are written together."""
         if not self.is_connected:
@@ -130,6 +141,9 @@ class OrderStream:
             return
         self._waiting[self._next_request] = done
         self._next_request += 1
+        self._send(message)
+
+    def _send(self, message: bytes) -> None:
         if not self._queue:
             self._runtime.call_soon(self._flush)
         self._queue.append(message)
@@ -200,7 +214,7 @@ class OrderStream:
     async def _use(self, socket: aiohttp.ClientWebSocketResponse) -> None:
         """Send requests and receive replies until the connection ends."""
         self.connections += 1
-        self._queue.clear()
+        self._queue = deque(message for _, message in self._reads.values())
         self._unavailable_since = None
         self.is_connected = True
         tasks = [asyncio.ensure_future(self._write(socket)), asyncio.ensure_future(self._check(socket))]
@@ -243,12 +257,17 @@ class OrderStream:
     def _on_reply(self, reply: Reply) -> None:
         done = self._waiting.pop(reply.request, None)
         if done is None:
-            return
+            if reply.request not in self._reads:
+                return
+            done, _ = self._reads.pop(reply.request)
         if type(reply) is not UnavailableReply:
             self._unavailable_since = None
             self.problems.clear()
+            self.answers += 1
         if isinstance(reply, AnswerReply):
             done(BatchAnswer(reply.log_index, reply.first_ordinal, reply.events), None)
+        elif isinstance(reply, ItemsReply):
+            done(reply, None)
         elif isinstance(reply, OpenedReply):
             done(Opened(reply.session, reply.timeout_ms), None)
         elif isinstance(reply, DoneReply):

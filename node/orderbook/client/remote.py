@@ -20,7 +20,7 @@ from orderbook.client.credentials import ClientCredentials
 from orderbook.client.errors import ApiRejected, Unreachable
 from orderbook.client.feed import Feed
 from orderbook.client.http import Document, HttpConnection
-from orderbook.client.mailboxes import PATIENCE_SECONDS, READ_SECONDS, MailboxSession
+from orderbook.client.mailboxes import MailboxSession
 from orderbook.client.order_stream import OrderStream
 from orderbook.client.pairs import Listing
 from orderbook.client.websockets import WebSocketFeedSource
@@ -200,9 +200,7 @@ class Remote:
         return session
 
     def open_mailbox_session(self, cancel_on_disconnect: bool) -> MailboxSession:
-        peers = (self._runtime, self._http(), self.nodes(), self.settings.credentials)
-        connection = HttpConnection(*peers, attempt_timeout=READ_SECONDS, patience=PATIENCE_SECONDS)
-        session = MailboxSession(self._runtime, OrderStream(*peers), connection, cancel_on_disconnect)
+        session = MailboxSession(self._runtime, self._order_stream(), cancel_on_disconnect)
         self._mailbox_sessions = [*(each for each in self._mailbox_sessions if not each.closed), session]
         return session
 

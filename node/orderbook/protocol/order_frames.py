@@ -12,6 +12,7 @@ OPEN        timeout_ms, cancel_on_close
 BATCH       session, first, commands, acked, body, metadata or nil
 KEEP_ALIVE  session, acked
 CLOSE       session
+READ        trader, name, attached, start: see below
 ==========  =====================================================
 
 Replies:
@@ -26,7 +27,11 @@ REJECTED         outcome, detail: see ``sessions.state.Outcome``
 UNAVAILABLE      reason: the request was not executed
 OUTCOME_UNKNOWN  message: the request may have been executed
 SEVERAL          [reply, ...]: replies that were ready at the same time; its own request number is 0
+ITEMS            first, next_out, [item, ...]: the items of a mailbox from ``start``, or else from ``first``
 ===============  ===================================================================================================
+
+READ waits until a mailbox has the item ``start``. ``attached`` is the log index of the owner's ``Attach``; if that no
+longer holds, the reply is REJECTED. A further READ of the mailbox ends a waiting one with DONE.
 
 Compatibility: a later version may append fields, which receivers ignore. A request of an unknown kind closes the
 connection.
@@ -39,7 +44,7 @@ import struct
 from collections.abc import Sequence
 from contextlib import suppress
 from enum import IntEnum
-from typing import Annotated, Any
+from typing import Annotated, Any, get_args
 
 import msgpack
 import msgspec
@@ -58,6 +63,7 @@ class RequestKind(IntEnum):
     BATCH = 2
     KEEP_ALIVE = 3
     CLOSE = 4
+    READ = 5
 
 
 class ReplyKind(IntEnum):
@@ -68,6 +74,7 @@ class ReplyKind(IntEnum):
     UNAVAILABLE = 5
     OUTCOME_UNKNOWN = 6
     SEVERAL = 7
+    ITEMS = 8
 
 
 class MalformedRequest(ValueError):
@@ -108,6 +115,13 @@ class Close(_Frame, tag=RequestKind.CLOSE.value):
     session: Number
 
 
+class Read(_Frame, tag=RequestKind.READ.value):
+    trader: str
+    name: str
+    attached: Number
+    start: Number
+
+
 class OpenedReply(_Frame, tag=ReplyKind.OPENED.value):
     session: int
     timeout_ms: int
@@ -136,8 +150,14 @@ class OutcomeUnknownReply(_Frame, tag=ReplyKind.OUTCOME_UNKNOWN.value):
     message: str
 
 
-RequestFrame = Open | Batch | KeepAlive | Close
-Reply = OpenedReply | AnswerReply | DoneReply | RejectedReply | UnavailableReply | OutcomeUnknownReply
+class ItemsReply(_Frame, tag=ReplyKind.ITEMS.value):
+    first: int
+    next_out: int
+    items: list[bytes]
+
+
+RequestFrame = Open | Batch | KeepAlive | Close | Read
+Reply = OpenedReply | AnswerReply | DoneReply | RejectedReply | UnavailableReply | OutcomeUnknownReply | ItemsReply
 
 
 class _Several(_Frame, tag=ReplyKind.SEVERAL.value):
@@ -148,8 +168,10 @@ class _Kind(Struct, array_like=True):
     kind: RequestKind
 
 
-_REQUESTS: dict[RequestKind, type[Struct]] = dict(zip(RequestKind, (Open, Batch, KeepAlive, Close), strict=True))
+_REQUESTS: dict[RequestKind, type[Struct]] = dict(zip(RequestKind, get_args(RequestFrame), strict=True))
 _ALLOWED = {
+    "trader": "a string",
+    "name": "a string",
     "cancel_on_close": "true or false",
     "commands": f"an integer from 1 to {MAX_COMMANDS}",
     "body": f"at most {MAX_BODY_BYTES} bytes",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 
 import pytest
 
@@ -45,8 +46,7 @@ async def test_each_order_is_executed_and_reported_once_although_its_node_and_th
         assert found == [(number, f"request {number}", str(number)) for number in range(2, 152)]
 
 
-async def test_a_read_waits_for_the_next_item_and_has_all_its_fields(tmp_path, monkeypatch):
-    monkeypatch.setattr(mailboxes, "WAIT_MS", 5000)
+async def test_a_read_waits_for_the_next_item_and_has_all_its_fields(tmp_path):
     async with Nodes(tmp_path) as nodes:
         session = nodes.client("bea").open_mailbox_session()
         attached, _ = await session.send([Attach(NAME, True, 1, trader="bob"), place(2)])
@@ -94,18 +94,31 @@ async def test_after_the_end_of_its_session_a_gateway_can_neither_send_nor_read(
             await session.send([Attach(NAME, True, 2, trader="bob")])
 
 
-async def test_a_node_without_a_leader_sends_its_reader_elsewhere(tmp_path):
+async def test_a_waiting_read_fails_without_a_leader(tmp_path, monkeypatch):
     async with Nodes(tmp_path) as nodes:
-        client = nodes.client(NAMES[0], patience=0)
-        await client.execute(Attach(NAME, True, 1, trader="bob"))
+        session = nodes.client(NAMES[0]).open_mailbox_session()
+        [attached] = await session.send([Attach(NAME, True, 1, trader="bob")])
+        reading = asyncio.create_task(session.read(attached, 2))
         for name in NAMES[1:]:
             await nodes.stop(name)
-        member = nodes.groups[NAMES[0]]._member
-        await member.until(lambda: not member.is_online, SECONDS, "the loss of the leader")
-        wanted = {"trader": "bob", "name": NAME, "wait_ms": 1, "consistency": "weak"}
-        assert len((await client.request("GET", "/v1/mailbox_items", wanted))["items"]) == 1
+        monkeypatch.setattr(mailboxes, "PATIENCE_SECONDS", 0.05)
+        session._check_contact(-1)
+        with pytest.raises(Unavailable, match="not_online"):
+            await reading
+
+
+async def test_a_further_read_ends_the_waiting_one_and_a_node_that_is_behind_is_asked_again(tmp_path):
+    async with Nodes(tmp_path) as nodes:
+        session = nodes.client().open_mailbox_session()
+        [attached] = await session.send([Attach(NAME, True, 1, trader="bob")])
+        first = asyncio.create_task(session.read(attached, 2))
+        later = asyncio.create_task(session.read(replace(attached, sequence=(1 << 40, 0)), 1))
         with pytest.raises(Unavailable):
-            await client.request("GET", "/v1/mailbox_items", wanted | {"start": 2})
+            await first
+        await until(lambda: session._stream.reason == "not_online")
+        await session.close()
+        with pytest.raises(Unavailable, match="stopped"):
+            await later
 
 
 async def test_the_commands_of_one_call_are_not_split(tmp_path, monkeypatch):

@@ -160,6 +160,7 @@ DECODERS = {
             order_frames.pack(RequestKind.BATCH, 2, 3, 1, 1, 0, b"body", None),
             order_frames.pack(RequestKind.KEEP_ALIVE, 3, 3, 1),
             order_frames.pack(RequestKind.CLOSE, 4, 3),
+            order_frames.pack(RequestKind.READ, 5, "alice", "DESK", 9, 1),
         ],
     ),
     "replies": Decoder(

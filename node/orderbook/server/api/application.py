@@ -33,7 +33,6 @@ from orderbook.server.api.errors import ApiError, error_response, invalid, inval
 from orderbook.server.api.feeds import add_stream_routes
 from orderbook.server.api.history_link import HistoryLink
 from orderbook.server.api.json_input import parser
-from orderbook.server.api.mailbox_readers import MailboxReaders
 from orderbook.server.api.order_stream import ORDER_STREAM_STATISTICS, order_stream
 from orderbook.server.api.permissions import require
 from orderbook.server.api.request_turns import RequestTurns
@@ -106,7 +105,7 @@ def client_application(
     if isinstance(access, TokenAccess):
         _enforce_revocations(group, access, sockets)
     turns = RequestTurns(runtime)
-    node = NodeParts(access, turns, credentials, names, archiver, history, tuple(page_nodes), MailboxReaders(group))
+    node = NodeParts(access, turns, credentials, names, archiver, history, tuple(page_nodes))
     statistics = HttpStatistics()
     respond = outer_middleware(runtime, statistics, page_nodes)
     application = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=[respond])

@@ -25,7 +25,6 @@ from orderbook.protocol.fields import NoParameters, Parameters, Reading
 from orderbook.server.api.access import Access, Grant
 from orderbook.server.api.errors import ApiError
 from orderbook.server.api.history_link import HistoryLink
-from orderbook.server.api.mailbox_readers import MailboxReaders
 from orderbook.server.api.request_turns import RequestTurns
 from orderbook.server.credentials import CredentialReport
 from raftgroup.archive.writer import Archiver
@@ -61,7 +60,6 @@ class NodeParts(Struct, frozen=True):
     archiver: Archiver | None
     history: HistoryLink | None
     nodes: tuple[str, ...]  # the URLs at which clients reach the nodes of the group; empty if not configured
-    mailbox_readers: MailboxReaders
     checking_laws: asyncio.Lock = field(default_factory=asyncio.Lock)
 
 

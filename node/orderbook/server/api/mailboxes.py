@@ -2,25 +2,20 @@
 
 from __future__ import annotations
 
-import asyncio
 from typing import Annotated, Any
 
 from msgspec import Raw
-from pydantic import BeforeValidator, Field, StringConstraints
+from pydantic import Field, StringConstraints
 
 from orderbook.book import DropMailbox, Mailboxes, MailboxPage, OrderStatus
 from orderbook.book.event_json import event_json
 from orderbook.book.mailboxes import PackedItems, unpack_item
 from orderbook.protocol import fields as f
 from orderbook.protocol import patterns, responses
-from orderbook.protocol.strict import whole_number
 from orderbook.server.api.calls import INDEX_HEADER, Call, Response, Route, document_of, read_at
 from orderbook.server.api.errors import ApiError
 from orderbook.server.api.orders import execute
 from orderbook.server.api.permissions import ACCOUNT_READERS, ADMINS
-from raftgroup.sessions.errors import Unavailable
-
-MAX_WAIT_MS = 5000
 
 _Name = Annotated[str, StringConstraints(pattern=patterns.CLIENT_ORDER_ID), Field(description="name of the mailbox")]
 _First = Annotated[int, Field(description="number of the oldest item that is kept")]
@@ -30,9 +25,6 @@ _NextOut = Annotated[int, Field(description="number that the next item gets")]
 class ItemsReading(f.TraderReading):
     name: _Name  # not in the path, because it can contain slashes and dots
     start: Annotated[f.QueryIndex, Field(description="number of the first item")] = 1
-    wait_ms: Annotated[
-        int, Field(ge=0, le=MAX_WAIT_MS, description="wait so long for that item"), BeforeValidator(whole_number)
-    ] = 0
 
 
 class MailboxesReading(f.Reading):
@@ -93,17 +85,9 @@ class MailboxItemsResponse(f.Document):
 
 
 async def get_items(call: Call[f.NoParameters, ItemsReading, None]) -> Response:
-    """Return items. A node that cannot get new ones fails after the wait, so that the reader tries another one."""
-    wanted, group = call.query, call.group
+    wanted = call.query
     query = PackedItems(call.trader(wanted.trader), wanted.name, wanted.start)
     page, index = await call.ask(query, wanted)
-    if page is not None and page.next_out <= wanted.start and wanted.wait_ms:
-        change = call.node.mailbox_readers.next_change((query.trader, query.name))
-        if (await asyncio.wait([change], timeout=wanted.wait_ms / 1000))[0]:
-            await call.node.turns.turn(call.principal.name)
-        elif not group.is_online:
-            raise Unavailable("no_leader")
-        page, index = await call.ask(query, wanted)
     if page is None:
         message = f"{query.trader} has no mailbox {query.name}"
         raise ApiError(404, "unknown_mailbox", message, {INDEX_HEADER: str(index)}, index=index)
@@ -144,7 +128,7 @@ MAILBOX_ROUTES = (
     Route(
         "GET",
         "/v1/mailbox_items",
-        "Get the items of a mailbox, or wait for the next one",
+        "Get the items of a mailbox",
         get_items,
         {200: MailboxItemsResponse},
         roles=ACCOUNT_READERS,

@@ -20,6 +20,7 @@ from orderbook.server.api.order_stream_json import JSON
 from orderbook.server.api.request_turns import RequestTurns
 from orderbook.server.api.websockets import ClientSockets, WebSocketConnection
 from orderbook.server.orders.entry import MSGPACK, OrderEntry, OrderStreamStatistics
+from orderbook.server.orders.mailbox_readers import MailboxReaders
 from raftgroup.groups.member import GroupMember
 from raftgroup.network.sockets import CLOSED_TYPES, AcceptedSocket
 from raftgroup.runtime import Runtime
@@ -39,6 +40,8 @@ def order_stream(
     statistics: OrderStreamStatistics,
     turns: RequestTurns,
 ) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
+    readers = MailboxReaders(group)
+
     async def serve(request: web.Request) -> web.StreamResponse:
         grant = sockets.grant(request)
         socket = AcceptedSocket(
@@ -52,7 +55,7 @@ def order_stream(
         await socket.prepare(request)
         is_text = socket.ws_protocol != SUBPROTOCOL
         connection = WebSocketConnection(request, socket, grant.name, grant.role, max_queued_bytes, text=is_text)
-        entry = OrderEntry(group, connection, statistics, grant.issued, JSON if is_text else MSGPACK)
+        entry = OrderEntry(group, connection, readers, statistics, grant.issued, JSON if is_text else MSGPACK)
         writing = runtime.spawn(connection.write(), "write order stream")
         statistics.open += 1
         try:
@@ -61,6 +64,7 @@ def order_stream(
                 await asyncio.create_task(_read(socket, entry.on_message, connection, turns, text=is_text))
         finally:
             statistics.open -= 1
+            entry.close()
             connection.close("closed")
             writing.cancel()
         return socket

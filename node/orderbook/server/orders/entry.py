@@ -17,11 +17,12 @@ import msgspec
 from msgspec import Struct
 
 from orderbook.protocol import order_frames as frames
-from orderbook.protocol.order_frames import Batch, Close, KeepAlive, MalformedRequest, Open, RejectedReply, Reply
+from orderbook.protocol.order_frames import Batch, Close, KeepAlive, MalformedRequest, Open, Read, RejectedReply, Reply
 from orderbook.server.connection import ClientConnection
+from orderbook.server.orders.mailbox_readers import MailboxReaders
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.state import ReplicatedState
-from raftgroup.roles import READ_ONLY
+from raftgroup.roles import READ_ONLY, Role
 from raftgroup.sessions.envelope import JOINED_BODY_BYTES, EntryType, Request
 from raftgroup.sessions.errors import GroupError, Unavailable
 from raftgroup.sessions.state import Outcome, Result
@@ -61,12 +62,15 @@ class OrderEntry:
         self,
         group: GroupMember,
         connection: ClientConnection,
+        readers: MailboxReaders,
         statistics: OrderStreamStatistics | None = None,
         issued: int = 0,
         encoding: Encoding = MSGPACK,
     ) -> None:
         self._statistics = statistics if statistics is not None else OrderStreamStatistics()
         self._group = group
+        self._readers = readers
+        self._has_read = False
         self._issued = issued
         self.connection = connection
         self.encoding = encoding
@@ -89,6 +93,8 @@ class OrderEntry:
             self._reply(RejectedReply(frame.request, Outcome.NOT_PERMITTED, 0))
         elif replica is None:
             self._reply(frames.UnavailableReply(frame.request, "not_online"))
+        elif isinstance(frame, Read):
+            self._read(frame)
         elif not isinstance(frame, Batch):
             replica.submit(
                 connection.principal,
@@ -107,6 +113,18 @@ class OrderEntry:
             replica.submit(connection.principal, connection.role, request, done, context, urgent)
         else:
             self._reply(RejectedReply(frame.request, Outcome.MALFORMED, 0))
+
+    def _read(self, frame: Read) -> None:
+        role = self.connection.role
+        if role is Role.ADMIN or (role is Role.WRITER and frame.trader == self.connection.principal):
+            self._has_read = True
+            self._readers.read(self._reply, frame)
+        else:
+            self._reply(RejectedReply(frame.request, Outcome.NOT_PERMITTED, 0))
+
+    def close(self) -> None:
+        if self._has_read:
+            self._readers.leave(self._reply)
 
     def reply_without_events(self, number: int, result: Result | None, error: GroupError | None) -> None:
         if isinstance(error, Unavailable):

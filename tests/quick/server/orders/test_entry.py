@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 from typing import Any, cast
+from unittest.mock import Mock
 
 import msgpack
 import pytest
@@ -42,7 +43,8 @@ class Client:
         )
         replica = SimpleNamespace(submit=self.submit, spans=None, state=SimpleNamespace(machine=machine))
         self.group = SimpleNamespace(replica=replica, setup=SimpleNamespace(runtime=self.runtime))
-        self.entry = OrderEntry(cast("GroupMember", self.group), self)
+        self.readers = Mock()
+        self.entry = OrderEntry(cast("GroupMember", self.group), self, self.readers)
 
     def submit(
         self, principal: str, role: Role, request: Request, done: Done, metadata: Any = None, urgent: bool = False
@@ -189,3 +191,14 @@ def test_waiting_replies_are_sent_before_a_malformed_message_closes_the_connecti
     done[0](Result(40), None)
     client.entry.on_message(b"")
     assert client.replies and client.reason
+
+
+@pytest.mark.parametrize("role", Role)
+@pytest.mark.parametrize("trader", ["alice", "bob"])
+def test_only_its_trader_and_admins_read_a_mailbox(role: Role, trader: str) -> None:
+    client = Client(role)
+    client.ask(RequestKind.READ, 7, trader, "DESK", 3, 1)
+    client.entry.close()
+    is_allowed = role is Role.ADMIN or (role, trader) == (Role.WRITER, "alice")
+    assert (client.readers.read.called, client.readers.leave.called) == (is_allowed, is_allowed)
+    assert client.replies == ([] if is_allowed else [[ReplyKind.REJECTED, 7, Outcome.NOT_PERMITTED, 0]])

@@ -1,0 +1,72 @@
+"""Answers the request READ of the order stream. An entry costs time only for the mailboxes that it changes.
+
+A waiting request has no deadline. Its client notices a node that is cut off by the keep-alives of its session.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import cast
+
+from orderbook.book import OrderBook
+from orderbook.book.mailboxes import Key, PackedItems
+from orderbook.protocol.order_frames import DoneReply, ItemsReply, Read, RejectedReply, Reply, UnavailableReply
+from raftgroup.groups.member import GroupMember
+from raftgroup.groups.replica import Phase
+from raftgroup.sessions.state import Outcome
+
+Reader = Callable[[Reply], None]  # takes the replies for one stream
+
+
+class MailboxReaders:
+    """A reader gets at most one page of each mailbox in a turn of the event loop, however often it asks."""
+
+    def __init__(self, group: GroupMember) -> None:
+        self._group = group
+        self._waiting: dict[Key, dict[Reader, Read]] = {}
+        self._unchecked: set[Key] = set()
+        self._is_listening = False
+
+    def read(self, reader: Reader, request: Read) -> None:
+        if not self._is_listening:  # a group without readers pays nothing
+            self._is_listening = True
+            self._group.on_applied.append(self._applied)
+            self._group.on_change.append(lambda: self._check(list(self._waiting)))  # the state may have been replaced
+        waiting = self._waiting.setdefault(key := (request.trader, request.name), {})
+        if reader in waiting:
+            reader(DoneReply(waiting[reader].request))
+        waiting[reader] = request
+        if not self._unchecked:
+            self._group.setup.runtime.call_soon(self._check, self._unchecked)
+        self._unchecked.add(key)
+
+    def leave(self, reader: Reader) -> None:
+        """Drop the requests of a stream that has ended."""
+        for key in [key for key, waiting in self._waiting.items() if waiting.pop(reader, None) and not waiting]:
+            del self._waiting[key]
+
+    def _applied(self, _entry: object) -> None:
+        if changed := cast("OrderBook", self._group.machine).changed_mailboxes:
+            self._check(changed)
+
+    def _check(self, keys: set[Key] | list[Key]) -> None:
+        """Answer the requests for these mailboxes that need not wait. Empties ``keys``."""
+        while keys:
+            for reader, request in self._waiting.pop(key := keys.pop(), {}).items():
+                if (reply := self._reply_to(request)) is None:
+                    self._waiting.setdefault(key, {})[reader] = request
+                else:
+                    reader(reply)
+
+    def _reply_to(self, request: Read) -> Reply | None:
+        """Items are final even while their entry is partly applied, so this does not wait for its end."""
+        replica = self._group.replica
+        if replica is None or replica.phase is not Phase.MEMBER:
+            return UnavailableReply(request.request, "not_online")
+        page = replica.state.machine.query(PackedItems(request.trader, request.name, request.start))
+        if page is not None and page.attached_index == request.attached:
+            is_ready = request.start < page.next_out
+            return ItemsReply(request.request, page.first, page.next_out, page.items) if is_ready else None
+        if replica.state.index < request.attached:
+            return UnavailableReply(request.request, "not_online")
+        return RejectedReply(request.request, Outcome.NOT_OWNER, 0)
