@@ -41,6 +41,7 @@ nav:
   - trading/backtest.md
   - trading/order-types.md
   - trading/clients.md
+  - trading/fix.md
   - trading/http.md
   - trading/history.md
   - trading/page.md

@@ -15,24 +15,17 @@ import pytest
 
 from orderbook import AsyncClient, CommandRejected
 from orderbook.addons.fix import market_data
-from orderbook.addons.fix.codec import Decoder, Message, compose, encode, milliseconds
+from orderbook.addons.fix.codec import Message, compose, milliseconds
 from orderbook.addons.fix.market_data import WAITING_REQUESTS, MarketData
 from orderbook.addons.fix.market_messages import TABLE, rejection
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.client.nodes import PAIR, SECONDS, Nodes
+from support.fix.client import parsed
 from support.fix.market_reader import MarketReader, entries, market_request
 from support.network.relay import Relay
 from support.waiting import until
 
 OTHER = "BTC/USDC"
-
-
-def parsed(body: str) -> Message:
-    decoder = Decoder()
-    decoder.feed(encode(body, 1, "A", "B", "20261226-12:00:00"))
-    message = decoder.next()
-    assert message
-    return message
 
 
 class Connection(MarketReader):

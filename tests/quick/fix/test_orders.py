@@ -8,7 +8,7 @@ from unittest.mock import Mock
 import pytest
 
 from orderbook.addons.fix import reports
-from orderbook.addons.fix.codec import Decoder, Message, encode, milliseconds
+from orderbook.addons.fix.codec import Message, milliseconds
 from orderbook.addons.fix.logons import GUESSES, WINDOW_MS, Logons
 from orderbook.addons.fix.orders import ORDERS_TABLE, OrderEntry
 from orderbook.addons.gateway.keys import Keys
@@ -31,18 +31,13 @@ from orderbook.book import (
 from orderbook.book.constants import MAX_ITEM_TEXT
 from orderbook.client.pairs import Listing
 from support.book.market import Market
-from support.fix.client import body_of, check
+from support.fix.client import body_of, check, parsed
+from support.fix.rules import documented
 
 NOW = "20300101-12:00:00.000"
 NOW_MS = milliseconds(NOW)
 BUY = "55=ETH/USDC|54=1"
 LIMIT = f"D|11=a|{BUY}|40=2|38=1.5|44=100.25"
-
-
-def parsed(body: str) -> Message:
-    decoder = Decoder()
-    decoder.feed(encode(body, 1, "DESK", "ORDERBOOK", NOW))
-    return decoder.next()
 
 
 class Desk:
@@ -67,7 +62,7 @@ class Desk:
         for reply in self._entry.translate(message, self.market.machine.query(Orders("alice"))):
             if isinstance(reply, str):
                 assert len(reply.encode()) <= MAX_ITEM_TEXT
-                own.append(parsed(reply))
+                own.append(documented(parsed(reply)))
             else:
                 self.market.do(Deliver("DESK", 0, 2, 2, reply.request, reply.command, "alice"))
         return own + self.received()
@@ -78,7 +73,7 @@ class Desk:
     def received(self) -> list[Message]:
         page = self.market.machine.query(MailboxItems("alice", "DESK", self._next))
         self._next = page.next_out
-        return [parsed(reports.render(item, self._listing)) for item in page.items]
+        return [documented(parsed(reports.render(item, self._listing))) for item in page.items]
 
     def bob(self, side: str, lots: int, ticks: int) -> list[Message]:
         self.market.do(PlaceOrder(Order(None, "ETH/USDC", side, ticks, lots, "bob")))

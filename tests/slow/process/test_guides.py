@@ -15,7 +15,7 @@ from orderbook import AsyncClient, Client, Unreachable
 from support.cli.run import json_lines, run
 from support.guides import Reader, read, reading
 from support.process.archive_variables import PUBLIC_KEY, archiving_to
-from support.process.processes import SECONDS
+from support.process.processes import SECONDS, free_ports
 
 pytestmark = pytest.mark.skipif(not all(map(shutil.which, ("openssl", "curl"))), reason="needs openssl and curl")
 
@@ -34,6 +34,12 @@ async def test_the_first_minutes_with_a_sandbox(reader: Reader) -> None:
 @pytest.mark.parametrize("page", ["python.md", "http.md"])
 async def test_a_guide_for_traders(reader: Reader, page: str) -> None:
     await reader.follow(read(f"docs/trading/{page}"))
+
+
+async def test_a_first_order_over_fix(reader: Reader) -> None:
+    port = free_ports(1)
+    page = read("docs/trading/fix.md").replace("9878", str(port))
+    await reader.follow(page.replace(" --fix\n", f" --fix --fix-port {port}\n"))
 
 
 async def test_the_first_day_of_a_venue(reader: Reader) -> None:

@@ -11,12 +11,19 @@ import time
 from contextlib import suppress
 
 from orderbook.addons.fix.codec import SOH, Decoder, Message, encode, timestamp
+from support.fix.rules import documented
 
 SECONDS = 60.0
 
 
 def body_of(fields: str) -> str:
     return f"35={fields}|".replace("|", SOH)
+
+
+def parsed(body: str) -> Message:
+    decoder = Decoder()
+    decoder.feed(encode(body, 1, "DESK", "ORDERBOOK", "20300101-12:00:00.000"))
+    return decoder.next()
 
 
 def check(message: Message, fields: str) -> Message:
@@ -71,7 +78,7 @@ class FixClient:
                     return None
                 self._decoder.feed(data)
         self.last_in = max(self.last_in, message.number)
-        return message
+        return documented(message)
 
     async def expect(self, fields: str) -> Message:
         """Return the next message, which must pass ``check``."""

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from decimal import Decimal
 
 from orderbook.addons.fix.codec import Message, compose
+from support.fix.rules import documented
 
 Entry = dict[int, str]
 Side = dict[Decimal, tuple[Decimal, int]]  # price: (quantity, orders)
@@ -39,7 +40,7 @@ class MarketReader:
         self._books: dict[tuple[str, str], dict[str, Side]] = {}  # by MDReqID and pair
 
     def read(self, message: Message) -> None:
-        self.messages.append(message)
+        self.messages.append(documented(message))
         if message.type == "W":
             self._books[message[262], message[55]] = {"0": {}, "1": {}}
         if message.type in ("W", "X"):
