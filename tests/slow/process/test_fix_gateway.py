@@ -225,7 +225,7 @@ async def test_malformed_oversized_and_slow_input_and_a_flood_of_connections_lea
         await asyncio.sleep(0)
     await desk.ask(venue.order("a"), "8|150=0")
     await hostile.expect("0|112=slow")
-    await hostile.ask(venue.order("a", more="|210=1e9"), "3|371=210|373=6")
+    await hostile.ask(venue.order("a", more="|111=1e9"), "3|371=111|373=6")
     await hostile.send(venue.order("a", more="|58=" + "x" * 9000))
     while await hostile.next() is not None:
         pass

@@ -39,7 +39,7 @@ _REFERENCES = {"q": 530, "AF": 584, "H": 790}
 
 # Answers repeat Side and MassCancelRequestType, so they must have values of the standard.
 _FORMATS = {
-    **dict.fromkeys((38, 44, 99, 152, 210), DECIMAL),
+    **dict.fromkeys((38, 44, 99, 152, 111), DECIMAL),
     **dict.fromkeys((40, 59), CHARACTER),
     **dict.fromkeys((60, 126), TIMESTAMP),
     54: one_of(*"123456789ABCDEFG"),
@@ -48,7 +48,7 @@ _FORMATS = {
 }
 _STATUS = {"H": Layout((11, 54, 55), (37, 790)), "AF": Layout((584, 585))}
 _TRADING = {
-    "D": Layout((11, 54, 55, 40), (38, 152, 44, 99, 59, 126, 18, 210, 60)),
+    "D": Layout((11, 54, 55, 40), (38, 152, 44, 99, 59, 126, 18, 111, 60)),
     "F": Layout((11, 41), (37, 60)),
     "G": Layout((11, 41, 55), (37, 38, 44, 60)),
     "q": Layout((11, 530), (55, 54, 60)),
@@ -159,7 +159,7 @@ class OrderEntry:
             post_only=18 in message,
             self_trade=self._self_trade,
             client_order_id=message[11],
-            display=_steps(pair.lot, get(210), "invalid_display", "MaxFloor"),
+            display=_steps(pair.lot, get(111), "invalid_display", "MaxFloor"),
             funds=funds,
             worst_price=None if is_limit else price,
             trigger_price=_steps(pair.tick, get(99), "invalid_trigger", "StopPx") if is_stop else None,

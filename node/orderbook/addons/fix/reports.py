@@ -185,7 +185,7 @@ def _terms(report: Report[int], pair: Pair) -> str:
     if report.trigger_price:
         terms += f"99={_text(pair.tick, report.trigger_price)}\x01"
     if report.display:
-        terms += f"210={_text(pair.lot, report.display)}\x01"
+        terms += f"111={_text(pair.lot, report.display)}\x01"
     return terms + "18=6\x01" if report.post_only else terms
 
 
