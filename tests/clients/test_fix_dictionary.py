@@ -32,7 +32,7 @@ def test_each_documented_field_belongs_to_its_message_and_has_its_standard_name(
 
 def test_market_data_is_valid_and_its_groups_have_the_standard_order() -> None:
     exchange, depth = Exchange(), Depth()
-    exchange.define_pair(PAIR, "0.01", "0.001", halted=True)
+    exchange.halt(PAIR)
     depth.apply(BookSnapshot((1, 0), PAIR, [(9, 5, 1)], [(11, 5, 1), (12, 5, 1)]))
     books, subscription = Books(depth, exchange.pairs()), Subscription("id", PAIR, 2, frozenset("012"))
     bodies = [books.snapshot(subscription), books.status(subscription)]

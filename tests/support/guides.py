@@ -120,6 +120,8 @@ class Reader:
         self._started.add(server)
         if server in ("local", "sandbox"):
             self._monkeypatch.setenv("ORDERBOOK_NODES", (await Local(process).line(".*export ORDERBOOK_NODES=(.*)"))[1])
+            if "--fix" in command:
+                await Local(process).line("FIX gateway.*")
         else:
             await until(lambda: not is_free(port) or process.returncode is not None, f"the {server} listens")
 
