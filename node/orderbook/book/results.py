@@ -69,6 +69,8 @@ class CommandResult(Generic[Number]):
             return "; ".join(_in_words(each) for each in self.events if not isinstance(each, Cancelled | Report))
         if isinstance(event, Rejected):
             return f"rejected: {event}"
+        if isinstance(event, Report):
+            return f"order {event.order_id}: {event.status}, {event.filled} filled, {event.open} open"
         if isinstance(event, Cancelled):
             return f"order {event.order_id}: {_cancellation(event)}, {event.open} open"
         return f"order {event.order_id}: {', '.join(self._progress(event))}"
@@ -77,7 +79,7 @@ class CommandResult(Generic[Number]):
         """Show one line in a notebook, instead of all events."""
         printer.text(str(self))
 
-    def _order_event(self) -> Accepted[Number] | Amended[Number] | Cancelled[Number] | Rejected | None:
+    def _order_event(self) -> Accepted[Number] | Amended[Number] | Cancelled[Number] | Report[Number] | Rejected | None:
         """Return the event that names the order of the command."""
         for event in reversed(self.events):
             if isinstance(event, Accepted):
@@ -85,7 +87,7 @@ class CommandResult(Generic[Number]):
             if isinstance(event, CancelledAll):
                 return None
         first = self.events[0]
-        return first if isinstance(first, Amended | Cancelled | Rejected) else None
+        return first if isinstance(first, Amended | Cancelled | Rejected | Report) else None
 
     def _progress(self, event: Accepted[Number] | Amended[Number]) -> list[str]:
         reports = self.reports

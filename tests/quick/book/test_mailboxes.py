@@ -14,6 +14,7 @@ from orderbook.book import (
     CancelAllAfter,
     CancelOrder,
     Command,
+    CommandResult,
     Deliver,
     DropMailbox,
     Mailboxes,
@@ -290,5 +291,7 @@ def test_a_status_changes_nothing_and_its_searches_are_limited() -> None:
     before = market.machine.state_hash
     assert market.do(ReportOrder(1), ReportOrder(2), ReportOrder("a")) == ["rejected 0 unknown_order"]
     assert [(each.execution, each.status) for each in market.reports] == [("status", "open"), ("status", "cancelled")]
+    result = CommandResult(market.reports[:1])
+    assert (result.reports, str(result)) == (market.reports[:1], "order 1: open, 0 filled, 5 open")
     assert market.do(*[ReportOrder(2)] * 1001, ReportOrder(1)) == ["rejected 2 search_limit_exceeded"]
     assert market.machine.state_hash == before

@@ -43,7 +43,9 @@ def test_packed_events_are_filtered_like_tuples() -> None:
     random, stream, wallet = Random(1), Stream(0, accounts=True), Stream(0, accounts=True, wallet=True)
     stream.run(400)
     wallet.run(50)
-    results = stream.comparison.results + wallet.comparison.results
+    gateways = Stream(0, gateways=True)
+    gateways.run(100)
+    results = stream.comparison.results + wallet.comparison.results + gateways.comparison.results
     kinds = set()
     for events in (*events_with_unusual_names(), *(events for events, _ in results)):
         if not isinstance(events, PackedEvents):  # the book returns tuples if the texts are long

@@ -37,6 +37,7 @@ class Comparison:
         self.seen: Counter[str] = Counter()
         self.results: list[tuple[Sequence[RawEvent], int]] = []  # the packed events and the state hash after each call
         self._audit, self._market_data = Audit(), MarketData()
+        self._was_small = False
         self._assigned: set[tuple[str, int]] = set()  # the pair of a trade or "" for an order, and the id
 
     def _bounded(self, engine: OrderBook) -> OrderBook:
@@ -65,7 +66,7 @@ class Comparison:
         """Apply a batch. If it is ``joined``, it shares the entry of the previous one."""
         self.context.index += not joined
         body = self.engine.encode(commands)
-        expected = self.model.apply(self.context, [(type(each).__name__, _plain(each)) for each in commands])
+        expected = self.model.apply(self.context, [*map(_named, commands)])
         self._compare(lambda engine: engine.apply(self.context, body, len(commands)), expected, commands)
 
     def tick(self) -> None:
@@ -80,6 +81,7 @@ class Comparison:
         self, call: Callable[[OrderBook], Sequence[RawEvent]], expected: list[Any], commands: Sequence[Command] = ()
     ) -> None:
         engine, state = self.engine, self.model.state
+        self._was_small = self._was_small or state.room < 2**40
         packed = call(engine)
         events = list(packed)
         self.results.append((packed, engine.state_hash))
@@ -113,6 +115,7 @@ class Comparison:
             self._compare_pairs(engine)
             self._compare_references(engine)
             self._compare_lists(engine)
+            self._compare_mailboxes(engine)
             for trader in sorted(self.model.state.traders().union(traders)):
                 self._compare_orders(engine, trader, ids)
                 self._compare_account(engine, trader)
@@ -179,6 +182,21 @@ class Comparison:
         orders = [order.id for name in names for order in state.orders_of(name)]
         _same("open orders", [row.id for row in all_rows(engine, book.OpenOrders(limit=7))], orders)
 
+    def _compare_mailboxes(self, engine: OrderBook) -> None:
+        """The engine may have dropped the oldest items, but only if the memory was ever small."""
+        for view, mailbox in zip(engine.query(book.Mailboxes()), self.model.state.mailboxes.values(), strict=True):
+            values = vars(mailbox) | {"is_attached": bool(mailbox.owner), "needs_reset": mailbox.needs_reset}
+            _same("mailbox", view[:-2], tuple(values[name] for name in view._fields[:-2]))
+            assert view.first == min(mailbox.items, default=mailbox.next_out) or self._was_small
+            start = max(view.first, view.next_out - 1000)
+            page = engine.query(book.MailboxItems(view.trader, view.name, start))
+            _same("owner", page.attached_index, mailbox.attached_index)
+            _same("numbers", [item.number for item in page.items], [*range(start, mailbox.next_out)])
+            for number, time_ms, text, is_admin, event, recovery, *order in page.items:
+                wanted = mailbox.items[number]
+                found = event and (*event.sequence, [event.kind.name.lower(), wanted.event[2][1], *_values(event)])
+                _same(f"item {number} of {view}", (time_ms, text, is_admin, found, recovery, tuple(order)), wanted)
+
     def _compare_references(self, engine: OrderBook) -> None:
         state = self.model.state
         view = engine.query(book.References())
@@ -228,6 +246,11 @@ def _word(value: Any) -> Any:
     return value.name.lower() if isinstance(value, Enum) else value
 
 
+def _named(command: Any) -> tuple[str, dict[str, Any]]:
+    delivered = {"command": _named(command.command)} if getattr(command, "command", None) else {}
+    return type(command).__name__, _plain(command) | delivered
+
+
 def _plain(value: Any) -> Any:
     if value is None or isinstance(value, int | str | Enum):
         return _word(value)
@@ -242,10 +265,12 @@ def _fields(value: Any) -> dict[str, Any]:
 
 
 def _in_words(event: RawEvent) -> list[Any]:
-    document = _fields(typed(event, (0, 0)))
-    values = [value or 0 if name == "price" else value for name, value in document.items() if name not in _NOT_MODELLED]
-    kind = EventKind(event[0]).name.lower()
-    return [kind, event[1], *values]
+    return [EventKind(event[0]).name.lower(), event[1], *_values(typed(event, (0, 0)))]
+
+
+def _values(event: Any) -> list[Any]:
+    document = _fields(event)
+    return [value or 0 if name == "price" else value for name, value in document.items() if name not in _NOT_MODELLED]
 
 
 _NOT_MODELLED = ("sequence", "message")

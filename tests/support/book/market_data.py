@@ -29,7 +29,7 @@ class MarketData:
         for event, following in zip(events, [*events[1:], None], strict=False):
             if event[0] == EventKind.ACCEPTED:
                 self._reports.pop(event[2], None)
-                if following and following[0] == EventKind.REPORT:
+                if following and following[:2] == (EventKind.REPORT, event[1]):
                     self._reports[event[2]] = typed(following, (0, 0))
             elif event[0] == EventKind.REPORT and typed(event, (0, 0)).status == OrderStatus.OPEN:
                 self._reports[event[2]] = typed(event, (0, 0))

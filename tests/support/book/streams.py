@@ -23,6 +23,7 @@ from orderbook.book import (
     TimeInForce,
 )
 from support.book.comparison import Comparison
+from support.book.gateways import Gateways
 from support.book.model.state import ASSIGNED_IDS, DAY_MS, FEES, MAX_AMOUNT, MAX_INTEGER, State
 from support.book.transfers import GUESTS, Transfers
 
@@ -61,9 +62,13 @@ class Stream:
     """With ``wallet``, most commands are transfers, few references fit, and days pass.
 
     With ``cascades``, many orders are stops, the collar is narrow, and a batch has few matches.
+
+    With ``gateways``, about half of the commands are for mailboxes, and sessions end more often.
     """
 
-    def __init__(self, seed: int, *, accounts: bool = False, wallet: bool = False, cascades: bool = False) -> None:
+    def __init__(
+        self, seed: int, *, accounts: bool = False, wallet: bool = False, cascades: bool = False, gateways: bool = False
+    ) -> None:
         random = self._random = Random(f"{seed} {accounts} {wallet}")
         matches = random.choice((1, 1, 2) if cascades else (1, 2, 3, 8, 8192, 8192))
         self.comparison = Comparison(matches, random.choice((1, 3, 4096)))
@@ -86,6 +91,10 @@ class Stream:
         if cascades:
             self._chances = dict.fromkeys(FEATURES, 0.05) | {"market": 0.5, "stop": 0.5, "trailing": 0.5, "funds": 0.2}
             self._weights = KINDS | {Stream._place: 100, Stream._change_controls: 8, Stream._change_band: 12}
+        self._gateways = Gateways(random, self.comparison, TRADERS, self._delivered) if gateways else None
+        if gateways:
+            self._weights |= {Stream._use_mailbox: 120, Stream._report: 3}
+            self._chances["client id"] = 0.6
         self._open_the_venue()
         self.comparison.save()
 
@@ -112,7 +121,7 @@ class Stream:
             self.comparison.seen.update(name for name, holds in HARD_STATES.items() if holds(self._state))
             if self._chance(0.05) or number == entries // 3:
                 self.comparison.restore()
-            if self._chance(0.02) or number == entries:
+            if self._chance(0.1 if self._gateways else 0.02) or number == entries:
                 self.comparison.compare_queries(
                     (*TRADERS, *GUESTS), [self._any_id(), self._client_id(), self._client_id()]
                 )
@@ -122,13 +131,15 @@ class Stream:
         context.now_ms += DAY_MS if self._wallet and self._chance(0.03) else self._pick(0, 1, 10)
         context.elapsed_ms += self._pick(60_000, 119_990) if self._chance(0.02) else self._pick(0, 10)
         context.session = self._pick(0, 0, 1 + context.index // 40, 2 + context.index // 40)
+        if self._gateways and self._chance(0.9):
+            context.session = self._pick(1, 1, 1, 2)
         if self._chance(0.15 if self._wallet else 0.05):
             context.machine_bytes = self._pick(*self._rooms)
-        if self._chance(0.08 if self._state.busy else 0.03 if self._wallet else 0.003):
+        if self._chance(0.08 if self._state.busy else 0.03 if self._wallet or self._gateways else 0.003):
             self._take_over()
         elif self._chance(0.5 if self.comparison.model.next_deadline() == self._state.now else 0.03):
             self.comparison.tick()
-        elif context.session and self._chance(0.02):
+        elif context.session and self._chance(0.06 if self._gateways else 0.02):
             self.comparison.close_session()
         else:
             for batch in range(self._pick(1, 1, 1, 2)):
@@ -170,7 +181,7 @@ class Stream:
         """Give one field an unusual value of its type."""
         if hasattr(command, "order") and (isinstance(command, book.PlaceOrder) or self._chance(0.5)):
             return replace(command, order=self._disturbed(command.order))
-        names = [field.name for field in fields(command) if field.name not in ("order", "spec", "movements")]
+        names = [field.name for field in fields(command) if field.name not in ("order", "spec", "movements", "command")]
         if not names:
             return command
         name = self._pick(*names)
@@ -294,7 +305,28 @@ class Stream:
     def _amend(self) -> Command:
         id, trader = self._target()
         price, quantity = self._pick(None, self._price()), self._pick(None, self._quantity())
-        return book.AmendOrder(id, price, quantity, trader, only_reduce=self._pick(False, False, False, True))
+        names = (self._pick("", self._client_id()), self._pick("", "", self._pair())) if self._gateways else ()
+        return book.AmendOrder(id, price, quantity, trader, self._pick(False, False, False, True), *names)
+
+    def _report(self) -> Command:
+        kept = [order for orders in self._state.kept.values() for order in orders]
+        if kept and self._chance(0.4):
+            order = self._pick(*kept)
+            return book.ReportOrder(self._pick(order.id, *order.names), order.trader)
+        return book.ReportOrder(*self._target())
+
+    def _use_mailbox(self) -> Command:
+        assert self._gateways
+        return self._gateways.command()
+
+    def _delivered(self) -> Command:
+        kinds = (self._place, self._amend, self._cancel, self._report, self._cancel_all, self._place_oco)
+        command: Any = self._random.choices(kinds, (50, 20, 15, 8, 2, 1))[0]()
+        if self._chance(0.05):
+            return self._disturbed(command)
+        if hasattr(command, "order"):
+            return replace(command, order=replace(command.order, trader=""))
+        return replace(command, trader="")
 
     def _cancel_all(self) -> Command:
         return book.CancelAll(self._trader(), self._pick(None, self._pair()))
@@ -387,7 +419,12 @@ HARD_STATES: dict[str, Callable[[State], object]] = {  # counted after each entr
     "busy pair with an exhausted side": lambda state: any(pair.exhausted for pair in filter(state.is_busy, state.busy)),
     "triggered stop after a takeover": lambda state: state.awaits_resume and state.triggered,
 }
-VENUES = ({"accounts": False}, {"accounts": True}, *({"accounts": True, kind: True} for kind in ("wallet", "cascades")))
+VENUES = (
+    {"accounts": False},
+    {"accounts": True},
+    *({"accounts": True, kind: True} for kind in ("wallet", "cascades")),
+    *({"accounts": accounts, "gateways": True} for accounts in (False, True)),
+)
 
 
 def run_streams(seeds: range, entries: int) -> Counter[str]:

@@ -11,11 +11,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from support.book.model import administration, matching, trading, transfers
-from support.book.model.state import Rejected, State, require, within
+from support.book.model import administration, mailboxes, matching, trading, transfers
+from support.book.model.state import Mailbox, Rejected, State, require, within
 
 ROLES = {1: "observer", 2: "trader", 3: "admin", 4: "auditor", 5: "wallet"}
-COMMANDS: dict[str, Any] = trading.COMMANDS | administration.COMMANDS | transfers.COMMANDS
+OF_TRADERS: dict[str, Any] = trading.COMMANDS | mailboxes.COMMANDS
+COMMANDS: dict[str, Any] = OF_TRADERS | administration.COMMANDS | transfers.COMMANDS
 
 
 class Model:
@@ -35,18 +36,39 @@ class Model:
         is_revoked = 0 < context.issued < state.valid_from.get(state.principal, 0)
         state.role = "trader" if is_revoked else state.role
         for state.offset, (name, fields) in enumerate(commands):
+            mailboxes.post(state)
             state.busy = list(filter(state.is_busy, state.busy))
             try:
                 require(not is_revoked, "token_revoked")
                 require(name in COMMANDS, "malformed")
                 is_wallet = state.role == "wallet" and name in transfers.COMMANDS
-                require(name in trading.COMMANDS or state.role == "admin" or is_wallet, "not_permitted")
-                COMMANDS[name](state, **fields)
+                require(name in OF_TRADERS or state.role == "admin" or is_wallet, "not_permitted")
+                result = COMMANDS[name](state, **fields)
+                if name == "Deliver" and fields["command"]:
+                    self._run_delivered(result, fields["request"], *fields["command"])
             except Rejected as rejection:
-                self._reject(name, fields.get("order") or fields.get("spec") or fields, rejection)
+                self._reject(name, fields, rejection)
         if not state.matches:
             state.count_matches()
+        mailboxes.post(state)
         return state.events
+
+    def _run_delivered(self, mailbox: Mailbox, request: str, name: str, fields: dict[str, Any]) -> None:
+        state = self.state
+        sender, start, named = (state.principal, state.role), len(state.events), None
+        state.principal, state.role, state.is_delivering = mailbox.trader, "trader", True
+        try:
+            require(name in mailboxes.ANSWERS, "malformed")
+            COMMANDS[name](state, **fields)
+            causes = mailboxes.ANSWERS[name]
+        except Rejected as rejection:
+            self._reject(name, fields, rejection)
+            causes = ("rejected",)
+            named = trading.known_order(state, fields["id"], "") if name in ("CancelOrder", "AmendOrder") else None
+        answer = next(event for event in state.events[start:] if mailboxes.cause_of(event) in causes)
+        order = (named.id, named.status, named.filled) if named else (0, None, 0)
+        mailboxes.post(state, mailbox, answer, text=request, order=order)
+        (state.principal, state.role), state.is_delivering = sender, False
 
     def tick(self, context: Any) -> list[list[Any]]:
         state = self._begin(context)
@@ -54,10 +76,13 @@ class Model:
         state.cancels = min(state.cancels, 2048)
         matching.continue_mass_cancels(state)
         matching.continue_busy_pairs(state)
+        mailboxes.post(state)
         return state.events
 
     def session_closed(self, context: Any) -> list[list[Any]]:
         matching.cancel_session(self._begin(context), context.session)
+        mailboxes.detach(self.state)
+        mailboxes.post(self.state)
         return self.state.events
 
     def counters(self) -> tuple[int, int]:
@@ -69,6 +94,8 @@ class Model:
         last_id, floor = (max(each) for each in zip(self.counters(), counters or (0, 0), strict=True))
         state.next_id, state.trade_floor = last_id + 10**11 * predecessors + 1, floor + 10**11 * predecessors
         state.awaits_resume = state.has_accounts
+        for mailbox in state.mailboxes.values():
+            mailbox.was_taken_over = True
         state.emit("taken_over", predecessors, state.next_id, state.trade_floor + 1, state.awaits_resume)
         return state.events
 
@@ -85,7 +112,7 @@ class Model:
         state.index, state.now, state.elapsed = context.index, context.now_ms, context.elapsed_ms
         state.principal, state.role, state.session = context.principal, ROLES[context.role], context.session
         state.room, state.matches, state.cancels = context.machine_bytes, min(self._matches, 2048), self._cancels
-        state.offset, state.events, state.takers = -1, [], []
+        state.offset, state.events, state.takers, state.posted = -1, [], [], 0
         return state
 
     def _pass_time(self) -> None:
@@ -102,8 +129,10 @@ class Model:
 
     def _reject(self, name: str, fields: dict[str, Any], rejection: Rejected) -> None:
         state = self.state
+        fields = fields.get("order") or fields.get("spec") or fields
         id, pair, trader = fields.get("id"), fields.get("pair") or "", fields.get("trader", "")
-        acts_for_trader = state.role == "admin" and name in trading.COMMANDS and 1 <= len(trader) <= 256
+        pair = "" if name == "AmendOrder" else pair
+        acts_for_trader = state.role == "admin" and name in OF_TRADERS and 1 <= len(trader) <= 256
         if "pair_busy" not in rejection.args:
             state.count_without_debt(trader if acts_for_trader else state.principal)
         state.emit(

@@ -15,9 +15,10 @@ def emit(state: State, kind: str, order: Order, *fields: Any) -> list[Any]:
 
 
 def report(state: State, order: Order, execution: str, trade: tuple[Any, ...] = NO_TRADE) -> None:
-    if execution != "duplicate":
+    if execution not in ("duplicate", "status"):
         order.updated_ms = state.now
-    if order.has_reports:
+        order.has_reports = order.has_reports or order.trader in state.traders_with_reports()
+    if order.has_reports or execution == "status":
         emit(
             state, "report", order, order.quantity, order.reported_open, order.trader, order.client_order_id,
             order.type, order.time_in_force, execution, order.status, order.reason,
@@ -54,7 +55,7 @@ def _following(state: State, order: Order) -> Order | None:
 def _finish(state: State, order: Order, status: str, reason: str | None = None) -> None:
     take_out(state, order)
     order.phase, order.reason, order.open = status, reason, 0
-    if order.names:
+    if order.names and not order.is_delivered:
         state.reserved[order] = state.elapsed + 120_000
     kept = state.kept.setdefault(order.trader, [])
     kept.append(order)

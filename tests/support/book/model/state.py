@@ -137,6 +137,7 @@ class Order:
     maker_fee: int = 0
     taker_fee: int = 0
     has_reports: bool = False
+    is_delivered: bool = False
     is_activated: bool = False
     has_started: bool = False
     created_ms: int | None = None
@@ -310,6 +311,39 @@ class Transfer:
     status: str = "settled"
 
 
+class Item(NamedTuple):
+    time_ms: int
+    text: str = ""
+    is_admin: bool = False
+    event: tuple[int, int, list[Any]] | None = None  # with its sequence
+    recovery: int = 0
+    order: tuple[int, str | None, int] = (0, None, 0)  # id, status, filled
+
+
+@dataclass(eq=False)
+class Mailbox:
+    trader: str
+    name: str
+    with_reports: bool
+    next_in: int = 1
+    next_out: int = 1
+    sent: int = 0
+    owner: int = 0
+    attached_index: int = 0
+    was_taken_over: bool = False
+    items: dict[int, Item] = field(default_factory=dict)
+
+    @property
+    def needs_reset(self) -> bool:
+        return self.was_taken_over or max(self.next_in, self.next_out) > 2 * 10**9
+
+    def add(self, item: Item) -> int:
+        if self.with_reports:
+            self.items[self.next_out] = item
+        self.next_out += 1
+        return self.next_out - 1
+
+
 class State:
     def __init__(self) -> None:
         self.pairs: dict[str, Pair] = {}
@@ -341,7 +375,10 @@ class State:
         self.requests: dict[Transfer, tuple[int, int]] = {}  # the open ones, with their sequence
         self.reference_days = 35
         self.horizon = 0
+        self.mailboxes: dict[tuple[str, str], Mailbox] = {}
         # The batch that is running
+        self.is_delivering = False
+        self.posted = 0  # events that have become items
         self.index = self.now = self.elapsed = self.room = self.session = self.matches = self.cancels = 0
         self.principal = self.role = ""
         self.offset = -1
@@ -352,6 +389,13 @@ class State:
     def emit(self, kind: str, *fields: Any) -> list[Any]:
         self.events.append([kind, self.offset, *fields])
         return self.events[-1]
+
+    @property
+    def recovery(self) -> int:
+        return self.trade_floor // 10**11
+
+    def traders_with_reports(self) -> set[str]:
+        return {mailbox.trader for mailbox in self.mailboxes.values() if mailbox.with_reports}
 
     def orders_of(self, trader: str) -> list[Order]:
         return [order for order in self.orders if order.trader == trader]
@@ -479,7 +523,9 @@ class State:
 
     def traders(self) -> set[str]:
         """Return the traders of which the book has any state."""
-        owners = {order.trader for order in (*self.orders, *self.reserved)} | self.accounts
+        owners = (
+            {order.trader for order in (*self.orders, *self.reserved)} | self.accounts | self.traders_with_reports()
+        )
         return owners.union(self.kept, self.limits, self.windows, self.timers, self.suspended) - {""}
 
     def size(self) -> int:

@@ -58,6 +58,7 @@ def place_oco(state: State, order: dict[str, Any], trigger_price: int, **terms: 
 
 def _place(state: State, *orders: Order) -> None:
     for earlier, order in enumerate(orders):
+        order.is_delivered = state.is_delivering
         order.open = order.pair.max_quantity if order.funds else order.quantity
         order.limit = (order.price or order.worst_price or 0) if order.is_stop else order.limit_now()
         if order.is_trailing and order.pair.last_price and not order.activation_price:
@@ -103,7 +104,7 @@ def _accept(state: State, order: Order) -> None:
     event += (resting, order.trader, order.type, order.time_in_force, *terms)
 
 
-def _owner(state: State, trader: str) -> str:
+def owner_of(state: State, trader: str) -> str:
     require(state.role in ("trader", "admin"), "not_permitted")
     require(len(trader) <= 256, "invalid_trader")
     require(state.role == "admin" or trader in ("", state.principal), "not_owner")
@@ -116,7 +117,7 @@ def _may_choose(id: int) -> bool:
 
 def _read(state: State, fields: dict[str, Any]) -> Order:
     """Steps 1 to 4."""
-    trader = _owner(state, fields["trader"])
+    trader = owner_of(state, fields["trader"])
     require(fields["pair"] in state.pairs, "unknown_pair")
     require(fields["revision"] == state.pairs[fields["pair"]].revision, "wrong_revision")
     order = Order(**fields | {"trader": trader, "pair": state.pairs[fields["pair"]]})
@@ -168,7 +169,7 @@ def _check_client_order_id(state: State, order: Order, reuses_id_of: int | None)
         first = state.named(order.trader, name)
         if first and not (first.is_finished and first.id == reuses_id_of):
             raise Duplicate(first)
-    if order.names:
+    if order.names and not order.is_delivered:
         most, used = state.room // 128, Counter(each.trader for each in state.reserved for _ in each.names)
         own = used[order.trader]
         require(own < 16 * (most - used.total()) or own * 16 * len(used) <= most, "too_many_client_order_ids")
@@ -299,7 +300,7 @@ def _open_order(state: State, id: int | str | None, trader: str, *, of_any: bool
 
 
 def _own_order(state: State, id: int | str, trader: str, quantity: int | None = None) -> Order:
-    owner = _owner(state, trader)
+    owner = owner_of(state, trader)
     require(CLIENT_ORDER_ID.fullmatch(id) if isinstance(id, str) else within(id), "invalid_id")
     require(within(quantity), "invalid_quantity")
     if isinstance(id, str):
@@ -323,11 +324,39 @@ def cancel_order(state: State, id: int | str, quantity: int | None, trader: str,
     matching.cancel_part(state, order, quantity, "requested")
 
 
+def known_order(state: State, id: int | str, trader: str) -> Order | None:
+    """Return the open or kept order that a command names."""
+    owner, of_any = trader or state.principal, state.role == "admin" and not trader
+    orders = [*state.kept.get(owner, ()), *(state.orders if of_any and isinstance(id, int) else state.orders_of(owner))]
+    order = next((each for each in reversed(orders) if id == each.id or id in each.names), None)
+    return order if order and order.revision == state.pairs[order.pair.name].revision else None
+
+
+def report_order(state: State, id: int | str, trader: str) -> None:
+    owner_of(state, trader)
+    require(CLIENT_ORDER_ID.fullmatch(id) if isinstance(id, str) else within(id), "invalid_id")
+    order = known_order(state, id, trader)
+    if order is None:
+        raise Rejected("unknown_order")
+    matching.report(state, order, "status")
+
+
+def _check_names(state: State, order: Order, client_order_id: str, pair: str, revision: int) -> None:
+    require(pair in ("", order.pair.name), "unknown_order")
+    require(not pair or revision == order.pair.revision, "wrong_revision")
+    require(order.phase != "waiting" and not order.partner, "not_amendable")
+    if client_order_id:
+        require(order.client_order_id and order.reuses_id_of is None, "not_amendable")
+        require(CLIENT_ORDER_ID.fullmatch(client_order_id), "invalid_client_order_id")
+        if first := state.named(order.trader, client_order_id):
+            raise Duplicate(first)
+
+
 def amend_order(
-    state: State, id: int | str, price: int | None, quantity: int | None, trader: str, only_reduce: bool
+    state: State, id: int | str, price: int | None, quantity: int | None, trader: str, only_reduce: bool, **names: Any
 ) -> None:
     order = _own_order(state, id, trader)
-    require(order.phase != "waiting" and not order.partner, "not_amendable")
+    _check_names(state, order, **names)
     require(within((order.price or 0) if price is None else price), "invalid_price")
     require(within(quantity), "invalid_quantity")
     price, quantity = price or order.price, quantity or order.quantity
@@ -336,6 +365,7 @@ def amend_order(
     require(not only_reduce or (price == order.price and quantity < order.quantity), "not_amendable")
     new = replace(order, price=price, limit=price, quantity=quantity, open=quantity - order.filled)
     _check_amend(state, order, new, only_shrinks)
+    order.client_order_id = names["client_order_id"] or order.client_order_id
     _count_command(state, order, quantity - order.quantity)
     order.pair.begin_command()
     old = (order.price, order.shown_total, order.shown)
@@ -375,14 +405,14 @@ def _check_amend(state: State, old: Order, new: Order, only_shrinks: bool) -> No
 
 
 def cancel_all(state: State, trader: str, pair: str | None) -> None:
-    owner = _owner(state, trader)
+    owner = owner_of(state, trader)
     require(pair is None or pair in state.pairs, "unknown_pair")
     state.count_without_debt(owner)
     matching.cancel_trader(state, owner, pair, "requested")
 
 
 def cancel_all_after(state: State, timeout_ms: int, trader: str) -> None:
-    owner = _owner(state, trader)
+    owner = owner_of(state, trader)
     require(within(timeout_ms, 0, DAY_MS), "invalid_timeout")
     if timeout_ms:
         require(owner in state.traders() or state.size() < state.room, "book_full")
@@ -398,6 +428,7 @@ COMMANDS = {
     "PlaceOco": place_oco,
     "CancelOrder": cancel_order,
     "AmendOrder": amend_order,
+    "ReportOrder": report_order,
     "CancelAll": cancel_all,
     "CancelAllAfter": cancel_all_after,
 }
