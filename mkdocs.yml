@@ -77,6 +77,7 @@ nav:
   - Rules:
     - reference/matching.md
     - reference/transfers.md
+    - reference/mailboxes.md
     - reference/archive.md
   - Python:
     - Client: reference/python.md

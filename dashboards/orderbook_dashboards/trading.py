@@ -45,6 +45,7 @@ def trading() -> dashboard.Dashboard:
             Row("Latency", _latency()),
             Row("Order books", _books()),
             Row("Stops and finished orders", _stops()),
+            Row("Mailboxes of FIX sessions", _mailboxes()),
             Row("Transfers", _transfers()),
             Row("Rejections and requests", [*_rejections(), *_requests()]),
         ],
@@ -206,6 +207,32 @@ def _stops() -> list[dashboard.Panel]:
             "Orders that can still be queried, and client order ids that stay reserved for two minutes.",
             kept("orderbook_finished_orders", "orders"),
             kept("orderbook_reserved_client_order_ids", "client order ids"),
+        ),
+    ]
+
+
+def _mailboxes() -> list[dashboard.Panel]:
+    def of_book(expression: str) -> Query:
+        return Query(greatest("namespace, group", of_leader(expression)), BY_GROUP)
+
+    return [
+        graph(
+            "Mailboxes",
+            "count:mailboxes",
+            "Each FIX session has one, also while it is logged out. A group can have 1,024.",
+            of_book(of_group("orderbook_mailboxes")),
+        ),
+        graph(
+            "Memory of mailboxes",
+            "bytes",
+            "Messages that can be sent again. It is normal that they fill a quarter of the book's limit.",
+            of_book(of_group("orderbook_mailbox_bytes")),
+        ),
+        graph(
+            "Messages dropped before they were sent",
+            "count:messages/s",
+            "A client is logged out or reads too slowly, and its mailbox is the largest. The client gets a notice.",
+            of_book(rate(of_group("orderbook_mailbox_unsent_items_dropped_total"))),
         ),
     ]
 

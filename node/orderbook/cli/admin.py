@@ -14,6 +14,7 @@ from orderbook.book import Cancelled
 from orderbook.book.administration import is_pair_name
 from orderbook.cli.configuration import configuration
 from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run, with_credentials
+from orderbook.cli.mailboxes import mailboxes
 from orderbook.cli.program import Subcommands
 from orderbook.cli.restrictions import reinstate, revoke, suspend
 from orderbook.cli.status import duration
@@ -315,7 +316,7 @@ admin = Subcommands(
     [
         with_credentials(command)
         for command in (
-            halt, resume, suspend, reinstate, revoke, configuration,
+            halt, resume, suspend, reinstate, revoke, configuration, mailboxes,
             members, transfer_leadership, snapshot, set_log_time_back, recover,
         )
     ],

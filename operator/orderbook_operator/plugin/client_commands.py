@@ -61,6 +61,7 @@ _ADMIN = {
     "reinstate": "eth bob",
     "revoke": "eth bob",
     "configuration": "eth max_open_orders=500 --trader bob",
+    "mailboxes": "eth bob --drop DESK1",
     "transfer-leadership": "eth eth-2",
     "snapshot": "eth --all",
     "set-log-time-back": "eth",

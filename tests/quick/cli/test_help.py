@@ -15,7 +15,7 @@ DOCUMENTED = {
 }  # fmt: skip
 ADMIN = (
     "halt", "resume", "suspend", "reinstate", "revoke",
-    "configuration", "members", "transfer-leadership", "snapshot",
+    "configuration", "mailboxes", "members", "transfer-leadership", "snapshot",
     "set-log-time-back", "recover",
 )  # fmt: skip
 

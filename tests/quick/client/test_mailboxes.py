@@ -11,6 +11,7 @@ from orderbook import CommandRejected, Unavailable
 from orderbook.book import Append, Attach, CancelOrder, Deliver, MailboxItems, Order, PlaceOrder
 from orderbook.client import batches, mailboxes
 from orderbook.client.errors import MailboxLost
+from support.cli.run import run
 from support.client.nodes import NAMES, PAIR, SECONDS, Nodes
 from support.waiting import until
 
@@ -76,7 +77,11 @@ async def test_an_orderly_close_frees_the_mailbox_at_once_and_cancels_its_orders
             await first.send([place(3)])
         [view] = await client.mailboxes()
         assert (view.is_attached, view.sent, view.next_out, await client.orders(trader="bob")) == (False, 2, 4, [])
-        await client.drop_mailbox(NAME, "bob")
+        command = ("admin", "mailboxes", "bob", "--node", nodes.urls["ada"])
+        listed = await asyncio.to_thread(run, *command)
+        assert listed.stdout.splitlines()[1].split()[:7] == ["bob", NAME, "free", "3", "4", "2", "1"]
+        for code in (0, 1):
+            assert (await asyncio.to_thread(run, *command, "--drop", NAME)).exit_code == code
         with pytest.raises(MailboxLost):
             await second.read(attached, 1)
 

@@ -9,7 +9,7 @@ from random import Random
 import pytest
 
 from orderbook.addons.history import records
-from orderbook.book import Balances, FindOrder
+from orderbook.book import AmendOrder, Attach, Balances, Deliver, FindOrder, ReportOrder, Side
 from support.history.logs import Log, random_log
 
 
@@ -28,6 +28,17 @@ def test_each_order_equals_that_of_the_book_after_each_entry(accounts: bool) -> 
                     expected = value.name.lower() if isinstance(value, Enum) else value
                     assert document[name] in (expected, str(expected)), (name, document)
     assert statuses == {"open", "waiting", "filled", "cancelled", "expired"}
+
+
+def test_a_mailbox_adds_no_rows_and_an_order_gets_its_new_client_order_id() -> None:
+    log, orders = Log(), {}
+    log.context.session = 1
+    log.place(1, Side.BID, 5, 5, "bob", client_order_id="a")
+    idle = log.do(Attach("DESK", True, 1, trader="bob"), Deliver("DESK", 0, 2, 3, "", ReportOrder(1), "bob"))
+    assert (len(idle.events), records.stored_events(idle), records.apply({}, [idle])) == (3, {}, [])
+    log.do(AmendOrder(1, quantity=4, client_order_id="b"))
+    records.apply(orders, log.entries)
+    assert (orders[1].client_order_id, orders[1].open) == ("b", 4)
 
 
 def test_the_fees_of_all_trades_are_in_the_account_of_the_venue() -> None:

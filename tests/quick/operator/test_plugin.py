@@ -26,6 +26,7 @@ ADMIN = (
     "reinstate",
     "revoke",
     "configuration",
+    "mailboxes",
     "transfer-leadership",
     "snapshot",
     "set-log-time-back",

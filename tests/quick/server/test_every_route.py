@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from orderbook.book import Attach, CancelOrder, Deliver
 from orderbook.server.api.application import client_application
 from orderbook.server.api.routes import ROUTES
+from raftgroup.groups.member import GroupMember
 from support.groups.members import PAIR, Members
 from support.server.http_client import CheckedClient
 from support.server.served_sites import running_sites
@@ -85,6 +87,7 @@ async def use_accounts(root: Path) -> set[tuple[str, str, int]]:
         await http.call("POST", "/v1/orders", {**order, "client_order_id": "x"}, 201)
         for method, body in (("GET", None), ("PATCH", {"price": 6}), ("DELETE", None)):
             await http.call(method, "/v1/client_order?id=x", body)
+        await use_mailboxes(members.groups["spot"], http)
         await http.call("POST", "/v1/cancel_all_after", {"timeout_ms": 0})
         await http.call("POST", "/v1/suspend", {"trader": "bob"})
         await http.call("POST", "/v1/reinstate", {"trader": "bob"})
@@ -98,6 +101,15 @@ async def use_accounts(root: Path) -> set[tuple[str, str, int]]:
         await http.close()
         await members.close()
     return http.seen
+
+
+async def use_mailboxes(group: GroupMember, http: CheckedClient) -> None:
+    await group.execute_many([Attach("A", True, 1, trader="bob"), Deliver("A", 0, 2, 3, "F", CancelOrder(1), "bob")])
+    group._session.close()
+    assert len((await http.call("GET", "/v1/mailbox_items?trader=bob&name=A")).document["items"]) == 2
+    await http.call("GET", "/v1/mailboxes")
+    await http.call("POST", "/v1/mailboxes/drop", {"trader": "bob", "name": "A"})
+    await http.call("GET", "/v1/mailbox_items?trader=bob&name=A", None, 404)
 
 
 async def move_to_a_standby(root: Path) -> set[tuple[str, str, int]]:

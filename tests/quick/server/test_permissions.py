@@ -108,6 +108,21 @@ async def test_each_route_admits_exactly_its_roles(alone: Members) -> None:
     assert admitted == {route: {"admin", *roles.split()} for route, roles in rows}
 
 
+async def test_a_trader_reads_only_its_own_mailboxes(alone: Members) -> None:
+    minter, group = Minter(), alone.groups["a"]
+    await group.execute_many([book.Attach("DESK", True, 1, trader=trader) for trader in ("bob", "eve")])
+    http = await CheckedClient.open(client_application(alone.runtime, group, access=minter.access()))
+    try:
+        eve = minter.header("trader", "eve")
+        async with http.client.get("/v1/mailboxes", headers=eve) as answer:
+            assert [each["trader"] for each in (await answer.json())["mailboxes"]] == ["eve"]
+        for path in ("mailboxes?trader=bob", "mailbox_items?name=DESK&trader=bob", "mailbox_items?name=X&trader=bob"):
+            async with http.client.get(f"/v1/{path}", headers=eve) as answer:
+                assert answer.status == 403
+    finally:
+        await http.close()
+
+
 def test_each_command_has_a_row() -> None:
     defined = (*vars(book.commands).values(), *vars(book.mailbox_commands).values())
     classes = {one for one in defined if isinstance(one, type) and hasattr(one, "encoded")}

@@ -46,6 +46,11 @@ DELISTING = {  # it would end the trading of a world; the streams of support/boo
     "pair_revised",
     *(f"rejected {reason}" for reason in ("pair_delisted", "pair_in_use", "wrong_revision")),
 }
+MAILBOXES = {  # the simulator of FIX sessions and the streams of support/book have them
+    *("ReportOrder", "report status", "mailbox_changed", "mailbox_dropped"),
+    *(f"rejected {reason}" for reason in RejectReason if "mailbox" in reason),
+    *(f"rejected {reason}" for reason in ("reset_required", "number_too_low", "wrong_number", "not_attached")),
+}
 RARE_EVENTS = {  # to save time, these commands are more frequent until their events were seen
     Trading._malformed: [f"rejected invalid_{name}" for name in ("side", "pair", "trader", "expiry", "self_trade")],
     Trading._amend: ["rejected quantity_below_filled", "rejected not_amendable"],
@@ -88,7 +93,7 @@ def _wanted() -> set[object]:
     kept_out |= {EntryType.ARCHIVE_CUT, EntryType.ARCHIVED, EntryType.RESTORED}  # see test_archive
     kept_out |= {EntryType.ARCHIVE_CHANGED, EntryType.DEMOTE, EntryType.UNDEMOTE}  # see test_money
     entries = {entry.name.lower() for entry in set(EntryType) - kept_out}
-    return (names | _places() | _events() | {MalformedCommand.__name__} | entries | modes) - DELISTING
+    return (names | _places() | _events() | {MalformedCommand.__name__} | entries | modes) - DELISTING - MAILBOXES
 
 
 def _places() -> set[str]:

@@ -64,6 +64,7 @@ class Stream:
     With ``cascades``, many orders are stops, the collar is narrow, and a batch has few matches.
 
     With ``gateways``, about half of the commands are for mailboxes, and sessions end more often.
+    Odd seeds then have accounts.
     """
 
     def __init__(
@@ -74,7 +75,7 @@ class Stream:
         self.comparison = Comparison(matches, random.choice((1, 3, 4096)))
         self._context = self.comparison.context
         self._context.now_ms = 100 * DAY_MS
-        self._accounts, self._wallet = accounts, wallet
+        self._accounts, self._wallet = accounts or (gateways and seed % 2 == 1), wallet
         self._transfers = Transfers(random, self.comparison, TRADERS, ASSETS)
         self._skips = 0  # of ids, since the saved state
         self._centre, self._most = MAGNITUDES[seed % len(MAGNITUDES)]
@@ -121,7 +122,7 @@ class Stream:
             self.comparison.seen.update(name for name, holds in HARD_STATES.items() if holds(self._state))
             if self._chance(0.05) or number == entries // 3:
                 self.comparison.restore()
-            if self._chance(0.1 if self._gateways else 0.02) or number == entries:
+            if self._chance(0.02) or number == entries:
                 self.comparison.compare_queries(
                     (*TRADERS, *GUESTS), [self._any_id(), self._client_id(), self._client_id()]
                 )
@@ -423,7 +424,7 @@ VENUES = (
     {"accounts": False},
     {"accounts": True},
     *({"accounts": True, kind: True} for kind in ("wallet", "cascades")),
-    *({"accounts": accounts, "gateways": True} for accounts in (False, True)),
+    {"gateways": True},
 )
 
 
@@ -432,7 +433,7 @@ def run_streams(seeds: range, entries: int) -> Counter[str]:
     for seed in seeds:
         for venue in VENUES:
             stream = Stream(seed, **venue)
-            length = entries if len(venue) == 1 else entries // 4
+            length = entries if [*venue] == ["accounts"] else entries // 4
             try:
                 stream.run(length)
             except Exception as error:

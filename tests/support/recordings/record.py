@@ -21,6 +21,7 @@ from typing import Any
 from urllib.parse import parse_qsl
 
 from orderbook import AsyncClient
+from orderbook.book import Append, Attach, Deliver, Order, PlaceOrder
 from orderbook.server.local_group import LocalGroup
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.paths import ROOT
@@ -41,6 +42,8 @@ READS = (
     "/v1/book/ETH/USDC",
     "/v1/configuration?trader=carol",
     "/v1/finished_orders?trader=alice",
+    "/v1/mailboxes",
+    "/v1/mailbox_items?trader=alice&name=first",
     "/v1/history/fills",
     "/v1/history/orders?trader=alice",
     "/v1/history/transfers",
@@ -88,6 +91,13 @@ async def _trade(client: AsyncClient, name: str) -> None:
     for trader in "alice", "bob", "carol":
         await client.deposit(trader, "100", "ETH")
         await client.deposit(trader, "100000", "USDC")
+    session, delivered = (
+        client.open_mailbox_session(),
+        PlaceOrder(Order(None, PAIR, "bid", 1000, 1, client_order_id=name)),
+    )
+    await session.send([Attach(name, True, 1, trader="alice"), Deliver(name, 1, 2, 3, "a request", delivered, "alice")])
+    await session.send([Append(name, 2, "a text", trader="alice")])
+    await session.close()
     await client.place("ask", PAIR, "2", "3005", trader="bob", client_order_id=name)
     await client.place("ask", PAIR, "5", "3010", trader="bob", display="1")
     await client.place("bid", PAIR, "1", "2990", trader="alice", time_in_force="gtd", expires=FAR_MS)

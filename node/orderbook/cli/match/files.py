@@ -48,7 +48,7 @@ FORMAT_HELP = """One JSON object per line, with prices in ticks and quantities i
 
 "op":"cancel", id, [quantity, trader]
 
-"op":"amend", id, [price, quantity, trader, only_reduce, client_order_id]
+"op":"amend", id, [price, quantity, trader, only_reduce]
 
 Each command may have a time in seconds, "t". For other order types and accounts, see docs/reference/matching.md."""
 
@@ -68,7 +68,7 @@ _TRANSFER_KEYS = ("reference", "reason", "time_ms", "trader", "asset", "amount")
 _COMMANDS: dict[str, tuple[int, tuple[str, ...]]] = {
     "place": (c.PLACE, _keys(Order)),
     "cancel": (c.CANCEL, ("id", "quantity", "trader", "unless_filled")),
-    "amend": (c.AMEND, ("id", "price", "quantity", "trader", "only_reduce", "client_order_id")),
+    "amend": (c.AMEND, ("id", "price", "quantity", "trader", "only_reduce")),
     "oco": (c.PLACE_OCO, _keys(Order) + _keys(PlaceOco)[1:]),
     "cancel_all": (c.CANCEL_ALL, ("trader", "pair")),
     "cancel_all_after": (c.CANCEL_ALL_AFTER, ("timeout_ms", "trader")),
