@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING
 __all__ = [
     "Client", "AsyncClient", "Exchange", "Trading", "Stream", "AsyncStream", "ResumeToken", "ClientCredentials",
     "Balance", "Book", "Candle", "CommandResult", "Fill", "Level", "OrderState", "Pair", "Trade", "Transfer",
-    "Withdrawal", "Page", "Trader", "AuditRecord",
+    "Withdrawal", "Page", "Trader", "AuditRecord", "MailboxSession",
     "GroupError", "RequestRejected", "CommandRejected", "ApiRejected", "NotAuthorized", "Unavailable", "OutcomeUnknown",
-    "Unreachable", "Gap", "Reset", "SubscriptionRejected",
+    "Unreachable", "Gap", "Reset", "SubscriptionRejected", "MailboxLost",
 ]  # fmt: skip
 
 if TYPE_CHECKING:
@@ -29,12 +29,14 @@ if TYPE_CHECKING:
         ApiRejected,
         CommandRejected,
         GroupError,
+        MailboxLost,
         NotAuthorized,
         OutcomeUnknown,
         RequestRejected,
         Unavailable,
         Unreachable,
     )
+    from orderbook.client.mailboxes import MailboxSession
     from orderbook.client.pairs import Pair
     from orderbook.client.records import (
         AuditRecord,

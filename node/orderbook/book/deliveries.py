@@ -14,7 +14,7 @@ from orderbook.book.order_reader import is_client_order_id
 from orderbook.book.orders import LiveOrder
 from orderbook.book.state import Book
 
-_NOT_KEPT = (c.EXECUTION_DUPLICATE, c.EXECUTION_STATUS)  # unless it is the answer
+_NO_CHANGE = (0, c.EXECUTION_DUPLICATE, c.EXECUTION_STATUS)  # such a copy becomes an item only as the answer
 _FLAGS = (NO, YES)
 
 
@@ -71,7 +71,7 @@ def _attach(book: Book, command: CommandReader, known: Mailbox | None, trader: s
     if reset == YES:
         table.reset(mailbox, item)
     else:
-        table.append(mailbox, item)
+        table.extend(mailbox, [item])
     if reset == YES or number == mailbox.next_in:
         mailbox.next_in = number + 1
     return _changed(book, mailbox, 1 if reset == YES else mailbox.next_out - 1)
@@ -99,7 +99,7 @@ def _append(book: Book, command: CommandReader, mailbox: Mailbox) -> int:
     number = 0
     if text is not None:
         number = mailbox.next_out
-        book.mailboxes.append(mailbox, pack_text_item(book.now, text.encode(), is_admin == YES))
+        book.mailboxes.extend(mailbox, [pack_text_item(book.now, text.encode(), is_admin == YES)])
     mailbox.next_out += skip
     return _changed(book, mailbox, number)
 
@@ -149,13 +149,21 @@ def _post(
     """Append the copied reports to the mailboxes of their traders, and the copy at ``answer`` to ``asker``."""
     table, copies = book.mailboxes, book.events.copies
     now, recovery, index, base = book.now, book.recovery(), book.index, book.base
+    by_trader: dict[str, list[bytes]] = {}
+    answered: list[bytes] = []  # the items of ``asker``
     for place, (trader, execution, ordinal, event) in enumerate(copies):
-        identity, served = (recovery, index, base + ordinal), asker if place == answer else None
-        if served is not None:
-            table.append(served, pack_event_item(now, identity, event, request, order))
-        if execution and execution not in _NOT_KEPT:
+        identity = (recovery, index, base + ordinal)
+        if execution not in _NO_CHANGE:
             item = pack_event_item(now, identity, event)
-            for mailbox in table.of_trader(trader):
-                if mailbox.with_reports and mailbox is not served:
-                    table.append(mailbox, item)
+            by_trader.setdefault(trader, []).append(item)
+            if asker is not None and trader == asker.trader and place != answer:
+                answered.append(item)
+        if place == answer:
+            answered.append(pack_event_item(now, identity, event, request, order))
     copies.clear()
+    if asker is not None:
+        table.extend(asker, answered)
+    for trader, items in by_trader.items():
+        for mailbox in table.of_trader(trader):
+            if mailbox.with_reports and mailbox is not asker:
+                table.extend(mailbox, items)

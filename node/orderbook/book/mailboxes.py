@@ -28,6 +28,7 @@ from raftgroup.state_machine import RawEvent
 PAGE_ITEMS = 1000
 _HEAD = Struct(">q?IqIqBqH")  # log time, is admin, the two triples of ``pack_event_item``, bytes of text
 _CHUNK_BYTES = 56 << 10
+_SPARE_PLACES = 100
 
 Key = tuple[str, str]  # trader, name
 Triple = tuple[int, int, int]
@@ -191,11 +192,11 @@ class MailboxTable:
             mailbox.owner = mailbox.attached_index = 0
             self.changed.add((mailbox.trader, mailbox.name))
 
-    def append(self, mailbox: Mailbox, item: bytes) -> None:
-        mailbox.next_out += 1
+    def extend(self, mailbox: Mailbox, items: list[bytes]) -> None:
+        mailbox.next_out += len(items)
         if mailbox.with_reports:
-            mailbox.items.append(item)
-            self._count(mailbox, item)
+            mailbox.items += items
+            self._count(mailbox, items)
             self.changed.add((mailbox.trader, mailbox.name))
 
     def reset(self, mailbox: Mailbox, item: bytes) -> None:
@@ -204,8 +205,11 @@ class MailboxTable:
         self._drop(mailbox, mailbox.sent + 1 - mailbox.first)
         mailbox.next_out, mailbox.sent = unsent + 2, 0
         if mailbox.with_reports and mailbox.first == 2:
-            mailbox.items.insert(mailbox.dropped, item)
-            self._count(mailbox, item)
+            if not mailbox.dropped:  # room for many resets, because this moves all items
+                mailbox.items[:0], mailbox.dropped = [b""] * _SPARE_PLACES, _SPARE_PLACES
+            mailbox.dropped -= 1
+            mailbox.items[mailbox.dropped] = item
+            self._count(mailbox, [item])
 
     def trim(self, room: int) -> None:
         """While all items take more than a quarter of ``room``, drop the oldest ones of the largest mailbox."""
@@ -217,9 +221,10 @@ class MailboxTable:
             self.unsent_dropped += max(largest.first - first_unsent, 0)
             left -= 1
 
-    def _count(self, mailbox: Mailbox, item: bytes) -> None:
-        size = len(item) + c.ITEM_BYTES
-        mailbox.chain = crc32(item, mailbox.chain)
+    def _count(self, mailbox: Mailbox, items: list[bytes]) -> None:
+        data = b"".join(items)
+        size = len(data) + len(items) * c.ITEM_BYTES
+        mailbox.chain = crc32(data, mailbox.chain)
         mailbox.size += size
         self.size += size
 

@@ -57,9 +57,9 @@ class CommandRejected(RequestRejected):
 class MailboxLost(RequestRejected):
     """A ``MailboxSession`` does not own a mailbox: it has ended, or the mailbox was attached again."""
 
-    def __init__(self) -> None:
+    def __init__(self, message: str = "the session no longer owns the mailbox; attach it in a new session") -> None:
         super().__init__(Outcome.SESSION_UNKNOWN)
-        self.args = ("the session no longer owns the mailbox; attach it in a new session",)
+        self.args = (message,)
 
 
 class ApiRejected(RequestRejected):
