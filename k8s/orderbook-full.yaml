@@ -82,6 +82,16 @@ spec:
     - ipBlock: {cidr: 0.0.0.0/0}
     resources: {requests: {cpu: 100m, memory: 256Mi}}   # default
 
+  fix:                            # default: none; the FIX gateway. Its other fields are like those of gateway
+    keysSecret: api-keys          # must be the Secret of gateway, if there is one
+    compId: ORDERBOOK             # default; clients send it as TargetCompID
+    tlsSecret: fix-example-com
+    replicas: 2                   # default
+    service: {type: LoadBalancer}
+    clientsFrom:
+    - ipBlock: {cidr: 192.0.2.0/24}
+    resources: {requests: {cpu: 100m, memory: 256Mi}}   # default
+
   raft:
     heartbeat: 100ms              # default
     electionTimeout: 500ms        # default; at least 5 heartbeats

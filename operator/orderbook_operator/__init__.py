@@ -5,7 +5,7 @@ A package imports only from those above it in this list, and no modules import e
     api          the custom resource, its CRD, and the names of a group's objects
     manifests    builds the manifests of a group's objects
     policy       the observed state, the actions, and the rules that lead from one to the other
-    addons       the gateway and the history
+    addons       the gateways and the history
     controller   watches the cluster, and for each group observes, plans and acts
     plugin       ``kubectl orderbook``
 

@@ -93,6 +93,7 @@ FULL: dict[str, Any] = {
         "service": {"type": "LoadBalancer"},
         "clientsFrom": [{"ipBlock": {"cidr": "10.0.0.0/8"}}],
     },
+    "fix": {"keysSecret": "api-keys", "compId": "VENUE"},
 }
 SPECS = {"default": {}, "full": FULL, "open": {"networkPolicy": {"enabled": False}, "tls": {"auto": False}}}
 

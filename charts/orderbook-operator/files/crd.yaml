@@ -787,7 +787,7 @@ spec:
                 type: object
                 properties:
                   keysSecret:
-                    description: Name of a Secret with the API keys in keys.jsonl and the label orderbook.dev/mountable=true.
+                    description: Name of a Secret with the credentials in keys.jsonl and the label orderbook.dev/mountable=true.
                       The command kubectl orderbook api-keys add creates it. Changes of its content need no restart.
                     type: string
                     maxLength: 253
@@ -809,32 +809,6 @@ spec:
                     default: 2
                     maximum: 64
                     minimum: 1
-                  requestWeight:
-                    description: Request weight that a client may use in a minute, on each pod.
-                    type: integer
-                    format: int32
-                    default: 6000
-                    maximum: 1000000000
-                    minimum: 1
-                  orders:
-                    description: Number of orders that a trader may place in ten seconds, on each pod.
-                    type: integer
-                    format: int32
-                    default: 100
-                    maximum: 1000000000
-                    minimum: 1
-                  proxies:
-                    description: Address ranges of proxies in front of the gateway. Their header X-Forwarded-For names the
-                      client.
-                    type: array
-                    items:
-                      type: string
-                      maxLength: 49
-                      x-kubernetes-validations:
-                      - message: must be a CIDR range, such as 10.0.0.0/8 or 2001:db8::/32
-                        rule: isCIDR(self)
-                    maxItems: 16
-                    x-kubernetes-list-type: atomic
                   service:
                     description: The Service of the gateway.
                     type: object
@@ -1121,6 +1095,355 @@ spec:
                       rule: '!has(self.limits) || !has(self.limits.memory) || !has(self.requests.memory) || !(isQuantity(string(self.limits.memory))
                         && isQuantity(string(self.requests.memory))) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory)))
                         <= 0'
+                  requestWeight:
+                    description: Request weight that a client may use in a minute, on each pod.
+                    type: integer
+                    format: int32
+                    default: 6000
+                    maximum: 1000000000
+                    minimum: 1
+                  orders:
+                    description: Number of orders that a trader may place in ten seconds, on each pod.
+                    type: integer
+                    format: int32
+                    default: 100
+                    maximum: 1000000000
+                    minimum: 1
+                  proxies:
+                    description: Address ranges of proxies in front of the gateway. Their header X-Forwarded-For names the
+                      client.
+                    type: array
+                    items:
+                      type: string
+                      maxLength: 49
+                      x-kubernetes-validations:
+                      - message: must be a CIDR range, such as 10.0.0.0/8 or 2001:db8::/32
+                        rule: isCIDR(self)
+                    maxItems: 16
+                    x-kubernetes-list-type: atomic
+                required:
+                - keysSecret
+              fix:
+                description: Gateway for FIX 4.4. If the group also has the other gateway, both must name the same keysSecret.
+                type: object
+                properties:
+                  keysSecret:
+                    description: Name of a Secret with the credentials in keys.jsonl and the label orderbook.dev/mountable=true.
+                      The command kubectl orderbook api-keys add creates it. Changes of its content need no restart.
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - message: 'must be an object name: at most 253 lower-case letters, digits, ''-'' and ''.'''
+                      rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                  tlsSecret:
+                    description: 'Name of a Secret of type kubernetes.io/tls with the label orderbook.dev/mountable=true.
+                      By default the group''s CA issues the certificate, or with tls.auto: false there is none.'
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - message: 'must be an object name: at most 253 lower-case letters, digits, ''-'' and ''.'''
+                      rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                  replicas:
+                    description: Number of pods.
+                    type: integer
+                    format: int32
+                    default: 2
+                    maximum: 64
+                    minimum: 1
+                  service:
+                    description: The Service of the gateway.
+                    type: object
+                    default:
+                      type: ClusterIP
+                    properties:
+                      type:
+                        description: Type of the Service. NodePort and LoadBalancer make the group reachable from outside
+                          the cluster.
+                        type: string
+                        enum:
+                        - ClusterIP
+                        - NodePort
+                        - LoadBalancer
+                        default: ClusterIP
+                      nodePort:
+                        description: Port on every cluster node. By default Kubernetes chooses one.
+                        type: integer
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                      annotations:
+                        description: Annotations of the Service, for example for the load balancer of a cloud. The chart of
+                          the operator must allow their keys.
+                        type: object
+                        additionalProperties:
+                          type: string
+                          maxLength: 4096
+                        maxProperties: 32
+                        x-kubernetes-validations:
+                        - message: annotation keys must have at most 63 letters, digits, '-', '_' and '.', after an optional
+                            DNS prefix and '/'
+                          rule: self.all(k, size(k) <= 317 && k.matches('^([a-z0-9][-a-z0-9.]{0,251}[a-z0-9]/|[a-z0-9]/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
+                        - message: 'annotations must not use reserved keys: orderbook.dev/*, kubectl.kubernetes.io/*'
+                          rule: self.all(k, !k.startsWith('orderbook.dev/') && !k.startsWith('kubectl.kubernetes.io/'))
+                    x-kubernetes-validations:
+                    - fieldPath: .nodePort
+                      message: nodePort requires type NodePort or LoadBalancer
+                      rule: '!has(self.nodePort) || self.type != ''ClusterIP'''
+                  clientsFrom:
+                    description: Clients that the NetworkPolicy of the gateway admits. By default the pods of the group's
+                      namespace.
+                    type: array
+                    default:
+                    - podSelector: {}
+                    items:
+                      description: Pods or IP addresses that may connect.
+                      type: object
+                      properties:
+                        namespaceSelector:
+                          description: Selects pods by the labels of their namespace; {} selects all namespaces. By default
+                            the group's namespace.
+                          type: object
+                          properties:
+                            matchLabels:
+                              description: Labels that an object must have, with these values.
+                              type: object
+                              additionalProperties:
+                                type: string
+                                maxLength: 63
+                                x-kubernetes-validations:
+                                - message: 'must be a label value: at most 63 letters, digits, ''-'', ''_'' and ''.'', with
+                                    a letter or digit at both ends'
+                                  rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$')
+                              maxProperties: 32
+                              x-kubernetes-validations:
+                              - message: label keys must have at most 63 letters, digits, '-', '_' and '.', after an optional
+                                  DNS prefix and '/'
+                                rule: self.all(k, size(k) <= 317 && k.matches('^([a-z0-9][-a-z0-9.]{0,251}[a-z0-9]/|[a-z0-9]/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
+                            matchExpressions:
+                              description: Additional conditions. An object must meet all of them.
+                              type: array
+                              items:
+                                description: A condition on a label.
+                                type: object
+                                properties:
+                                  key:
+                                    description: Key of the label.
+                                    type: string
+                                    maxLength: 317
+                                    x-kubernetes-validations:
+                                    - message: 'must be a label key: at most 63 letters, digits, ''-'', ''_'' and ''.'', after
+                                        an optional DNS prefix and ''/'''
+                                      rule: self.matches('^([a-z0-9][-a-z0-9.]{0,251}[a-z0-9]/|[a-z0-9]/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                  operator:
+                                    description: How the label is compared with the values.
+                                    type: string
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                  values:
+                                    description: Values for In and NotIn.
+                                    type: array
+                                    items:
+                                      type: string
+                                      maxLength: 63
+                                      x-kubernetes-validations:
+                                      - message: 'must be a label value: at most 63 letters, digits, ''-'', ''_'' and ''.'',
+                                          with a letter or digit at both ends'
+                                        rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$')
+                                    maxItems: 32
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                x-kubernetes-validations:
+                                - fieldPath: .values
+                                  message: values is required with In and NotIn, and not allowed with Exists and DoesNotExist
+                                  rule: (self.operator in ['In', 'NotIn']) == (has(self.values) && size(self.values) > 0)
+                              maxItems: 8
+                              x-kubernetes-list-type: atomic
+                        podSelector:
+                          description: Selects pods by their labels; {} selects all pods.
+                          type: object
+                          properties:
+                            matchLabels:
+                              description: Labels that an object must have, with these values.
+                              type: object
+                              additionalProperties:
+                                type: string
+                                maxLength: 63
+                                x-kubernetes-validations:
+                                - message: 'must be a label value: at most 63 letters, digits, ''-'', ''_'' and ''.'', with
+                                    a letter or digit at both ends'
+                                  rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$')
+                              maxProperties: 32
+                              x-kubernetes-validations:
+                              - message: label keys must have at most 63 letters, digits, '-', '_' and '.', after an optional
+                                  DNS prefix and '/'
+                                rule: self.all(k, size(k) <= 317 && k.matches('^([a-z0-9][-a-z0-9.]{0,251}[a-z0-9]/|[a-z0-9]/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
+                            matchExpressions:
+                              description: Additional conditions. An object must meet all of them.
+                              type: array
+                              items:
+                                description: A condition on a label.
+                                type: object
+                                properties:
+                                  key:
+                                    description: Key of the label.
+                                    type: string
+                                    maxLength: 317
+                                    x-kubernetes-validations:
+                                    - message: 'must be a label key: at most 63 letters, digits, ''-'', ''_'' and ''.'', after
+                                        an optional DNS prefix and ''/'''
+                                      rule: self.matches('^([a-z0-9][-a-z0-9.]{0,251}[a-z0-9]/|[a-z0-9]/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                  operator:
+                                    description: How the label is compared with the values.
+                                    type: string
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                  values:
+                                    description: Values for In and NotIn.
+                                    type: array
+                                    items:
+                                      type: string
+                                      maxLength: 63
+                                      x-kubernetes-validations:
+                                      - message: 'must be a label value: at most 63 letters, digits, ''-'', ''_'' and ''.'',
+                                          with a letter or digit at both ends'
+                                        rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$')
+                                    maxItems: 32
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                x-kubernetes-validations:
+                                - fieldPath: .values
+                                  message: values is required with In and NotIn, and not allowed with Exists and DoesNotExist
+                                  rule: (self.operator in ['In', 'NotIn']) == (has(self.values) && size(self.values) > 0)
+                              maxItems: 8
+                              x-kubernetes-list-type: atomic
+                        ipBlock:
+                          description: A range of IP addresses, for clients outside the cluster.
+                          type: object
+                          properties:
+                            cidr:
+                              description: The range, such as 10.0.0.0/8.
+                              type: string
+                              maxLength: 49
+                              x-kubernetes-validations:
+                              - message: must be a CIDR range, such as 10.0.0.0/8 or 2001:db8::/32
+                                rule: isCIDR(self)
+                            except:
+                              description: Smaller ranges inside it that are excluded.
+                              type: array
+                              items:
+                                type: string
+                                maxLength: 49
+                                x-kubernetes-validations:
+                                - message: must be a CIDR range, such as 10.0.0.0/8 or 2001:db8::/32
+                                  rule: isCIDR(self)
+                              maxItems: 16
+                              x-kubernetes-list-type: atomic
+                          required:
+                          - cidr
+                          x-kubernetes-validations:
+                          - fieldPath: .except
+                            message: except may contain only ranges that are smaller than cidr and inside it
+                            rule: '!has(self.except) || !isCIDR(self.cidr) || self.except.all(e, !isCIDR(e) || (cidr(self.cidr).containsIP(cidr(e).ip())
+                              && cidr(e).prefixLength() > cidr(self.cidr).prefixLength()))'
+                      x-kubernetes-validations:
+                      - message: a peer must have either an ipBlock, or a namespaceSelector, a podSelector or both
+                        rule: has(self.ipBlock) != (has(self.namespaceSelector) || has(self.podSelector))
+                    maxItems: 16
+                    x-kubernetes-list-type: atomic
+                  resources:
+                    description: CPU and memory of each pod.
+                    type: object
+                    default:
+                      requests:
+                        cpu: 100m
+                    properties:
+                      requests:
+                        description: Amounts that the scheduler reserves for a pod.
+                        type: object
+                        default:
+                          cpu: 100m
+                        properties:
+                          cpu:
+                            description: CPU cores.
+                            default: 100m
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity from 1m to 1024, such as 500m or 2
+                              rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('1m')) >= 0 && quantity(string(self)).compareTo(quantity('1024'))
+                                <= 0
+                          memory:
+                            description: Memory in bytes. By default the limit. Without a limit, 1Gi for a member and 256Mi
+                              for an add-on.
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity from 64Mi to 16Ti, such as 2Gi
+                              rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('64Mi')) >= 0 &&
+                                quantity(string(self)).compareTo(quantity('16Ti')) <= 0
+                      limits:
+                        description: 'Largest amounts that a pod can use. By default unlimited. A member sizes its book for
+                          the memory limit, or without one for the request: 2Gi have room for 470,000 open orders with client
+                          order ids.'
+                        type: object
+                        properties:
+                          cpu:
+                            description: CPU cores.
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity from 1m to 1024, such as 500m or 2
+                              rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('1m')) >= 0 && quantity(string(self)).compareTo(quantity('1024'))
+                                <= 0
+                          memory:
+                            description: Memory in bytes.
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity from 64Mi to 16Ti, such as 2Gi
+                              rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('64Mi')) >= 0 &&
+                                quantity(string(self)).compareTo(quantity('16Ti')) <= 0
+                    x-kubernetes-validations:
+                    - fieldPath: .requests.cpu
+                      message: requests.cpu must not exceed limits.cpu
+                      rule: '!has(self.limits) || !has(self.limits.cpu) || !has(self.requests.cpu) || !(isQuantity(string(self.limits.cpu))
+                        && isQuantity(string(self.requests.cpu))) || quantity(string(self.requests.cpu)).compareTo(quantity(string(self.limits.cpu)))
+                        <= 0'
+                    - fieldPath: .requests.memory
+                      message: requests.memory must not exceed limits.memory
+                      rule: '!has(self.limits) || !has(self.limits.memory) || !has(self.requests.memory) || !(isQuantity(string(self.limits.memory))
+                        && isQuantity(string(self.requests.memory))) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory)))
+                        <= 0'
+                  compId:
+                    description: CompID of the gateway, which clients send as TargetCompID.
+                    type: string
+                    default: ORDERBOOK
+                    maxLength: 36
+                    x-kubernetes-validations:
+                    - message: must have only letters, digits, '-', '_' and '.'
+                      rule: self.matches('^[-a-zA-Z0-9._]+$')
                 required:
                 - keysSecret
               raft:
@@ -1247,9 +1570,8 @@ spec:
                     default: true
                   secret:
                     description: Name of a Secret of type kubernetes.io/tls with your own certificate for the client port.
-                      It must be in the namespace of the group and have the label orderbook.dev/mountable=true. Gateway and
-                      history verify it with its ca.crt, for the first of auth.hostNames or else for the full name of the
-                      Service.
+                      It must be in the namespace of the group and have the label orderbook.dev/mountable=true. The add-ons
+                      verify it with its ca.crt, for the first of auth.hostNames or else for the full name of the Service.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
@@ -3096,6 +3418,14 @@ spec:
                 for all)
               rule: '!has(self.gateway) || self.gateway.service.type == ''ClusterIP'' || !self.networkPolicy.enabled || self.gateway.clientsFrom.exists(p,
                 has(p.ipBlock))'
+            - fieldPath: .fix.service.type
+              message: a gateway with the service.type NodePort or LoadBalancer needs an ipBlock in fix.clientsFrom (0.0.0.0/0
+                for all)
+              rule: '!has(self.fix) || self.fix.service.type == ''ClusterIP'' || !self.networkPolicy.enabled || self.fix.clientsFrom.exists(p,
+                has(p.ipBlock))'
+            - fieldPath: .fix.keysSecret
+              message: fix.keysSecret must equal gateway.keysSecret, so that one command revokes all credentials of a trader
+              rule: '!has(self.gateway) || !has(self.fix) || self.fix.keysSecret == self.gateway.keysSecret'
             - fieldPath: .networkPolicy.egressTo
               message: networkPolicy.egressTo must include the database of the history
               rule: '!has(self.history) || !has(self.history.databaseSecret) || !self.networkPolicy.enabled || !has(self.networkPolicy.egressTo)
@@ -3126,7 +3456,7 @@ spec:
                 - Deleting
               conditions:
                 description: The conditions Ready, Quorate, Progressing, Degraded and Paused. With spec.archive also Archiving
-                  and ArchiveGap, with spec.bootstrap Restored or Promoted, and with add-ons GatewayReady and HistoryReady.
+                  and ArchiveGap, with spec.bootstrap Restored or Promoted, and with add-ons GatewayReady, FixReady and HistoryReady.
                   Demoted, AwaitsResume, LossyTakeover and VersionRaisePending appear when they first apply.
                 type: array
                 items:
@@ -3150,6 +3480,7 @@ spec:
                       - AwaitsResume
                       - LossyTakeover
                       - GatewayReady
+                      - FixReady
                       - HistoryReady
                       - VersionRaisePending
                     status:

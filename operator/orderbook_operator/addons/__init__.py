@@ -1,6 +1,6 @@
 """The add-ons of a group, which run in Deployments beside the nodes. Pure.
 
-``gateway`` and ``history`` each describe one add-on, ``workload`` builds objects from such a description, and this
+``gateway`` and ``history`` describe the add-ons, ``workload`` builds objects from such a description, and this
 module decides when they are applied. The fields of the spec are in ``api.addon_settings``.
 
 A Deployment is created or changed only after all members have been up with the pod template of the spec. A bad image
@@ -45,8 +45,8 @@ def secret(observed: Observation, random_bytes: credentials.RandomBytes) -> Plan
             return NOTHING
         return do(DeleteObject(ObjectKey("v1", "Secret", name), found.uid, objects.UNUSED))
     data = history.secret_data(observed, authority, random_bytes)
-    if observed.resource.spec.gateway is not None:
-        data |= gateway.secret_data(observed, authority, random_bytes)
+    for addon in observed.resource.spec.gateways:
+        data |= gateway.secret_data(observed, addon, authority, random_bytes)
     action = credentials.write_secret(name, found, data)
     return NOTHING if action is None else do(action)
 
@@ -72,9 +72,7 @@ def _workloads(group: OrderBookGroup) -> dict[str, workload.Workload]:
     found = {}
     if group.spec.history is not None:
         found[names.HISTORY] = history.workload(group, group.spec.history)
-    if group.spec.gateway is not None:
-        found[names.GATEWAY] = gateway.workload(group, group.spec.gateway)
-    return found
+    return found | {addon: gateway.workload(group, addon) for addon in group.spec.gateways}
 
 
 def _may_deploy(observed: Observation) -> bool:

@@ -20,7 +20,7 @@ from orderbook_operator.policy.observation import Observation, ObservedSecret
 
 SUBJECT = "@history"  # a trader with the same name would share its limits and its revocation
 TOKEN_RENEWED = credentials.DAY
-_TLS_FILES = names.HISTORY_CERTIFICATE, names.HISTORY_KEY
+_TLS_FILES = names.addon_tls_files(names.HISTORY)
 
 
 def workload(group: OrderBookGroup, history: History) -> Workload:
@@ -65,7 +65,7 @@ def secret_data(
     audience = names.audience(observed.name, observed.resource.namespace)
     issued_at = (observed.now - credentials.SKEW) // TOKEN_RENEWED * TOKEN_RENEWED
     token = credentials.token(authority, SUBJECT, "auditor", audience, credentials.TOKEN_LIFETIME, issued_at)
-    certificate = credentials.addon_certificate(observed, authority, names.HISTORY, _TLS_FILES, random_bytes)
+    certificate = credentials.addon_certificate(observed, authority, names.HISTORY, random_bytes)
     return {**certificate, names.HISTORY_TOKEN: token.encode()}
 
 

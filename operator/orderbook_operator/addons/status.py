@@ -1,4 +1,4 @@
-"""The conditions GatewayReady and HistoryReady, from the status of the Deployments. Pure.
+"""The conditions GatewayReady, FixReady and HistoryReady, from the status of the Deployments. Pure.
 
 They do not affect the condition Ready, because the group accepts orders without its add-ons.
 """
@@ -14,7 +14,11 @@ from orderbook_operator.policy import bootstrap, objects, permissions
 from orderbook_operator.policy.decision import Reason, Wait
 from orderbook_operator.policy.observation import Observation
 
-_TYPES: Mapping[str, ConditionType] = {names.GATEWAY: "GatewayReady", names.HISTORY: "HistoryReady"}
+_TYPES: Mapping[str, ConditionType] = {
+    names.GATEWAY: "GatewayReady",
+    names.FIX: "FixReady",
+    names.HISTORY: "HistoryReady",
+}
 _ROLLOUT_ENDED = ("NewReplicaSetAvailable", "ProgressDeadlineExceeded")  # reasons of a Deployment's Progressing
 
 
@@ -36,24 +40,24 @@ def waits(observed: Observation) -> tuple[Wait, ...]:
 
 def _why_not_ready(observed: Observation, addon: str) -> Wait | None:
     key, wanted = observed.deployment_key(addon), observed.resource.spec.addons[addon].replicas
-    live = observed.objects.get(key)
+    live, title = observed.objects.get(key), names.ADDON_TITLES[addon]
     if live is None and (refused := permissions.for_addon(observed, addon)):
         return refused.waits[0]
     if live is None or key in observed.foreign:
-        return Wait(Reason.ADDON_STARTING, f"the {addon} starts when all members are up with the present spec")
+        return Wait(Reason.ADDON_STARTING, f"the {title} starts when all members are up with the present spec")
     status = live.get("status") or {}
-    starting = Wait(Reason.ADDON_STARTING, f"waiting until the pods of the {addon} are updated and ready")
+    starting = Wait(Reason.ADDON_STARTING, f"waiting until the pods of the {title} are updated and ready")
     if status.get("observedGeneration") != live["metadata"].get("generation") or live["spec"]["replicas"] != wanted:
         return starting
     if all(status.get(count) == wanted for count in ("replicas", "updatedReplicas", "availableReplicas")):
         return None
     reported = {condition["type"]: condition for condition in status.get("conditions", ())}
     if failure := reported.get("ReplicaFailure"):
-        return Wait(Reason.ADDON_DOWN, f"a pod of the {addon} cannot be created: {failure.get('message', '')}")
+        return Wait(Reason.ADDON_DOWN, f"a pod of the {title} cannot be created: {failure.get('message', '')}")
     if reported.get("Progressing", {}).get("reason") not in _ROLLOUT_ENDED:
         return starting
     command = f"kubectl describe pod {key.name} -n {observed.resource.namespace}"
-    return Wait(Reason.ADDON_DOWN, f"a pod of the {addon} is not ready; if this persists, run {command}")
+    return Wait(Reason.ADDON_DOWN, f"a pod of the {title} is not ready; if this persists, run {command}")
 
 
 def _why_outdated(observed: Observation, addon: str) -> Wait | None:
@@ -63,7 +67,7 @@ def _why_outdated(observed: Observation, addon: str) -> Wait | None:
     if refused := permissions.for_addon(observed, addon):
         return refused.waits[0]
     message = (
-        f"the {addon} still runs with its previous settings. It is updated when all members are up with the present"
-        " spec; see the conditions Progressing and Degraded"
+        f"the {names.ADDON_TITLES[addon]} still runs with its previous settings. It is updated when all members are up"
+        " with the present spec; see the conditions Progressing and Degraded"
     )
     return Wait(Reason.ADDON_OUTDATED, message)

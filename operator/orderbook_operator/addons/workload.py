@@ -1,7 +1,7 @@
 """The objects that run an add-on, built from its ``Workload``.
 
 The pods have the image, the security settings, ``spec.pod`` and the choice of cluster nodes of the members. Each mounts
-only the keys that it needs, because the gateway may be open to the internet.
+only the keys that it needs, because a gateway may be open to the internet.
 """
 
 from __future__ import annotations
@@ -102,7 +102,7 @@ def service_and_budget(group: OrderBookGroup, workload: Workload) -> Iterator[di
     addon = workload.addon
     metadata, selector = _metadata(group, addon), names.addon_selector(group.name, addon)
     manifest = service(metadata, selector, service_port(addon, names.ADDON_PORTS[addon]), workload.service)
-    if workload.service.type == "LoadBalancer":  # the rate limits need the addresses of the clients
+    if workload.service.type == "LoadBalancer":  # rate limits and allowed addresses need those of the clients
         manifest["spec"]["externalTrafficPolicy"] = "Local"
     yield manifest
     if group.spec.addons[addon].replicas > 1:
@@ -115,7 +115,7 @@ def service_and_budget(group: OrderBookGroup, workload: Workload) -> Iterator[di
 
 
 def metrics_service(group: OrderBookGroup) -> dict[str, Any]:
-    """Return the Service through which Prometheus finds the pods. That of the gateway may be public."""
+    """Return the Service through which Prometheus finds the pods. That of a gateway may be public."""
     return {
         "apiVersion": "v1",
         "kind": "Service",

@@ -1,4 +1,4 @@
-"""The parts of the spec about add-ons: the gateway and the history, which run in Deployments beside the nodes."""
+"""The parts of the spec about add-ons: the gateways and the history, which run in Deployments beside the nodes."""
 
 from __future__ import annotations
 
@@ -10,18 +10,19 @@ from orderbook_operator.api.archive_settings import ArchiveUrl
 from orderbook_operator.api.model import ATOMIC_LIST, Model, Rule
 from orderbook_operator.api.network_settings import Cidr, NetworkPeer, Peers, Service
 from orderbook_operator.api.pod_settings import LabelSelector, ObjectName, Resources
-from orderbook_operator.api.scalars import Quantity, QuantityFrom, quantities
+from orderbook_operator.api.scalars import Quantity, QuantityFrom, TextLike, quantities
 
 Replicas = Annotated[int, Field(ge=1, le=64)]
 RateLimit = Annotated[int, Field(ge=1, le=1_000_000_000)]
+CompId = Annotated[str, TextLike(r"^[-a-zA-Z0-9._]+$", 36, "must have only letters, digits, '-', '_' and '.'")]
 
 
 class Gateway(Model):
-    """The gateway for programs that use the spot API of Binance."""
+    """What both gateways have in common."""
 
     keys_secret: ObjectName
-    """Name of a Secret with the API keys in keys.jsonl and the label orderbook.dev/mountable=true. The command kubectl
-    orderbook api-keys add creates it. Changes of its content need no restart."""
+    """Name of a Secret with the credentials in keys.jsonl and the label orderbook.dev/mountable=true. The command
+    kubectl orderbook api-keys add creates it. Changes of its content need no restart."""
 
     tls_secret: ObjectName | None = None
     """Name of a Secret of type kubernetes.io/tls with the label orderbook.dev/mountable=true. By default the group's CA
@@ -29,15 +30,6 @@ class Gateway(Model):
 
     replicas: Replicas = 2
     """Number of pods."""
-
-    request_weight: RateLimit = 6000
-    """Request weight that a client may use in a minute, on each pod."""
-
-    orders: RateLimit = 100
-    """Number of orders that a trader may place in ten seconds, on each pod."""
-
-    proxies: Annotated[tuple[Cidr, ...], Field(max_length=16, json_schema_extra=ATOMIC_LIST)] = ()
-    """Address ranges of proxies in front of the gateway. Their header X-Forwarded-For names the client."""
 
     service: Service = Service()
     """The Service of the gateway."""
@@ -52,6 +44,26 @@ class Gateway(Model):
     def secrets(self) -> dict[str, str]:
         """The Secrets of the user, by the field that names them."""
         return {"keysSecret": self.keys_secret, **({"tlsSecret": self.tls_secret} if self.tls_secret else {})}
+
+
+class SpotGateway(Gateway):
+    """The gateway for programs that use the spot API of Binance."""
+
+    request_weight: RateLimit = 6000
+    """Request weight that a client may use in a minute, on each pod."""
+
+    orders: RateLimit = 100
+    """Number of orders that a trader may place in ten seconds, on each pod."""
+
+    proxies: Annotated[tuple[Cidr, ...], Field(max_length=16, json_schema_extra=ATOMIC_LIST)] = ()
+    """Address ranges of proxies in front of the gateway. Their header X-Forwarded-For names the client."""
+
+
+class FixGateway(Gateway):
+    """The gateway for order entry, drop copy and market data by FIX 4.4."""
+
+    comp_id: CompId = "ORDERBOOK"
+    """CompID of the gateway, which clients send as TargetCompID."""
 
 
 class History(Model):

@@ -54,8 +54,9 @@ CLIENT_PORT = 8443
 PROBE_PORT = 9464
 
 # The add-ons, and the suffix of the objects that they share.
-GATEWAY, HISTORY, ADDONS = "gateway", "history", "addons"
-ADDON_PORTS = {GATEWAY: 8480, HISTORY: 7480}
+GATEWAY, FIX, HISTORY, ADDONS = "gateway", "fix", "history", "addons"
+ADDON_PORTS = {GATEWAY: 8480, FIX: 9878, HISTORY: 7480}
+ADDON_TITLES = {GATEWAY: "gateway", FIX: "FIX gateway", HISTORY: "history"}  # for messages
 
 CONTAINER = "node"
 DATA_VOLUME = "data"
@@ -75,15 +76,11 @@ CLIENT_KEY = "client.key"
 TRUST = "ca.crt"
 TOKEN_KEYS = "tokens.jwks"
 
-USER_CERTIFICATE = "tls.crt"  # key in the Secret that ``tls.secret`` names
+USER_CERTIFICATE, USER_KEY = "tls.crt", "tls.key"  # in the Secrets that ``tls.secret`` and ``tlsSecret`` name
 
-# Keys of the Secret of the add-ons.
-GATEWAY_CERTIFICATE = "tls.crt"
-GATEWAY_KEY = "tls.key"
-GATEWAY_SIGNING_KEY = "gateway.key"
+# Keys of the Secret of the add-ons, besides ``addon_tls_files``.
+GATEWAY_SIGNING_KEY = "signing.key"
 HISTORY_TOKEN = "history.token"
-HISTORY_CERTIFICATE = "history.crt"
-HISTORY_KEY = "history.key"
 
 # Keys of the user's Secrets for the add-ons.
 API_KEYS = "keys.jsonl"
@@ -131,6 +128,11 @@ def addon(group: str, addon: str) -> str:
 
 def addon_secret(group: str) -> str:
     return addon(group, ADDONS)
+
+
+def addon_tls_files(addon: str) -> tuple[str, str]:
+    """Return the keys of an add-on's certificate and private key in ``addon_secret``."""
+    return f"{addon}.crt", f"{addon}.key"
 
 
 def stateful_set(group: str) -> str:

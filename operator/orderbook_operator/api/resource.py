@@ -20,7 +20,7 @@ NAME_PATTERN = "^[a-z]([-a-z0-9]*[a-z0-9])?$"  # also the rule for names of Serv
 
 ConditionType = Literal[
     "Ready", "Quorate", "Progressing", "Degraded", "Paused", "Archiving", "ArchiveGap", "Restored", "Promoted",
-    "Demoted", "AwaitsResume", "LossyTakeover", "GatewayReady", "HistoryReady", "VersionRaisePending",
+    "Demoted", "AwaitsResume", "LossyTakeover", "GatewayReady", "FixReady", "HistoryReady", "VersionRaisePending",
 ]  # fmt: skip
 ConditionStatus = Literal["True", "False", "Unknown"]
 Phase = Literal[
@@ -94,7 +94,7 @@ class Status(Model):
 
     conditions: Annotated[tuple[Condition, ...], Field(max_length=16), ListMap("type")] = ()
     """The conditions Ready, Quorate, Progressing, Degraded and Paused. With spec.archive also Archiving and
-    ArchiveGap, with spec.bootstrap Restored or Promoted, and with add-ons GatewayReady and HistoryReady.
+    ArchiveGap, with spec.bootstrap Restored or Promoted, and with add-ons GatewayReady, FixReady and HistoryReady.
     Demoted, AwaitsResume, LossyTakeover and VersionRaisePending appear when they first apply."""
 
     leader: Annotated[str, Field(max_length=63)] | None = None

@@ -11,7 +11,7 @@ from typing import Annotated, Literal
 from pydantic import Field
 
 from orderbook_operator.api import names
-from orderbook_operator.api.addon_settings import Gateway, History
+from orderbook_operator.api.addon_settings import FixGateway, Gateway, History, SpotGateway
 from orderbook_operator.api.archive_settings import Archive, ArchiveLocation, Bootstrap
 from orderbook_operator.api.market_settings import ASSET_RULES, MAX_ASSETS, MAX_PAIRS, Asset, Pair
 from orderbook_operator.api.model import ATOMIC_LIST, Checked, ListMap, Model, Rule
@@ -155,7 +155,7 @@ class Tls(Model):
 
     secret: ObjectName | None = None
     """Name of a Secret of type kubernetes.io/tls with your own certificate for the client port. It must be in the
-    namespace of the group and have the label orderbook.dev/mountable=true. Gateway and history verify it with its
+    namespace of the group and have the label orderbook.dev/mountable=true. The add-ons verify it with its
     ca.crt, for the first of auth.hostNames or else for the full name of the Service."""
 
     rules = (
@@ -229,6 +229,23 @@ def _may_reach_store(spec: Spec) -> bool:
     return not spec.archives or not spec.network_policy.enabled or spec.network_policy.egress_to != ()
 
 
+def _admits_its_clients(field: str) -> Rule:
+    """Return the rule that the NetworkPolicy of a public gateway admits clients from outside."""
+
+    def holds(spec: Spec) -> bool:
+        gateway = spec.gateways.get(field)
+        return gateway is None or _is_reachable(spec, gateway.service, gateway.clients_from)
+
+    return Rule(
+        f"!has(self.{field}) || self.{field}.service.type == 'ClusterIP' || !self.networkPolicy.enabled"
+        f" || self.{field}.clientsFrom.exists(p, has(p.ipBlock))",
+        f"a gateway with the service.type NodePort or LoadBalancer needs an ipBlock in {field}.clientsFrom"
+        " (0.0.0.0/0 for all)",
+        holds,
+        f".{field}.service.type",
+    )
+
+
 class Spec(Model):
     """The desired state of the group."""
 
@@ -285,8 +302,11 @@ class Spec(Model):
     history: History | None = None
     """Database of past trades, orders and candles. Adding or removing it starts a rolling update."""
 
-    gateway: Gateway | None = None
+    gateway: SpotGateway | None = None
     """Gateway for programs that use the spot API of Binance. It requires history and accounts: spot."""
+
+    fix: FixGateway | None = None
+    """Gateway for FIX 4.4. If the group also has the other gateway, both must name the same keysSecret."""
 
     raft: Raft = Raft()
     """Timing and snapshots of the Raft consensus."""
@@ -399,13 +419,13 @@ class Spec(Model):
             lambda spec: spec.gateway is None or (spec.accounts == "spot" and spec.history is not None),
             ".gateway",
         ),
+        _admits_its_clients(names.GATEWAY),
+        _admits_its_clients(names.FIX),
         Rule(
-            "!has(self.gateway) || self.gateway.service.type == 'ClusterIP' || !self.networkPolicy.enabled"
-            " || self.gateway.clientsFrom.exists(p, has(p.ipBlock))",
-            "a gateway with the service.type NodePort or LoadBalancer needs an ipBlock in gateway.clientsFrom"
-            " (0.0.0.0/0 for all)",
-            lambda spec: spec.gateway is None or _is_reachable(spec, spec.gateway.service, spec.gateway.clients_from),
-            ".gateway.service.type",
+            "!has(self.gateway) || !has(self.fix) || self.fix.keysSecret == self.gateway.keysSecret",
+            "fix.keysSecret must equal gateway.keysSecret, so that one command revokes all credentials of a trader",
+            lambda spec: len({one.keys_secret for one in spec.gateways.values()}) <= 1,
+            ".fix.keysSecret",
         ),
         Rule(
             "!has(self.history) || !has(self.history.databaseSecret) || !self.networkPolicy.enabled"
@@ -419,7 +439,12 @@ class Spec(Model):
     @property
     def addons(self) -> dict[str, Gateway | History]:
         """The add-ons of the group, by the field that names them."""
-        found = ((names.HISTORY, self.history), (names.GATEWAY, self.gateway))
+        return {**({names.HISTORY: self.history} if self.history is not None else {}), **self.gateways}
+
+    @property
+    def gateways(self) -> dict[str, Gateway]:
+        """The gateways among the add-ons."""
+        found = ((names.GATEWAY, self.gateway), (names.FIX, self.fix))
         return {field: one for field, one in found if one is not None}
 
     @property

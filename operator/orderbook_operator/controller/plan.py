@@ -27,7 +27,7 @@ The steps, in order of precedence:
     objects             Services, policies, disruption budget, ServiceAccount, ServiceMonitor
     permissions         without them no StatefulSet is created, and an existing one keeps its pod template
     assets and pairs    with an answer of the leader
-    add-ons             gateway and history, after the members have been up with the present spec
+    add-ons             gateways and history, after the members have been up with the present spec
     claims              mark retired ones, resize others
     StatefulSet         size and template; if it changes, nothing disruptive follows
     broken pods         delete an outdated pod that is not in use; if there is one, nothing follows

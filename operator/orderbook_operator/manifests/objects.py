@@ -95,7 +95,7 @@ def service_monitor(group: OrderBookGroup) -> dict[str, Any]:
     """Return the ServiceMonitor, which selects all pods, ready or not.
 
     It adds the labels that the dashboards and alerts use: ``job="orderbook"`` and ``group``. The Prometheus operator
-    adds ``namespace`` and ``pod``. The add-ons have the jobs ``orderbook-gateway`` and ``orderbook-history``.
+    adds ``namespace`` and ``pod``. An add-on has its name in the job, as in ``orderbook-fix``.
     """
     wanted = group.spec.monitoring
     metadata = owned(group, names.service_monitor(group.name))

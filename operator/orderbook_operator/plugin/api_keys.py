@@ -1,4 +1,4 @@
-"""``kubectl orderbook api-keys``: the commands of ``orderbook api-keys`` for the Secret of a group's gateway."""
+"""``kubectl orderbook api-keys``: the commands of ``orderbook api-keys`` for the Secret of a group's gateways."""
 
 from __future__ import annotations
 
@@ -22,12 +22,13 @@ _KUBELET = "up to about 90 s"  # its syncFrequency of a minute, with jitter
 
 
 class KeySecret:
-    """A ``KeyStore`` in the Secret ``spec.gateway.keysSecret``. Its methods raise CommandError and ClusterError."""
+    """A ``KeyStore`` in the gateways' ``keysSecret``. Its methods raise CommandError and ClusterError."""
 
     def __init__(self, location: Location, group: str) -> None:
         self._location = location
         self._group = group
         self._name = ""
+        self._gateways: list[str] = []
 
     def __str__(self) -> str:
         return f"the Secret {self._name}"
@@ -59,10 +60,11 @@ class KeySecret:
 
     async def _get(self, kubernetes: Kubernetes) -> Json:
         """Return the Secret, or the manifest of an empty one."""
-        gateway = (await kubernetes.group(self._group)).spec.gateway
-        if gateway is None:
-            raise CommandError(f"{self._group} has no gateway; set spec.gateway.keysSecret first")
-        self._name = gateway.keys_secret
+        gateways = (await kubernetes.group(self._group)).spec.gateways
+        if not gateways:
+            raise CommandError(f"{self._group} has no gateway; set spec.gateway or spec.fix first")
+        self._gateways = list(gateways)
+        [self._name] = {gateway.keys_secret for gateway in gateways.values()}  # a rule of the spec
         found = await kubernetes.cluster.get(SECRET, kubernetes.namespace, self._name)
         return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": self._name}, "data": {}, **(found or {})}
 
@@ -71,22 +73,23 @@ class KeySecret:
         if data.keys() <= {names.API_KEYS}:  # the label would let everyone who can edit a group mount other data
             labels[names.MOUNTABLE] = "true"
         elif names.API_KEYS not in data and labels.get(names.MOUNTABLE) != "true":
-            raise CommandError(f"{self} has other data and no API keys; name another one in spec.gateway.keysSecret")
+            raise CommandError(f"{self} has other data and no API keys; name another one in keysSecret")
         data[names.API_KEYS] = base64.b64encode(change(base64.b64decode(data.get(names.API_KEYS, "")))).decode()
         return secret
 
     async def _deliver(self, kubernetes: Kubernetes, version: str) -> str:
-        """Annotate the gateway's pods, because the kubelet refreshes the volumes of a pod when the pod changes."""
+        """Annotate the gateways' pods, because the kubelet refreshes the volumes of a pod when the pod changes."""
         cluster, namespace = kubernetes.cluster, kubernetes.namespace
         patch = {"metadata": {"annotations": {KEYS_VERSION: version}}}
         try:
-            pods = await cluster.select(POD, namespace, names.addon_selector(self._group, names.GATEWAY))
+            selectors = (names.addon_selector(self._group, addon) for addon in self._gateways)
+            pods = [pod for selector in selectors for pod in await cluster.select(POD, namespace, selector)]
             for pod in pods:
                 await cluster.patch(POD, namespace, pod["metadata"]["name"], patch)
         except ClusterError as error:
             return f"the kubelet takes {_KUBELET} to deliver it, as the pods were not notified: {reason_of(error)}"
         if not pods:
-            return "the gateway has no pods yet; wait for the condition GatewayReady"
+            return "the gateway has no pods yet; wait for the condition GatewayReady or FixReady"
         for pod in pods:
             if all(volume.get("secret", {}).get("secretName") != self._name for volume in pod["spec"]["volumes"]):
                 return f"the pod {pod['metadata']['name']} does NOT get this change: it still mounts another Secret"

@@ -32,7 +32,7 @@ the nodes have loaded the new files.
 A new token key signs when all nodes have it. The old one is then retired, and removed when the last token it may have
 signed has expired.
 
-A third Secret is derived from these two for the add-ons (``addons.secret``). The gateway's signing key is derived from
+A third Secret is derived from these two for the add-ons (``addons.secret``). The gateways' signing key is derived from
 the token key and rotates with it. Nodes always trust it, so that a new gateway works at once, but only within
 ``tokens.GATEWAY_LIMITS``.
 """
@@ -527,15 +527,15 @@ def _jwks(signers: Authority) -> bytes:
 
 
 def addon_certificate(
-    observed: Observation, authority: ObservedSecret, addon: str, files: tuple[str, str], random_bytes: RandomBytes
+    observed: Observation, authority: ObservedSecret, addon: str, random_bytes: RandomBytes
 ) -> dict[str, bytes]:
-    """Return a certificate for the Service of an add-on from the CA that the nodes use, and its key, by ``files``.
+    """Return a certificate for the Service of an add-on from the CA that the nodes use, and its key.
 
     Those in the Secret of the add-ons are kept until they have to be renewed. Raises UnreadableSecret.
     """
     stored = observed.addon_credentials.data if observed.addon_credentials is not None else {}
     hosts, now = names.all_hosts(names.addon(observed.name, addon), observed.resource.namespace), observed.now
-    signers = read_authority(authority)
+    signers, files = read_authority(authority), names.addon_tls_files(addon)
     signer = _issuer(signers, read(observed.credentials)) or signers.authorities[0]
     if _may_keep(_read_pair(stored, *files), signer, hosts, now):
         return {file: stored[file] for file in files}

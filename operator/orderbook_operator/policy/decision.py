@@ -47,7 +47,7 @@ class Reason(Enum):
     ARCHIVE_UNREADABLE = "ArchiveUnreadable"
     ARCHIVE_BEHIND = "ArchiveBehind"
     BOOTSTRAP_IGNORED = "BootstrapIgnored"
-    # Gateway and history
+    # Add-ons
     ADDON_STARTING = "AddonStarting"
     ADDON_OUTDATED = "AddonOutdated"
     ADDON_DOWN = "AddonDown"

@@ -47,8 +47,8 @@ def for_services(observed: Observation) -> dict[str, Plan]:
     """Return the Services of the spec that may not be applied, by name, each with its reasons."""
     spec, refused_for = observed.resource.spec, observed.allowed.refused_for_service
     found = {names.client_service(observed.name): refused_for("service", spec.service)}
-    if spec.gateway is not None:
-        found[names.addon(observed.name, names.GATEWAY)] = refused_for("gateway.service", spec.gateway.service)
+    for addon, gateway in spec.gateways.items():
+        found[names.addon(observed.name, addon)] = refused_for(f"{addon}.service", gateway.service)
     return {name: sum((_refused(*one) for one in values), NOTHING) for name, values in found.items() if values}
 
 

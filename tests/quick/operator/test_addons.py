@@ -1,4 +1,4 @@
-"""The gateway and the history: when they are deployed, what they can reach, their keys and their status."""
+"""The gateways and the history: when they are deployed, what they can reach, their keys and their status."""
 
 from __future__ import annotations
 
@@ -26,7 +26,10 @@ from support.operator.resources import NAMESPACE, seeded
 
 CLAIM = ObservedClaim("eth-history", "claim", 0, "4Gi", bound=True, volume="volume")
 PUBLIC = {"service": {"type": "LoadBalancer"}, "clientsFrom": [{"ipBlock": {"cidr": "0.0.0.0/0"}}]}
-ACCESS = ["NetworkPolicy eth-gateway", "Service eth-gateway"]
+FIX = {"fix": {"keysSecret": "api-keys"}}
+ONLY_FIX = {**FIX, "gateway": None, "history": None, "accounts": None, "assets": None}
+
+of_each_gateway = pytest.mark.parametrize(("addon", "base"), [("gateway", {}), ("fix", ONLY_FIX)])
 
 
 def exchange(**change: Any) -> Observation:
@@ -39,13 +42,13 @@ def exchange(**change: Any) -> Observation:
 
 
 def deployed(observed: Observation, **reported: Any) -> Observation:
-    """Create what the operator plans for the add-ons. The gateway's Deployment reports ``reported``."""
+    """Create what the operator plans for the add-ons. The gateways' Deployments report ``reported``."""
     found = dict(observed.objects)
     for action in (plan_objects(observed) + addons.plan(replace(observed, history_claim=CLAIM))).actions:
         assert isinstance(action, ApplyObject)
         key, count = objects.key_of(action.manifest), action.manifest["spec"].get("replicas")
         state = {"observedGeneration": 1, "replicas": count, "updatedReplicas": count, "availableReplicas": count}
-        state |= reported if key.name == "eth-gateway" else {}
+        state |= reported if key.name in ("eth-gateway", "eth-fix") else {}
         found[key] = merged(dict(action.manifest), {"metadata": {"generation": 1}, "status": state})
     [created] = addons.secret(observed, seeded()).actions
     assert isinstance(created, CreateSecret)
@@ -103,10 +106,11 @@ def test_a_secret_needs_the_consent_of_its_owner(addon: str, field: str) -> None
     assert [wait.message.partition(":")[0] for wait in plan.waits] == [f"{addon}.{field}"]
 
 
-def test_annotations_of_the_gateways_service_must_be_allowed() -> None:
-    observed = exchange(gateway={"service": {"annotations": {"example.com/public": "true"}}})
-    assert list(permissions.for_services(observed)) == ["eth-gateway"]
-    assert "Service eth-gateway" not in applied(plan_objects(observed))
+@of_each_gateway
+def test_annotations_of_a_gateways_service_must_be_allowed(addon: str, base: dict[str, Any]) -> None:
+    observed = exchange(**merged(base, {addon: {"service": {"annotations": {"example.com/public": "true"}}}}))
+    assert list(permissions.for_services(observed)) == [f"eth-{addon}"]
+    assert f"Service eth-{addon}" not in applied(plan_objects(observed))
 
 
 def test_a_restore_waits_for_the_claim_of_sqlite() -> None:
@@ -129,11 +133,11 @@ def test_the_claim_grows_with_the_spec() -> None:
 
 @pytest.mark.parametrize("retention", ["Retain", "Delete"])
 def test_everything_but_a_retained_claim_is_deleted_with_the_add_ons_or_the_group(retention: str) -> None:
-    before = exchange(storage={"retention": retention})
+    before = exchange(storage={"retention": retention}, **FIX)
     running, claim = deployed(before), ObjectKey("v1", "PersistentVolumeClaim", CLAIM.name)
     created = running.objects.keys() - before.objects.keys() | {ObjectKey("v1", "Secret", "eth-addons"), claim}
     expected = created - {claim} if retention == "Retain" else created
-    unset = changed(running, spec(gateway=None, history=None))
+    unset = changed(running, spec(gateway=None, fix=None, history=None))
     assert deleted(addons.secret(unset, seeded()) + plan_objects(unset) + addons.plan(unset)) == expected
     left = {key: live for key, live in running.objects.items() if key != running.stateful_set_key}
     assert deleted(teardown.plan(replace(running, objects=left, pods=()))) & created == expected
@@ -145,14 +149,26 @@ def test_the_gateway_gets_its_proxies() -> None:
     assert "--proxy=10.0.0.0/8" in container["args"]
 
 
-def test_the_gateway_mounts_no_key_of_the_members_or_the_history() -> None:
-    volumes = addons.deployment(resources.group(EXCHANGE), "gateway", "image")["spec"]["template"]["spec"]["volumes"]
+def test_a_fix_gateway_needs_neither_accounts_nor_a_history() -> None:
+    observed = exchange(**merged(ONLY_FIX, {"fix": {"compId": "VENUE"}}))
+    [action] = addons.plan(observed).actions
+    [container] = action.manifest["spec"]["template"]["spec"]["containers"]
+    assert container["args"][:3] == ["gateway", "fix", "--comp-id=VENUE"] and "--port=9878" in container["args"]
+    assert [(one.type, one.status) for one in addon_status.conditions(deployed(observed))] == [("FixReady", "True")]
+    [down] = addon_status.waits(deployed(observed, **rollout("NewReplicaSetAvailable")))
+    assert down.message.startswith("a pod of the FIX gateway is not ready")
+
+
+@of_each_gateway
+def test_a_gateway_mounts_no_key_of_the_members_or_of_another_add_on(addon: str, base: dict[str, Any]) -> None:
+    observed = deployed(exchange(**base))
+    volumes = addons.deployment(observed.resource, addon, "image")["spec"]["template"]["spec"]["volumes"]
+    own = {"signing.key", f"{addon}.crt", f"{addon}.key"}
+    assert observed.addon_credentials is not None and own <= observed.addon_credentials.data.keys()
     assert {f"{one['secret']['secretName']}/{item['key']}" for one in volumes for item in one["secret"]["items"]} == {
         "api-keys/keys.jsonl",
         "eth-credentials/ca.crt",
-        "eth-addons/gateway.key",
-        "eth-addons/tls.crt",
-        "eth-addons/tls.key",
+        *(f"eth-addons/{key}" for key in own),
     }
 
 
@@ -198,7 +214,7 @@ def test_the_history_is_an_auditor_without_the_keys_of_a_member() -> None:
 
 @pytest.mark.parametrize(
     ("days", "renewed"),
-    [(1, {"history.token"}), (61, {"history.token", "history.crt", "history.key", "tls.crt", "tls.key"})],
+    [(1, {"history.token"}), (61, {"history.token", "history.crt", "history.key", "gateway.crt", "gateway.key"})],
 )
 def test_the_token_and_the_certificate_are_renewed(days: int, renewed: set[str]) -> None:
     observed = deployed(exchange())
@@ -210,10 +226,11 @@ def test_the_token_and_the_certificate_are_renewed(days: int, renewed: set[str])
 def test_the_policies_allow_exactly_the_needed_connections() -> None:
     bots, databases = ([{"podSelector": {"matchLabels": {"app": app}}}] for app in ("bot", "database"))
     closed = {"gateway": {"clientsFrom": bots}, "networkPolicy": {"clientsFrom": [], "egressTo": databases}}
+    closed["fix"] = {**FIX["fix"], "clientsFrom": [{"podSelector": {"matchLabels": {"app": "desk"}}}]}
     group = resources.group(merged(EXCHANGE, closed))
     of_addons = [one for one in addons.other_objects(group) if one["kind"] == "NetworkPolicy"]
     policies = [*manifests.network_policies(group, "orderbook-system"), *of_addons]
-    pods = {"node": names.owned_labels("eth"), "bot": {"app": "bot"}, "database": {"app": "database"}}
+    pods = {"node": names.owned_labels("eth"), **{app: {"app": app} for app in ("bot", "desk", "database")}}
     pods |= {addon: names.addon_selector("eth", addon) for addon in names.ADDON_PORTS}
     ports = [("node", 7400), ("node", 8443), ("database", 5432), *names.ADDON_PORTS.items()]
 
@@ -227,6 +244,7 @@ def test_the_policies_allow_exactly_the_needed_connections() -> None:
 
     assert (reached("gateway"), reached("history")) == ([8443], [8443, 5432])
     assert (reached("node"), reached("bot")) == ([7400, 5432, 7480], [5432, 8480])
+    assert (reached("fix"), reached("desk")) == ([8443], [5432, 9878])
 
 
 def rollout(reason: str, *more: dict[str, str]) -> dict[str, Any]:
@@ -272,14 +290,19 @@ def test_a_change_that_has_not_reached_an_add_on_is_reported(change: dict[str, A
     assert not addon_status.waits(observed), "Progressing and Degraded report the cause"
 
 
+def access(addon: str) -> list[str]:
+    return [f"NetworkPolicy eth-{addon}", f"Service eth-{addon}"]
+
+
+@of_each_gateway
 @pytest.mark.parametrize("field", ["keysSecret", "tlsSecret"])
-def test_the_gateway_is_opened_only_when_all_pods_have_its_secrets(field: str) -> None:
-    observed = with_spec(deployed(exchange()), gateway={**PUBLIC, field: "database"})
+def test_a_gateway_is_opened_only_when_all_pods_have_its_secrets(field: str, addon: str, base: dict[str, Any]) -> None:
+    observed = with_spec(deployed(exchange(**base)), **merged(base, {addon: {**PUBLIC, field: "database"}}))
     assert not plan_objects(observed)
     observed = replace(observed, addon_credentials=None)
     assert not plan_objects(deployed(observed, observedGeneration=0))
     assert not plan_objects(deployed(observed, replicas=3))
-    assert applied(plan_objects(deployed(observed))) == ACCESS
+    assert applied(plan_objects(deployed(observed))) == access(addon)
 
 
 def test_a_gateway_with_previous_secrets_keeps_its_policy() -> None:
@@ -289,7 +312,8 @@ def test_a_gateway_with_previous_secrets_keeps_its_policy() -> None:
 
 def test_a_gateway_with_previous_secrets_can_be_closed() -> None:
     public = deployed(exchange(gateway=PUBLIC))
-    assert applied(plan_objects(with_spec(public, gateway={"tlsSecret": "passwords", "clientsFrom": []}))) == ACCESS
+    closed = with_spec(public, gateway={"tlsSecret": "passwords", "clientsFrom": []})
+    assert applied(plan_objects(closed)) == access("gateway")
 
 
 @pytest.mark.parametrize(("kind", "policy"), [("LoadBalancer", "Local"), ("NodePort", None), ("ClusterIP", None)])

@@ -29,8 +29,8 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[PluginC
         yield made
 
 
-def gateway_pod(cluster: PluginCluster, secret: str) -> None:
-    metadata = {"name": "gateway", "namespace": NAMESPACE, "labels": names.addon_selector("eth", names.GATEWAY)}
+def gateway_pod(cluster: PluginCluster, secret: str, addon: str = names.GATEWAY) -> None:
+    metadata = {"name": addon, "namespace": NAMESPACE, "labels": names.addon_selector("eth", addon)}
     spec = {"volumes": [{"name": "keys", "secret": {"secretName": secret}}]}
     cluster.server.put({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}, "pods")
 
@@ -51,6 +51,14 @@ def test_the_first_key_creates_the_secret_and_each_change_says_when_it_arrives(c
     revoked = cluster.run("api-keys", "revoke", "eth", "--trader=alice")
     assert revoked.exit_code == 0 and "takes up to about 90 s" in revoked.stderr
     assert [row.split()[1] for row in cluster.run("api-keys", "list", "eth").stdout.splitlines()] == ["trader", "bob"]
+
+
+@pytest.mark.parametrize("spec", [{}, EXCHANGE], ids=["alone", "beside the other gateway"])
+def test_a_change_is_delivered_to_the_fix_gateway(cluster: PluginCluster, spec: dict[str, object]) -> None:
+    cluster.group(spec={**spec, "fix": {"keysSecret": "api-keys"}})
+    gateway_pod(cluster, "api-keys", names.FIX)
+    assert "within seconds" in cluster.run("api-keys", "add", "eth", "alice").stderr
+    assert KEYS_VERSION in cluster.server.objects[f"{OBJECTS}/pods/fix"]["metadata"]["annotations"]
 
 
 def test_a_new_account_gets_the_urls_and_the_ca_of_the_group_and_a_token_only_on_request(

@@ -112,11 +112,15 @@ def _accounts() -> Iterator[Refusal]:
 
 
 def _addons() -> Iterator[Refusal]:
+    fix = {"keysSecret": "api-keys"}
     closed = {"history": {"databaseSecret": "database"}, "networkPolicy": {"egressTo": []}}
     for name, change, says in (
         ("a gateway without history", {"history": None}, "gateway requires accounts: spot, and history"),
         ("a gateway without accounts", {"accounts": None, "assets": None}, "gateway requires accounts: spot"),
         ("an unreachable gateway", {"gateway": {"service": {"type": "NodePort"}}}, "ipBlock in gateway.clientsFrom"),
+        ("an unreachable FIX gateway", {"fix": {**fix, "service": {"type": "NodePort"}}}, "ipBlock in fix.clientsFrom"),
+        ("two Secrets for credentials", {"fix": {"keysSecret": "other"}}, "must equal gateway.keysSecret"),
+        ("a CompID with a space", {"fix": {**fix, "compId": "MY VENUE"}}, "must have only letters, digits"),
         ("two pods for SQLite", {"history": {"replicas": 2}}, "replicas must be 1 with SQLite"),
         ("an unreachable database", closed, "egressTo must include the database of the history"),
     ):

@@ -1,0 +1,11 @@
+# A group with a FIX gateway, which starts with the first credential; see docs/platform/fix.md:
+#   kubectl orderbook api-keys add desk alice --fix ALICE1
+apiVersion: orderbook.dev/v1alpha1
+kind: OrderBookGroup
+metadata:
+  name: desk
+spec:
+  pairs:
+  - {base: ETH, quote: USDC, tickSize: "0.01", lotSize: "0.001"}
+  fix:
+    keysSecret: api-keys
