@@ -24,6 +24,8 @@ CLIENTS += $(if $(shell command -v go),go-binance) $(if $(shell command -v mvn),
 # Parallel test workers: one more than the number of cores, because many tests wait for processes and disks.
 WORKERS ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
 PYTHONHASHSEED ?= 1
+QUICK ?= tests/quick
+SLOW ?= tests/slow tests/clients
 
 BIN := $(VENV)/bin
 PARALLEL := -n $(WORKERS) --dist worksteal
@@ -48,13 +50,13 @@ demo: $(VENV)/installed
 
 ## Run the quick tests of every package. CONTRIBUTING.md describes this tier and the others.
 test: $(VENV)/test.compiled build
-	$(BIN)/pytest $(PARALLEL) tests/quick
+	$(BIN)/pytest $(PARALLEL) $(QUICK)
 
 ## Run all tests that need no cluster, and list those that this machine can't run.
 test-all: test test-slow
 
 test-slow: build $(VENV)/dev.installed $(VENV)/clients/ccxt/installed
-	$(BIN)/pytest $(PARALLEL) tests/slow tests/clients
+	$(BIN)/pytest $(PARALLEL) $(SLOW)
 
 ## Run tests on the cluster of the kubectl context CONTEXT. Its nodes must have IMAGE.
 test-cluster: build $(VENV)/dev.installed
