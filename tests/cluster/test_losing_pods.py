@@ -1,24 +1,26 @@
-"""No acknowledged order is lost when pods are deleted, killed or suspended, or lose their cluster node."""
+"""No acknowledged order is lost when pods are deleted, killed, suspended or drained, or lose their cluster node."""
 
 from __future__ import annotations
 
+import asyncio
 import json
 import time
 from collections.abc import AsyncIterator
 
 import pytest
 import pytest_asyncio
+from kubernetes.aio.client import V1Pod
 
 from orderbook_operator.api import names
 from support.cluster.api import eventually
 from support.cluster.client_pod import ClientPod
-from support.cluster.cluster_nodes import kill_processes, local_cluster
+from support.cluster.cluster_nodes import drained, kill_processes, local_cluster, zones
 from support.cluster.figures import Figures
-from support.cluster.group_under_test import LONG, GroupUnderTest, is_up, one_per_node, reason
-from support.cluster.operator_release import OperatorRelease
+from support.cluster.group_under_test import LONG, GroupUnderTest, is_up, one_per_node, quorum_watched, reason
+from support.cluster.operator_release import TEST_RUN, OperatorRelease
 from support.cluster.soak import under_load
 
-pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1800)]
 DOWN = ("MembersDown", "MemberPinned")  # MemberPinned if volumes are local to a cluster node
 
 
@@ -134,3 +136,66 @@ def _ids(status: dict[str, object]) -> dict[str, str]:
     members = status["members"]
     assert isinstance(members, list)
     return {member["name"]: member["id"] for member in members}
+
+
+@pytest.mark.long  # a variant of the drain during a rolling update
+async def test_each_node_is_drained_in_turn(group: GroupUnderTest, operator: OperatorRelease, figures: Figures) -> None:
+    async with quorum_watched(group) as violations, under_load(group, figures, "each node drained") as soak:
+        for node in await zones(group.api):
+            before = await _on(group, node)
+            began = time.monotonic()
+            async with drained(node, operator.namespace):
+                figures.note(f"drain of a node with {len(before)} of the members (s)", time.monotonic() - began)
+                await soak.wait_for_progress()
+            for name, pod in before.items():
+                await group.replaced(name, pod.metadata.uid)
+            await group.ready(3)
+    assert not violations
+
+
+@pytest.mark.long  # a variant of the drain during a rolling update
+async def test_two_nodes_are_drained_at_once(
+    group: GroupUnderTest, operator: OperatorRelease, figures: Figures
+) -> None:
+    """Volumes are local to their nodes, so the second drain waits until the first node is uncordoned."""
+    await group.ready(3)
+    first, second = [pod.spec.node_name for pod in (await group.pods()).values()][:2]
+    async with quorum_watched(group) as violations, under_load(group, figures, "two nodes drained at once") as soak:
+        draining = [asyncio.create_task(_drain_and_uncordon(node, operator.namespace)) for node in (first, second)]
+        await asyncio.gather(*draining)
+        await soak.wait_for_progress()
+        await group.ready(3)
+    assert not violations
+
+
+async def test_a_node_is_drained_during_a_rolling_update(
+    group: GroupUnderTest, operator: OperatorRelease, figures: Figures
+) -> None:
+    await group.ready(3)
+    before = await group.uids()
+    pods = await group.pods()
+    async with quorum_watched(group) as violations, under_load(group, figures, "a drain during an update") as soak:
+        await group.change(pod={"labels": {TEST_RUN: group.namespace}, "env": [{"name": "ROLL", "value": "1"}]})
+        first = await group.first_replaced(before)
+        left = next(pod for name, pod in pods.items() if name != first)
+        async with drained(left.spec.node_name, operator.namespace):
+            await soak.wait_for_progress()
+        await group.ready(3)
+    assert not violations
+    after = await group.pods()
+    assert not set(before.values()) & {pod.metadata.uid for pod in after.values()}
+    assert len({_template(pod) for pod in (*after.values(),)}) == 1
+    assert _template(after[first]) != _template(pods[first])
+
+
+async def _drain_and_uncordon(node: str, namespace: str) -> None:
+    async with drained(node, namespace):
+        pass
+
+
+async def _on(group: GroupUnderTest, node: str) -> dict[str, V1Pod]:
+    return {name: pod for name, pod in (await group.pods()).items() if pod.spec.node_name == node}
+
+
+def _template(pod: V1Pod) -> str:
+    return str(pod.metadata.annotations[names.TEMPLATE])

@@ -1,19 +1,27 @@
-"""A rolling update replaces one pod at a time, the leader last. A failing update stops at the first pod."""
+"""A rolling update replaces one pod at a time, the leader last. A failing update stops at the first pod.
+
+Volumes are expanded without an update.
+"""
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator
+from decimal import Decimal
 from typing import Any
 
 import pytest
 import pytest_asyncio
+from kubernetes.aio import client
+from kubernetes.aio.client import ApiClient, V1PersistentVolumeClaim
 
 from orderbook_operator.api import names
+from orderbook_operator.api.scalars import Quantity
+from support.cluster.api import SECONDS, eventually
 from support.cluster.cluster_nodes import kill_processes
 from support.cluster.events import events
 from support.cluster.figures import Figures
-from support.cluster.group_under_test import STEADY_LEADER, GroupUnderTest, condition, is_up, message, reason
+from support.cluster.group_under_test import LONG, STEADY_LEADER, GroupUnderTest, condition, is_up, message, reason
 from support.cluster.operator_release import OperatorRelease
 from support.cluster.pod_quota import delete_and_wait, no_new_pods
 from support.cluster.pods_watched import pods_watched
@@ -23,6 +31,7 @@ pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(180
 
 NO_IMAGE = "localhost/orderbook:there-is-none"
 PROGRESS_DEADLINE = "600s"
+DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class"
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="session")
@@ -32,6 +41,26 @@ async def group(operator: OperatorRelease) -> AsyncIterator[GroupUnderTest]:
     await made.ready(3)
     yield made
     await made.delete()
+
+
+async def test_volumes_grow_with_the_spec_and_no_pod_is_touched(group: GroupUnderTest, figures: Figures) -> None:
+    if not await _may_grow(group.api):
+        pytest.skip("needs volumes that can grow: the cluster's default storage class does not allow it")
+    await group.ready(3)
+    before = await group.pods()
+    async with under_load(group, figures, "volumes grow"):
+        await group.change(storage={"size": "2Gi"})
+
+        async def all_are_larger() -> bool:
+            claims = (await group.claims()).values()
+            return len(claims) == 3 and all(_capacity(claim) >= Quantity("2Gi").number for claim in claims)
+
+        await eventually(all_are_larger, "all volumes have the new size", LONG)
+        await group.ready(3)
+    after = await group.pods()
+    assert {name: _uid_and_restarts(pod) for name, pod in after.items()} == {
+        name: _uid_and_restarts(pod) for name, pod in before.items()
+    }
 
 
 async def test_an_update_under_load_replaces_the_leader_last(group: GroupUnderTest, figures: Figures) -> None:
@@ -134,6 +163,21 @@ async def test_a_group_created_with_a_wrong_image_starts_after_the_correction(op
         await group.ready(3)
     finally:
         await group.delete()
+
+
+async def _may_grow(api: ApiClient) -> bool:
+    found = (await client.StorageV1Api(api).list_storage_class(_request_timeout=SECONDS)).items
+    return any(
+        one.allow_volume_expansion and (one.metadata.annotations or {}).get(DEFAULT_CLASS) == "true" for one in found
+    )
+
+
+def _capacity(claim: V1PersistentVolumeClaim) -> Decimal:
+    return Quantity((claim.status.capacity or {}).get("storage", "0")).number
+
+
+def _uid_and_restarts(pod: client.V1Pod) -> tuple[str, int]:
+    return pod.metadata.uid, pod.status.container_statuses[0].restart_count
 
 
 def _environment(pod: Any) -> list[dict[str, str]]:
