@@ -1,12 +1,14 @@
 """Client histories stay linearizable during pod deletions, power loss, scaling and rolling updates.
 
 Concurrent clients trade with each other in a narrow price range and record the results. One oracle compares the history
-with the log; the other searches for a linearization.
+with the log; the other searches for a linearization. A FIX session also continues through the loss of its gateway and
+of the leader.
 """
 
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from itertools import cycle, islice
 from pathlib import Path
 
@@ -15,6 +17,7 @@ import pytest_asyncio
 
 from support.cluster.cluster_nodes import LocalCluster, local_cluster
 from support.cluster.figures import Figures
+from support.cluster.fix_desk import TRADER, pause_noted, replace_gateways, trading_by_fix
 from support.cluster.group_under_test import EVENLY, GroupUnderTest
 from support.cluster.operator_release import OperatorRelease
 from support.cluster.recording import Recording, recorded
@@ -55,9 +58,19 @@ async def test_while_the_leaders_node_loses_power(
     machines = await local_cluster()
     await group.ready(3)
     place = await operator.node()
-    async with recorded(group, figures, "the leader's node crashes", tmp_path, node=place) as recording:
-        for _ in range(rounds):
-            await _crash_leader_node(group, await group.move_leader_off(place), machines, recording)
+    async with trading_by_fix(group) as desk:
+        async with pause_noted(desk, figures, "each gateway deleted"):
+            await replace_gateways(group)
+        assert desk.logons > 1
+        async with recorded(group, figures, "the leader's node crashes", tmp_path, place, {TRADER}) as recording:
+            for _ in range(rounds):
+                leader = await group.move_leader_off(place)
+                noted = pause_noted(desk, figures, "the leader's node crashes")
+                async with noted, _without_power(group, leader, machines):
+                    await desk.until_filled()
+                    await recording.wait_for_progress()
+                    await group.led_without(leader)
+                    await recording.wait_for_progress()
 
 
 @ROUNDS
@@ -86,16 +99,15 @@ async def test_during_a_rolling_update(group: GroupUnderTest, figures: Figures, 
     assert not set(before.values()) & set((await group.uids()).values()), "each pod was replaced"
 
 
-async def _crash_leader_node(group: GroupUnderTest, leader: str, machines: LocalCluster, recording: Recording) -> None:
-    """Crash the leader's cluster node, wait for a new leader, and boot the node again."""
+@asynccontextmanager
+async def _without_power(group: GroupUnderTest, leader: str, machines: LocalCluster) -> AsyncIterator[None]:
+    """Crash the leader's cluster node, and boot it again on exit."""
     pods = await group.pods()
     victim = pods[leader].spec.node_name
     assert [name for name, pod in pods.items() if pod.spec.node_name == victim] == [leader], "only the leader is lost"
     await machines.crash(victim)
     try:
-        await recording.wait_for_progress()
-        await group.led_without(leader)
-        await recording.wait_for_progress()
+        yield
     finally:
         await machines.boot(victim)
     await group.ready(3)

@@ -7,7 +7,7 @@ with ``recorded.oracles``.
 from __future__ import annotations
 
 import secrets
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Set
 from contextlib import asynccontextmanager
 from pathlib import Path
 
@@ -74,12 +74,12 @@ class Recording:
 
 @asynccontextmanager
 async def recorded(
-    group: GroupUnderTest, figures: Figures, what: str, directory: Path, node: str = ""
+    group: GroupUnderTest, figures: Figures, what: str, directory: Path, node: str = "", others: Set[str] = frozenset()
 ) -> AsyncIterator[Recording]:
     """Run recording clients during the block, then check their history.
 
     ``what`` names the scenario in figures and errors. An invalid history is saved in ``directory``. ``node`` is the
-    cluster node for the clients.
+    cluster node for the clients. ``others`` are traders that use other pairs at the same time.
     """
     recording = Recording(group, await _new_pairs(group), node)
     try:
@@ -90,7 +90,7 @@ async def recorded(
     finally:
         await recording.remove()
     try:
-        recording.history = parse(text)
+        recording.history = parse(text)._replace(others=others)
         check(recording.history)
     except (HistoryBroken, NotLinearizable, Undecided, Unfinished) as error:
         file = directory / "history.jsonl"

@@ -7,7 +7,7 @@ in seconds and come from one clock.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable
+from collections.abc import Iterable, Set
 from typing import Any, NamedTuple
 
 from orderbook.book import to_json
@@ -77,12 +77,16 @@ class Consumed(NamedTuple):
 
 
 class History(NamedTuple):
-    """A complete recording. ``index`` comes from a strong read that started after all other operations had ended."""
+    """A complete recording. ``index`` comes from a strong read that started after all other operations had ended.
+
+    The orders of the traders in ``others`` are not part of it.
+    """
 
     writes: tuple[Write, ...]
     reads: tuple[Read, ...]
     consumed: tuple[Consumed, ...]
     index: int
+    others: Set[str] = frozenset()
 
     def counts(self) -> dict[str, int]:
         """Count the operations by kind and outcome, and those that started while another was in progress."""

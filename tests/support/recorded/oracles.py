@@ -92,7 +92,7 @@ def _log(history: History) -> Log:
             if ordinal != (last[1] + 1 if index == last[0] else 0) or index < last[0]:
                 raise HistoryBroken(f"consumer {number} read {place} after {last}")
             last = place
-            if event["event"] in ORDER_EVENTS:
+            if event["event"] in ORDER_EVENTS and event.get("trader", event.get("bid_trader")) not in history.others:
                 log.setdefault(index, []).append(event)
         logs.append({index: entry for index, entry in log.items() if index <= history.index})
     for number, log in enumerate(logs[1:], start=1):
