@@ -1,4 +1,4 @@
-# A venue on one machine: three nodes, the history, the gateway, Prometheus and Grafana. See docs/platform/compose.md.
+# A venue on one machine: three nodes, the history, two gateways, Prometheus and Grafana. See docs/platform/compose.md.
 # Every client is an administrator, so all ports are published only on 127.0.0.1. Needs Docker Compose 2.23.1 or newer.
 name: orderbook
 
@@ -57,6 +57,12 @@ services:
     command: ["touch /data/keys.jsonl && exec orderbook gateway spot-api --host 0.0.0.0 --probe-port 9464"]
     volumes: ["gateway:/data"]
     ports: ["127.0.0.1:8480:8480"]
+  fix:
+    <<: *addon
+    entrypoint: [sh, -c]
+    command: ["touch /data/keys.jsonl && exec orderbook gateway fix --host 0.0.0.0 --probe-port 9464"]
+    volumes: ["gateway:/data"]
+    ports: ["127.0.0.1:9878:9878"]
 
   prometheus:
     image: prom/prometheus:v3.5.0
@@ -92,6 +98,8 @@ configs:
         static_configs: [{targets: ["history:9464"], labels: {namespace: compose, group: venue, pod: history}}]
       - job_name: orderbook-gateway
         static_configs: [{targets: ["gateway:9464"], labels: {namespace: compose, group: venue, pod: gateway}}]
+      - job_name: orderbook-fix
+        static_configs: [{targets: ["fix:9464"], labels: {namespace: compose, group: venue, pod: fix}}]
   grafana-datasource:
     content: |
       apiVersion: 1

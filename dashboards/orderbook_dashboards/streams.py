@@ -9,6 +9,7 @@ from orderbook_dashboards.layout import Row, build
 from orderbook_dashboards.panel import above, below
 from orderbook_dashboards.panels import buckets, graph, number
 from orderbook_dashboards.queries import BY_POD, Query, greatest, increase, of_member, quantile, rate, total
+from orderbook_dashboards.streams_fix import fix
 
 _BY_FEED = BY_POD + " {{feed}}"
 _HTTP = "orderbook_http_request_seconds"
@@ -18,7 +19,7 @@ DAY = 86_400
 def streams() -> dashboard.Dashboard:
     return build(
         uid="orderbook-streams",
-        description="Order entry, feeds, HTTP requests and authentication at the selected pods.",
+        description="Order entry, feeds, HTTP requests and authentication at the selected pods, and the FIX gateway.",
         variables=[variables.datasource(), variables.namespace(), variables.group(), variables.pod()],
         events=[
             events.leader_changes(),
@@ -32,6 +33,7 @@ def streams() -> dashboard.Dashboard:
             Row("Feeds", _consumers()),
             Row("HTTP", _http()),
             Row("Authentication", _access()),
+            Row("FIX gateway", fix()),
         ],
     )
 

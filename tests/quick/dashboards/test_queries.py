@@ -17,6 +17,7 @@ from raftgroup.groups.administration import UNASSIGNED
 from raftgroup.groups.replica import Phase
 from raftgroup.raft import RaftRole
 from support.dashboards.committed import BY_NAME, NAMES, Query, queries
+from support.observability.fix_metrics import fix_families
 
 METRIC = re.compile(r"\b(?:orderbook|process)_[a-z_]+\b|\bup\b|\bALERTS\b")
 VARIABLE = re.compile(r"\$\{?([a-z_]+)\b")
@@ -35,6 +36,7 @@ def exported() -> set[str]:
     """Return the names of all exported series."""
     of_operator = [(metric.type, metric.name) for metric in Metrics().registry.collect()]
     declared = [(family.kind, family.name) for family in FAMILIES]
+    declared += [(kind, name) for name, kind in fix_families()]
     names = {name + ending for kind, name in (*declared, *of_operator) for ending in ENDINGS[kind]}
     return names | OF_PROCESSES | {"up", "ALERTS"}
 

@@ -17,6 +17,7 @@ from orderbook.addons.history.process import HistoryMetrics
 from orderbook.server.metrics.exposition import FAMILIES
 from orderbook_operator.controller.metrics import Metrics
 from support.observability import queries
+from support.observability.fix_metrics import fix_families
 from support.observability.prometheus_server import Prometheus
 from support.observability.queries import Query
 from support.observability.rules import needs_prometheus
@@ -39,7 +40,7 @@ _ENDINGS = {"gauge": ("",), "info": ("_info",), "counter": ("_total",), "histogr
 def _exported() -> dict[str, set[str]]:
     """Return the series names of each metric."""
     of_operator = [(family.name, family.type) for family in Metrics().registry.collect()]
-    kinds = [*((family.name, family.kind) for family in FAMILIES), *of_operator]
+    kinds = [*((family.name, family.kind) for family in FAMILIES), *of_operator, *fix_families()]
     return {name: {name + ending for ending in _ENDINGS[kind]} for name, kind in kinds if name.startswith("orderbook_")}
 
 

@@ -486,4 +486,37 @@ GATEWAYS = (
     Case(_INVALID_FILE, "it was repaired", {_KEYS: "1 1 0x10"}, "5m"),
 )
 
-CASES = (*REPLICATION, *DISK, *ARCHIVES, *MONEY, *HISTORIES, *GATEWAYS, *CLIENTS, *SERVICE_LEVELS, *OPERATORS)
+_FIX_DOWN, _REFUSED, _OVERFLOW = "OrderBookFixDown", "OrderBookFixLogonsRefused", "OrderBookMailboxOverflow"
+_MISSED, _TOO_LOW = "OrderBookFixMessagesDropped", ', reason="number_too_low"'
+_LOGONS = f"orderbook_fix_refused_logons_total{{{POD}{_TOO_LOW}}}"
+_UNSENT = f"orderbook_mailbox_unsent_items_dropped_total{{{POD}}}"
+_DROPPED = f"orderbook_fix_dropped_messages_total{{{POD}}}"
+
+
+def _fix_pods(*connected: int | None) -> dict[str, str]:
+    """Return series for pods of the FIX gateway. None is a pod that does not answer."""
+    series = {}
+    for number, value in enumerate(connected):
+        labels = f'{GROUP}, pod="eth-fix-{number}"'
+        series[f'up{{job="orderbook-fix", {labels}}}'] = f"{int(value is not None)}x10"
+        if value is not None:
+            series[f"orderbook_fix_connected{{{labels}}}"] = f"{value}x10"
+    return series
+
+
+FIX = (
+    Case(_FIX_DOWN, "no pod answers", _fix_pods(None, None), "5m", (_group(_FIX_DOWN, "critical"),)),
+    Case(_FIX_DOWN, "no pod reaches a leader", _fix_pods(0, None), "5m", (_group(_FIX_DOWN, "critical"),)),
+    Case(_FIX_DOWN, "one pod works", _fix_pods(1, 0, None), "5m"),
+    Case(_FIX_DOWN, "the group has no gateway", _members(3), "5m"),
+    Case(_REFUSED, "a client tries every minute", {_LOGONS: "0+1x20"}, "20m", (_group(_REFUSED, more=_TOO_LOW),)),
+    Case(_REFUSED, "it was corrected", {_LOGONS: "0+6x3 18x17"}, "20m"),
+    Case(_OVERFLOW, "items were dropped", {_UNSENT: "0x5 100x30"}, "10m", (_group(_OVERFLOW),)),
+    Case(_OVERFLOW, "it was long ago", {_UNSENT: "0x5 100x30"}, "30m"),
+    Case(_MISSED, "none", {_DROPPED: "0x10"}, "5m"),
+    Case(_MISSED, "at an old pod", {_DROPPED: "0x90 7x10"}, "95m", (_group(_MISSED, "critical"),)),
+    Case(_MISSED, "before the first scrape", {_DROPPED: "7x10"}, "5m", (_group(_MISSED, "critical"),)),
+    Case(_MISSED, "over an hour ago", {_DROPPED: "7x90"}, "65m"),
+)
+
+CASES = (*REPLICATION, *DISK, *ARCHIVES, *MONEY, *HISTORIES, *GATEWAYS, *FIX, *CLIENTS, *SERVICE_LEVELS, *OPERATORS)

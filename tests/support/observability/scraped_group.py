@@ -1,4 +1,4 @@
-"""Three real nodes under load, a standby, an operator's metrics endpoint, and a Prometheus that scrapes them.
+"""Three real nodes under load, a standby, a FIX gateway, an operator's metrics, and a Prometheus that scrapes them.
 
 To give the panels data, the scenario kills and restarts the leader, writes snapshots, and sends valid and invalid HTTP
 requests.
@@ -49,6 +49,7 @@ async def scraped_group(directory: Path) -> AsyncIterator[Prometheus]:
             group.http_session() as http,
             TestServer(application(OperatorHealth(), metrics)) as operator,
             running_prometheus(directory) as prometheus,
+            _fix_gateway(group, directory) as at_gateway,
         ):
             await leader_first(group)
             at_operator = Target(
@@ -56,7 +57,7 @@ async def scraped_group(directory: Path) -> AsyncIterator[Prometheus]:
             )
             source = starting_from(archive, "standby") | archiving_to(f"{archive}-2", directory)
             await standby.start(STABLE_LEADER | source)
-            others = [at_operator, _target(standby.nodes[0], "spare")]
+            others = [at_operator, at_gateway, _target(standby.nodes[0], "spare")]
             prometheus.scrape([*others, *map(_target, group.nodes)])
             await _run_scenario(prometheus, group, http, runtime, others)
             await _until(prometheus, "orderbook_bootstrap_index > 0")
@@ -66,11 +67,23 @@ async def scraped_group(directory: Path) -> AsyncIterator[Prometheus]:
             metrics.acted(EvictPod("btc-1", "uid", "rolling update"), Outcome.DONE)
             await _until(prometheus, "increase(orderbook_operator_actions_total[5m]) > 0")
             async with asyncio.timeout(SECONDS):
-                await prometheus.fix_time_when("count(min_over_time(up[2s]) == 1) == 5")
+                await prometheus.fix_time_when("count(min_over_time(up[2s]) == 1) == 6")
             yield prometheus
     finally:
         await end_group(standby)
         await end_group(group)
+
+
+@asynccontextmanager
+async def _fix_gateway(group: LocalGroup, directory: Path) -> AsyncIterator[Target]:
+    (keys := directory / "keys.jsonl").touch()
+    port, nodes = free_ports(1), ("--node", ",".join(group.addresses()), "--ca", group.ca)
+    process = await start_command("gateway", "fix", *nodes, "--keys", keys, "--port", 0, "--probe-port", port)
+    try:
+        yield Target(f"127.0.0.1:{port}", {**_labels("orderbook-fix", "trading", "eth-fix-0"), "group": "eth"})
+    finally:
+        process.send_signal(signal.SIGTERM)
+        await finish(process)
 
 
 async def _run_scenario(

@@ -187,6 +187,47 @@ groups:
       summary: The gateway of {{ $labels.namespace }}/{{ $labels.group }} has rejected a file.
       description: "{{ $labels.file }} is invalid or unreadable. If it has the API keys, some or all of them do not work."
       runbook_url: docs/platform/runbooks.md#orderbookgatewayfileinvalid
+- name: orderbook-fix
+  rules:
+  - alert: OrderBookFixDown
+    expr: |
+      (
+        sum by (namespace, group) (orderbook_fix_connected)
+        or 0 * sum by (namespace, group) (up{job="orderbook-fix"})
+      ) == 0
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: The FIX gateway of {{ $labels.namespace }}/{{ $labels.group }} is down.
+      description: No pod of the gateway runs and reaches a leader. FIX clients cannot log on, trade or cancel.
+      runbook_url: docs/platform/runbooks.md#orderbookfixdown
+  - alert: OrderBookFixLogonsRefused
+    expr: sum by (namespace, group, reason) (increase(orderbook_fix_refused_logons_total[5m])) >= 4
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: The FIX gateway of {{ $labels.namespace }}/{{ $labels.group }} keeps refusing Logons.
+      description: The reason is {{ $labels.reason }}. The client sees only a closed connection.
+      runbook_url: docs/platform/runbooks.md#orderbookfixlogonsrefused
+  - alert: OrderBookMailboxOverflow
+    expr: max by (namespace, group) (increase(orderbook_mailbox_unsent_items_dropped_total[15m])) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.namespace }}/{{ $labels.group }} drops messages that a FIX client has not received."
+      description: The mailboxes have used up their memory. Usually a client has been logged out for a long time.
+      runbook_url: docs/platform/runbooks.md#orderbookmailboxoverflow
+  # Clients log on to a new pod at once, so the first sample of its counter can already be above 0.
+  - alert: OrderBookFixMessagesDropped
+    expr: |
+      sum by (namespace, group) (
+        (orderbook_fix_dropped_messages_total unless last_over_time(orderbook_fix_dropped_messages_total[1h] offset 1h))
+        or increase(orderbook_fix_dropped_messages_total[1h])
+      ) > 0
+    labels: {severity: critical}
+    annotations:
+      summary: A FIX client of {{ $labels.namespace }}/{{ $labels.group }} has missed messages.
+      description: They were dropped from its mailbox before it asked for them. It may have wrong orders and positions.
+      runbook_url: docs/platform/runbooks.md#orderbookfixmessagesdropped
 - name: orderbook-archive
   rules:
   # A member without a leader sees neither new entries nor the progress of the archive. A fence ends the archive.
