@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
+from enum import StrEnum
 from functools import partial
 from itertools import cycle
 from pathlib import Path
@@ -15,7 +16,7 @@ from typing import NamedTuple
 import msgspec
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
-from orderbook.addons.gateway.keys import ApiKey
+from orderbook.addons.gateway.keys import ApiKey, FixKey
 from orderbook.bench.http_orders import Dialler
 from orderbook.bench.nodes import (
     POLL_SECONDS,
@@ -25,7 +26,7 @@ from orderbook.bench.nodes import (
     until_applied,
     until_online,
 )
-from orderbook.bench.venue_traders import DEPTH, LOT, MIDDLE, PAIR, TICK, GatewayTrader, StreamTrader, Trader
+from orderbook.bench.venue_traders import DEPTH, LOT, MIDDLE, PAIR, TICK, FixTrader, SpotTrader, StreamTrader, Trader
 from orderbook.book import CancelAll, Order, PlaceOrder, Side
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.errors import GroupError
@@ -37,8 +38,16 @@ FEES = {"maker_fee": "0.08%", "taker_fee": "0.1%"}
 FUNDS = "1000000"  # of each asset, for each trader
 TOKEN_SECONDS = 30 * 86_400  # a stream ends with its token
 ADMIN = "bench-admin"
+COMP_ID = "BENCH"
 _UNLIMITED = 10**9
 _BATCH = 500
+
+
+class GatewayKind(StrEnum):
+    """The subcommands of ``orderbook gateway``."""
+
+    SPOT_API = "spot-api"
+    FIX = "fix"
 
 
 class Access(NamedTuple):
@@ -103,7 +112,9 @@ async def remote_venue(access: Access, traders: int, resting: int) -> AsyncItera
 
 
 @asynccontextmanager
-async def local_venue(root: Path, traders: int, resting: int, *, gateway: bool, history: bool) -> AsyncIterator[Venue]:
+async def local_venue(
+    root: Path, traders: int, resting: int, *, gateway: GatewayKind | None, history: bool
+) -> AsyncIterator[Venue]:
     """Start a group below ``root``, and connect traders to its nodes or to a gateway. Raises NodeDied."""
     key = SigningKey(Ed25519PrivateKey.generate(), KeyLimits(("trader", "auditor", "admin"), TOKEN_SECONDS))
     gateway_key = SigningKey(Ed25519PrivateKey.generate(), GATEWAY_LIMITS)
@@ -122,13 +133,17 @@ async def local_venue(root: Path, traders: int, resting: int, *, gateway: bool, 
         while not await admin.pairs():  # noqa: ASYNC110 - a new group is still enabling its accounts
             await asyncio.sleep(POLL_SECONDS)
         await _prepare(admin, names, resting)
-        if gateway:
+        urls, new_traders = access.nodes, _stream_traders(access, names)
+        if gateway is GatewayKind.SPOT_API:
             keys = [ApiKey(token_hex(32), token_hex(32), trader=name, rights=("trade",)) for name in names]
-            urls = [await _start_gateway(group, root, gateway_key, keys)]
-            connected = await _connect(access, urls, [partial(GatewayTrader, each) for each in keys], cleanup)
-        else:
-            connected = await _connect(access, access.nodes, _stream_traders(access, names), cleanup)
-        yield Venue(admin, group, connected)
+            limits = [f"--orders={_UNLIMITED}", f"--request-weight={_UNLIMITED}"]
+            urls = [await _start_gateway(group, root, gateway_key, keys, [gateway, *limits])]
+            new_traders = [partial(SpotTrader, each) for each in keys]
+        elif gateway is GatewayKind.FIX:
+            sessions = [FixKey(comp_id=name, trader=name, password=token_hex(16)) for name in names]
+            urls = [await _start_gateway(group, root, gateway_key, sessions, [gateway, f"--comp-id={COMP_ID}"])]
+            new_traders = [partial(FixTrader, each, COMP_ID) for each in sessions]
+        yield Venue(admin, group, await _connect(access, urls, new_traders, cleanup))
 
 
 def _names(traders: int) -> list[str]:
@@ -176,8 +191,10 @@ async def _connect(
     return connected
 
 
-async def _start_gateway(group: LocalGroup, root: Path, signing_key: SigningKey, keys: list[ApiKey]) -> str:
-    """Start a gateway without rate limits, and return its URL as soon as it listens."""
+async def _start_gateway(
+    group: LocalGroup, root: Path, signing_key: SigningKey, keys: Sequence[ApiKey | FixKey], command: list[str]
+) -> str:
+    """Start a gateway, and return its URL as soon as it listens."""
     assert group.ca is not None
     write_private(root / "gateway.pem", signing_key.text())
     write_private(root / "keys.jsonl", msgspec.json.Encoder().encode_lines(keys).decode())
@@ -189,10 +206,8 @@ async def _start_gateway(group: LocalGroup, root: Path, signing_key: SigningKey,
         "tls-key": group.ca.with_name(KEY_FILE),
         "port": port,
         "probe-port": 0,
-        "orders": _UNLIMITED,
-        "request-weight": _UNLIMITED,
     }
-    arguments = ["gateway", "spot-api", *(f"--{name}={value}" for name, value in options.items())]
+    arguments = ["gateway", *command, *(f"--{name}={value}" for name, value in options.items())]
     gateway = await group.start_service("gateway", arguments)
     while gateway.running:
         try:

@@ -1,4 +1,4 @@
-"""The traders of ``orderbook bench venue``: each has its own WebSocket, to a node or to a gateway.
+"""The traders of ``orderbook bench venue``: each has its own connection, to a node or to a gateway.
 
 55 % of a trader's commands are orders that rest, 35 % cancel its oldest order, and 10 % cross the spread. With
 ``MAX_OPEN`` orders it cancels instead of placing another one, so that the book stops growing.
@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import hmac
+import re
 import struct
 from abc import ABC, abstractmethod
 from array import array
@@ -25,7 +26,8 @@ from typing import cast
 import msgspec
 
 from orderbook.addons.binance.errors import Code
-from orderbook.addons.gateway.keys import ApiKey
+from orderbook.addons.fix.codec import encode, timestamp
+from orderbook.addons.gateway.keys import ApiKey, FixKey
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL
 
 PAIR, TICK, LOT = "BENCH/TEST", "0.01", "0.001"  # with separate assets, so that no real money is created
@@ -66,17 +68,12 @@ class Trader(asyncio.Protocol, ABC):
         # By request: tally, position in it, planned time, the order that it places, and the order that it cancels.
         self._waiting: dict[int, tuple[Tally, int, float, int, int]] = {}
         self._received = b""
-        self._is_upgraded = False
         self._problem = ""  # why the connection has ended
         self._opened = asyncio.Event()
 
     async def open(self, host: str) -> None:
-        """Open the WebSocket. Raises ConnectionError."""
-        path, headers = self._handshake()
-        self._transport.write(
-            f"GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n{headers}"
-            f"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {b64encode(bytes(16)).decode()}\r\n\r\n".encode()
-        )
+        """Wait until the trader can send commands. Raises ConnectionError."""
+        self._greet(host)
         await self._opened.wait()
         if self._problem:
             raise ConnectionError(f"{host} rejected a trader: {self._problem}")
@@ -104,7 +101,7 @@ class Trader(asyncio.Protocol, ABC):
         if self._problem:
             self._end(request, Ending.FAILED, self._problem.encode())
         else:
-            self._write(_TEXT, message)
+            self._write(message)
 
     def _end(self, request: int, ending: Ending, reply: bytes) -> None:
         tally, position, planned, placed, cancelled = self._waiting.pop(request)
@@ -126,11 +123,10 @@ class Trader(asyncio.Protocol, ABC):
     # --- the API ------------------------------------------------------------------------------------------------------
 
     @abstractmethod
-    def _handshake(self) -> tuple[str, str]:
-        """Return the path of the WebSocket, and further lines of headers."""
+    def _greet(self, host: str) -> None: ...
 
-    def _on_upgrade(self) -> None:
-        self._opened.set()
+    @abstractmethod
+    def _write(self, payload: bytes) -> None: ...
 
     @abstractmethod
     def _place(self, request: int, is_bid: bool, ticks: int, lots: int, *, rests: bool) -> bytes: ...
@@ -138,16 +134,42 @@ class Trader(asyncio.Protocol, ABC):
     @abstractmethod
     def _cancel(self, request: int, order: int) -> bytes: ...
 
-    @abstractmethod
-    def _on_reply(self, text: bytes) -> None: ...
-
-    # --- RFC 6455 -----------------------------------------------------------------------------------------------------
+    # --- the connection -----------------------------------------------------------------------------------------------
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast("asyncio.Transport", transport)
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._fail(f"the connection was lost: {exc or 'closed'}")
+
+    def _fail(self, problem: str) -> None:
+        self._problem = self._problem or problem
+        self._opened.set()
+        for request in list(self._waiting):
+            self._end(request, Ending.FAILED, self._problem.encode())
+
+
+class WebSocketTrader(Trader):
+    """The client's side of RFC 6455."""
+
+    _is_upgraded = False
+
+    @abstractmethod
+    def _handshake(self) -> tuple[str, str]:
+        """Return the path of the WebSocket, and further lines of headers."""
+
+    def _on_upgrade(self) -> None:
+        self._opened.set()
+
+    @abstractmethod
+    def _on_reply(self, text: bytes) -> None: ...
+
+    def _greet(self, host: str) -> None:
+        path, headers = self._handshake()
+        self._transport.write(
+            f"GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n{headers}"
+            f"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {b64encode(bytes(16)).decode()}\r\n\r\n".encode()
+        )
 
     def data_received(self, data: bytes) -> None:
         data, at = self._received + data, 0
@@ -168,23 +190,17 @@ class Trader(asyncio.Protocol, ABC):
             if opcode == _TEXT:
                 self._on_reply(data[start:at])
             elif opcode == _PING:
-                self._write(_PONG, data[start:at])
+                self._write(data[start:at], _PONG)
             elif opcode == _CLOSE:
                 self._fail(f"the connection was closed: {data[start + 2 : at].decode(errors='replace')}")
         self._received = data[at:]
 
-    def _write(self, opcode: int, payload: bytes) -> None:
+    def _write(self, payload: bytes, opcode: int = _TEXT) -> None:
         size = len(payload)
         header = (
             _HEADER.pack(128 | opcode, 254, size, 0) if size >= 126 else bytes((128 | opcode, 128 | size, 0, 0, 0, 0))
         )
         self._transport.write(header + payload)
-
-    def _fail(self, problem: str) -> None:
-        self._problem = self._problem or problem
-        self._opened.set()
-        for request in list(self._waiting):
-            self._end(request, Ending.FAILED, self._problem.encode())
 
 
 class _StreamReply(msgspec.Struct, gc=False):
@@ -194,7 +210,7 @@ class _StreamReply(msgspec.Struct, gc=False):
     reason: str = ""
 
 
-class StreamTrader(Trader):
+class StreamTrader(WebSocketTrader):
     """Sends JSON on the order stream of a node, in a session. It doesn't repeat a rejected command."""
 
     _decode = msgspec.json.Decoder(_StreamReply).decode
@@ -212,7 +228,7 @@ class StreamTrader(Trader):
 
     def close(self) -> None:
         if not self._problem:
-            self._write(_TEXT, b'{"type":"close","request":0,"session":%d}' % self._session)
+            self._write(b'{"type":"close","request":0,"session":%d}' % self._session)
         super().close()
 
     def _handshake(self) -> tuple[str, str]:
@@ -220,7 +236,7 @@ class StreamTrader(Trader):
         return "/v1/streams/orders", headers
 
     def _on_upgrade(self) -> None:
-        self._write(_TEXT, b'{"type":"open","request":0,"timeout_ms":%d,"cancel_on_close":true}' % SESSION_TIMEOUT_MS)
+        self._write(b'{"type":"open","request":0,"timeout_ms":%d,"cancel_on_close":true}' % SESSION_TIMEOUT_MS)
 
     def _place(self, request: int, is_bid: bool, ticks: int, lots: int, *, rests: bool) -> bytes:
         terms = b"bid" if is_bid else b"ask", ticks, lots, b"gtc" if rests else b"ioc", self._prefix, request
@@ -264,7 +280,7 @@ class _GatewayReply(msgspec.Struct, gc=False):
     error: _GatewayError | None = None
 
 
-class GatewayTrader(Trader):
+class SpotTrader(WebSocketTrader):
     """Sends requests to the WebSocket API of a gateway, and signs each one with HMAC."""
 
     _decode = msgspec.json.Decoder(_GatewayReply).decode
@@ -305,3 +321,54 @@ class GatewayTrader(Trader):
         else:
             ending = Ending.FAILED
         self._end(reply.id, ending, text)
+
+
+class FixTrader(Trader):
+    """Has a FIX session with a gateway. A command ends with the first message that has its ClOrdID."""
+
+    _MESSAGE = re.compile(rb"\x0135=(\w+)(\x01.*?\x01)10=...\x01", re.DOTALL)
+    _REQUEST = re.compile(rb"\x0111=([0-9]+)\x01")
+    _TERMS = b"55=" + PAIR.encode() + b"\x0154=%d\x0160=%s\x01"
+
+    def __init__(self, key: FixKey, gateway: str) -> None:
+        super().__init__(key.trader)
+        self._key, self._gateway = key, gateway
+        self._number = 0
+
+    def _greet(self, host: str) -> None:
+        self._write(b"35=A\x0198=0\x01108=300\x01554=%s\x01" % self._key.password.encode())
+
+    def _place(self, request: int, is_bid: bool, ticks: int, lots: int, *, rests: bool) -> bytes:
+        fields = request, lots, *divmod(ticks, 100), 1 if rests else 3, 1 if is_bid else 2, _now().encode()
+        return (b"35=D\x0111=%d\x0138=0.%03d\x0140=2\x0144=%d.%02d\x0159=%d\x01" + self._TERMS) % fields
+
+    def _cancel(self, request: int, order: int) -> bytes:
+        return (b"35=F\x0111=%d\x0141=%d\x01" + self._TERMS) % (request, order, 1, _now().encode())
+
+    def _write(self, payload: bytes) -> None:
+        self._number += 1
+        self._transport.write(encode(payload.decode(), self._number, self._key.comp_id, self._gateway, _now()))
+
+    def data_received(self, data: bytes) -> None:
+        data, at = self._received + data, 0
+        while message := self._MESSAGE.search(data, at):
+            at, (kind, fields) = message.end(), message.groups()
+            if kind in (b"8", b"9"):
+                named = self._REQUEST.search(fields)
+                if named and (request := int(named[1])) in self._waiting:
+                    self._end(request, _fix_ending(kind, fields), fields.replace(b"\x01", b" "))
+            elif kind == b"A":
+                self._opened.set()
+            elif kind != b"0":
+                self._fail(message[0].replace(b"\x01", b" ").decode(errors="replace"))
+        self._received = data[at:]
+
+
+def _now() -> str:
+    return timestamp(int(time() * 1000))
+
+
+def _fix_ending(kind: bytes, fields: bytes) -> Ending:
+    if kind == b"8":
+        return Ending.FAILED if b"\x01150=8\x01" in fields else Ending.EXECUTED
+    return Ending.EXECUTED if b"\x0158=unknown_order" in fields else Ending.FAILED  # a cancel can come after the fill

@@ -16,7 +16,7 @@ import typer
 import uvloop
 
 from orderbook.bench.venue import LATE_MS, LIMIT_MS, Load, Period, highest_rate, search, sustainable_rate
-from orderbook.bench.venue_group import FUNDS, Access, Venue, local_venue, remote_venue
+from orderbook.bench.venue_group import FUNDS, Access, GatewayKind, Venue, local_venue, remote_venue
 from orderbook.bench.venue_traders import PAIR
 from orderbook.cli.connection import EXIT_REJECTED, AsJson, Authorities, fail, parse_nodes, use_credentials
 from orderbook.cli.tokens import read_signing_key
@@ -43,7 +43,7 @@ def venue(
     repeat: Annotated[int, typer.Option(help="Send the rates of --rate so many times.", min=1, max=10_000)] = 1,
     traders: Annotated[int, typer.Option(help="Traders, each with a connection.", min=1, max=900)] = 200,
     resting: Annotated[int, typer.Option(help="Further orders that stay in the book.", min=0, max=10_000_000)] = 0,
-    gateway: Annotated[bool, typer.Option("--gateway", help="Trade through a gateway's WebSocket API.")] = False,
+    gateway: Annotated[GatewayKind | None, typer.Option(help="Trade through a gateway of this kind.")] = None,
     history: Annotated[bool, typer.Option("--history", help="Run a history beside the nodes.")] = False,
     directory: Directory = None,
     node: Annotated[str | None, typer.Option(metavar="URL,...", help="All nodes of a running group.")] = None,

@@ -70,7 +70,7 @@ async def test_a_short_soak_reports_resource_usage_and_loses_nothing(tmp_path: P
     assert {line["nodes"][name]["leads"] for line in taken for name in line["nodes"]} == {False, True}
 
 
-@pytest.mark.parametrize("way", [(), ("--gateway",)])
+@pytest.mark.parametrize("way", [(), ("--gateway", "spot-api"), ("--gateway", "fix")])
 async def test_the_traders_of_a_venue_are_answered(tmp_path: Path, way: tuple[str, ...]) -> None:
     load = ("--rate", 200, "--seconds", 0.5, "--traders", 4, "--resting", 10, *way)
     ended = await command("bench", "venue", *load, "--directory", tmp_path, "--json")
@@ -78,5 +78,5 @@ async def test_the_traders_of_a_venue_are_answered(tmp_path: Path, way: tuple[st
     period, summary = json_lines(ended.out)
     assert period["failures"] == 0 and period["rejected"] < 1 and summary["state_hash_equal"]
     assert 0 < period["latency_ms"]["p50"] <= period["latency_ms"]["p99"]
-    assert set(period["cpu_us_per_order"]) == {"leader", "follower", "client", *(name[2:] for name in way)}
+    assert set(period["cpu_us_per_order"]) == {"leader", "follower", "client", *["gateway"] * bool(way)}
     assert len(period["nodes"]) == 3
