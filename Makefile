@@ -19,7 +19,8 @@ LOCK := uv pip compile --universal --python-version 3.11 --generate-hashes --no-
 
 # Trading programs that test the gateway. Their dependencies conflict, so each gets an environment of its own.
 CLIENTS := ccxt python-binance binance-sdk-spot freqtrade nautilus-trader
-CLIENTS += $(if $(shell command -v go),go-binance) $(if $(shell command -v mvn),xchange)
+CLIENTS += $(if $(shell command -v go),go-binance quickfixgo) $(if $(shell command -v mvn),xchange quickfixj)
+QUICKFIX_CPP := $(if $(wildcard /usr/include/quickfix),$(VENV)/clients/quickfix-cpp/installed)
 
 # Parallel test workers: one more than the number of cores, because many tests wait for processes and disks.
 WORKERS ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
@@ -168,7 +169,17 @@ $(VENV)/clients/go-binance/installed: $(wildcard tests/support/clients/programs/
 	go build -C $(<D) -o $(abspath $(@D))/go_binance_bot
 	touch $@
 
-$(VENV)/clients/xchange/installed: tests/support/clients/requirements/xchange.xml
+$(VENV)/clients/quickfixgo/installed: $(wildcard tests/support/clients/programs/quickfixgo_pipe/*)
+	go build -C $(<D) -o $(abspath $(@D))/quickfixgo_pipe
+	install -m 644 "$$(go list -C $(<D) -m -f '{{.Dir}}' github.com/quickfixgo/quickfix)/spec/FIX44.xml" $(@D)
+	touch $@
+
+$(VENV)/clients/quickfix-cpp/installed: tests/support/clients/programs/quickfix_pipe.cpp
+	mkdir -p $(@D)
+	$(CXX) -std=c++14 -Wno-deprecated -DHAVE_SSL=1 $< -o $(@D)/quickfix_pipe -lquickfix -pthread
+	touch $@
+
+$(VENV)/clients/%/installed: tests/support/clients/requirements/%.xml
 	rm -rf $(@D) && mkdir -p $(@D) && cp $< $(@D)/pom.xml
 	cd $(@D) && mvn --batch-mode --quiet org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies
 	touch $@

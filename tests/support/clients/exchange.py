@@ -30,7 +30,7 @@ from support.gateway.spot_client import SECRET, key_entry, key_of
 HERE = Path(__file__).parent
 PAIR = "ETH/USDC"
 SECONDS = 120.0
-TOOLS = {"go-binance": "go", "xchange": "mvn"}
+TOOLS = {"go-binance": "go", "xchange": "mvn", "quickfixgo": "go", "quickfixj": "mvn", "quickfix-cpp": "g++"}
 UNSHARE = ("unshare", "--map-root-user", "--net")
 
 
@@ -41,12 +41,17 @@ def command_of(client: str, program: str) -> list[str | Path]:
         if client in TOOLS and shutil.which(TOOLS[client]) is None:
             pytest.skip(f"needs {TOOLS[client]}, to install {client}")
         pytest.skip(f"{client} is not installed; make test-clients installs it")
-    if sys.platform != "linux" or subprocess.run([*UNSHARE, "true"], capture_output=True, check=False).returncode:
-        pytest.skip("this user cannot create a network namespace")
     if source.suffix == ".py":
         return [environment / "bin" / "python", "-u", source]
     if source.suffix == ".java":
-        return ["java", "-enableassertions", "--class-path", environment / "target/dependency/*", source]
+        return [
+            "java",
+            "-enableassertions",
+            "-XX:TieredStopAtLevel=1",
+            "--class-path",
+            environment / "target/dependency/*",
+            source,
+        ]
     return [environment / program]
 
 
@@ -229,8 +234,14 @@ async def _lists_symbols(http: aiohttp.ClientSession, port: int) -> bool:
     return False
 
 
+def _skip_without_namespaces() -> None:
+    if sys.platform != "linux" or subprocess.run([*UNSHARE, "true"], capture_output=True, check=False).returncode:
+        pytest.skip("this user cannot create a network namespace")
+
+
 @asynccontextmanager
 async def running_exchange(root: Path, nodes: int = 3, gateways: int = 2) -> AsyncIterator[Exchange]:
+    _skip_without_namespaces()
     failures: list[BaseException] = []
     runtime = AsyncioRuntime(failures.append)
     pair = f"{PAIR}:tick=0.01:lot=0.001:maker_fee=0.1%:taker_fee=0.1%:reference_price=3000"
