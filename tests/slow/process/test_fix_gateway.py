@@ -22,6 +22,7 @@ from orderbook import AsyncClient
 from orderbook.addons.fix import connection, service
 from orderbook.addons.fix.codec import Message
 from orderbook.addons.gateway import process
+from orderbook.addons.gateway.keys import FixKey
 from orderbook.client.credentials import trusting
 from orderbook.protocol.tokens import public_jwks
 from orderbook.server import local_tls
@@ -186,6 +187,28 @@ async def test_the_end_of_a_key_ends_its_connection_and_cancels_only_orders_that
     assert await plain.log_on(venue.port) is None
     await venue.counted("disconnects_total", reason="key_removed")
     assert await venue.open_ids() == ["b"]
+
+
+async def test_an_expired_key_ends_its_connection(venue: Venue, monkeypatch: pytest.MonkeyPatch) -> None:
+    desk = await venue.client("DESK")
+    monkeypatch.setattr(FixKey, "has_expired", lambda _key, _now_ms: True)
+    assert await desk.next() is None
+    await venue.counted("disconnects_total", reason="key_expired")
+
+
+async def test_an_unexpected_error_ends_only_its_connection(
+    venue: Venue, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    desk, other = await venue.client("DESK"), await venue.client("OTHER", venue.bob)
+    with monkeypatch.context() as patch:
+        patch.setattr(connection, "render", None)
+        await desk.send(venue.order("a"))
+        assert await desk.next() is None
+    await other.ask(venue.order("b"), "8|150=0")
+    check(await desk.log_on(venue.port), "A|34=3")
+    await desk.ask("2|7=2|16=0", "8|34=2|11=a")
+    assert "TypeError" in caplog.text
+    caplog.clear()
 
 
 async def test_a_refused_logon_gets_no_answer_and_leaves_the_first_connection(venue: Venue) -> None:

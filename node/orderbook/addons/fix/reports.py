@@ -80,7 +80,7 @@ class Request(NamedTuple):
 def render(item: MailboxItem, listing: Listing) -> str:
     """Return the body for an item that has an event. ``listing`` must have the pair of a report."""
     event, request = item.event, Request(*item.text.split(SOH, len(Request._fields) - 1))
-    assert event is not None
+    assert isinstance(event, (Report, Rejected, CancelledAll))
     id = f"{item.recovery}-{event.sequence[0]}-{event.sequence[1]}"
     if isinstance(event, CancelledAll):
         fields = (11, request.client_id), (37, id), (530, request.reference), (531, request.reference)

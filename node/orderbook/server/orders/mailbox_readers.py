@@ -15,6 +15,7 @@ from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica import Phase
 from raftgroup.sessions.state import Outcome
 
+ITEMS = 200  # of a reply; a gateway needs a few milliseconds for them, in which its other sessions wait
 Reader = Callable[[Reply], None]  # takes the replies for one stream
 
 
@@ -66,7 +67,7 @@ class MailboxReaders:
         page = replica.state.machine.query(PackedItems(request.trader, request.name, request.start))
         if page is not None and page.attached_index == request.attached:
             is_ready = request.start < page.next_out
-            return ItemsReply(request.request, page.first, page.next_out, page.items) if is_ready else None
+            return ItemsReply(request.request, page.first, page.next_out, page.items[:ITEMS]) if is_ready else None
         if replica.state.index < request.attached:
             return UnavailableReply(request.request, "not_online")
         return RejectedReply(request.request, Outcome.NOT_OWNER, 0)
