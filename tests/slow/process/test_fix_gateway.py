@@ -152,6 +152,26 @@ async def test_market_data_follows_the_orders_of_another_session(venue: Venue) -
         pass
 
 
+async def test_a_slow_reader_of_market_data_is_disconnected_and_gets_no_old_prices(
+    venue: Venue, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(connection, "UNSENT_BYTES", 1 << 16)
+    slow, other = [await venue.client(name, kind="market_data") for name in ("SLOW", "OTHER")]
+    await asyncio.gather(*(venue.admin.place("bid", venue.pair, 1, price, trader=venue.bob) for price in range(1, 201)))
+    request = f"V|262=m|263=0|264=0|267=1|269=0|146=1|55={venue.pair}"
+    slow.writer.transport.pause_reading()
+    served = venue.gateway._by_comp_id["SLOW"]
+    served._transport.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)
+    await slow.send(*[request] * 900)
+    await other.ask(request, "W|268=200")
+    await venue.counted("disconnects_total", reason="not_reading")
+
+    slow.next_out += 7  # the gateway asks for none of these
+    logon = check(await slow.log_on(venue.port), "A")
+    await slow.ask(request, f"W|34={logon.number + 1}|268=200")
+    await slow.ask("2|7=2|16=0", f"4|34=2|123=Y|36={logon.number + 1}")
+
+
 async def test_a_mass_status_is_in_order_with_the_messages_around_it(venue: Venue) -> None:
     desk, ids = await venue.client("DESK"), [f"o{number}" for number in range(300)]
     await desk.send(*map(venue.order, ids), "AF|584=m|585=7", "q|11=all|530=7", f"H|11=o299|55={venue.pair}|54=1")

@@ -21,9 +21,9 @@ def body_of(fields: str) -> str:
 
 
 def parsed(body: str) -> Message:
-    decoder = Decoder()
-    decoder.feed(encode(body, 1, "DESK", "ORDERBOOK", "20300101-12:00:00.000"))
-    return decoder.next()
+    """Return a body as a message. Unlike with a ``Decoder``, it may have any size."""
+    data = encode(body, 1, "DESK", "ORDERBOOK", "20300101-12:00:00.000")
+    return Message(data.decode("latin-1").rpartition(f"{SOH}10=")[0])
 
 
 def check(message: Message, fields: str) -> Message:
