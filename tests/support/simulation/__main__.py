@@ -7,7 +7,7 @@
 --seeds A-B     run many seeds on all cores, minimise the first failures, and print a summary
 
 From the seed 1000000000 on, groups write an archive (``archive_world``). From 2000000000 on, they take over
-from each other while a wallet pays out (``money``).
+from each other while a wallet pays out (``money``). From 3000000000 on, FIX clients trade (``fix``).
 """
 
 from __future__ import annotations

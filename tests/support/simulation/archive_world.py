@@ -27,6 +27,7 @@ from raftgroup.groups.archive_state import Position
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.state import ReplicatedState
 from support.faults.bucket import FaultyBucket
+from support.simulation.fix.world import FIX_SEEDS, FixWorld
 from support.simulation.laws import LawBroken
 from support.simulation.machine import Observe
 from support.simulation.money.world import MONEY_SEEDS, MoneyWorld
@@ -42,6 +43,8 @@ USUAL_DELAY = 0.03
 
 
 def world_of(seed: int, faults: Sequence[Fault] | None = None) -> World | MoneyWorld:
+    if seed in FIX_SEEDS:
+        return FixWorld(seed, faults)
     if seed in MONEY_SEEDS:
         return MoneyWorld(seed, faults)
     return ArchiveWorld(seed, faults) if seed in ARCHIVE_SEEDS and not draw_shape(seed).copies else World(seed, faults)
