@@ -57,6 +57,7 @@ test: $(VENV)/test.compiled build
 test-all: test test-slow
 
 test-slow: build $(VENV)/dev.installed $(VENV)/clients/ccxt/installed
+	-@$(MAKE) --silent $(VENV)/clients/quickfix-source/installed  # needs Debian; without it, its tests are skipped
 	$(BIN)/pytest $(PARALLEL) $(SLOW)
 
 ## Run tests on the cluster of the kubectl context CONTEXT. Its nodes must have IMAGE.
@@ -163,6 +164,15 @@ $(VENV)/test.compiled: $(VENV)/image.installed $(VENV)/build.installed $(VENV)/t
 $(VENV)/clients/%/installed: tests/support/clients/requirements/%.txt
 	$(PYTHON) -m venv --clear $(@D)
 	$(@D)/bin/pip install --quiet --no-deps -r $<
+	touch $@
+
+# QuickFIX's acceptance scripts and its dictionary. Debian keeps the source archive beside the binary packages.
+$(VENV)/clients/quickfix-source/installed:
+	rm -rf $(@D) && mkdir -p $(@D)
+	package=$$(apt-get download --print-uris libquickfix-dev | cut -d "'" -f 2) && /usr/lib/apt/apt-helper download-file \
+	  "$${package%/*}/quickfix_1.15.1+dfsg.orig.tar.gz" $(abspath $(@D))/source.tar.gz \
+	  SHA256:2f378b5c57f355bfb4c3d733b560b3b163baad9de113afd0e1325a814660f5c2
+	tar -x -f $(@D)/source.tar.gz -C $(@D) --strip-components=1 --wildcards '*/spec/FIX44.xml' '*/definitions/server/fix44'
 	touch $@
 
 $(VENV)/clients/go-binance/installed: $(wildcard tests/support/clients/programs/go_binance_bot/*)

@@ -70,6 +70,11 @@ def test_pure_packages_import_no_io(package: str) -> None:
     assert used - {package} <= {f"raftgroup.{name}" for name in WITHOUT_IO[package]}
 
 
+def test_the_session_layer_of_fix_imports_only_the_book() -> None:
+    layer = {f"orderbook.addons.fix.{name}" for name in ("codec", "fields", "outbound", "session")}
+    assert {layer_of(other) for module in layer for other in imported(module) - layer} == {"orderbook.book"}
+
+
 def test_modules_have_no_import_cycles() -> None:
     graph = {module: imported(module) for module in MODULES}
     graph["orderbook.book.orders"] -= {"orderbook.book.pairs"}  # only for types: an order and its side name each other

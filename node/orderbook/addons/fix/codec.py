@@ -24,8 +24,9 @@ _TRAILER_BYTES = len("\x0110=000\x01")
 _TAG = re.compile(r"\x01(-?[0-9]{1,9})=")
 _TIMESTAMP = re.compile(r"([0-9]{8})-([01][0-9]|2[0-3]):([0-5][0-9]):([0-5][0-9]|60)")
 _FRACTION = re.compile(r"\.(?:[0-9]{3}){1,3}")
-# Each of these fields has the length of the next one, which may contain any byte.
-_LENGTHS = frozenset((90, 93, 95, 212, *range(348, 366, 2), 445, 618, 621))
+# The tag of each field of data, by the tag of its length. No other field may contain SOH: answers repeat their values.
+_DATA_TAGS = {93: 89} | {tag: tag + 1 for tag in (90, 95, 212, *range(348, 366, 2), 445, 618, 621)}
+_LENGTHS = frozenset(_DATA_TAGS)
 
 
 class Garbled(Exception):
@@ -75,16 +76,16 @@ def _fields_with_data(text: str) -> tuple[tuple[int, ...], list[str]]:
     """Split fields one at a time. A field of data ends where the field before it says."""
     tags: list[int] = []
     values: list[str] = []
-    end = length = 0
+    end = 0
     while end < len(text):
-        field = _TAG.match(text, end)
-        if field is None or field.end() + length > len(text):
+        if (field := _TAG.match(text, end)) is None:
             raise Garbled("a field is not of the form tag=value")
-        end = text.find(SOH, field.end() + length)
+        tag = int(field[1])
+        is_data = bool(tags) and _DATA_TAGS.get(tags[-1]) == tag and is_count(values[-1])
+        end = text.find(SOH, field.end() + (int(values[-1]) if is_data else 0))
         end = len(text) if end < 0 else end
-        tags.append(int(field[1]))
+        tags.append(tag)
         values.append(text[field.end() : end])
-        length = int(values[-1]) if tags[-1] in _LENGTHS and is_count(values[-1]) else 0
     return tuple(tags), values
 
 

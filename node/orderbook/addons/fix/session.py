@@ -44,6 +44,7 @@ TEST_AFTER, CLOSE_AFTER = 1.2, 2.4  # heartbeat intervals without an inbound mes
 CLOCK_DIFFERENCE_MS = 120_000
 MAX_UNANSWERED = 1_000  # commands
 MAX_QUEUED = 1_000  # messages after a gap
+GAP_SECONDS = 30.0  # without progress; the orders after a gap must not be executed much later
 BATCH_COMMANDS = 200  # a batch ends with the message that reaches this number
 _UNSUPPORTED_MESSAGE_TYPE = 3
 _ADMIN_TABLE = Table({}, {})
@@ -102,7 +103,7 @@ class Session:
         self._interval = 0
         self._is_testing = False
         self._logout: tuple[float, str] | None = None  # its time and reason
-        self._heard_at = self._answered_at = clock.monotonic()
+        self._heard_at = self._answered_at = self._advanced_at = clock.monotonic()
 
     # --- the caller's side --------------------------------------------------------------------------------------------
 
@@ -194,9 +195,11 @@ class Session:
 
     def _keep_alive(self, now: float) -> None:
         if self._is_blocked():  # the client's messages may be waiting
-            self._heard_at = now
+            self._heard_at = self._advanced_at = now
         silence = (now - self._heard_at) / self._interval
-        if silence >= CLOSE_AFTER:
+        if self._queue and now - self._advanced_at >= GAP_SECONDS:
+            self.close("gap_not_filled", f"number {self._next_in} did not arrive for {GAP_SECONDS:g} s")
+        elif silence >= CLOSE_AFTER:
             self.close("heartbeat_timeout", f"no message arrived for {now - self._heard_at:.1f} s")
         elif silence >= TEST_AFTER:
             if not self._is_testing:
@@ -352,7 +355,7 @@ class Session:
 
     def _request_resend(self, gap_end: int) -> None:
         if self.closed is None and self._logout is None:
-            self._gap_end = gap_end
+            self._gap_end, self._advanced_at = gap_end, self._clock.monotonic()
             self._send_admin("2", (7, self._next_in), (16, 0))
 
     def _process(self, message: Message) -> None:
@@ -423,7 +426,7 @@ class Session:
     def _deliver(self, next_in: int, request: str = "", command: Command | None = None) -> None:
         mailbox = self._application
         self._submit(Deliver(mailbox.name, self._outbox.sent, self._next_in, next_in, request, command, mailbox.trader))
-        self._next_in = next_in
+        self._next_in, self._advanced_at = next_in, self._heard_at
 
     def _send_admin(self, type: str, *fields: tuple[int, object]) -> None:
         self._writer.active_at = self._clock.monotonic()
