@@ -8,6 +8,7 @@ import pytest
 
 from raftgroup.raft.leader import Leader
 from support.simulation import __main__ as runner
+from support.simulation.fix.world import FIX_SEEDS
 from support.simulation.minimise import fewest
 from support.simulation.money.world import MONEY_SEEDS
 from support.simulation.small_worlds import run
@@ -21,6 +22,11 @@ def test_every_law_holds_and_every_answer_is_correct(seed):
 @pytest.mark.parametrize("seed", [MONEY_SEEDS[27], MONEY_SEEDS[41]])
 def test_no_money_is_lost_or_paid_twice(seed):
     assert run(seed).counts["owners"] > 1
+
+
+@pytest.mark.parametrize("seed", FIX_SEEDS[:2])  # slow/simulation/test_fix.py continues
+def test_no_fix_order_or_report_is_lost_or_doubled(seed):
+    assert run(seed).counts["reports"] > 100
 
 
 @pytest.mark.parametrize("seed", [3, 11, 28])

@@ -13,8 +13,7 @@ from support.simulation.laws import LawBroken
 if TYPE_CHECKING:
     from support.simulation.fix.world import FixWorld
 
-HEARTBEAT_SECONDS = 1
-SILENCE_SECONDS = 3.0
+LOGON_SECONDS = 9.0
 
 
 class FixClient:
@@ -31,7 +30,8 @@ class FixClient:
         self._world = world
         self._random = self.runtime.random
         self._trades = trades
-        self._resets = self._random.choice((0.0, 0.0, 0.3))  # the chance at each Logon
+        self._resets = self._random.choice((0.0, 0.0, 0.3))  # the chance after a broken connection
+        self._interval = self._random.choice((1, 1, 3))  # of heartbeats, in seconds
         self._must_reset = False
         self._has_logged_out = self._is_logging_out = False
         self._next_in = self._next_out = 1
@@ -52,13 +52,13 @@ class FixClient:
             self._order()
         if self.connection is None:
             self._connect()
-        elif now - self._heard_at > SILENCE_SECONDS * (1 if self.is_logged_on else 3):
+        elif now - self._heard_at > (3 * self._interval if self.is_logged_on else LOGON_SECONDS):
             self.disconnect()
         elif self.is_logged_on and not self._is_logging_out:
-            if not self._world.is_healed and not self._queue and random.random() < 0.01:
+            if not self._world.is_healed and not self._queue and random.random() < 0.02:
                 self._send("5")
                 self._is_logging_out = True
-            elif now - self._wrote_at > HEARTBEAT_SECONDS:
+            elif now - self._wrote_at > self._interval:
                 self._send("0")
 
     def _order(self) -> None:
@@ -87,14 +87,15 @@ class FixClient:
         self._connections = [each for each in self._connections if each.is_open]
         if not gateway.runtime.alive or self._random.random() < 0.5:
             return
-        if self._must_reset or (not self._world.is_healed and self._random.random() < self._resets):
+        chance = 0.0 if self._world.is_healed else 0.3 if self._has_logged_out else self._resets
+        if self._must_reset or self._random.random() < chance:
             if not all(each.session.is_logged_on for each in self._connections):
                 return  # a Logon that is still on its way would belong to neither epoch
             self._reset()
         self.connection, self._decoder = Connection(gateway, self), Decoder()
         self._connections.append(self.connection)
         self._heard_at, self._has_logged_out = self.runtime.monotonic(), False
-        self._send(f"A|98=0|108={HEARTBEAT_SECONDS}" + "|141=Y" * self._must_reset)
+        self._send(f"A|98=0|108={self._interval}" + "|141=Y" * self._must_reset)
 
     def _reset(self) -> None:
         """After a Logout, nothing is in flight, so a reset must lose nothing."""

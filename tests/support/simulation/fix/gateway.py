@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from orderbook.addons.fix.codec import Decoder, compose
 from orderbook.addons.fix.session import Session
-from orderbook.book import Command, MailboxItems, MailboxPage, encode_commands
+from orderbook.book import Command, MailboxItems, MailboxPage, Rejected, encode_commands
 from orderbook.client.mailboxes import TIMEOUT_MS
 from raftgroup.sessions.client import SessionClient
 from raftgroup.sessions.errors import GroupError
@@ -131,6 +131,7 @@ class Connection:
             else:
                 entry.append(first_events(*answer))
                 self._world.fix_laws.answered(self, entry[1])
+                self._world.checked.update(each.reason.value for each in entry[1] if isinstance(each, Rejected))
             while self._answers and len(self._answers[0]) > 1:
                 self.session.answered(*self._answers.popleft())
             self._carry_out()
