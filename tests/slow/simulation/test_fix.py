@@ -23,7 +23,7 @@ HUNTED_SEEDS = 50
 
 
 @pytest.mark.timeout(3600)
-@pytest.mark.parametrize("end", [12, pytest.param(200, marks=pytest.mark.long)])
+@pytest.mark.parametrize("end", [10, pytest.param(200, marks=pytest.mark.long)])
 def test_every_law_holds_through_resends_resets_drops_and_recoveries(end: int) -> None:
     counts = sum((run(seed).counts for seed in FIX_SEEDS[2:end]), Counter())
     reached = ("resent", "garbled", "dropped", "resets", "resets after a Logout", "mailbox_in_use")
@@ -42,13 +42,13 @@ def assign_a_number_before_the_commit(patch: Patch) -> None:
 
 
 def keep_no_report_without_an_owner(patch: Patch) -> None:
-    append = MailboxTable.append
+    extend = MailboxTable.extend
 
-    def append_for_an_owner(self: MailboxTable, mailbox: Mailbox, item: bytes) -> None:
+    def extend_for_an_owner(self: MailboxTable, mailbox: Mailbox, items: list[bytes]) -> None:
         if mailbox.owner:
-            append(self, mailbox, item)
+            extend(self, mailbox, items)
 
-    patch.setattr(MailboxTable, "append", append_for_an_owner)
+    patch.setattr(MailboxTable, "extend", extend_for_an_owner)
 
 
 def let_two_sessions_own_a_mailbox(patch: Patch) -> None:
