@@ -19,6 +19,11 @@ def test_examples_are_lines_of_the_tested_programs() -> None:
     assert {line.strip() for line in "".join(examples).splitlines()} <= tested
 
 
+def test_the_configuration_of_fix_engines_is_the_tested_one() -> None:
+    tested = (SUPPORT / "programs/quickfix.cfg").read_text()
+    assert f"```ini\n{tested}```" in (ROOT / "docs/trading/fix.md").read_text()
+
+
 def test_results_name_the_pinned_versions() -> None:
     for file in (SUPPORT / "requirements").glob("*.txt"):
         versions = dict(line.split("==") for line in file.read_text().splitlines())
@@ -26,6 +31,8 @@ def test_results_name_the_pinned_versions() -> None:
     for file, pattern in (
         ("programs/go_binance_bot/go.mod", r"go-binance/v2 v(\S+)"),
         ("requirements/xchange.xml", r"binance</artifactId>\s*<version>(.+)<"),
+        ("programs/quickfixgo_pipe/go.mod", r"quickfixgo/quickfix v(\S+)"),
+        ("requirements/quickfixj.xml", r"core</artifactId>\s*<version>(.+)<"),
     ):
         [version] = re.findall(pattern, (SUPPORT / file).read_text())
         assert f" {version} |" in RESULTS

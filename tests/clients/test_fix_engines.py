@@ -130,7 +130,7 @@ async def test_no_order_or_report_is_lost_or_doubled(tmp_path: Path, engine: str
             seconds["leader killed"] = await kill_leader(venue, desk)
             seconds["gateway killed"] = await kill_gateway_before_its_answer(venue, desk, feed)
             seconds["gateway paused"] = await pause_gateway(venue, desk)
-        seconds["nodes restarted"] = await restart_nodes_after_a_logout(venue, desk, has_all_reports)
+        await restart_nodes_after_a_logout(venue, desk, has_all_reports)
 
         await sell(venue)
         await until(has_all_reports, "the feed")
@@ -179,16 +179,15 @@ async def pause_gateway(venue: FixVenue, desk: Desk) -> float:
 
 async def restart_nodes_after_a_logout(
     venue: FixVenue, desk: Desk, has_all_reports: Callable[[], Awaitable[bool]]
-) -> float:
+) -> None:
     """The report of the fill is only in the snapshots. The client continues with the numbers in its files."""
     await venue.orders.log_out()
     await sell(venue)
     await until(has_all_reports, "the feed")
     await venue.restart_nodes()
-    began = monotonic()
     await venue.orders.start()
     async with desk.trading():
-        return await desk.trades_after(began)
+        await desk.trades_after(monotonic())
 
 
 async def compare_reports(venue: FixVenue, desk: Desk, feed: list[Report[Decimal]]) -> None:
