@@ -20,7 +20,7 @@ LOCK := uv pip compile --universal --python-version 3.11 --generate-hashes --no-
 # Trading programs that test the gateway. Their dependencies conflict, so each gets an environment of its own.
 CLIENTS := ccxt python-binance binance-sdk-spot freqtrade nautilus-trader
 CLIENTS += $(if $(shell command -v go),go-binance quickfixgo) $(if $(shell command -v mvn),xchange quickfixj)
-QUICKFIX_CPP := $(if $(wildcard /usr/include/quickfix),$(VENV)/clients/quickfix-cpp/installed)
+QUICKFIX := $(VENV)/clients/quickfix-$(if $(wildcard /usr/include/quickfix),cpp,source)/installed
 
 # Parallel test workers: one more than the number of cores, because many tests wait for processes and disks.
 WORKERS ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
@@ -57,7 +57,7 @@ test: $(VENV)/test.compiled build
 test-all: test test-slow
 
 test-slow: build $(VENV)/dev.installed $(VENV)/clients/ccxt/installed
-	-@$(MAKE) --silent $(VENV)/clients/quickfix-source/installed  # needs Debian; without it, its tests are skipped
+	-@$(MAKE) --silent $(QUICKFIX)  # needs Debian; without it, its tests are skipped
 	$(BIN)/pytest $(PARALLEL) $(SLOW)
 
 ## Run tests on the cluster of the kubectl context CONTEXT. Its nodes must have IMAGE.
@@ -69,8 +69,9 @@ test-long: build $(VENV)/dev.installed
 	$(BIN)/pytest $(PARALLEL) -m long tests/slow
 	$(BIN)/pytest -m long --context "$(CONTEXT)" tests/cluster
 
-## Let the trading programs of CLIENTS trade through gateways. `make test-all` includes only ccxt.
+## Let the trading programs of CLIENTS trade through gateways. `make test-all` includes only ccxt and QuickFIX for C++.
 test-clients: build $(VENV)/dev.installed $(CLIENTS:%=$(VENV)/clients/%/installed)
+	-@$(MAKE) --silent $(QUICKFIX)
 	$(BIN)/pytest -m "long or not long" -rsP tests/clients
 
 ## Run property tests with random examples until one fails or MINUTES have passed (needs `timeout`).
@@ -184,8 +185,8 @@ $(VENV)/clients/quickfixgo/installed: $(wildcard tests/support/clients/programs/
 	install -m 644 "$$(go list -C $(<D) -m -f '{{.Dir}}' github.com/quickfixgo/quickfix)/spec/FIX44.xml" $(@D)
 	touch $@
 
-$(VENV)/clients/quickfix-cpp/installed: tests/support/clients/programs/quickfix_pipe.cpp
-	mkdir -p $(@D)
+$(VENV)/clients/quickfix-cpp/installed: tests/support/clients/programs/quickfix_pipe.cpp $(VENV)/clients/quickfix-source/installed
+	mkdir -p $(@D) && cp $(VENV)/clients/quickfix-source/spec/FIX44.xml $(@D)
 	$(CXX) -std=c++14 -Wno-deprecated -DHAVE_SSL=1 $< -o $(@D)/quickfix_pipe -lquickfix -pthread
 	touch $@
 

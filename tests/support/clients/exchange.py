@@ -30,7 +30,7 @@ from support.gateway.spot_client import SECRET, key_entry, key_of
 HERE = Path(__file__).parent
 PAIR = "ETH/USDC"
 SECONDS = 120.0
-TOOLS = {"go-binance": "go", "xchange": "mvn", "quickfixgo": "go", "quickfixj": "mvn", "quickfix-cpp": "g++"}
+TOOLS = {"go-binance": "go", "xchange": "mvn", "quickfixgo": "go", "quickfixj": "mvn"}
 UNSHARE = ("unshare", "--map-root-user", "--net")
 
 
@@ -40,6 +40,8 @@ def command_of(client: str, program: str) -> list[str | Path]:
     if not (environment / "installed").exists():
         if client in TOOLS and shutil.which(TOOLS[client]) is None:
             pytest.skip(f"needs {TOOLS[client]}, to install {client}")
+        if client == "quickfix-cpp" and not Path("/usr/include/quickfix").exists():
+            pytest.skip("needs Debian's packages libquickfix-dev and g++")
         pytest.skip(f"{client} is not installed; make test-clients installs it")
     if source.suffix == ".py":
         return [environment / "bin" / "python", "-u", source]
