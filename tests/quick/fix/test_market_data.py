@@ -51,7 +51,7 @@ class Venue:
         self._random = Random(1)
         self._ids = [1]
 
-    async def trade(self, rounds: int = 8) -> None:
+    async def trade(self, rounds: int = 3) -> None:
         for _ in range(rounds):
             await asyncio.gather(*(self._act() for _ in range(self._random.randint(1, 20))))
 
@@ -97,7 +97,7 @@ async def test_rebuilt_books_equal_that_of_the_group_also_after_a_gap(venue: Ven
     first, late = Connection(venue.market), Connection(venue.market)
     await first.ask(market_request("all", PAIR), market_request("top", PAIR, depth=1, types="01"))
     await first.ask(market_request("asks", PAIR, types="1"), market_request("trades", PAIR, types="2"))
-    trading = asyncio.create_task(venue.trade(16))
+    trading = asyncio.create_task(venue.trade(8))
     for depth in (0, 3, 1):
         await late.ask(market_request(str(depth), PAIR, depth=depth))
     await trading

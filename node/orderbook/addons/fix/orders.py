@@ -1,6 +1,6 @@
 """The commands for the messages of order entry and drop copy. This module has no I/O.
 
-A price or a quantity that is no multiple of its step is rejected, and never rounded.
+A price or a quantity that is not a multiple of its step is rejected, and never rounded.
 """
 
 from __future__ import annotations
