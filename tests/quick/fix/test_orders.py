@@ -90,7 +90,7 @@ def test_an_order_is_filled_replaced_and_cancelled(desk: Desk) -> None:
     [fill] = desk.bob("ask", 5, 10_000)
     check(fill, f"8|37={new[37]}|11=a|150=F|39=1|31=100.25|32=0.5|151=1.0|14=0.5|6=100.25|851=1|527=1")
     check(fill, "8|12=0.0005|13=3|479=ETH")
-    desk.ask("G|11=b|41=a|55=ETH/USDC|38=2|44=99", "8|11=b|41=a|150=5|39=1|38=2.0|44=99.00|151=1.5|378=")
+    desk.ask(f"G|11=b|41=a|{BUY}|40=2|38=2|44=99|59=0", "8|11=b|41=a|150=5|39=1|38=2.0|44=99.00|151=1.5|378=")
     desk.ask("F|11=c|41=a", "9|11=c|41=a|37=NONE|39=8|434=1|102=1")
     ended = desk.ask("F|11=d|41=b", f"8|37={new[37]}|11=d|41=b|150=4|39=4|151=0.0|14=0.5|58=requested")
     desk.ask(f"F|11=e|41=wrong|37={new[37]}", f"9|37={new[37]}|39=4|434=1|102=0")
@@ -117,7 +117,7 @@ def test_the_average_price_is_rounded_and_a_seller_pays_in_the_quote_asset(desk:
         ("40=3|38=1|99=110|44=120|59=1", "40=3|99=110.00|44=120.00|39=0"),
         ("40=4|38=1|99=110|44=111", "40=4|99=110.00|44=111.00|59=6"),
         ("40=J|38=1|99=90", "40=J|99=90.00|44="),
-        ("40=2|38=1|44=90|99=0", "40=2|99="),
+        ("40=2|38=1|44=90|99=0.0|110=0|15=ETH|1=account|21=1", "40=2|99="),
     ],
 )
 def test_a_report_has_the_terms_of_its_order(desk: Desk, terms: str, echo: str) -> None:
@@ -137,7 +137,7 @@ def test_changes_without_a_request_are_restatements_or_endings(desk: Desk) -> No
 
 def test_an_order_by_amount_and_an_immediate_one(desk: Desk) -> None:
     desk.bob("ask", 10, 10_000)
-    desk.ask(f"D|11=a|{BUY}|40=1|152=55", "8|150=0|152=55.000000|38=", "8|150=F|39=2|32=0.5")
+    desk.ask(f"D|11=a|{BUY}|40=1|152=55|15=USDC", "8|150=0|152=55.000000|38=", "8|150=F|39=2|32=0.5")
     desk.ask(f"D|11=b|{BUY}|40=2|38=1|44=100|59=3", "8|59=3", "8|150=F", "8|11=b|150=4|58=ioc_remainder")
 
 
@@ -166,6 +166,12 @@ def test_orders_have_the_self_trade_mode_of_their_session() -> None:
         ("40=2", "40=2|59=6", 99, "invalid_expiry"),
         ("40=2", "40=2|59=6|126=20290101-00:00:00", 4, "expiry_passed"),
         ("40=2", "40=2|18=6 G", 11, "unsupported: ExecInst"),
+        ("40=2", "40=2|99=110", 99, "invalid_trigger: StopPx"),
+        ("40=2", "40=2|126=20300101-13:00:00", 99, "invalid_expiry: ExpireTime"),
+        ("40=2", "40=2|59=1|432=20300102", 11, "unsupported: ExpireDate (432)"),
+        ("40=2", "40=2|110=0.5", 11, "unsupported: MinQty (110)"),
+        ("40=2", "40=2|211=-0.01", 11, "unsupported: PegOffsetValue (211)"),
+        ("40=2", "40=2|15=USDC", 11, "unsupported: Currency (15) must be ETH"),
         ("11=a", "11=a b", 99, "invalid_client_order_id"),
         ("D|", "D|43=Y|122=20300101-11:59:29|", 8, "stale_order"),
     ],
@@ -189,6 +195,10 @@ def test_a_second_order_with_a_client_order_id_gets_only_a_rejection(desk: Desk)
         ("11=b|41=a|55=ETH/USDC|44=0." + "1" * 64, "invalid_price"),
         ("11=b|41=a|55=ETH/USDC|38=0.2", "quantity_below_filled"),
         ("11=b|41=a|55=DOGE|38=1", "unknown_pair"),
+        *[
+            (f"11=b|41=a|55=ETH/USDC|44=110|{term}", "unsupported")
+            for term in ("40=1", "40=4", "99=110", "59=3", "152=100", "110=1", "18=G", "15=USDC")
+        ],
         ("43=Y|122=20300101-11:59:29|11=b|41=a|55=ETH/USDC|38=1", "stale_order"),
     ],
 )

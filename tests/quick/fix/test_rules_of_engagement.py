@@ -8,10 +8,10 @@ import pytest
 
 from orderbook.addons.fix import market_messages
 from orderbook.addons.fix.fields import ADMIN
-from orderbook.addons.fix.orders import DROP_COPY_TABLE, ORDERS_TABLE
+from orderbook.addons.fix.orders import DROP_COPY_TABLE, ORDERS_TABLE, UNSUPPORTED_TAGS
 from orderbook.addons.fix.reports import ORDER_REJECTIONS
 from orderbook.addons.gateway.keys import SessionKind
-from support.fix.rules import FIELDS, rows
+from support.fix.rules import FIELDS, PAGE, rows
 
 TABLES = dict(zip(SessionKind, (ORDERS_TABLE, DROP_COPY_TABLE, market_messages.TABLE), strict=True))
 
@@ -29,6 +29,10 @@ def test_the_page_has_the_messages_and_tags_that_a_session_accepts(kind: Session
         required = {tag for each in layout.required for tag in (each, *layout.groups.get(each, ()))}
         accepted = dict.fromkeys(layout.optional, False) | dict.fromkeys(required, True)
         assert {tag: field.is_required for tag, field in FIELDS[type].items()} == accepted, type
+
+
+def test_the_page_has_the_tags_that_are_rejected() -> None:
+    assert [name for tag, name in UNSUPPORTED_TAGS.items() if f"{name} ({tag})" not in PAGE] == []
 
 
 def test_the_page_has_the_code_of_each_reason() -> None:

@@ -1,6 +1,7 @@
 """The commands for the messages of order entry and drop copy. This module has no I/O.
 
-A price or a quantity that is not a multiple of its step is rejected, and never rounded.
+A price or a quantity that is not a multiple of its step is rejected, and never rounded. So is a term that would change
+what an order does, if the book does not offer it.
 """
 
 from __future__ import annotations
@@ -36,6 +37,16 @@ _DAY_MS = 86_400_000
 _SIDES = {code: side for side, code in SIDES.items()}
 _TIMES_IN_FORCE = {code: time_in_force for time_in_force, code in TIMES_IN_FORCE.items()}
 _REFERENCES = {"q": 530, "AF": 584, "H": 790}
+UNSUPPORTED_TAGS = {
+    110: "MinQty",
+    168: "EffectiveTime",
+    210: "MaxShow",
+    211: "PegOffsetValue",
+    389: "DiscretionOffsetValue",
+    432: "ExpireDate",
+    516: "OrderPercent",
+    847: "TargetStrategy",
+}
 
 # Answers repeat Side and MassCancelRequestType, so they must have values of the standard.
 _FORMATS = {
@@ -48,9 +59,9 @@ _FORMATS = {
 }
 _STATUS = {"H": Layout((11, 54, 55), (37, 790)), "AF": Layout((584, 585))}
 _TRADING = {
-    "D": Layout((11, 54, 55, 40), (38, 152, 44, 99, 59, 126, 18, 111, 60)),
+    "D": Layout((11, 54, 55, 40), (38, 152, 15, 44, 99, 59, 126, 18, 111, 60)),
     "F": Layout((11, 41), (37, 60)),
-    "G": Layout((11, 41, 55), (37, 38, 44, 60)),
+    "G": Layout((11, 41, 55), (37, 38, 15, 44, 40, 59, 18, 60)),
     "q": Layout((11, 530), (55, 54, 60)),
 }
 ORDERS_TABLE = Table(_FORMATS, _STATUS | _TRADING)
@@ -118,6 +129,7 @@ class OrderEntry:
         if 122 in message and self._runtime.wall_ms() - (milliseconds(message[122]) or 0) > STALE_MS:
             raise _Invalid(f"stale_order: OrigSendingTime (122) is more than {STALE_MS // 1000} s old")
         pair = self._pair(message)
+        _check_terms(message, pair)
         price = _steps(pair.tick, message.get(44), "invalid_price", "Price")
         quantity = _steps(pair.lot, message.get(38), "invalid_quantity", "OrderQty")
         if message.type == "G":
@@ -136,13 +148,11 @@ class OrderEntry:
             raise _Invalid("unsupported: Side (54) must be 1 or 2")
         if type not in "1234J":
             raise _Invalid("unsupported: OrdType (40) must be 1, 2, 3, 4 or J")
-        if get(18, "6") != "6":
-            raise _Invalid("unsupported: ExecInst (18) must be 6, or absent")
         is_limit, is_stop = type in "24", type in "34J"
         if is_limit and price is None:
             raise _Invalid("invalid_price: this OrdType needs Price (44)")
-        if is_stop and 99 not in message:
-            raise _Invalid("invalid_trigger: this OrdType needs StopPx (99)")
+        if is_stop != _is_set(message, 99):
+            raise _Invalid("invalid_trigger: StopPx (99) is required with OrdType 3, 4 and J, and allowed only there")
         funds = _steps(pair.quote_unit, get(152), "invalid_funds", "CashOrderQty")
         if (quantity is None) == (funds is None):
             raise _Invalid("invalid_quantity: an order needs either OrderQty (38) or CashOrderQty (152)")
@@ -169,15 +179,37 @@ class OrderEntry:
 
     def _lifetime(self, message: Message) -> tuple[TimeInForce, int | None]:
         code = message.get(59, "0")
+        if (code == "6") != (126 in message):
+            raise _Invalid("invalid_expiry: ExpireTime (126) is required with TimeInForce 6, and allowed only there")
         if code == "0":
             if message[40] == "1":
                 return TimeInForce.GTC, None
             return TimeInForce.GTD, (self._runtime.wall_ms() // _DAY_MS + 1) * _DAY_MS
         if code not in _TIMES_IN_FORCE:
             raise _Invalid("unsupported: TimeInForce (59) must be 0, 1, 3, 4 or 6")
-        if code == "6" and 126 not in message:
-            raise _Invalid("invalid_expiry: TimeInForce 6 needs ExpireTime (126)")
         return _TIMES_IN_FORCE[code], milliseconds(message[126]) if code == "6" else None
+
+
+def _check_terms(message: Message, pair: Pair) -> None:
+    """Reject what a new order or a replacement asks for, if the book would do something else."""
+    get = message.get
+    for tag, name in UNSUPPORTED_TAGS.items():
+        if tag in message and _is_set(message, tag):
+            raise _Invalid(f"unsupported: {name} ({tag}) is not offered")
+    if get(18, "6") != "6":
+        raise _Invalid("unsupported: ExecInst (18) must be 6, or absent")
+    asset = pair.quote if 152 in message else pair.base
+    if get(15, asset) != asset:  # at other venues, it selects the asset of OrderQty
+        raise _Invalid(f"unsupported: Currency (15) must be {asset}, the asset of the order's size, or absent")
+    if message.type == "G":
+        is_resting_limit = get(40, "2") == "2" and get(59, "0") in "016" and not _is_set(message, 99)
+        if not is_resting_limit or 152 in message:
+            raise _Invalid("unsupported: a replacement can change only OrderQty (38) and Price (44) of a limit order")
+
+
+def _is_set(message: Message, tag: int) -> bool:
+    """Some programs send 0 for a field that they do not use."""
+    return bool(message.get(tag, "").strip("0."))
 
 
 def _request_of(message: Message) -> Request:
