@@ -86,7 +86,7 @@ class Desk:
 
 
 async def sell(venue: FixVenue) -> None:
-    """Fill a part of alice's standing order. This report is no answer to a request."""
+    """Fill a part of alice's standing order. This report does not answer a request."""
     await venue.admin.place("ask", PAIR, "0.001", "2999", time_in_force="ioc", trader="bob")
 
 

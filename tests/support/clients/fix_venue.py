@@ -69,7 +69,7 @@ class Session:
         self._reading = asyncio.create_task(self._read())
 
     def send(self, message_type: str, fields: str) -> None:
-        """Send a message whose fields are separated by spaces."""
+        """Send a message. Spaces separate its fields."""
         body = "\x01".join([f"35={message_type}", *fields.split(), ""])
         self._process.stdin.write(f"8=FIX.4.4\x019={len(body)}\x01{body}10=000\x01\n".encode())
 
@@ -187,7 +187,7 @@ class FixVenue:
 
 
 def _configure(directory: Path, engine: str, ports: list[int], ca: Path) -> None:
-    """Write the files of a session, whose SenderCompID is the name of the directory."""
+    """Write the files of a session. Its SenderCompID is the name of the directory."""
     directory.mkdir()
     text = (HERE / "programs/quickfix.cfg").read_text()
     text = re.sub(rf"# Only (?!{re.escape(ENGINES[engine][0])}\n).*\n(.+\n)+", "", text)
