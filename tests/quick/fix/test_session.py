@@ -4,7 +4,7 @@ import pytest
 
 from orderbook.addons.fix.codec import compose
 from orderbook.addons.fix.outbound import RESERVED_NUMBERS
-from orderbook.addons.fix.session import MAX_QUEUED, MAX_UNANSWERED, Execute
+from orderbook.addons.fix.session import BATCH_COMMANDS, MAX_QUEUED, MAX_UNANSWERED, Execute
 from orderbook.book import Deliver, Mailboxes, Order, PlaceOrder, ReportOrder, Side
 from support.fix.session_layer import PAIR, Connection, Orders, Venue
 
@@ -188,6 +188,22 @@ def test_later_messages_wait_for_a_deferred_one_whose_commands_use_one_number() 
     assert client.take(11) == ["A 1", "8 2 11=a"]
     client.session.resume([Execute(ReportOrder("a"), "AF")] * 2)
     assert client.take(11) == ["8 3 11=a", "8 4 11=a", "8 5 11=b"]
+    assert venue.book.query(Mailboxes())[0].next_in == 5
+
+
+def test_many_replies_are_submitted_in_parts_and_before_the_next_message() -> None:
+    class Listing(Orders):
+        def receive(self, message):
+            return [Execute(ReportOrder("a"), "AF")] * 2000 if message[11] == "all" else super().receive(message)
+
+    client = log_on(venue := Venue(lambda logon: Listing()))
+    client.send(order("a"))
+    venue.has_leader = False
+    client.send(order("all"))
+    client.send(order("b"))
+    assert client.session.unanswered <= MAX_UNANSWERED + BATCH_COMMANDS
+    venue.has_leader = True
+    assert client.take(11)[2:] == [*(f"8 {number} 11=a" for number in range(3, 2003)), "8 2003 11=b"]
     assert venue.book.query(Mailboxes())[0].next_in == 5
 
 

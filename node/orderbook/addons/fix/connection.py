@@ -12,7 +12,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import Counter, deque
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, cast
@@ -254,7 +254,7 @@ class _Trading:
         self._pairs = shared.pairs
         self._entry = OrderEntry(shared.runtime, shared.pairs.listing, key.self_trade)
 
-    def receive(self, message: Message) -> Sequence[Reply] | None:
+    def receive(self, message: Message) -> Iterable[Reply] | None:
         pair = message.get(55) if message.type in ("D", "G", "q") else None
         if message.type == "AF" or (pair is not None and not self._pairs.suffices_for_orders(pair)):
             self._connection.start(self._receive_later, message)

@@ -6,7 +6,7 @@ what an order does, if the book does not offer it.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from decimal import Decimal
 from functools import lru_cache
 
@@ -82,7 +82,7 @@ class OrderEntry:
         self._listing = listing
         self._self_trade = self_trade
 
-    def translate(self, message: Message, open_orders: Sequence[OrderState[int]] = ()) -> list[Reply]:
+    def translate(self, message: Message, open_orders: Sequence[OrderState[int]] = ()) -> Iterable[Reply]:
         """Return the commands for a message, or its answer. Only a mass status request needs ``open_orders``."""
         request = _request_of(message)
         packed = request.packed()
@@ -93,7 +93,9 @@ class OrderEntry:
             return [business_reject(message, 0, text, request.client_id)]
         try:
             if message.type == "AF":
-                return self._mass_status(message, request, open_orders)
+                if message[585] != "7":
+                    raise _Invalid("unsupported: MassStatusReqType (585) must be 7")
+                return self._mass_status(request, open_orders)
             return [Execute(self._command(message), packed)]
         except _Invalid as error:
             if message.type != "G":
@@ -105,17 +107,13 @@ class OrderEntry:
     def _rejection(self, request: Request, text: str) -> str:
         return rejection(request, text, f"r-{self._runtime.random.getrandbits(96):024x}", self._runtime.wall_ms())
 
-    def _mass_status(self, message: Message, request: Request, orders: Sequence[OrderState[int]]) -> list[Reply]:
-        if message[585] != "7":
-            raise _Invalid("unsupported: MassStatusReqType (585) must be 7")
+    def _mass_status(self, request: Request, orders: Sequence[OrderState[int]]) -> Iterator[Reply]:
         if not orders:
-            return [self._rejection(request._replace(total="0", is_last="Y"), "unknown_order: no order is open")]
-        replies: list[Reply] = []
+            yield self._rejection(request._replace(total="0", is_last="Y"), "unknown_order: no order is open")
         for number, order in enumerate(orders, 1):
             is_last = "Y" if number == len(orders) else "N"
             each = request._replace(symbol=order.pair, side=SIDES[order.side], total=str(len(orders)), is_last=is_last)
-            replies.append(Execute(ReportOrder(order.id), each.packed()))
-        return replies
+            yield Execute(ReportOrder(order.id), each.packed())
 
     def _command(self, message: Message) -> Command:
         if message.type == "F":

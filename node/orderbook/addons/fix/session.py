@@ -18,7 +18,8 @@ report.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import islice
 from typing import NamedTuple, Protocol
 
 from orderbook.addons.fix.codec import (
@@ -66,7 +67,7 @@ class Application(Mailbox, Protocol):
     @property
     def table(self) -> Table: ...
 
-    def receive(self, message: Message) -> Sequence[str | Execute] | None:
+    def receive(self, message: Message) -> Iterable[str | Execute] | None:
         """Return the bodies and commands for a valid message. With None, input waits for ``Session.resume``."""
         ...
 
@@ -100,6 +101,7 @@ class Session:
         self._queue: dict[int, str] = {}  # the text of each message after a gap; empty if it was already served
         self._gap_end = 0  # the number that caused the last ResendRequest
         self._is_deferred = False
+        self._further_replies: Iterator[str | Execute] | None = None  # to the last message
         self._interval = 0
         self._is_testing = False
         self._logout: tuple[float, str] | None = None  # its time and reason
@@ -155,7 +157,7 @@ class Session:
             self._request_resend(max(self._queue))  # the last request may be among the dropped items
         self._advance()
 
-    def resume(self, replies: Sequence[str | Execute]) -> None:
+    def resume(self, replies: Iterable[str | Execute]) -> None:
         """Take the replies to the message for which ``Application.receive`` returned None."""
         if self.closed is None:
             self._is_deferred = False
@@ -272,7 +274,9 @@ class Session:
         while self.closed is None and self._logout is None and not self._is_blocked():
             if len(self._batches[-1]) >= BATCH_COMMANDS:
                 self._batches.append([])
-            if self._next_in in self._queue:
+            if self._further_replies is not None:
+                self._submit_replies(self._further_replies, self._next_in)
+            elif self._next_in in self._queue:
                 if text := self._queue.pop(self._next_in):
                     self._process(Message(text))
                 else:
@@ -410,14 +414,17 @@ class Session:
 
     # --- commands -----------------------------------------------------------------------------------------------------
 
-    def _reply(self, replies: Sequence[str | Execute]) -> None:
+    def _reply(self, replies: Iterable[str | Execute]) -> None:
         """Use up the number of an application message with the first command."""
-        next_in = self._next_in + 1
-        if not replies or isinstance(replies[0], str):
+        self._submit_replies(iter(replies), self._next_in + 1)
+
+    def _submit_replies(self, replies: Iterator[str | Execute], next_in: int) -> None:
+        """Submit one part. The statuses of very many orders would otherwise delay all other sessions for seconds."""
+        part = list(islice(replies, BATCH_COMMANDS))
+        self._further_replies = replies if len(part) == BATCH_COMMANDS else None
+        if next_in > self._next_in and (not part or isinstance(part[0], str)):
             self._deliver(next_in)
-        for reply in replies:
-            if len(self._batches[-1]) >= 2 * BATCH_COMMANDS:  # only the statuses of many orders are split
-                self._batches.append([])
+        for reply in part:
             if isinstance(reply, str):
                 self._outbox.send(reply)
             else:
