@@ -116,7 +116,7 @@ def unpack_item(number: int, data: bytes) -> tuple[MailboxItem, RawEvent | None,
     end = _HEAD.size + length
     text, order_status = data[_HEAD.size : end].decode(), OrderStatus.of(status) if status else None
     item = MailboxItem(number, time_ms, text, is_admin, None, recovery, order_id, order_status, filled)
-    return item, msgpack.unpackb(data[end:]) if len(data) > end else None, (index, ordinal)
+    return item, msgpack.unpackb(data[end:], use_list=False) if len(data) > end else None, (index, ordinal)
 
 
 @dataclass(slots=True, eq=False)
