@@ -389,7 +389,7 @@ class Session:
             self._log_out("invalid_message", "a further Logon needs ResetSeqNumFlag")
 
     def _skip(self, reset: Message) -> None:
-        """Process a SequenceReset. Only a gap fill has a number of its own."""
+        """Process a SequenceReset. Only a gap fill uses up its MsgSeqNum."""
         next_in = int(reset[36])
         if next_in < self._next_in + (reset.get(123) == "Y"):
             self._reject(reset, Problem(Reason.VALUE_OUT_OF_RANGE))
