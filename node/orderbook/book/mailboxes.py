@@ -273,9 +273,10 @@ class MailboxTable:
 
     def load(self, rows: list[Any]) -> str:
         """Add the next result of ``chunks``, and return the name of its trader. Raises ValueError."""
-        if type(rows[0]) is not bytes:
-            self.add(Mailbox(*rows[0]))
-            rows = rows[1:]
+        first, *others = rows
+        if type(first) is not bytes:
+            self.add(Mailbox(*first))
+            rows = others
         mailbox = next(reversed(self.by_key.values()), None)
         if mailbox is None or not all(type(item) is bytes and len(item) >= _HEAD.size for item in rows):
             raise ValueError("the snapshot of the book has an invalid item of a mailbox")
