@@ -31,7 +31,8 @@ ITEMS            first, next_out, [item, ...]: the items of a mailbox from ``sta
 ===============  ===================================================================================================
 
 READ waits until a mailbox has the item ``start``. ``attached`` is the log index of the owner's ``Attach``; if that no
-longer holds, the reply is REJECTED. A further READ of the mailbox ends a waiting one with DONE.
+longer holds, the reply is REJECTED. A further READ of the mailbox at this node ends a waiting one: with DONE if
+it comes from the same stream, and otherwise with UNAVAILABLE.
 
 Compatibility: a later version may append fields, which receivers ignore. A request of an unknown kind closes the
 connection.

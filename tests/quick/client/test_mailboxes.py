@@ -11,6 +11,9 @@ from orderbook import CommandRejected, Unavailable
 from orderbook.book import Append, Attach, CancelOrder, Deliver, MailboxItems, Order, PlaceOrder
 from orderbook.client import batches, mailboxes
 from orderbook.client.errors import MailboxLost
+from orderbook.protocol.order_frames import ItemsReply, Read, UnavailableReply
+from orderbook.server.api.websockets import WebSocketConnection
+from orderbook.server.orders.mailbox_readers import MailboxReaders
 from support.cli.run import run
 from support.client.nodes import NAMES, PAIR, SECONDS, Nodes
 from support.waiting import until
@@ -124,6 +127,24 @@ async def test_a_further_read_ends_the_waiting_one_and_a_node_that_is_behind_is_
         await session.close()
         with pytest.raises(Unavailable, match="stopped"):
             await later
+
+
+async def test_many_reads_get_one_small_page_and_a_stream_that_takes_no_bytes_gets_none(tmp_path, monkeypatch):
+    async with Nodes(tmp_path) as nodes:
+        session = nodes.client("ada").open_mailbox_session()
+        texts = [Append(NAME, 0, "x" * 1000, trader="bob")] * 200
+        attached, *_ = await session.send([Attach(NAME, True, 1, trader="bob"), *texts])
+        readers, streams = MailboxReaders(nodes.groups["ada"]._member), [[], [], []]
+        for replies in streams:
+            readers.read(replies.append, Read(1, "bob", NAME, attached.sequence[0], 2))
+        await until(lambda: all(streams))
+        assert [type(reply) for [reply] in streams] == [UnavailableReply, UnavailableReply, ItemsReply]
+        assert 60_000 < sum(map(len, streams[-1][0].items)) <= 64 << 10
+        with monkeypatch.context() as patch:
+            patch.setattr(WebSocketConnection, "queued_bytes", 1 << 20)
+            reading = asyncio.create_task(items_of(session.follow(attached, 2), 200))
+            await until(lambda: session._stream.reason == "over_budget")
+        assert [item.number for item in await reading] == [*range(2, 202)]
 
 
 async def test_the_commands_of_one_call_are_not_split(tmp_path, monkeypatch):

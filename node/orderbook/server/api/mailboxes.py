@@ -106,7 +106,7 @@ def _documents(page: MailboxPage, start: int) -> list[dict[str, Any]]:
 
 async def list_mailboxes(call: Call[f.NoParameters, MailboxesReading, None]) -> Response:
     named = call.query.trader
-    trader = named or "" if call.principal.role.reads_everything else call.trader(named)
+    trader = (named or "") if call.principal.role.reads_everything else call.trader(named)
     found, index = await call.ask(Mailboxes(trader), call.query)
     return read_at(index, mailboxes=[*map(document_of, found)])
 

@@ -19,7 +19,7 @@ from msgspec import Struct
 from orderbook.protocol import order_frames as frames
 from orderbook.protocol.order_frames import Batch, Close, KeepAlive, MalformedRequest, Open, Read, RejectedReply, Reply
 from orderbook.server.connection import ClientConnection
-from orderbook.server.orders.mailbox_readers import MailboxReaders
+from orderbook.server.orders.mailbox_readers import PAGE_BYTES, MailboxReaders
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.state import ReplicatedState
 from raftgroup.roles import READ_ONLY, Role
@@ -116,11 +116,13 @@ class OrderEntry:
 
     def _read(self, frame: Read) -> None:
         role = self.connection.role
-        if role is Role.ADMIN or (role is Role.WRITER and frame.trader == self.connection.principal):
+        if role is not Role.ADMIN and (role is not Role.WRITER or frame.trader != self.connection.principal):
+            self._reply(RejectedReply(frame.request, Outcome.NOT_PERMITTED, 0))
+        elif self.connection.queued_bytes > PAGE_BYTES:  # otherwise a few requests could fill the queue of each stream
+            self._reply(frames.UnavailableReply(frame.request, "over_budget"))
+        else:
             self._has_read = True
             self._readers.read(self._reply, frame)
-        else:
-            self._reply(RejectedReply(frame.request, Outcome.NOT_PERMITTED, 0))
 
     def close(self) -> None:
         if self._has_read:

@@ -5,7 +5,9 @@ A waiting request has no deadline. Its client notices a node that is cut off by 
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Callable
+from itertools import accumulate
 from typing import cast
 
 from orderbook.book import OrderBook
@@ -16,15 +18,16 @@ from raftgroup.groups.replica import Phase
 from raftgroup.sessions.state import Outcome
 
 ITEMS = 200  # of a reply; a gateway needs a few milliseconds for them, in which its other sessions wait
+PAGE_BYTES = 64 << 10  # of these items
 Reader = Callable[[Reply], None]  # takes the replies for one stream
 
 
 class MailboxReaders:
-    """A reader gets at most one page of each mailbox in a turn of the event loop, however often it asks."""
+    """Only the newest request for a mailbox waits, so more streams or requests cause no more pages in a turn."""
 
     def __init__(self, group: GroupMember) -> None:
         self._group = group
-        self._waiting: dict[Key, dict[Reader, Read]] = {}
+        self._waiting: dict[Key, tuple[Reader, Read]] = {}
         self._unchecked: set[Key] = set()
         self._is_listening = False
 
@@ -33,17 +36,18 @@ class MailboxReaders:
             self._is_listening = True
             self._group.on_applied.append(self._applied)
             self._group.on_change.append(lambda: self._check(list(self._waiting)))  # the state may have been replaced
-        waiting = self._waiting.setdefault(key := (request.trader, request.name), {})
-        if reader in waiting:
-            reader(DoneReply(waiting[reader].request))
-        waiting[reader] = request
+        key = (request.trader, request.name)
+        if key in self._waiting:
+            other, earlier = self._waiting[key]
+            other(DoneReply(earlier.request) if other == reader else UnavailableReply(earlier.request, "over_budget"))
+        self._waiting[key] = reader, request
         if not self._unchecked:
             self._group.setup.runtime.call_soon(self._check, self._unchecked)
         self._unchecked.add(key)
 
     def leave(self, reader: Reader) -> None:
         """Drop the requests of a stream that has ended."""
-        for key in [key for key, waiting in self._waiting.items() if waiting.pop(reader, None) and not waiting]:
+        for key in [key for key, (other, _) in self._waiting.items() if other == reader]:
             del self._waiting[key]
 
     def _applied(self, _entry: object) -> None:
@@ -53,10 +57,10 @@ class MailboxReaders:
     def _check(self, keys: set[Key] | list[Key]) -> None:
         """Answer the requests for these mailboxes that need not wait. Empties ``keys``."""
         while keys:
-            for reader, request in self._waiting.pop(key := keys.pop(), {}).items():
-                if (reply := self._reply_to(request)) is None:
-                    self._waiting.setdefault(key, {})[reader] = request
-                else:
+            if (key := keys.pop()) in self._waiting:
+                reader, request = self._waiting[key]
+                if (reply := self._reply_to(request)) is not None:
+                    del self._waiting[key]
                     reader(reply)
 
     def _reply_to(self, request: Read) -> Reply | None:
@@ -66,8 +70,10 @@ class MailboxReaders:
             return UnavailableReply(request.request, "not_online")
         page = replica.state.machine.query(PackedItems(request.trader, request.name, request.start))
         if page is not None and page.attached_index == request.attached:
-            is_ready = request.start < page.next_out
-            return ItemsReply(request.request, page.first, page.next_out, page.items[:ITEMS]) if is_ready else None
+            if request.start >= page.next_out:
+                return None
+            count = bisect_right([*accumulate(map(len, page.items[:ITEMS]))], PAGE_BYTES)
+            return ItemsReply(request.request, page.first, page.next_out, page.items[:count])
         if replica.state.index < request.attached:
             return UnavailableReply(request.request, "not_online")
         return RejectedReply(request.request, Outcome.NOT_OWNER, 0)

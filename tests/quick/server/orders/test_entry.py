@@ -31,6 +31,7 @@ class Client:
         self.principal = "alice"
         self.role = role
         self.takes = True
+        self.queued_bytes = 0
         self.reason = ""
         self.replies: list[list[Any]] = []
         self.asked: list[tuple[str, Role, Request, Done, Any]] = []
