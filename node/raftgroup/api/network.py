@@ -233,7 +233,7 @@ class Network:
         return Group(member, partial(self._leave, member))
 
     def _warn_of_other_groups(self, id: bytes, signature: str) -> None:
-        """Warn if a new group may be a mistake. A member can belong to several groups, so this is no error."""
+        """Warn if a new group may be a mistake. It is allowed, because a member can belong to several groups."""
         stored = {path.name for path in self._data_dir.glob("groups/*")}
         if id.hex() not in stored and stored - {joined.hex() for joined in self._members}:
             _logger.warning(
