@@ -25,7 +25,6 @@ from support.observability.scraped_group import scraped_group
 
 QUIET: dict[str, str] = {
     "OrderBookDiskFilling": "needs an hour of data",
-    "OrderBookGateway": "the group has no gateway",
     "OrderBookHistory": "the group has no history",
     "OrderBookNameConflict": "no name has two processes",
     "OrderBookOperatorAbsent": "an operator is running",
