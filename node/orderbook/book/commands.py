@@ -171,7 +171,8 @@ class AmendOrder:
 
     With ``only_reduce``, the amend is rejected unless the quantity decreases and the price stays.
     ``client_order_id`` replaces that of the order, which is free at once. If ``pair`` is given, the order must be
-    in it, and the pair must have this ``revision``: the numbers count in its ticks and lots.
+    in it, and the pair must have this ``revision``: the numbers count in its ticks and lots. If ``side`` is given, the
+    order must have it.
     """
 
     id: int | str
@@ -182,10 +183,12 @@ class AmendOrder:
     client_order_id: str = ""
     pair: str = ""
     revision: int = 0
+    side: Side | None = None
 
     def encoded(self) -> Row:
+        side = None if self.side is None else Side.parse(self.side, "side").code
         terms = (self.price, self.quantity, self.trader or None, self.only_reduce or None, self.client_order_id or None)
-        return (c.AMEND, self.id, *_trimmed((*terms, self.pair or None, self.revision or None)))
+        return (c.AMEND, self.id, *_trimmed((*terms, self.pair or None, self.revision or None, side)))
 
 
 @dataclass(frozen=True, slots=True)

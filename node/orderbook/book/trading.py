@@ -373,7 +373,7 @@ def _owns(book: Book, order: LiveOrder, trader: Name | None) -> bool:
 def amend(book: Book, command: CommandReader) -> i64:
     """Change the price or the total quantity. A new price or a larger displayed quantity loses the priority."""
     only_reduce = command.field_or(at.AMEND_ONLY_REDUCE, NO)
-    if not command.ends_between(at.ID, at.AMEND_REVISION) or only_reduce not in (NO, YES):
+    if not command.ends_between(at.ID, at.AMEND_SIDE) or only_reduce not in (NO, YES):
         return c.MALFORMED
     name = command.name(at.AMEND_TRADER)
     reason = _may_trade(book, name, command.field(at.AMEND_TRADER))
@@ -398,7 +398,9 @@ def amend(book: Book, command: CommandReader) -> i64:
 
 
 def _check_names(book: Book, order: LiveOrder, command: CommandReader) -> i64:
-    """Check the pair and the new client order id of an amend."""
+    """Check the side, the pair and the new client order id of an amend."""
+    if command.field_or(at.AMEND_SIDE, order.side.code) != order.side.code:
+        return book.explain(c.UNKNOWN_ORDER, "it is on the other side")
     if command.field(at.AMEND_PAIR) != ABSENT:
         if command.text(at.AMEND_PAIR) != order.side.pair.name:
             return book.explain(c.UNKNOWN_ORDER, f"it belongs to {order.side.pair.name}")

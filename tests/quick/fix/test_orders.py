@@ -208,9 +208,10 @@ def test_a_rejected_replacement_has_the_status_of_the_order(desk: Desk, fields: 
     assert desk.ask(f"G|{fields}", f"9|37={id}|11=b|41=a|39=1|434=2|102=99")[58].startswith(reason)
 
 
-def test_a_replacement_is_never_converted_with_the_steps_of_another_pair(desk: Desk) -> None:
+def test_a_replacement_never_changes_an_order_of_another_pair_or_side(desk: Desk) -> None:
     desk.ask(LIMIT, "8|150=0")
     desk.ask("G|11=b|41=a|55=BTC/USDC|44=100", "9|434=2")
+    assert desk.ask("G|11=b|41=a|55=ETH/USDC|54=2|44=99", "9|434=2")[58] == "unknown_order: it is on the other side"
     desk.ask(f"H|11=a|{BUY}", "8|44=100.25")
 
 

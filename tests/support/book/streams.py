@@ -306,7 +306,10 @@ class Stream:
     def _amend(self) -> Command:
         id, trader = self._target()
         price, quantity = self._pick(None, self._price()), self._pick(None, self._quantity())
-        names = (self._pick("", self._client_id()), self._pick("", "", self._pair())) if self._gateways else ()
+        names: tuple[Any, ...] = ()
+        if self._gateways:
+            side = self._pick(None, None, None, *book.Side)
+            names = self._pick("", self._client_id()), self._pick("", "", self._pair()), 0, side
         return book.AmendOrder(id, price, quantity, trader, self._pick(False, False, False, True), *names)
 
     def _report(self) -> Command:

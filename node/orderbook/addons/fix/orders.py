@@ -61,7 +61,7 @@ _STATUS = {"H": Layout((11, 54, 55), (37, 790)), "AF": Layout((584, 585))}
 _TRADING = {
     "D": Layout((11, 54, 55, 40), (38, 152, 15, 44, 99, 59, 126, 18, 111, 60)),
     "F": Layout((11, 41), (37, 60)),
-    "G": Layout((11, 41, 55), (37, 38, 15, 44, 40, 59, 18, 60)),
+    "G": Layout((11, 41, 55), (37, 54, 38, 15, 44, 40, 59, 18, 60)),
     "q": Layout((11, 530), (55, 54, 60)),
 }
 ORDERS_TABLE = Table(_FORMATS, _STATUS | _TRADING)
@@ -131,8 +131,8 @@ class OrderEntry:
         price = _steps(pair.tick, message.get(44), "invalid_price", "Price")
         quantity = _steps(pair.lot, message.get(38), "invalid_quantity", "OrderQty")
         if message.type == "G":
-            id, new_id = _order_id(message, 41), message[11]
-            return AmendOrder(id, price, quantity, client_order_id=new_id, pair=pair.name, revision=pair.revision)
+            id, side = _order_id(message, 41), _SIDES.get(message.get(54, ""))
+            return AmendOrder(id, price, quantity, "", False, message[11], pair.name, pair.revision, side)
         return PlaceOrder(self._order(message, pair, price, quantity))
 
     def _pair(self, message: Message) -> Pair:
@@ -142,8 +142,6 @@ class OrderEntry:
 
     def _order(self, message: Message, pair: Pair, price: int | None, quantity: int | None) -> Order:
         get, type = message.get, message[40]
-        if (side := _SIDES.get(message[54])) is None:
-            raise _Invalid("unsupported: Side (54) must be 1 or 2")
         if type not in "1234J":
             raise _Invalid("unsupported: OrdType (40) must be 1, 2, 3, 4 or J")
         is_limit, is_stop = type in "24", type in "34J"
@@ -158,7 +156,7 @@ class OrderEntry:
         return Order(
             None,
             pair.name,
-            side,
+            _SIDES[message[54]],
             price if is_limit else None,
             quantity or 0,
             type=OrderType.LIMIT if is_limit else OrderType.MARKET,
@@ -191,6 +189,8 @@ class OrderEntry:
 def _check_terms(message: Message, pair: Pair) -> None:
     """Reject what a new order or a replacement asks for, if the book would do something else."""
     get = message.get
+    if get(54, "1") not in _SIDES:
+        raise _Invalid("unsupported: Side (54) must be 1 or 2")
     for tag, name in UNSUPPORTED_TAGS.items():
         if tag in message and _is_set(message, tag):
             raise _Invalid(f"unsupported: {name} ({tag}) is not offered")

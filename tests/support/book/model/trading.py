@@ -341,8 +341,8 @@ def report_order(state: State, id: int | str, trader: str) -> None:
     matching.report(state, order, "status")
 
 
-def _check_names(state: State, order: Order, client_order_id: str, pair: str, revision: int) -> None:
-    require(pair in ("", order.pair.name), "unknown_order")
+def _check_names(state: State, order: Order, client_order_id: str, pair: str, revision: int, side: str | None) -> None:
+    require(side in (None, order.side) and pair in ("", order.pair.name), "unknown_order")
     require(not pair or revision == order.pair.revision, "wrong_revision")
     require(order.phase != "waiting" and not order.partner, "not_amendable")
     if client_order_id:
