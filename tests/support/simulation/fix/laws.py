@@ -17,7 +17,7 @@ from itertools import groupby
 from typing import TYPE_CHECKING, NamedTuple
 
 from orderbook.addons.fix.codec import Message
-from orderbook.book import Execution, MailboxChanged, Rejected, RejectReason, Report, typed
+from orderbook.book import Execution, MailboxChanged, Rejected, RejectReason, Report, TakenOver, typed
 from support.simulation.laws import LawBroken, Laws
 
 if TYPE_CHECKING:
@@ -40,6 +40,7 @@ class FixLaws:
         self._messages: dict[tuple[str, int, bool, int], list[tuple[int, str]]] = {}
         self._owners: dict[tuple[str, bool], dict[tuple[int, int], Connection]] = defaultdict(dict)
         self._is_recovered: dict[Connection, bool] = {}
+        self._replaced = range(0)  # indexes that may have had other entries before the recovery
 
     def written(self, connection: Connection, messages: Sequence[Message]) -> None:
         """Check all messages, also those that never arrive. A gap fill or a News stands in for others."""
@@ -61,11 +62,13 @@ class FixLaws:
                 raise LawBroken(f"a command for {name} is rejected: {result}")
 
     def reports(self) -> list[Report[int]]:
-        events = (
+        events = [
             typed(raw, (index, ordinal))
             for index, applied in sorted(self._laws.answers.items())
             for ordinal, raw in enumerate(applied.events)
-        )
+        ]
+        for takeover in (event for event in events if isinstance(event, TakenOver)):
+            self._replaced = range(self._laws.kept + 1, takeover.sequence[0])
         return [event for event in events if isinstance(event, Report)]
 
     def check_owners(self) -> None:
@@ -86,7 +89,7 @@ class FixLaws:
             return f"the orders {sorted(waiting)} are not executed"
         if not client.mailbox.with_reports:
             return ""
-        return self._missing_reports(client, [each.sequence for each in own])
+        return self._missing_reports(client, [each.sequence for each in own if each.sequence[0] not in self._replaced])
 
     def _missing_reports(self, client: FixClient, sequences: list[tuple[int, int]]) -> str:
         name, places = client.mailbox.name, {sequence: place for place, sequence in enumerate(sequences)}
