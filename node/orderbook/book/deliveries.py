@@ -14,7 +14,8 @@ from orderbook.book.order_reader import is_client_order_id
 from orderbook.book.orders import LiveOrder
 from orderbook.book.state import Book
 
-_NO_CHANGE = (0, c.EXECUTION_DUPLICATE, c.EXECUTION_STATUS)  # such a copy becomes an item only as the answer
+_NO_REPORT = 0  # the cause in the copy of a rejection or of ``cancelled_all``
+_ONLY_AS_ANSWER = (_NO_REPORT, c.EXECUTION_DUPLICATE, c.EXECUTION_STATUS)
 _FLAGS = (NO, YES)
 
 
@@ -138,7 +139,9 @@ def post_delivery(book: Book, name: str, request: str, named: LiveOrder | None) 
     Earlier reports are those of orders that were due.
     """
     causes = [execution for _, execution, _, _ in book.events.copies]
-    answer = causes.index(0) if 0 in causes else causes.index(c.EXECUTION_NEW) if c.EXECUTION_NEW in causes else 0
+    answer = causes.index(_NO_REPORT) if _NO_REPORT in causes else 0
+    if c.EXECUTION_NEW in causes:  # then the command was not rejected
+        answer = causes.index(c.EXECUTION_NEW)
     order = NO_ORDER if named is None else (named.number, named.status, named.filled())
     _post(book, answer, book.mailboxes.by_key[book.principal.text, name], request.encode(), order)
 
@@ -153,7 +156,7 @@ def _post(
     answered: list[bytes] = []  # the items of ``asker``
     for place, (trader, execution, ordinal, event) in enumerate(copies):
         identity = (recovery, index, base + ordinal)
-        if execution not in _NO_CHANGE:
+        if execution not in _ONLY_AS_ANSWER:
             item = pack_event_item(now, identity, event)
             by_trader.setdefault(trader, []).append(item)
             if asker is not None and trader == asker.trader and place != answer:

@@ -200,7 +200,10 @@ class MailboxTable:
             self.changed.add((mailbox.trader, mailbox.name))
 
     def reset(self, mailbox: Mailbox, item: bytes) -> None:
-        """Give ``item`` the number 1, and the unsent items those from 2. If some of these are gone, it is not kept."""
+        """Give ``item`` the number 1, and the unsent items those from 2.
+
+        Kept items must be consecutive. So if some of the unsent ones were dropped, ``item`` is dropped too.
+        """
         unsent = mailbox.next_out - 1 - mailbox.sent if mailbox.with_reports else 0
         self._drop(mailbox, mailbox.sent + 1 - mailbox.first)
         mailbox.next_out, mailbox.sent = unsent + 2, 0

@@ -71,7 +71,9 @@ def read_linked_stop(book: Book, stop: LiveOrder, limit: LiveOrder, command: Com
     if stop.side.sign * price <= stop.side.sign * limit.price:
         where = "above" if stop.side.is_bid else "below"
         return book.explain(c.INVALID_TRIGGER, f"the trigger price must be {where} the price of the limit order")
-    book.details_of(stop).trigger = Trigger(stop.side.is_bid, False, price, 0, 0, 0)
+    details = book.details_of(stop)
+    details.trigger = Trigger(stop.side.is_bid, False, price, 0, 0, 0)
+    details.reuses_id = book.details_of(limit).reuses_id  # the stop may be the one that takes the id
     return c.OK
 
 

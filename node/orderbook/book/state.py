@@ -69,7 +69,7 @@ class Book:
         self.suspensions: Final = Suspensions()
         self.revocations: Final = Revocations()
         self.mailboxes: Final = MailboxTable()
-        self.has_mailboxes = False  # they are interpreted, so other books skip them
+        self.has_mailboxes = False  # their code is not compiled, so a book without any does not call it
         self.finished: i64 = 0  # kept orders of all traders; see ``finished``
         self.finished_kept: i64 = c.DEFAULT_FINISHED_KEPT
         self.finished_hash: i64 = 0  # of all orders that ever finished, including dropped ones

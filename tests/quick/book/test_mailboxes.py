@@ -20,6 +20,7 @@ from orderbook.book import (
     Mailboxes,
     MailboxItem,
     MailboxItems,
+    PlaceOco,
     PlaceOrder,
     Report,
     ReportOrder,
@@ -276,6 +277,18 @@ def test_an_amend_replaces_the_client_order_id(market: Market) -> None:
     assert market.do(AmendOrder("a", quantity=4, client_order_id="c")) == ["amended 1 4@100 rests 4, keeps its place"]
     assert (market.reports[0].client_order_id, market.find("c", "bob").id, market.find("a", "bob")) == ("c", 1, None)
     assert market.do(bid(6, client_order_id="a")) == ["accepted 6 rests 5"]
+
+
+def test_a_linked_stop_cannot_replace_a_reused_id() -> None:
+    """Otherwise the id would be free, except at a member that has restored the kept order from a snapshot."""
+    market = Market()
+    market.buy(1, 1, at=100, client_order_id="s", tif="ioc")
+    limit = order(2, Side.BID, 5, 90, "bob", client_order_id="l", reuses_id_of=1)
+    market.do(PlaceOco(limit, 100, stop_limit_price=100, stop_id=3, stop_client_order_id="s"))
+    market.sell(4, 1, at=100)
+    market.buy(5, 1, at=100)
+    assert market.do(AmendOrder(3, quantity=4, client_order_id="t")) == ["rejected 3 not_amendable"]
+    assert market.do(AmendOrder(3, quantity=4)) == ["amended 3 4@100 rests 4, keeps its place"]
 
 
 def test_an_amend_that_names_a_pair_must_count_in_its_ticks_and_lots(market: Market) -> None:

@@ -52,6 +52,7 @@ def place_oco(state: State, order: dict[str, Any], trigger_price: int, **terms: 
     names = [*limit.names, stop.client_order_id] if stop.client_order_id else limit.names
     require(len(set(names)) == len(names) and all(map(CLIENT_ORDER_ID.fullmatch, names)), "invalid_client_order_id")
     _check_details(stop)
+    stop.reuses_id_of = limit.reuses_id_of
     require(trigger_price > limit.price if limit.is_bid else trigger_price < limit.price, "invalid_trigger")
     _place(state, limit, stop)
 
@@ -63,7 +64,7 @@ def _place(state: State, *orders: Order) -> None:
         order.limit = (order.price or order.worst_price or 0) if order.is_stop else order.limit_now()
         if order.is_trailing and order.pair.last_price and not order.activation_price:
             order.trail(order.pair.last_price)
-        _check_client_order_id(state, order, orders[0].reuses_id_of)
+        _check_client_order_id(state, order)
         _check_limits(state, order)
         _check_capacity(state, order, earlier)
         _check_funds(state, order)
@@ -163,11 +164,11 @@ def _check_details(order: Order) -> None:
     require(order.activation_price is None or (order.is_trailing and within(order.activation_price)), "invalid_trigger")
 
 
-def _check_client_order_id(state: State, order: Order, reuses_id_of: int | None) -> None:
+def _check_client_order_id(state: State, order: Order) -> None:
     """Step 5."""
     for name in order.names:
         first = state.named(order.trader, name)
-        if first and not (first.is_finished and first.id == reuses_id_of):
+        if first and not (first.is_finished and first.id == order.reuses_id_of):
             raise Duplicate(first)
     if order.names and not order.is_delivered:
         most, used = state.room // 128, Counter(each.trader for each in state.reserved for _ in each.names)
