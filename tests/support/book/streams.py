@@ -183,6 +183,8 @@ class Stream:
         if hasattr(command, "order") and (isinstance(command, book.PlaceOrder) or self._chance(0.5)):
             return replace(command, order=self._disturbed(command.order))
         names = [field.name for field in fields(command) if field.name not in ("order", "spec", "movements", "command")]
+        if isinstance(command, book.AmendOrder):
+            names.remove("side")  # ``_amend`` gives it all its values
         if not names:
             return command
         name = self._pick(*names)
