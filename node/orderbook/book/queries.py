@@ -396,8 +396,10 @@ def statistics(book: Book) -> Statistics:
     ]
     memory = (book.size, book.room, book.finished, book.reserved.count, _references(book))
     counts = (list(book.rejected), _count_orders(book), len(book.traders))
-    mailboxes = (len(book.mailboxes.by_key), book.mailboxes.size, book.mailboxes.unsent_dropped)
-    return Statistics(pairs, *counts, *memory, book.awaits_resume, *mailboxes)
+    table = book.mailboxes
+    return Statistics._make(
+        (pairs, *counts, *memory, book.awaits_resume, len(table.by_key), table.size, table.unsent_dropped)
+    )
 
 
 def _count_orders(book: Book) -> int:

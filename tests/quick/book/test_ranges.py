@@ -92,7 +92,7 @@ def test_a_text_is_accepted_up_to_its_length(row, longest, why):
         ((c.RESUME_AFTER_TAKEOVER,), 1),
         ((c.CANCEL, 1), 5),
         ((c.AMEND, 1), 9),
-        ((c.REPORT_ORDER, 1), 3),
+        ((c.REPORT_ORDER, 999), 3),
         ((c.CANCEL_ALL,), 3),
         ((c.DEFINE_PAIR, "A/B"), 18),
         ((c.CHANGE_PAIR, PAIR), 13),

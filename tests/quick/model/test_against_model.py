@@ -17,7 +17,9 @@ from support.paths import ROOT
 
 PAIR = "ETH/USDC"
 NOW = 1_000_000
-NEED_LARGE_BOOKS = {"rejected level_full", "rejected too_many_pairs", "rejected too_many_assets"}  # see the tests below
+NEED_LARGE_BOOKS = {  # see the tests below
+    f"rejected {reason}" for reason in ("level_full", "too_many_pairs", "too_many_assets", "too_many_mailboxes")
+}
 RESTRICTIONS = {"tokens_revoked", "rejected token_revoked", "rejected withdrawals_frozen"}
 LISTINGS = {"pair_delisted", "pair_revised"} | {
     f"rejected {reason}" for reason in ("pair_delisted", "pair_in_use", "wrong_revision", "name_collides")
@@ -71,6 +73,14 @@ def test_the_numbers_of_pairs_and_assets_are_bounded() -> None:
         [DefinePair(PairSpec(f"A{number}/ETH")) for number in range(1025)],
     )
     assert (seen["rejected too_many_assets"], seen["rejected too_many_pairs"]) == (2, 1)
+
+
+def test_the_number_of_mailboxes_is_bounded() -> None:
+    comparison = Comparison()
+    comparison.context.session = 1
+    comparison.batch([book.Attach(f"M{number}", False, 1, trader="bob") for number in range(9)])
+    comparison.batch([book.Attach("M", False, 1, trader=f"t{number}") for number in range(1017)])
+    assert comparison.seen["rejected too_many_mailboxes"] == 2
 
 
 def test_pairs_are_delisted_and_defined_again() -> None:
