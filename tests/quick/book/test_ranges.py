@@ -91,7 +91,7 @@ def test_a_text_is_accepted_up_to_its_length(row, longest, why):
         ((c.VOID_WITHDRAWAL, "r"), 3),
         ((c.RESUME_AFTER_TAKEOVER,), 1),
         ((c.CANCEL, 1), 5),
-        ((c.AMEND, 1), 9),
+        ((c.AMEND, 1), 10),
         ((c.REPORT_ORDER, 999), 3),
         ((c.CANCEL_ALL,), 3),
         ((c.DEFINE_PAIR, "A/B"), 18),

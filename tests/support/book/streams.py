@@ -185,6 +185,7 @@ class Stream:
         names = [field.name for field in fields(command) if field.name not in ("order", "spec", "movements", "command")]
         if isinstance(command, book.AmendOrder):
             names.remove("side")  # ``_amend`` gives it all its values
+            names = [name for name in names if self._gateways or name not in ("client_order_id", "pair", "revision")]
         if not names:
             return command
         name = self._pick(*names)
