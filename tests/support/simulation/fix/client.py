@@ -77,8 +77,11 @@ class FixClient:
     def _write(self, text: str, number: int, original_ms: int = 0) -> None:
         header = f"43=Y{SOH}122={timestamp(original_ms)}{SOH}" if original_ms else ""
         data = encode(body_of(text), number, self.mailbox.name, GATEWAY, timestamp(self.runtime.wall_ms()), header)
-        if self.is_logged_on and not self._world.is_healed and not original_ms and self._random.random() < 0.005:
-            data = data.replace(b"56=", b"65=x")  # garbled
+        is_garbled = (
+            self.is_logged_on and not self._world.is_healed and not original_ms and self._random.random() < 0.005
+        )
+        if is_garbled and not text.startswith("2"):  # this client sends only one ResendRequest for each gap
+            data = data.replace(b"56=", b"65=x")
         self.connection.to_gateway.write(data)
         self._wrote_at = self.runtime.monotonic()
 
