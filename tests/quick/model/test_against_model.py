@@ -24,7 +24,9 @@ RESTRICTIONS = {"tokens_revoked", "rejected token_revoked", "rejected withdrawal
 LISTINGS = {"pair_delisted", "pair_revised"} | {
     f"rejected {reason}" for reason in ("pair_delisted", "pair_in_use", "wrong_revision", "name_collides")
 }
-TOO_RARE = {"rejected withdrawals_frozen", "rejected pair_delisted"}  # see the tests below
+TOO_RARE = {"pair_revised"} | {  # see the tests below
+    f"rejected {reason}" for reason in ("withdrawals_frozen", "pair_delisted", "too_many_mailboxes")
+}
 
 
 @pytest.mark.timeout(900)
@@ -97,6 +99,13 @@ def test_pairs_are_delisted_and_defined_again() -> None:
         comparison.restore()
         comparison.compare_queries(ids=["a"])
     assert all(comparison.seen[name] for name in LISTINGS)
+
+
+def test_the_number_of_a_traders_mailboxes_is_bounded() -> None:
+    comparison = Comparison()
+    comparison.context.session = 1
+    comparison.batch([book.Attach(f"M{number}", True, 1, trader="bob") for number in range(9)])
+    assert (comparison.seen["mailbox_changed"], comparison.seen["rejected too_many_mailboxes"]) == (8, 1)
 
 
 def test_the_number_of_trailing_stops_is_bounded() -> None:
