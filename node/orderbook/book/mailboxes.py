@@ -11,7 +11,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from hashlib import blake2b
-from operator import attrgetter
 from struct import Struct
 from typing import Any, NamedTuple
 from zlib import crc32
@@ -29,6 +28,7 @@ PAGE_ITEMS = 1000
 _HEAD = Struct(">q?IqIqBqH")  # log time, is admin, the two triples of ``pack_event_item``, bytes of text
 _CHUNK_BYTES = 56 << 10
 _SPARE_PLACES = 100
+_WEIGHT_IF_SENT = 16  # of a mailbox for ``trim``, if its oldest item was sent
 
 Key = tuple[str, str]  # trader, name
 Triple = tuple[int, int, int]
@@ -215,13 +215,20 @@ class MailboxTable:
             self._count(mailbox, [item])
 
     def trim(self, room: int) -> None:
-        """While all items take more than a quarter of ``room``, drop the oldest ones of the largest mailbox."""
+        """While all items take more than a quarter of ``room``, drop the oldest ones of the largest mailbox.
+
+        Sent items go first, so that a burst of reports reaches its owner. They don't go entirely, because a resend may
+        need them, and a mailbox that is never read could displace all of them.
+        """
         left = c.MAILBOX_TRIMS_PER_BATCH
         while self.size > room >> 2 and left:
-            largest = max(self.by_key.values(), key=attrgetter("size"))
-            first_unsent = max(largest.first, largest.sent + 1)
-            self._drop(largest, c.ITEMS_PER_TRIM)
-            self.unsent_dropped += max(largest.first - first_unsent, 0)
+            largest = max(self.by_key.values(), key=_weighted_size)
+            first, sent_items = largest.first, largest.sent + 1 - largest.first
+            if sent_items > 0:
+                self._drop(largest, min(sent_items, c.ITEMS_PER_TRIM))
+            else:
+                self._drop(largest, c.ITEMS_PER_TRIM)
+                self.unsent_dropped += largest.first - first
             left -= 1
 
     def _count(self, mailbox: Mailbox, items: list[bytes]) -> None:
@@ -288,6 +295,10 @@ class MailboxTable:
         mailbox.size += size
         self.size += size
         return mailbox.trader
+
+
+def _weighted_size(mailbox: Mailbox) -> int:
+    return mailbox.size * _WEIGHT_IF_SENT if mailbox.first <= mailbox.sent else mailbox.size
 
 
 def _view(mailbox: Mailbox, recovery: int) -> MailboxView:

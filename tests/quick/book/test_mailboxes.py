@@ -210,11 +210,24 @@ def test_the_largest_mailbox_loses_its_oldest_items_when_the_memory_is_full(desk
     small.attach()
     market.context.machine_bytes = 4 * 200_000
     desk.do(*[Append("DESK", 30, "x" * 1000, trader="bob")] * 250)
-    assert (desk.view.first, desk.view.next_out, small.view.first) == (101, 252, 1)
+    assert (desk.view.first, desk.view.next_out, small.view.first) == (131, 252, 1)
     assert desk.view.bytes + small.view.bytes == market.machine.statistics().mailbox_bytes <= 200_000
     assert max(map(len, market.machine.snapshot())) <= 64 << 10
     assert desk.attach(reset=True) == "1 2 223"
-    assert (desk.view.first, desk.items()[0].number) == (72, 72)  # the reader still sees that items are missing
+    assert (desk.view.first, desk.items()[0].number) == (102, 102)  # the reader still sees that items are missing
+
+
+def test_a_burst_of_unsent_items_displaces_most_sent_items_of_others_first(desk: Desk) -> None:
+    market, other = desk.market, Desk(desk.market, trader="alice")
+    other.attach()
+    market.context.machine_bytes = 4 * 2_000_000
+    other.do(*[Append("DESK", sent, "x" * 1000, trader="alice") for sent in range(1, 1000)])
+    other.do(*[Append("DESK", sent, "x" * 1000, trader="alice") for sent in range(1000, 1700)])
+    for _ in range(3):
+        desk.do(*[Append("DESK", 0, "x" * 1000, trader="bob")] * 500)
+    assert (desk.view.first, market.machine.statistics().unsent_items_dropped) == (1, 0)
+    desk.do(*[Append("DESK", 0, "x" * 1000, trader="bob")] * 500)
+    assert desk.view.first > 1 and other.items()
 
 
 def test_dropped_items_that_were_not_sent_are_counted() -> None:
@@ -222,7 +235,7 @@ def test_dropped_items_that_were_not_sent_are_counted() -> None:
     desk.attach()
     desk.market.context.machine_bytes = 4 * 200_000
     desk.do(*[Append("DESK", 30, "x" * 1000, trader="bob")] * 250)
-    assert desk.market.machine.statistics().unsent_items_dropped == 70
+    assert desk.market.machine.statistics().unsent_items_dropped == 100
 
 
 def test_the_number_of_mailboxes_is_limited_and_an_admin_drops_unused_ones() -> None:
