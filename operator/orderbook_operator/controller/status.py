@@ -194,7 +194,17 @@ def _progressing(observed: Observation, plan: Plan) -> Condition:
         return _condition("Progressing", "False", plan.waits[0].reason.value, "blocked; see the condition Degraded")
     if observed.resource.spec.paused:
         return _condition("Progressing", "False", "SpecPaused", "the spec is applied when paused is false")
-    return _condition("Progressing", "False", "Converged", "the group matches its spec")
+    return _condition("Progressing", "False", "Converged", f"the group matches its spec{_further_pairs(observed)}")
+
+
+def _further_pairs(observed: Observation) -> str:
+    """Name the pairs that trade outside of the spec. That can be intended, or the result of a corrected typo."""
+    listed = (
+        {f"{pair.base}/{pair.quote}" for pair in observed.group.pairs if not pair.delisted} if observed.group else ()
+    )
+    further = sorted({*listed} - {pair.name for pair in observed.resource.spec.pairs})
+    names = ", ".join(further[:3]) + (", ..." if further[3:] else "")
+    return f", and also has {names}; a pair stays until `kubectl orderbook pairs --delist`" if further else ""
 
 
 def _degraded(observed: Observation, plan: Plan) -> Condition:

@@ -343,6 +343,14 @@ def test_members_are_read_from_the_leader():
     assert (members["eth-0"]["version"], members["eth-0"]["zone"]) == ("1.2", "a")
 
 
+def test_a_pair_that_the_spec_no_longer_has_is_named():
+    observed = converged()
+    [pair] = observed.group.pairs
+    observed = changed(observed, group(pairs=(pair, pair._replace(quote="UDSC"))))
+    [progressing] = [one for one in reported(observed).status["conditions"] if one["type"] == "Progressing"]
+    assert progressing["message"].startswith("the group matches its spec, and also has ETH/UDSC; a pair stays until")
+
+
 def test_a_member_that_does_not_catch_up_in_time_is_stuck():
     new_status = reported(changed(converged(), down(1), OLD_POD)).status
     assert new_status["members"][1]["lag"] == "stuck"
