@@ -26,7 +26,8 @@ def public(kind: type) -> set[str]:
 
 def test_all_clients_have_the_same_methods() -> None:
     assert public(Trading) == public(AsyncTrading) | {"close"}
-    assert public(Client) == public(AsyncClient) - {"open_feed", "open_order_stream", "open_session"}
+    only_async = {"open_feed", "open_order_stream", "open_session", "open_mailbox_session"}
+    assert public(Client) == public(AsyncClient) - only_async
 
 
 def test_an_order_expires_at_its_time_on_the_clock() -> None:

@@ -24,9 +24,7 @@ RESTRICTIONS = {"tokens_revoked", "rejected token_revoked", "rejected withdrawal
 LISTINGS = {"pair_delisted", "pair_revised"} | {
     f"rejected {reason}" for reason in ("pair_delisted", "pair_in_use", "wrong_revision", "name_collides")
 }
-TOO_RARE = {"pair_revised"} | {  # see the tests below
-    f"rejected {reason}" for reason in ("withdrawals_frozen", "pair_delisted", "too_many_mailboxes")
-}
+TOO_RARE = {"rejected withdrawals_frozen", "rejected pair_delisted"}  # see the tests below
 
 
 @pytest.mark.timeout(900)

@@ -131,14 +131,15 @@ def test_retries_back_off_and_reset_after_an_answer(scene):
     assert scene.runtime.advance_until(lambda: bool(scene.transport.calls), most=0.031)
 
 
-def test_a_new_connection_triggers_a_retry(scene):
+def test_a_new_connection_after_a_long_outage_triggers_a_keep_alive_and_a_retry(scene):
     (a,) = scene.opened(100, "a")
     for _ in range(8):
         a.done(None, OutcomeUnknown("the connection broke"))
         (a,) = scene.resent()
     a.done(None, OutcomeUnknown("the connection broke"))
     scene.client.reconnected()
-    assert sent(scene.transport.take("batch")) == [(100, 1, "a")]
+    keep_alive, *batches = scene.transport.take()
+    assert (keep_alive.kind, sent(batches)) == ("alive", [(100, 1, "a")])
     assert scene.resent() == []
 
 

@@ -168,7 +168,7 @@ class TradingContract:
             error = pickle.loads(pickle.dumps(rejected.value))  # as it leaves a worker process
             return f"{error.reason} ({error})"
 
-        assert rejection("1", "3000", alice) == "insufficient_funds (insufficient funds of alice)"
+        assert rejection("1", "3000", alice) == f"insufficient_funds (insufficient funds of {alice})"
         venue.change_pair(pair, min_quantity="0.5", min_value="10", prevent_self_trade=True)
         assert (venue.pair(pair).min_value, venue.pair(pair).prevent_self_trade) == (10, True)
         assert f"at least 0.5 {market.base}" in rejection("0.1", "3000")
