@@ -33,6 +33,8 @@ K = TypeVar("K", ApiKey, FixKey)
 async def start_gateways(group: LocalGroup, directory: Path, spot_port: int | None, fix_port: int | None) -> None:
     """Start each gateway that has a port, and print its address and its keys. Raises NodeDied."""
     file = directory / KEYS_FILE
+    if group.ca is not None and (spot_port, fix_port) != (None, None):
+        typer.echo(f"trading programs must trust the CA in {group.ca}")
     if spot_port is not None:
         keys = _own_keys(file, ApiKey, [new_key(TRADER)])
         port, where = await _start(group, "gateway", "spot-api", file, spot_port)
@@ -47,8 +49,6 @@ async def start_gateways(group: LocalGroup, directory: Path, spot_port: int | No
         typer.echo(f"FIX gateway: 127.0.0.1:{port}, TargetCompID {COMP_ID}, {where}")
         for session in sessions:
             typer.echo(f"  SenderCompID {session.comp_id}, Password {session.password}")
-    if group.ca is not None and (spot_port, fix_port) != (None, None):
-        typer.echo(f"trading programs must trust the CA in {group.ca}")
 
 
 def _own_keys(file: Path, kind: type[K], new: list[K]) -> list[K]:
