@@ -35,7 +35,12 @@ COMMANDS: list[book.Command] = [
     PlaceOrder(replace(MARKET, side=Side.ASK, worst_price=None, trailing_ticks=1)),
     book.PlaceOco(replace(LIMIT, price=98), 101, None, 105, 77, "stop"),
     book.CancelOrder("first", 1, "alice"),
-    book.AmendOrder("first", 99, 7, "alice"),
+    book.AmendOrder("first", 99, 7, "alice", False, "second", PAIR, 0, Side.ASK),
+    book.ReportOrder("first", "alice"),
+    book.Attach("DESK", True, 1, True, "alice"),
+    book.Deliver("DESK", 1, 2, 3, "request", book.AmendOrder("first", 99), "alice"),
+    book.Append("DESK", 1, "text", False, 0, "alice"),
+    book.DropMailbox("OLD", "bob"),
     book.CancelAll("alice", PAIR),
     book.CancelAllAfter(1, "alice"),
     book.DefinePair(PairSpec("BTC/USDC", "0.5", "2", 1, 9, 1, 9, 9, 9, 9, 0, 0, halted=True, unless_delisted=True)),
@@ -71,6 +76,7 @@ BEFORE = [
     book.DefinePair(PairSpec(PAIR)),
     book.DefinePair(PairSpec("SOL/USDC", halted=True)),
     PlaceOrder(replace(ASK, client_order_id="first", display=3)),
+    book.Attach("DESK", True, 1, trader="alice"),
 ]
 AFTER = [PlaceOrder(order) for order in (LIMIT, replace(ASK, price=1, quantity=30), LIMIT, ASK, MARKET, MARKET)]
 
@@ -85,6 +91,10 @@ def variants(row: tuple[Any, ...]) -> Iterator[tuple[Any, ...]]:
 def apply_between_trades(row: tuple[Any, ...], accounts: bool) -> list[Any]:
     """Return the events of ``row``."""
     machine, context, audit = OrderBook(), Context(), Audit()
+    context.session = 1
+    machine.apply(context, machine.encode([book.Attach("OLD", True, 1, trader="bob")]), 1)
+    machine.session_closed(context, False)
+    context.session = 2
     before = [command.encoded() for command in ACCOUNTS * accounts + BEFORE]
     events = list(machine.apply(context, msgpack.packb(before), len(before)))
     state_hash = machine.state_hash
@@ -114,7 +124,8 @@ def test_any_value_in_any_field(accounts: bool) -> None:
 
 
 def test_the_original_commands_are_valid_and_of_every_kind() -> None:
-    kinds = {each for each in vars(book.commands).values() if hasattr(each, "encoded")} - {book.Command}
+    names = vars(book.commands) | vars(book.mailbox_commands)
+    kinds = {each for each in names.values() if hasattr(each, "encoded")} - {book.Command}
     assert set(map(type, COMMANDS)) == kinds
     for command in COMMANDS:
         assert apply_between_trades(command.encoded(), True)[0][0] != book.EventKind.REJECTED, command
