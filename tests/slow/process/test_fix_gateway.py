@@ -301,7 +301,7 @@ async def test_local_prints_sessions_that_trade_without_accounts_and_tokens(tmp_
     arguments = ("--auth=none", "--nodes=1", "--port=0", "--fix", "--fix-port=0", "--tls", "--no-history")
     local = await start_command("local", "--dir", tmp_path, *arguments)
     try:
-        output = (await local.stdout.readuntil(b"SenderCompID") + await local.stdout.readuntil(b"ca.crt\n")).decode()
+        output = (await local.stdout.readuntil(b"SenderCompID ORDERS") + await local.stdout.readline()).decode()
         port = int(re.findall(r"FIX gateway: 127.0.0.1:(\d+), TargetCompID ORDERBOOK", output)[0])
         tls = trusting(Path(re.findall(r"trust the CA in (.+)", output)[0]))
         desk = FixClient("ORDERS", re.findall(r"SenderCompID ORDERS, Password (\w+)", output)[0], tls)
