@@ -23,7 +23,7 @@ from collections import deque
 
 from raftgroup.sessions.envelope import Request
 
-BACKLOG_SECONDS = 0.15
+BACKLOG_SECONDS = 0.2
 LEAST_BACKLOG = 128
 LATE_SECONDS = 0.1
 LATE_TICKS = 3
@@ -43,6 +43,11 @@ class Overload:
         self._gaps: dict[tuple[str, int], tuple[int, float]] = {}  # by principal and session: number, time
         self._answered = 0
         self._ticks = deque([(now, 0)], maxlen=RATE_TICKS)  # the time, and ``_answered``
+
+    @property
+    def is_behind(self) -> bool:
+        """Whether the backlog is halfway to rejections, or was recently. Senders should then join their requests."""
+        return self._backlog >= self._limit / 2 or self._late_ticks > 0 or bool(self._gaps)
 
     def admit(self, principal: str, request: Request, urgent: bool, now: float) -> bool:
         """Count a batch and return True, or return False if it must be rejected."""

@@ -89,6 +89,11 @@ class Proposals:
         """The size of all requests without an answer, including those of other members."""
         return self._budgets.held
 
+    @property
+    def is_behind(self) -> bool:
+        """See ``Overload.is_behind``."""
+        return self._overload.is_behind
+
     # --- into the queue -----------------------------------------------------------------------------------------------
 
     def add(

@@ -44,6 +44,17 @@ def test_a_short_stall_causes_no_rejection():
     assert admitted(overload, "alice", most=1000) == 1000
 
 
+def test_a_member_is_behind_before_it_rejects_and_until_its_backlog_is_gone():
+    overload = Overload(0.0)
+    admitted(overload, "alice", most=LEAST_BACKLOG // 2 - 1)
+    assert not overload.is_behind
+    admitted(overload, "alice", most=1)
+    assert overload.is_behind
+    overload.ended("alice", LEAST_BACKLOG // 2, 2 * LATE_SECONDS)
+    overload.tick(1.0)
+    assert not overload.is_behind
+
+
 def test_urgent_requests_are_rejected_last(full):
     assert admitted(full, "mallory", urgent=True) == LEAST_BACKLOG
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Any
 
 from aiohttp import WSMsgType, web
 
@@ -61,7 +60,7 @@ def order_stream(
         try:
             with sockets.opened(connection, grant):
                 # A separate task, because otherwise each message would resume all the coroutines that await this one.
-                await asyncio.create_task(_read(socket, entry.on_message, connection, turns, text=is_text))
+                await asyncio.create_task(_read(socket, entry, connection, turns, text=is_text))
         finally:
             statistics.open -= 1
             entry.close()
@@ -74,30 +73,32 @@ def order_stream(
 
 async def _read(
     socket: AcceptedSocket,
-    take: Callable[[Any], None],
+    entry: OrderEntry,
     connection: WebSocketConnection,
     turns: RequestTurns,
     *,
     text: bool,
 ) -> None:
-    """Pass messages to ``take`` until the client closes the stream.
+    """Pass messages to ``entry`` until the client closes the stream.
 
     Thousands may arrive at the same time, so only a few are processed before the event loop continues. A large message
     always waits for its turn, because a client can send one on each of many connections. A client that sends little
-    never waits: under overload, its messages would queue up in the socket, where the node can't reject them.
+    never waits for one: under overload, its messages would queue up in the socket, where the node can't reject them.
     """
     wanted, overhead = (WSMsgType.TEXT, TEXT_MESSAGE_BYTES) if text else (WSMsgType.BINARY, BINARY_MESSAGE_BYTES)
     used = 0
     while True:
         kind, data, _ = await socket.receive()
         if kind is wanted:
+            if entry.must_gather():
+                await entry.gather()
             used += overhead + len(data)
             if used > BYTES_A_TURN:
                 used = 0
                 if len(data) > BYTES_A_TURN or not turns.skip(connection.principal):
                     await turns.turn(connection.principal)
             if connection.reason is None:  # otherwise its grant may have ended
-                take(data)
+                entry.on_message(data)
         elif kind in CLOSED_TYPES:
             return
         else:

@@ -4,10 +4,15 @@ A client may send many requests without waiting for replies. Requests beyond the
 Unavailable (``over_budget``), and don't enter the log. A malformed message closes the connection.
 
 Replies that are ready in the same iteration of the event loop are sent together.
+
+Most of the cost of a single order is that of its proposal and of the write of its reply. While the member is behind,
+a stream with a few batches in progress therefore leaves its next messages unread until those batches are answered. The
+messages that have gathered then share a proposal and a write. This doesn't delay a client that waits for each answer.
 """
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
@@ -28,6 +33,8 @@ from raftgroup.sessions.errors import GroupError, Unavailable
 from raftgroup.sessions.state import Outcome, Result
 
 JOINED_REPLY_BYTES = 32 << 10  # replies of this size are sent without waiting for more
+GATHER_SECONDS = 0.15
+MANY_BATCHES = 32  # in progress; those of such a stream already share proposals
 
 # These run for each batch. A lookup in an enum takes longer than one in the module.
 _COMMANDS, _OK = EntryType.COMMANDS, Outcome.OK
@@ -78,6 +85,42 @@ class OrderEntry:
         self._unanswered = 0
         self._replies: list[bytes] = []  # not sent yet
         self._reply_bytes = 0
+        self._batches = 0  # in progress
+        self._was_rejected = False  # in the present overload, since the last gathering
+        self._has_gathered = False  # in this iteration of the event loop
+        self._gathered = asyncio.Event()
+
+    def must_gather(self) -> bool:
+        """Return whether the caller must await ``gather`` before it passes on the next message."""
+        if self._has_gathered or not (0 < self._batches < MANY_BATCHES or self._was_rejected):
+            return False
+        replica = self._group.replica
+        is_behind = replica is not None and replica.proposals.is_behind
+        self._was_rejected &= is_behind
+        return is_behind
+
+    async def gather(self) -> None:
+        """Wait until the batches in progress are answered, for at most ``GATHER_SECONDS``.
+
+        After a rejection, wait for that whole time, so that the next rejections share a write too.
+        """
+        runtime = self._group.setup.runtime
+        self._gathered.clear()
+        timer = runtime.call_later(GATHER_SECONDS, self._gathered.set)
+        await self._gathered.wait()
+        timer.cancel()
+        self._was_rejected, self._has_gathered = False, True
+        runtime.call_soon(self._gather_again)
+
+    def _gather_again(self) -> None:
+        self._has_gathered = False
+
+    def batch_ended(self, error: GroupError | None) -> None:
+        self._batches -= 1
+        if isinstance(error, Unavailable) and error.reason == "overloaded":
+            self._was_rejected = True
+        elif not (self._batches or self._was_rejected):
+            self._gathered.set()
 
     def on_message(self, data: bytes | str) -> None:
         connection, replica = self.connection, self._group.replica
@@ -110,6 +153,7 @@ class OrderEntry:
             context = None if replica.spans is None else frame.trace_context()
             is_small = len(frame.body) <= JOINED_BODY_BYTES  # overload rejects no others
             urgent = is_small and replica.state.machine.is_urgent(frame.body, frame.commands)
+            self._batches += 1
             replica.submit(connection.principal, connection.role, request, done, context, urgent)
         else:
             self._reply(RejectedReply(frame.request, Outcome.MALFORMED, 0))
@@ -167,6 +211,7 @@ class _SubmittedBatch(Struct, gc=False):
 
     def ended(self, result: Result | None, error: GroupError | None) -> None:
         entry = self.entry
+        entry.batch_ended(error)
         if result is None or result.outcome is not _OK:
             entry.reply_without_events(self.number, result, error)
         elif not entry.is_disconnected:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from types import SimpleNamespace
 from typing import Any, cast
 from unittest.mock import Mock
@@ -10,7 +11,7 @@ import msgpack
 import pytest
 
 from orderbook.protocol.order_frames import ReplyKind, RequestKind, pack
-from orderbook.server.orders.entry import JOINED_REPLY_BYTES, OrderEntry
+from orderbook.server.orders.entry import GATHER_SECONDS, JOINED_REPLY_BYTES, MANY_BATCHES, OrderEntry
 from raftgroup.groups.member import GroupMember
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import (
@@ -43,6 +44,7 @@ class Client:
             is_urgent=lambda body, count: body == b"cancel",
         )
         replica = SimpleNamespace(submit=self.submit, spans=None, state=SimpleNamespace(machine=machine))
+        replica.proposals = self.proposals = SimpleNamespace(is_behind=True)
         self.group = SimpleNamespace(replica=replica, setup=SimpleNamespace(runtime=self.runtime))
         self.readers = Mock()
         self.entry = OrderEntry(cast("GroupMember", self.group), self, self.readers)
@@ -203,3 +205,48 @@ def test_only_its_trader_and_admins_read_a_mailbox(role: Role, trader: str) -> N
     is_allowed = role is Role.ADMIN or (role, trader) == (Role.WRITER, "alice")
     assert (client.readers.read.called, client.readers.leave.called) == (is_allowed, is_allowed)
     assert client.replies == ([] if is_allowed else [[ReplyKind.REJECTED, 7, Outcome.NOT_PERMITTED, 0]])
+
+
+@pytest.mark.parametrize("is_behind", [False, True])
+@pytest.mark.parametrize("batches", [0, 1, MANY_BATCHES - 1, MANY_BATCHES])
+def test_messages_gather_only_behind_a_few_batches_while_the_member_is_behind(batches: int, is_behind: bool) -> None:
+    client, _ = with_batches(batches)
+    client.proposals.is_behind = is_behind
+    client.ask(RequestKind.READ, 7, "alice", "DESK", 3, 1)  # it waits for ever, so it must not count
+    assert client.entry.must_gather() == (is_behind and 0 < batches < MANY_BATCHES)
+
+
+@pytest.mark.parametrize("end", ["answered", "unanswered", "rejected"])
+async def test_gathering_ends_with_the_last_answer_or_in_time(end: str) -> None:
+    client, _ = with_batches(2)
+    gathering = asyncio.create_task(client.entry.gather())
+    await asyncio.sleep(0)
+    client.answer(error=Unavailable("overloaded") if end == "rejected" else None)
+    if end != "unanswered":
+        client.answer()
+    await asyncio.sleep(0)
+    assert gathering.done() == (end == "answered")
+    client.runtime.advance(GATHER_SECONDS)
+    await gathering
+
+
+async def test_the_gathered_messages_pass_together() -> None:
+    client, _ = with_batches(1)
+    gathering = asyncio.create_task(client.entry.gather())
+    await asyncio.sleep(0)
+    client.answer()
+    await gathering
+    client.batch(2)
+    assert not client.entry.must_gather()
+    client.runtime.advance(0)
+    assert client.entry.must_gather()
+
+
+def test_a_rejection_lets_messages_gather_until_the_overload_is_over() -> None:
+    client, _ = with_batches(1)
+    client.answer(error=Unavailable("overloaded"))
+    found = []
+    for is_behind in (True, False, True):
+        client.proposals.is_behind = is_behind
+        found.append(client.entry.must_gather())
+    assert found == [True, False, False]
