@@ -60,6 +60,10 @@ class Period(Struct):
     nodes: dict[str, dict[str, float]]
 
     @property
+    def keeps_up(self) -> bool:
+        return self.orders_per_second >= SATURATED * self.rate
+
+    @property
     def is_sustained(self) -> bool:
         return (
             not (self.rejected or self.failures) and self.latency_ms is not None and self.latency_ms["p99"] < LIMIT_MS
@@ -158,15 +162,19 @@ def _first_normal(latencies: Sequence[float]) -> int | None:
 
 
 async def search(run: Callable[[Sequence[int]], Awaitable[list[Period]]]) -> list[Period]:
-    """Double the rate until the group is saturated. Then bisect above the highest rate that it has sustained."""
+    """Double the rate until the group is saturated. Then bisect for the sustainable rate, and for the saturation."""
     periods = await run([FIRST_RATE])
-    while periods[-1].orders_per_second >= SATURATED * periods[-1].rate:
+    while periods[-1].keeps_up:
         periods += await run([2 * periods[-1].rate])
-    for _ in range(BISECTIONS):
-        low = sustainable_rate(periods)
+    for best in [sustainable_rate] * BISECTIONS + [_unsaturated_rate] * (BISECTIONS - 1):
+        low = best(periods)
         high = min((period.rate for period in periods if period.rate > low), default=2 * low)
         periods += await run([int(round(sqrt(low * high), -1)) if low else high // 2])
     return periods
+
+
+def _unsaturated_rate(periods: Sequence[Period]) -> int:
+    return max((period.rate for period in periods if period.keeps_up), default=0)
 
 
 def sustainable_rate(periods: Sequence[Period]) -> int:

@@ -9,6 +9,7 @@ from typing import Any
 from unittest.mock import Mock
 
 import pytest
+from msgspec.structs import replace
 
 from orderbook.bench.venue import Period, highest_rate, search, sustainable_rate
 from orderbook.bench.venue_traders import StreamTrader, Tally
@@ -75,6 +76,13 @@ async def test_the_search_finds_both_rates_in_spite_of_a_stall(limit: int) -> No
     periods = await search(group)
     assert highest_rate(periods) == 7000
     assert limit * (0.9 if limit > 500 else 0.5) <= sustainable_rate(periods) <= limit
+
+
+async def test_the_search_finds_the_highest_rate_of_a_group_that_slows_down_under_overload() -> None:
+    async def group(rates: Sequence[int]) -> list[Period]:
+        return [replace(period(rate, rate / 20), orders_per_second=rate if rate < 7000 else 3000) for rate in rates]
+
+    assert 6000 < highest_rate(await search(group)) < 7000
 
 
 def test_a_rate_with_rejections_is_not_sustainable() -> None:
