@@ -35,6 +35,7 @@ COMPILED = (
     "command_fields",
     "command_reader",
     "constants",
+    "deliveries",
     "directory",
     "endings",
     "event_json",

@@ -6,6 +6,8 @@ at the end of the batch. So all items are in the order of the events.
 
 from __future__ import annotations
 
+from typing import Final
+
 from orderbook.book import command_fields as at
 from orderbook.book import constants as c
 from orderbook.book.command_reader import ABSENT, NO, YES, CommandReader
@@ -14,9 +16,9 @@ from orderbook.book.order_reader import is_client_order_id
 from orderbook.book.orders import LiveOrder
 from orderbook.book.state import Book
 
-_NO_REPORT = 0  # the cause in the copy of a rejection or of ``cancelled_all``
-_ONLY_AS_ANSWER = (_NO_REPORT, c.EXECUTION_DUPLICATE, c.EXECUTION_STATUS)
-_FLAGS = (NO, YES)
+_NO_REPORT: Final = 0  # the cause in the copy of a rejection or of ``cancelled_all``
+_ONLY_AS_ANSWER: Final = (_NO_REPORT, c.EXECUTION_DUPLICATE, c.EXECUTION_STATUS)
+_FLAGS: Final = (NO, YES)
 
 
 def run_mailbox_command(book: Book, operation: int, command: CommandReader, trader: str) -> int:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import signal
 from collections.abc import Callable
 from contextlib import suppress
@@ -32,6 +33,9 @@ from orderbook.client.credentials import ClientCredentials
 from orderbook.protocol import patterns
 from orderbook.server import logs
 from raftgroup.asyncio_runtime import AsyncioRuntime
+
+# Requests in progress exceed Python's default several times a second. The collections then took up to 100 ms each.
+GC_THRESHOLD = 10_000
 
 KeysFile = Annotated[Path, typer.Option(envvar="ORDERBOOK_GATEWAY_KEYS", help="The file of orderbook api-keys.")]
 SigningKey = Annotated[
@@ -141,6 +145,7 @@ def _serve(kind: Callable[..., GatewayProcess], settings: ProcessSettings) -> No
     if not settings.audience:
         raise typer.BadParameter("--audience must not be empty")
     logs.set_up("auto", "gateway", dict)
+    gc.set_threshold(GC_THRESHOLD)
     try:
         uvloop.run(_run(kind, settings))
     except InvalidFile as error:

@@ -109,7 +109,9 @@ class Connection(asyncio.Protocol):
     def tick(self) -> None:
         if self._blocked_since is not None and self._runtime.monotonic() - self._blocked_since > UNREAD_SECONDS:
             self.close("not_reading")
-        self.call(self.session.tick)
+        self._guarded(self.session.tick)
+        if self.session.has_results:  # turns for all connections at once would delay the orders
+            self.wake()
 
     def close(self, reason: str, detail: str = "") -> None:
         """End the connection without a Logout, which some clients would count as a message."""

@@ -48,20 +48,20 @@ class Writer:
         self.active_at = 0.0
         self.has_logged_out = False
         self.counts = counts
+        self.messages: list[bytes] = []
         self._clock = clock
         self._sender = sender
-        self._messages: list[bytes] = []
 
     def write(self, body: str, number: int, header: str = "") -> None:
         now = timestamp(self._clock.wall_ms())
-        self._messages.append(encode(body, number, self._sender, self.target, now, header))
+        self.messages.append(encode(body, number, self._sender, self.target, now, header))
         self.has_logged_out |= body.startswith(_LOGOUT)
 
     def rewrite(self, body: str, number: int, original_ms: int | None = None) -> None:
         """Write a possible duplicate. Clients reject an OrigSendingTime after the SendingTime."""
         now = self._clock.wall_ms()
         header = f"43=Y{SOH}122={timestamp(min(original_ms or now, now))}{SOH}"
-        self._messages.append(encode(body, number, self._sender, self.target, timestamp(now), header))
+        self.messages.append(encode(body, number, self._sender, self.target, timestamp(now), header))
         self.counts["resent"] += 1
 
     def fill_gap(self, first: int, end: int) -> None:
@@ -70,7 +70,7 @@ class Writer:
             self.rewrite(compose("4", [(123, "Y"), (36, end)]), first)
 
     def take(self) -> bytes:
-        messages, self._messages = self._messages, []
+        messages, self.messages = self.messages, []
         if messages:
             self.counts["out"] += len(messages)
             self.active_at = self._clock.monotonic()

@@ -124,6 +124,11 @@ class Session:
         """Whether input waits. A little is still read, so that the caller notices the end of the connection."""
         return len(self._decoder) > MESSAGE_BYTES
 
+    @property
+    def has_results(self) -> bool:
+        """Whether there are bytes or batches to take, or the session is closed."""
+        return bool(self._writer.messages or self._batches[0]) or self.closed is not None
+
     def take_bytes(self) -> bytes:
         return self._writer.take()
 
