@@ -116,6 +116,7 @@ class Replica:
         self.spans = EntrySpans(tracer, runtime.monotonic, node.last_index) if tracer is not None else None
         self._committed = ApplyQueue(runtime, options.apply_slice, self._apply)
         self._turn_scheduled = False
+        self._reacted = 0.0  # seconds of the turns that ran at once, since the last scheduled one
         self._leader = 0  # the leader at the end of the last turn
         self._caught_up = False  # whether it was online since the start, or since a snapshot replaced its state
         self._ticker = Ticker(runtime, options.tick, self._tick)
@@ -317,17 +318,25 @@ class Replica:
             self.runtime.call_soon(self._scheduled_turn)
 
     def _react(self) -> None:
-        """Run a turn at once after a message of Raft or a finished write, if there is anything to do."""
+        """Run a turn at once after a message of Raft or a finished write, if there is anything to do.
+
+        After a pause, one read can bring hundreds of messages. When such turns have used up the time of one, the next
+        is therefore scheduled, so that the event loop continues.
+        """
         if self._turn_scheduled or self.phase in _INACTIVE:
             return
         ready = self.node.has_ready()
         if ready or self._committed:
+            began = self.runtime.monotonic()
             self._turn(ready)
+            self._reacted += self.runtime.monotonic() - began
+            if self._reacted > self.options.apply_slice:
+                self.wake()
         elif self._soft_state.leader != self._leader:
             self.wake()
 
     def _scheduled_turn(self) -> None:
-        self._turn_scheduled = False
+        self._turn_scheduled, self._reacted = False, 0.0
         if self.phase not in _INACTIVE:
             self._pass_requests_to_raft()
             self._turn(self.node.has_ready())

@@ -183,3 +183,20 @@ async def test_a_member_with_a_slow_disk_is_online_under_load(tmp_path: Path, mo
     ended.set()
     await asyncio.gather(*loads)
     await members.close()
+
+
+async def test_a_member_that_finds_many_frames_waiting_leaves_the_event_loop_in_time(tmp_path: Path) -> None:
+    members = RealMembers(tmp_path, real_members.OPTIONS._replace(apply_slice=0.0))
+    await members.start("a", "b", "c")
+    await members.online()
+    replica = members.a_follower().replica
+    assert replica is not None
+    await until(lambda: not replica._turn_scheduled, "no turn is scheduled")
+    turns: list[object] = []
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(replica, "on_turn", turns.append)
+        patch.setattr(RawNode, "has_ready", lambda _node: True)
+        for _frame in range(100):
+            replica._react()
+    assert len(turns) == 1 and replica._turn_scheduled
+    await members.close()
