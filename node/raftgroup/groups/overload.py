@@ -46,8 +46,8 @@ class Overload:
 
     @property
     def is_behind(self) -> bool:
-        """Whether the backlog is halfway to rejections, or was recently. Senders should then join their requests."""
-        return self._backlog >= self._limit / 2 or self._late_ticks > 0 or bool(self._gaps)
+        """Whether the backlog has reached half of its limit, or batches were rejected in the last ``GAP_SECONDS``."""
+        return self._backlog >= self._limit / 2 or bool(self._gaps)
 
     def admit(self, principal: str, request: Request, urgent: bool, now: float) -> bool:
         """Count a batch and return True, or return False if it must be rejected."""

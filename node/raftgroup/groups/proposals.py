@@ -68,6 +68,7 @@ class Proposals:
         self.unavailable = 0
         self.outcome_unknown = 0
         self.request_seconds = Histogram()  # from the arrival of a batch of commands to its answer
+        self.is_behind = False  # that of ``Overload`` at the last tick
         self._monotonic = runtime.monotonic
         self._timeout = options.proposal_timeout
         self._own = own
@@ -88,11 +89,6 @@ class Proposals:
     def waiting_bytes(self) -> int:
         """The size of all requests without an answer, including those of other members."""
         return self._budgets.held
-
-    @property
-    def is_behind(self) -> bool:
-        """See ``Overload.is_behind``."""
-        return self._overload.is_behind
 
     # --- into the queue -----------------------------------------------------------------------------------------------
 
@@ -287,6 +283,7 @@ class Proposals:
             if pending.began + self._timeout <= now:
                 self._end(pending.number, OutcomeUnknown("no answer in time"))
         self._overload.tick(now)
+        self.is_behind = self._overload.is_behind
         self._reject(self._queue.tick(now), "overloaded")
 
     def stop(self) -> None:

@@ -107,6 +107,7 @@ def test_a_member_rejects_only_small_batches():
     accepted = [member.accept() for _ in range(LEAST_BACKLOG)]
     for _ in range(LATE_TICKS):
         member.proposals.tick(member.now)
+    assert member.proposals.is_behind
     rejected = member.accept()
     accepted += member.accept(type=EntryType.KEEP_ALIVE), member.accept(size=JOINED_BODY_BYTES + 1)
     assert {*map(member.how, accepted)} == {None}

@@ -34,7 +34,7 @@ from raftgroup.sessions.state import Outcome, Result
 
 JOINED_REPLY_BYTES = 32 << 10  # replies of this size are sent without waiting for more
 GATHER_SECONDS = 0.15
-MANY_BATCHES = 32  # in progress; those of such a stream already share proposals
+MANY_BATCHES = 32  # in progress or rejected; a stream with so many already shares proposals and writes
 
 # These run for each batch. A lookup in an enum takes longer than one in the module.
 _COMMANDS, _OK = EntryType.COMMANDS, Outcome.OK
@@ -86,18 +86,17 @@ class OrderEntry:
         self._replies: list[bytes] = []  # not sent yet
         self._reply_bytes = 0
         self._batches = 0  # in progress
-        self._was_rejected = False  # in the present overload, since the last gathering
+        self._rejected = 0  # batches in the present overload, since the last gathering
         self._has_gathered = False  # in this iteration of the event loop
         self._gathered = asyncio.Event()
 
     def must_gather(self) -> bool:
         """Return whether the caller must await ``gather`` before it passes on the next message."""
-        if self._has_gathered or not (0 < self._batches < MANY_BATCHES or self._was_rejected):
-            return False
         replica = self._group.replica
-        is_behind = replica is not None and replica.proposals.is_behind
-        self._was_rejected &= is_behind
-        return is_behind
+        if replica is None or not replica.proposals.is_behind:
+            self._rejected = 0
+            return False
+        return not self._has_gathered and 0 < self._batches + self._rejected < MANY_BATCHES
 
     async def gather(self) -> None:
         """Wait until the batches in progress are answered, for at most ``GATHER_SECONDS``.
@@ -109,7 +108,7 @@ class OrderEntry:
         timer = runtime.call_later(GATHER_SECONDS, self._gathered.set)
         await self._gathered.wait()
         timer.cancel()
-        self._was_rejected, self._has_gathered = False, True
+        self._rejected, self._has_gathered = 0, True
         runtime.call_soon(self._gather_again)
 
     def _gather_again(self) -> None:
@@ -117,9 +116,9 @@ class OrderEntry:
 
     def batch_ended(self, error: GroupError | None) -> None:
         self._batches -= 1
-        if isinstance(error, Unavailable) and error.reason == "overloaded":
-            self._was_rejected = True
-        elif not (self._batches or self._was_rejected):
+        if type(error) is Unavailable and error.reason == "overloaded":
+            self._rejected += 1
+        elif not (self._batches or self._rejected):
             self._gathered.set()
 
     def on_message(self, data: bytes | str) -> None:
@@ -151,8 +150,8 @@ class OrderEntry:
             )
             done = _SubmittedBatch(self, replica.state, frame.request).ended
             context = None if replica.spans is None else frame.trace_context()
-            is_small = len(frame.body) <= JOINED_BODY_BYTES  # overload rejects no others
-            urgent = is_small and replica.state.machine.is_urgent(frame.body, frame.commands)
+            may_be_rejected = replica.proposals.is_behind and len(frame.body) <= JOINED_BODY_BYTES
+            urgent = may_be_rejected and replica.state.machine.is_urgent(frame.body, frame.commands)
             self._batches += 1
             replica.submit(connection.principal, connection.role, request, done, context, urgent)
         else:

@@ -250,3 +250,11 @@ def test_a_rejection_lets_messages_gather_until_the_overload_is_over() -> None:
         client.proposals.is_behind = is_behind
         found.append(client.entry.must_gather())
     assert found == [True, False, False]
+
+
+def test_a_stream_with_many_rejections_does_not_gather() -> None:
+    """Its messages would queue up in the socket, where the node can't reject them."""
+    client, _ = with_batches(MANY_BATCHES)
+    while client.asked:
+        client.answer(error=Unavailable("overloaded"))
+    assert not client.entry.must_gather()
