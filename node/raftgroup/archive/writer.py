@@ -34,7 +34,7 @@ from raftgroup.archive.holes import find_hole
 from raftgroup.archive.objects import Damaged, Log, LogName, Snapshot, SnapshotName, encode
 from raftgroup.archive.ownership import Ownership, change, propose
 from raftgroup.backoff import Backoff
-from raftgroup.groups.archive_state import MAX_CUTS, Branch, Cut, Demotion, Gap, Hole, Position, encode_record
+from raftgroup.groups.archive_state import MAX_CUTS, Branch, Cut, Demotion, Hole, Position, encode_record
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica import Replica
 from raftgroup.groups.state import Applied
@@ -372,17 +372,14 @@ class Archiver:
         entries = replica.node.committed_entries(start + 1, cuts[-1].index)
         if snapshots:
             await self._write_snapshot(replica, branch, snapshots[0])
-        end = position.index
-        if not is_stored:  # the position describes another place, or objects that were deleted
+        if not is_stored or position.index < start:
+            # Only the store knows the gaps: objects can be elsewhere, deleted, or written but never reported.
             catalog = await self.ownership.archive_of(branch).catalog(branch.incarnation)
+            # The store accepts writes. If another member still has the entries, it can now avoid the gap.
+            if 0 < catalog.end < start and not _ends_after_gap(position):  # or each wait could cause the next gap
+                await asyncio.sleep(self.options.patience * len(replica.node.members))
             planned = LogName(cuts[-1].index, start + 1, cuts[0].time_ms, branch.incarnation)
             position = _with_gaps_of(position, Catalog("", catalog.snapshots, [*catalog.logs, planned]))
-            end = catalog.end
-        if 0 < end < start:
-            # The store accepts writes. If another member still has the entries, it can now avoid the gap.
-            if not _ends_after_gap(position):  # otherwise each wait could cause the next gap
-                await asyncio.sleep(self.options.patience * len(replica.node.members))
-            position = _with_gap(position, Gap(end + 1, start, cuts[0].time_ms)) if is_stored else position
         position = replace(position, snapshot_index=base, snapshot_ms=cuts[-1].time_ms, log_bytes=0)
         await self._write_logs(replica, branch, position, entries, [cut for cut in cuts if cut.index >= base])
 
@@ -504,10 +501,6 @@ def _turn(replica: Replica) -> int:
     voters = [voter.name for voter in replica.node.configuration.voters]
     leader = replica.transport.name_of(replica.leader)
     return turn_of(replica.identity.name, voters, leader, replica.state.archive.position.writer)
-
-
-def _with_gap(position: Position, gap: Gap) -> Position:
-    return replace(position, gaps=position.gaps + 1, last_gap=gap)
 
 
 def _with_gaps_of(position: Position, catalog: Catalog) -> Position:

@@ -222,7 +222,15 @@ async def test_the_store_is_away_for_minutes(server: str, tmp_path: Path) -> Non
 @servers("moto", "seaweedfs")
 async def test_an_outage_beyond_the_limit_leaves_a_recorded_gap(server: str, tmp_path: Path) -> None:
     async with archiving(tmp_path, server, 1, ORDERBOOK_ARCHIVE__KEEP_BYTES="65536", **NO_TAIL) as it:
-        it.proxy.fault = rejects(403, "AccessDenied")
+
+        async def fails_after_an_object(request: Any, forward: stores.Forward) -> Any:
+            """The group never learns of this object, but the gap begins after it."""
+            if request.method == "PUT":
+                it.proxy.fault = rejects(403, "AccessDenied")
+            return await forward()
+
+        await archived(it.running.api)
+        it.proxy.fault = fails_after_an_object
         await it.running.api.place(ORDER)
         await it.reports("AccessDenied")
         while not (await it.running.api.group())["archive"]["overflowed"]:

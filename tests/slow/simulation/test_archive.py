@@ -96,7 +96,7 @@ def compact_entries_that_are_not_archived(patch: Patch) -> None:
 
 
 def leave_a_gap_unrecorded(patch: Patch) -> None:
-    patch.setattr(writer, "_with_gap", lambda position, gap: position)
+    patch.setattr(writer, "_with_gaps_of", lambda position, catalog: position)
 
 
 def restore_to_the_end_of_the_object(patch: Patch) -> None:
