@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import cache
 from importlib.metadata import PackageNotFoundError, version
 
 INTERPRETED = (
@@ -10,6 +11,7 @@ INTERPRETED = (
 )
 
 
+@cache  # reading the metadata takes milliseconds, and leaves reference cycles
 def program_version() -> str:
     """Return the version of the installed package, or 0 if the program isn't installed."""
     try:
