@@ -11,8 +11,10 @@ import msgpack
 import pytest
 
 from orderbook.book import Order, PlaceOrder, Side, encode_commands
-from orderbook.protocol.order_frames import MAX_REQUEST_BYTES, SUBPROTOCOL, ReplyKind, RequestKind, pack
+from orderbook.protocol.order_frames import MAX_REQUEST_BYTES, SUBPROTOCOL, ReplyKind, RequestKind, pack, unpack_replies
 from orderbook.server.api.application import client_application
+from orderbook.server.orders import entry
+from raftgroup.groups.overload import Overload
 from raftgroup.sessions.state import Outcome
 from support.groups.members import PAIR, SECONDS, Members
 from support.server.http_client import CheckedClient
@@ -43,6 +45,24 @@ async def test_a_session_over_a_websocket(http: CheckedClient) -> None:
     socket = await connect(http)
     assert socket.protocol == SUBPROTOCOL
     await trades(socket)
+    await socket.close()
+
+
+async def test_while_the_member_is_behind_messages_wait_for_an_answer_and_then_share_an_entry(
+    alone: Members, http: CheckedClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(Overload, "is_behind", True)
+    monkeypatch.setattr(entry, "GATHER_SECONDS", SECONDS)
+    alone.groups["a"].replica.proposals.is_behind = True
+    socket, numbers, replies = await connect(http), range(1, 4), []
+    _, _, session, _ = await ask(socket, RequestKind.OPEN, 30_000, False)
+    for number in numbers:
+        body = encode_commands([PlaceOrder(Order(number, PAIR, Side.BID, 5, 1, "alice"))])
+        await socket.send_bytes(pack(RequestKind.BATCH, number, session, number, 1, 0, body, None))
+    while len(replies) < len(numbers):
+        replies += unpack_replies(await socket.receive_bytes())
+    assert [reply.request for reply in replies] == list(numbers)
+    assert replies[0].log_index < replies[1].log_index == replies[2].log_index
     await socket.close()
 
 
