@@ -32,6 +32,7 @@ SATURATED = 0.9  # a group that executes less than this share of the commands ha
 WARM_UP_COMMANDS = 5
 ANSWER_SECONDS = 30.0  # after the end of a period; a command without an answer has then failed
 NORMAL_RUN = 100  # consecutive commands within the limit that mark the end of an overload
+RECOVERY_SECONDS = 1.0  # after its last rejection, a node still gathers messages for a while
 _TIMER_SECONDS = 0.001  # the resolution of uvloop's timers
 
 
@@ -90,7 +91,7 @@ class Load:
         gc.freeze()  # a full collection would delay the commands
 
     async def run(self, rates: Sequence[int]) -> list[Period]:
-        """Send at each rate in turn, without a pause between them. Then wait for all answers."""
+        """Send at each rate in turn, without a pause between them. Then wait until the group is at rest."""
         processes, results = await self._venue.processes(), []
         for rate in rates:
             tally, times = Tally(), NodeTimes(*processes)
@@ -101,7 +102,10 @@ class Load:
             cpu = times.per_order(max(1, executed), process_time() - began_cpu)
             reached = round(executed / (perf_counter() - began))
             results.append(asyncio.create_task(self._result(tally, rate, reached, lateness, cpu)))
-        return await asyncio.gather(*results)
+        periods = await asyncio.gather(*results)
+        if periods[-1].rejected:
+            await asyncio.sleep(RECOVERY_SECONDS)
+        return periods
 
     def _executed(self) -> int:
         return sum(trader.executed for trader in self._venue.traders)

@@ -33,7 +33,8 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(MINUTES * 60 + 900)]
 
 def show(period: Period) -> None:
     nodes = " ".join("{rss_mib} MiB {own_stall_ms}/{stall_ms} ms;".format(**node) for node in period.nodes.values())
-    print(f"{period.orders_per_second}/s {period.latency_ms}; memory and own/whole stall: {nodes}", flush=True)
+    orders = f"{period.orders_per_second}/s {period.latency_ms}, {period.rejected:.2%} rejected {period.first_failure}"
+    print(f"{orders}; memory and own/whole stall: {nodes}", flush=True)
 
 
 async def half_of_the_sustainable_rate(root: Path) -> int:
@@ -73,6 +74,7 @@ def test_a_large_venue_has_no_rejection_no_leak_and_no_stall(tmp_path, tmp_path_
     key.write_bytes(Ed25519PrivateKey.generate().private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
     settings = {
         "MEMORY_BYTES": MEMORY_MIB << 20,
+        "STREAMS__RETAINED_ENTRIES": 30_000,  # with the default, the feeds need all 20 minutes to fill their buffer
         "ARCHIVE__URL": (tmp_path / "archive").as_uri(),
         "ARCHIVE__SIGNING_KEY": key,
         "ARCHIVE__INTERVAL": 1,  # the contents of the archive are then checked every 12 minutes
