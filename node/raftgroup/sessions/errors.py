@@ -39,25 +39,25 @@ class Unavailable(GroupError):
 
     REASONS = (
         "no_leader",
-        "not_online",
-        "overloaded",
+        "not_online",  # this node has not joined the group, is behind, or can't be reached
+        "overloaded",  # requests arrive faster than the group executes them
         "over_budget",  # of the principal; the requests of others are accepted
         "disk_full",  # this and the next four: the leader's file system can't grow, see storage.OBSTACLES
         "disk_no_inodes",
         "disk_over_quota",
         "disk_size_limit",
         "disk_read_only",
-        "transferring",
-        "superseded",
-        "deadline",
-        "verifying",
-        "outdated",
-        "restoring",
-        "standby",
-        "quarantined",
-        "halted",
-        "stopped",
-        "too_many_streams",
+        "transferring",  # a leader transfer is in progress
+        "superseded",  # a new leader has replaced the request's entry in the log
+        "deadline",  # a read or a wait has timed out
+        "verifying",  # this node has restarted, and compares its log with those of the others
+        "outdated",  # this node's log lacks entries that it has acknowledged
+        "restoring",  # this node reads a snapshot
+        "standby",  # this node follows an archive, and was not promoted
+        "quarantined",  # this node's state differs from that of the majority
+        "halted",  # no majority has the same state
+        "stopped",  # this node or the client is shutting down
+        "too_many_streams",  # at this node
         "too_many_streams_per_principal",
     )
 
