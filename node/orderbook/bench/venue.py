@@ -28,6 +28,7 @@ LIMIT_MS = 50
 LATE_MS = 10  # a load that sends so late (p99) adds much to the latency that it measures
 FIRST_RATE = 500
 BISECTIONS = 3  # the sustainable rate is then known to 9 %
+SATURATION_BISECTIONS = 2  # near the highest rate, the executed rate changes little
 SATURATED = 0.9  # a group that executes less than this share of the commands has reached its highest rate
 WARM_UP_COMMANDS = 5
 ANSWER_SECONDS = 30.0  # after the end of a period; a command without an answer has then failed
@@ -170,7 +171,7 @@ async def search(run: Callable[[Sequence[int]], Awaitable[list[Period]]]) -> lis
     periods = await run([FIRST_RATE])
     while periods[-1].keeps_up:
         periods += await run([2 * periods[-1].rate])
-    for best in [sustainable_rate] * BISECTIONS + [_unsaturated_rate] * (BISECTIONS - 1):
+    for best in [sustainable_rate] * BISECTIONS + [_unsaturated_rate] * SATURATION_BISECTIONS:
         low = best(periods)
         high = min((period.rate for period in periods if period.rate > low), default=2 * low)
         periods += await run([int(round(sqrt(low * high), -1)) if low else high // 2])

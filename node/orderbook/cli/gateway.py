@@ -34,7 +34,8 @@ from orderbook.protocol import patterns
 from orderbook.server import logs
 from raftgroup.asyncio_runtime import AsyncioRuntime
 
-# Requests in progress exceed Python's default several times a second. The collections then took up to 100 ms each.
+# The number of new objects that starts a garbage collection. With Python's default, the requests in progress start
+# several in a second, and a collection can take 100 ms.
 GC_THRESHOLD = 10_000
 
 KeysFile = Annotated[Path, typer.Option(envvar="ORDERBOOK_GATEWAY_KEYS", help="The file of orderbook api-keys.")]

@@ -320,8 +320,8 @@ class Replica:
     def _react(self) -> None:
         """Run a turn at once after a message of Raft or a finished write, if there is anything to do.
 
-        After a pause, one read can bring hundreds of messages. When such turns have used up the time of one, the next
-        is therefore scheduled, so that the event loop continues.
+        After a pause, one read can bring hundreds of messages. When these turns together exceed ``apply_slice``, the
+        next one is therefore scheduled, so that the event loop continues.
         """
         if self._turn_scheduled or self.phase in _INACTIVE:
             return

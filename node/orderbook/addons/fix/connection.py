@@ -110,7 +110,7 @@ class Connection(asyncio.Protocol):
         if self._blocked_since is not None and self._runtime.monotonic() - self._blocked_since > UNREAD_SECONDS:
             self.close("not_reading")
         self._guarded(self.session.tick)
-        if self.session.has_results:  # turns for all connections at once would delay the orders
+        if self.session.has_results:  # waking all idle connections at each tick would delay the orders
             self.wake()
 
     def close(self, reason: str, detail: str = "") -> None:

@@ -83,7 +83,7 @@ async def _read(
 
     Thousands may arrive at the same time, so only a few are processed before the event loop continues. A large message
     always waits for its turn, because a client can send one on each of many connections. A client that sends little
-    never waits for one: under overload, its messages would queue up in the socket, where the node can't reject them.
+    never waits for a turn: under overload, its messages would queue up in the socket, where the node can't reject them.
     """
     wanted, overhead = (WSMsgType.TEXT, TEXT_MESSAGE_BYTES) if text else (WSMsgType.BINARY, BINARY_MESSAGE_BYTES)
     used = 0

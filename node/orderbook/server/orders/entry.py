@@ -6,8 +6,9 @@ Unavailable (``over_budget``), and don't enter the log. A malformed message clos
 Replies that are ready in the same iteration of the event loop are sent together.
 
 Most of the cost of a single order is that of its proposal and of the write of its reply. While the member is behind,
-a stream with a few batches in progress therefore leaves its next messages unread until those batches are answered. The
-messages that have gathered then share a proposal and a write. This doesn't delay a client that waits for each answer.
+a stream with a few commands in progress therefore leaves its next messages unread until those are answered. The
+messages that have gathered then share a proposal and a write. This doesn't delay a client that sends large batches, or
+one that waits for each answer, unless that answer was ``overloaded``.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ from raftgroup.sessions.state import Outcome, Result
 
 JOINED_REPLY_BYTES = 32 << 10  # replies of this size are sent without waiting for more
 GATHER_SECONDS = 0.15
-MANY_BATCHES = 32  # in progress or rejected; a stream with so many already shares proposals and writes
+MANY_COMMANDS = 32  # in progress or rejected; a stream with so many already shares proposals and writes
 
 # These run for each batch. A lookup in an enum takes longer than one in the module.
 _COMMANDS, _OK = EntryType.COMMANDS, Outcome.OK
@@ -85,8 +86,8 @@ class OrderEntry:
         self._unanswered = 0
         self._replies: list[bytes] = []  # not sent yet
         self._reply_bytes = 0
-        self._batches = 0  # in progress
-        self._rejected = 0  # batches in the present overload, since the last gathering
+        self._commands = 0  # in progress
+        self._rejected = 0  # commands, since the last gathering or the last message that found the member not behind
         self._has_gathered = False  # in this iteration of the event loop
         self._gathered = asyncio.Event()
 
@@ -96,10 +97,10 @@ class OrderEntry:
         if replica is None or not replica.proposals.is_behind:
             self._rejected = 0
             return False
-        return not self._has_gathered and 0 < self._batches + self._rejected < MANY_BATCHES
+        return not self._has_gathered and 0 < self._commands + self._rejected < MANY_COMMANDS
 
     async def gather(self) -> None:
-        """Wait until the batches in progress are answered, for at most ``GATHER_SECONDS``.
+        """Wait until the commands in progress are answered, for at most ``GATHER_SECONDS``.
 
         After a rejection, wait for that whole time, so that the next rejections share a write too.
         """
@@ -114,11 +115,11 @@ class OrderEntry:
     def _gather_again(self) -> None:
         self._has_gathered = False
 
-    def batch_ended(self, error: GroupError | None) -> None:
-        self._batches -= 1
+    def batch_ended(self, commands: int, error: GroupError | None) -> None:
+        self._commands -= commands
         if type(error) is Unavailable and error.reason == "overloaded":
-            self._rejected += 1
-        elif not (self._batches or self._rejected):
+            self._rejected += commands
+        elif not (self._commands or self._rejected):
             self._gathered.set()
 
     def on_message(self, data: bytes | str) -> None:
@@ -148,11 +149,12 @@ class OrderEntry:
             request = Request(
                 _COMMANDS, frame.body, frame.commands, frame.session, frame.first, frame.acked, self._issued
             )
-            done = _SubmittedBatch(self, replica.state, frame.request).ended
+            done = _SubmittedBatch(self, replica.state, frame.request, frame.commands).ended
             context = None if replica.spans is None else frame.trace_context()
+            # Finding out whether a batch is urgent takes time, and matters only if ``Overload`` could reject it.
             may_be_rejected = replica.proposals.is_behind and len(frame.body) <= JOINED_BODY_BYTES
             urgent = may_be_rejected and replica.state.machine.is_urgent(frame.body, frame.commands)
-            self._batches += 1
+            self._commands += frame.commands
             replica.submit(connection.principal, connection.role, request, done, context, urgent)
         else:
             self._reply(RejectedReply(frame.request, Outcome.MALFORMED, 0))
@@ -207,10 +209,11 @@ class _SubmittedBatch(Struct, gc=False):
     entry: OrderEntry
     state: ReplicatedState
     number: int  # of the request
+    commands: int
 
     def ended(self, result: Result | None, error: GroupError | None) -> None:
         entry = self.entry
-        entry.batch_ended(error)
+        entry.batch_ended(self.commands, error)
         if result is None or result.outcome is not _OK:
             entry.reply_without_events(self.number, result, error)
         elif not entry.is_disconnected:

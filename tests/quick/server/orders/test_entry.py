@@ -11,7 +11,7 @@ import msgpack
 import pytest
 
 from orderbook.protocol.order_frames import ReplyKind, RequestKind, pack
-from orderbook.server.orders.entry import GATHER_SECONDS, JOINED_REPLY_BYTES, MANY_BATCHES, OrderEntry
+from orderbook.server.orders.entry import GATHER_SECONDS, JOINED_REPLY_BYTES, MANY_COMMANDS, OrderEntry
 from raftgroup.groups.member import GroupMember
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import (
@@ -208,12 +208,21 @@ def test_only_its_trader_and_admins_read_a_mailbox(role: Role, trader: str) -> N
 
 
 @pytest.mark.parametrize("is_behind", [False, True])
-@pytest.mark.parametrize("batches", [0, 1, MANY_BATCHES - 1, MANY_BATCHES])
+@pytest.mark.parametrize("batches", [0, 1, MANY_COMMANDS - 1, MANY_COMMANDS])
 def test_messages_gather_only_behind_a_few_batches_while_the_member_is_behind(batches: int, is_behind: bool) -> None:
     client, _ = with_batches(batches)
     client.proposals.is_behind = is_behind
     client.ask(RequestKind.READ, 7, "alice", "DESK", 3, 1)  # it waits for ever, so it must not count
-    assert client.entry.must_gather() == (is_behind and 0 < batches < MANY_BATCHES)
+    assert client.entry.must_gather() == (is_behind and 0 < batches < MANY_COMMANDS)
+
+
+def test_a_stream_with_a_large_batch_in_progress_does_not_gather() -> None:
+    """Each large batch waits for a turn, so the stream would have only one in progress."""
+    client, _ = with_batches(1)
+    client.ask(RequestKind.BATCH, 2, 12, 2, 1000, 0, b"")
+    assert not client.entry.must_gather()
+    client.answer(place=1)
+    assert client.entry.must_gather()
 
 
 @pytest.mark.parametrize("end", ["answered", "unanswered", "rejected"])
@@ -254,7 +263,7 @@ def test_a_rejection_lets_messages_gather_until_the_overload_is_over() -> None:
 
 def test_a_stream_with_many_rejections_does_not_gather() -> None:
     """Its messages would queue up in the socket, where the node can't reject them."""
-    client, _ = with_batches(MANY_BATCHES)
+    client, _ = with_batches(MANY_COMMANDS)
     while client.asked:
         client.answer(error=Unavailable("overloaded"))
     assert not client.entry.must_gather()
