@@ -106,6 +106,7 @@ async def strict(session_api: ApiClient, image: str) -> AsyncIterator[OperatorRe
             await run(*command, "delete", "--ignore-not-found", input=json.dumps(wanted))
 
 
+@pytest.mark.long  # combines variants of test_conditions.py and test_rolling_update.py
 async def test_a_group_works_under_the_policies_of_a_company(strict: OperatorRelease, tmp_path: Path) -> None:
     await local_cluster()  # the API server must reach the webhook in this process
     group = GroupUnderTest(strict, "strict")

@@ -53,6 +53,7 @@ async def test_the_status_names_the_policy_that_rejects_pods(
         await group.delete()
 
 
+@pytest.mark.long  # another cause of a missing member
 async def test_an_unknown_storage_class_is_reported_and_does_not_block_a_recreated_group(
     operator: OperatorRelease,
 ) -> None:

@@ -113,6 +113,7 @@ async def test_no_pod_runs_as_the_account_or_with_the_data_of_another_owner(desk
     await desk.made[-3].ready(1)
 
 
+@pytest.mark.long  # another object that needs consent
 async def test_a_certificate_is_mounted_after_its_owner_consents_and_can_be_removed(desk: Desk) -> None:
     namespace, now = desk.operator.namespace, time.time()
     authority = certificates.new_authority("example", now, 86400)

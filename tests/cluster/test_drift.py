@@ -96,6 +96,7 @@ async def test_a_deleted_object_is_recreated(group: GroupUnderTest, kind: str, o
     assert await group.uids() == pods
 
 
+@pytest.mark.long  # a variant of the deleted object
 async def test_a_member_restarts_after_the_credentials_were_deleted(group: GroupUnderTest) -> None:
     """The operator may not watch Secrets. It detects the deletion when a pod cannot start."""
     await group.ready(3)
@@ -109,6 +110,7 @@ async def test_a_member_restarts_after_the_credentials_were_deleted(group: Group
     assert after[names.TRUST] == before[names.TRUST], "the CA certificate is unchanged"
 
 
+@pytest.mark.long  # a variant of the deleted object
 async def test_a_deleted_stateful_set_is_recreated_with_the_same_members_and_claims(group: GroupUnderTest) -> None:
     await group.ready(3)
     members, claims = await _ids(group), set(await group.claims())
@@ -127,6 +129,7 @@ async def test_a_deleted_stateful_set_is_recreated_with_the_same_members_and_cla
     assert set(await group.claims()) == claims
 
 
+@pytest.mark.long  # a variant of the change that replaces no pods
 async def test_labelling_the_resource_replaces_no_pods(group: GroupUnderTest, operator: OperatorRelease) -> None:
     await group.ready(3)
     before, revision = await group.uids(), (await group.stateful_set()).status.update_revision
@@ -176,6 +179,7 @@ async def _ids(group: GroupUnderTest) -> dict[str, str]:
     return {member["name"]: member["id"] for member in (await group.status())["members"]}
 
 
+@pytest.mark.long  # a variant of the change by another manager
 async def test_a_change_by_a_webhook_is_reported_and_blocks_nothing(operator: OperatorRelease, tmp_path: Path) -> None:
     await local_cluster()  # the API server must reach the webhook in this process
     group = GroupUnderTest(operator, "overruled")

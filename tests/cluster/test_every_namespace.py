@@ -63,6 +63,7 @@ async def test_the_operator_cannot_bind_other_roles_or_write_other_role_bindings
         assert not await may(everywhere, permission, "kube-system"), permission
 
 
+@pytest.mark.long  # a variant of the deletion of a group
 async def test_a_namespace_can_be_deleted_with_its_groups(everywhere: OperatorRelease, session_api: ApiClient) -> None:
     async with temporary_namespace(session_api) as name:
         group = GroupUnderTest(everywhere, "brief", name)

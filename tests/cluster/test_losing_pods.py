@@ -45,7 +45,8 @@ async def test_each_pod_is_deleted_once(group: GroupUnderTest, figures: Figures)
     assert not set(before.values()) & set((await group.uids()).values())
 
 
-@pytest.mark.parametrize("whose", ["the leader", pytest.param("each member", marks=pytest.mark.long)])
+@pytest.mark.parametrize("whose", ["the leader", "each member"])
+@pytest.mark.long  # tests/slow/process has the same fault
 async def test_the_process_of_a_pod_is_killed(
     group: GroupUnderTest, privileged: str, figures: Figures, whose: str
 ) -> None:

@@ -16,6 +16,7 @@ from support.cluster.operator_release import METRICS_PORT, OperatorRelease, inst
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 
 
+@pytest.mark.long  # tests/quick/operator covers broken watches
 async def test_other_namespaces_are_still_watched_after_one_is_deleted(session_api: ApiClient, image: str) -> None:
     async with (
         temporary_namespace(session_api) as lost,

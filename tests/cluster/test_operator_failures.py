@@ -39,6 +39,7 @@ async def group(own_operator: OperatorRelease) -> AsyncIterator[GroupUnderTest]:
     await made.delete()
 
 
+@pytest.mark.long  # a variant of the stalled operator
 async def test_a_group_keeps_working_without_the_operator(
     own_operator: OperatorRelease, group: GroupUnderTest, figures: Figures
 ) -> None:
@@ -54,6 +55,7 @@ async def test_a_group_keeps_working_without_the_operator(
         await group.ready(3)
 
 
+@pytest.mark.long  # the operator's simulation kills it after every action
 async def test_an_update_continues_after_the_operator_is_killed(
     own_operator: OperatorRelease, group: GroupUnderTest, privileged: str
 ) -> None:

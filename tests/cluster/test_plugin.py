@@ -217,6 +217,7 @@ async def test_without_access_to_the_authority_token_names_the_missing_permissio
 # --- smoke test ------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.long  # helm test runs the same command in test_lifecycle.py
 async def test_a_smoke_test_from_outside_matches_an_order_and_leaves_nothing(operator: OperatorRelease) -> None:
     output = await run(
         *("kubectl", "orderbook", "smoke-test", "tried", f"--namespace={operator.namespace}", "--timeout", "600s"),

@@ -107,6 +107,7 @@ async def limited(session_api: ApiClient, image: str) -> AsyncIterator[OperatorR
         yield release
 
 
+@pytest.mark.long  # a variant of the installation
 async def test_without_access_to_nodes_a_group_works_but_has_no_zones(limited: OperatorRelease) -> None:
     assert not await may(limited, Permission("get", "nodes"), CLUSTER)
     assert not await may(limited, Permission("get", "persistentvolumes"), CLUSTER)

@@ -17,6 +17,7 @@ from support.paths import ROOT
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 
 
+@pytest.mark.long  # test_resource_validation.py also reads each sample back
 async def test_applying_a_group_again_changes_nothing(operator: OperatorRelease) -> None:
     group, sample = GroupUnderTest(operator, "eth"), str(ROOT / "k8s" / "orderbook.yaml")
     try:

@@ -77,6 +77,7 @@ async def test_an_update_under_load_replaces_the_leader_last(group: GroupUnderTe
     await _assert_leader_was_last(group, watched.replaced)
 
 
+@pytest.mark.long  # a variant of the drain during an update, in test_losing_pods.py
 async def test_an_update_that_would_break_the_quorum_waits_and_reports_why(group: GroupUnderTest) -> None:
     before = await group.ready(3)
     follower, other = sorted(set(await group.pods()) - {before["status"]["leader"]})

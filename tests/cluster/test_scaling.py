@@ -16,6 +16,7 @@ from support.cluster.soak import Soak, under_load
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1800)]
 
 
+@pytest.mark.long  # test_histories.py also scales, and test_teardown.py retains claims
 async def test_claims_are_retained_and_used_again(operator: OperatorRelease, figures: Figures) -> None:
     group = GroupUnderTest(operator, "kept")
     await group.create(replicas=1, storage={"retention": "Retain"})

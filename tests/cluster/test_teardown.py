@@ -74,6 +74,7 @@ async def test_deletion_waits_until_the_operator_is_running(
     assert await _owned(group) == set()
 
 
+@pytest.mark.long  # a variant of the deletion without the operator
 async def test_a_group_can_be_deleted_manually_without_the_operator(operator: OperatorRelease) -> None:
     """Follow docs/platform/operations.md. The owned objects are deleted; the data and the identity remain."""
     group = GroupUnderTest(operator, "stuck")

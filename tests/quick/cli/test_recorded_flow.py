@@ -1,6 +1,6 @@
 """``match`` reproduces the book and the trades of thirty seconds of a real exchange.
 
-The data is in the directory RECORDED_FLOW, which the Makefile sets.
+The data is in the directory that the variable RECORDED_FLOW names.
 """
 
 import json
