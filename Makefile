@@ -1,9 +1,7 @@
-# Targets for users and developers. The first target that needs the virtual environment creates it.
+# Targets for users and developers; `make help` lists them. The first one that needs the virtual environment creates it.
 
 PYTHON ?= python3
 VENV ?= .venv
-RECORDED_FLOW ?= ../shared/data
-LOCAL_CLUSTER ?= ../shared/cluster/cluster
 
 OPERATOR_NAMESPACE ?= orderbook-system
 
@@ -31,7 +29,7 @@ SLOW ?= tests/slow tests/clients
 BIN := $(VENV)/bin
 PARALLEL := -n $(WORKERS) --dist worksteal
 unexport PYTHONDONTWRITEBYTECODE  # otherwise every subprocess of the tests recompiles all modules
-export RECORDED_FLOW LOCAL_CLUSTER IMAGE PYTHONHASHSEED
+export IMAGE PYTHONHASHSEED
 export PATH := $(PATH):$(CURDIR)/build/tools/bin
 
 # A variable of the environment must not select a cluster.
@@ -43,11 +41,30 @@ endif
 
 # Several targets install into the same environment.
 .NOTPARALLEL:
-.PHONY: demo test test-slow test-all test-cluster test-clients test-long new-examples simulate simulate-coverage check check-deployment tools format docs generate record dashboards pictures bench build image install-operator kind lock clean
+.PHONY: help demo kind kind-delete plugin test test-slow test-all test-cluster test-clients test-long new-examples simulate
+.PHONY: simulate-coverage check check-deployment tools format docs generate record dashboards pictures bench build image
+.PHONY: install-operator lock clean
+
+# The comment that begins with two hashes above a target is its help text.
+help:
+	@awk '/^## / { text[++lines] = substr($$0, 4); next } \
+	  { sub(/:.*/, ""); for (n = 1; n <= lines; n++) printf "%-18s %s\n", (n == 1 ? $$0 : ""), text[n]; lines = 0 }' \
+	  $(MAKEFILE_LIST)
 
 ## Run three durable nodes, two traders and an observer, then kill the leader.
 demo: $(VENV)/installed
 	@$(BIN)/orderbook demo
+
+## Run a group on kind, with simulated traders, Prometheus and Grafana (needs Docker, kind, kubectl and Helm).
+kind:
+	@BUILD_OPTIONS='$(BUILD_OPTIONS)' k8s/kind.sh
+
+## Delete the cluster of `make kind` with all its data.
+kind-delete:
+	kind delete cluster --name orderbook
+
+## Install the plugin `kubectl orderbook` into the virtual environment.
+plugin: $(VENV)/image.installed
 
 ## Run the quick tests of every package. CONTRIBUTING.md describes this tier and the others.
 test: $(VENV)/test.compiled build
@@ -56,6 +73,7 @@ test: $(VENV)/test.compiled build
 ## Run all tests that need no cluster, and list those that this machine can't run.
 test-all: test test-slow
 
+## Run the tests with node processes, a browser and databases, and the long simulations.
 test-slow: build $(VENV)/dev.installed $(VENV)/clients/ccxt/installed
 	-@$(MAKE) --silent $(QUICKFIX)  # needs Debian; without it, its tests are skipped
 	$(BIN)/pytest $(PARALLEL) $(SLOW)
@@ -103,6 +121,7 @@ check-deployment:
 tools:
 	micromamba create --quiet --yes --prefix $(CURDIR)/build/tools --channel conda-forge actionlint docker-compose patchelf syft
 
+## Format the code, and fix what the linter can fix.
 format: $(VENV)/dev.installed
 	$(BIN)/ruff format node operator dashboards generators examples tests release hatch_build.py
 	$(BIN)/ruff check --fix node operator dashboards generators examples tests release hatch_build.py
@@ -131,10 +150,11 @@ pictures: build $(VENV)/dev.installed
 	PYTHONPATH=node:tests $(BIN)/python -m support.terminal.picture docs/images/watch.svg
 	PYTHONPATH=node:tests $(BIN)/python -m support.browser.pictures docs/images/page.png
 
+## Measure the rate of orders that this machine sustains.
 bench: build
 	$(BIN)/orderbook bench
 
-## Compile the matching engine in place if a C compiler is available, and install what `kubectl orderbook` needs.
+## Compile the matching engine in place if a C compiler is available.
 ## Download the web page's chart library if npm is available. Otherwise the page has no candles.
 build: $(VENV)/image.installed $(VENV)/build.installed
 	@$(BIN)/python hatch_build.py
@@ -205,12 +225,6 @@ install-operator:
 	  --set-string image.repository="$${IMAGE%:*}",image.tag="$${IMAGE##*:}" \
 	  $(HELM_OPTIONS) --wait --timeout 5m
 
-## Create a kind cluster with the operator. Then run `kubectl apply -f k8s/orderbook.yaml`.
-kind: image
-	kind create cluster --config kind-config.yaml
-	kind load docker-image --name orderbook $(IMAGE)
-	$(MAKE) install-operator
-
 ## Regenerate the lock files from pyproject.toml (needs uv). Each has the versions of dev.lock.
 lock:
 	$(LOCK) pyproject.toml --all-extras --group dev -o requirements/dev.lock
@@ -222,9 +236,7 @@ lock:
 	$(PYTHON) -c 'import sys, tomllib; print(*tomllib.load(sys.stdin.buffer)["build-system"]["requires"], sep="\n")' < pyproject.toml \
 	  | $(LOCK) - -c requirements/dev.lock -o requirements/build.lock
 
-print-local-cluster:
-	@echo $(LOCAL_CLUSTER)
-
+## Delete the virtual environment and the results of builds.
 clean:
 	rm -rf $(VENV) build dist .pytest_cache .mypy_cache .ruff_cache .hypothesis
 

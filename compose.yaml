@@ -74,15 +74,14 @@ services:
   grafana:
     image: grafana/grafana:12.1.0
     restart: unless-stopped
-    environment:
-      GF_AUTH_ANONYMOUS_ENABLED: "true"
-      GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /dashboards/orderbook-overview.json
-    configs:
-    - {source: grafana-datasource, target: /etc/grafana/provisioning/datasources/prometheus.yaml}
-    - {source: grafana-dashboards, target: /etc/grafana/provisioning/dashboards/orderbook.yaml}
-    volumes: ["./charts/orderbook-operator/files/dashboards:/dashboards:ro"]
+    env_file: k8s/monitoring/config/grafana.env
+    volumes:
+    - ./k8s/monitoring/config/datasources.yaml:/etc/grafana/provisioning/datasources/datasources.yaml:ro
+    - ./k8s/monitoring/config/providers.yaml:/etc/grafana/provisioning/dashboards/providers.yaml:ro
+    - ./charts/orderbook-operator/files/dashboards:/dashboards:ro
     ports: ["127.0.0.1:3000:3000"]
 
+# The rules, the dashboards and the settings of Grafana are those of k8s/monitoring. Only the targets differ.
 configs:
   prometheus:
     content: |
@@ -100,13 +99,5 @@ configs:
         static_configs: [{targets: ["gateway:9464"], labels: {namespace: compose, group: venue, pod: gateway}}]
       - job_name: orderbook-fix
         static_configs: [{targets: ["fix:9464"], labels: {namespace: compose, group: venue, pod: fix}}]
-  grafana-datasource:
-    content: |
-      apiVersion: 1
-      datasources: [{name: Prometheus, type: prometheus, access: proxy, url: "http://prometheus:9090", isDefault: true}]
-  grafana-dashboards:
-    content: |
-      apiVersion: 1
-      providers: [{name: orderbook, folder: Order books, options: {path: /dashboards}}]
 
 volumes: {node-1: {}, node-2: {}, node-3: {}, history: {}, gateway: {}, prometheus: {}}

@@ -65,6 +65,7 @@ jobs:
     - uses: helm/kind-action@v1
       with: {install_only: true}
     - run: make kind
-    # The tests install operators of their own.
-    - run: helm uninstall orderbook-operator --namespace orderbook-system --wait
+    - run: make kind-delete
+    # The tests install operators of their own, so they get an empty cluster.
+    - run: kind create cluster --config kind-config.yaml && kind load docker-image --name orderbook orderbook:dev
     - run: make test-cluster CONTEXT=kind-orderbook

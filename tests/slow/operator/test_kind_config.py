@@ -41,10 +41,12 @@ def test_one_control_plane_and_three_workers_in_three_zones(cluster: Any) -> Non
     assert len(set(zones)) == 3
 
 
-def test_the_port_for_the_web_page_is_local(cluster: Any) -> None:
-    [mapping] = [mapping for node in cluster["nodes"] for mapping in node.get("extraPortMappings", ())]
-    assert 30000 <= mapping["containerPort"] <= 32767, "only node ports reach a Service"
-    assert mapping["listenAddress"] == "127.0.0.1"
+def test_the_forwarded_ports_are_local_and_free_beside_a_sandbox(cluster: Any) -> None:
+    mappings = [mapping for node in cluster["nodes"] for mapping in node.get("extraPortMappings", ())]
+    assert mappings
+    for mapping in mappings:
+        assert 30000 <= mapping["containerPort"] <= 32767, "only node ports reach a Service"
+        assert (mapping["listenAddress"], mapping["hostPort"]) == ("127.0.0.1", mapping["containerPort"])
 
 
 def test_unknown_keys_are_rejected(tmp_path: Path) -> None:
