@@ -38,7 +38,8 @@ _BLOCK = re.compile(
     r"(?:\n```text\n(?P<output>.*?)^```\n)?",
     re.MULTILINE | re.DOTALL,
 )
-_INSTALLATION = ("python3 -m venv", "pip install", "make ")  # the tests of the installation cover these
+# The tests of the installation and those on a cluster cover these commands.
+_INSTALLATION = ("python3 -m venv", "pip install", "make ", "helm ", "kubectl ")
 _SERVERS = {  # the usual port, and the options for another one; one node starts faster than three
     "local": (8443, "--port {} --nodes 1"),
     "sandbox": (8443, "--port {} --nodes 1"),
