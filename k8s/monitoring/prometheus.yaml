@@ -9,7 +9,7 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: prometheus}
     spec:
-      serviceAccountName: prometheus
+      automountServiceAccountToken: false
       securityContext: {runAsUser: 65534, runAsGroup: 65534}
       containers:
       - name: prometheus
@@ -37,24 +37,3 @@ spec:
   type: NodePort
   selector: {app.kubernetes.io/name: prometheus}
   ports: [{port: 9090, targetPort: http, nodePort: 30900}]
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: prometheus
----
-# Prometheus finds its targets among the pods of all namespaces.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: orderbook-prometheus
-rules:
-- {apiGroups: [""], resources: [pods], verbs: [get, list, watch]}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: orderbook-prometheus
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: orderbook-prometheus}
-subjects:
-- {kind: ServiceAccount, name: prometheus, namespace: orderbook-monitoring}

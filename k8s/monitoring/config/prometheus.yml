@@ -1,29 +1,21 @@
-# Prometheus on Kubernetes, without the Prometheus operator. The jobs find the pods of all groups, of their add-ons and
-# of the operator. They set the labels that the dashboards and alerts need: job, namespace, pod and group.
+# The targets of the Prometheus of `make kind`. The dashboards and alerts need the labels job, namespace, pod and group.
 global: {scrape_interval: 5s, evaluation_interval: 15s}
 rule_files: [/rules/groups.yaml, /rules/operator.yaml]
 scrape_configs:
+
+# Prometheus finds the members as they find each other: through the DNS records of the group's headless Service. So it
+# needs no permissions, and follows the group when it is scaled. For another group, add its name to the list.
 - job_name: orderbook
-  kubernetes_sd_configs: [{role: pod}]
-  relabel_configs:
-  - {source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_name], regex: orderbook, action: keep}
-  - {source_labels: [__meta_kubernetes_pod_container_port_name], regex: probes, action: keep}
-  - {source_labels: [__meta_kubernetes_namespace], target_label: namespace}
-  - {source_labels: [__meta_kubernetes_pod_name], target_label: pod}
-  - {source_labels: [__meta_kubernetes_pod_label_orderbook_dev_group], target_label: group}
-- job_name: orderbook-addon
-  kubernetes_sd_configs: [{role: pod}]
-  relabel_configs:
-  - {source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_name], regex: orderbook-addon, action: keep}
-  - {source_labels: [__meta_kubernetes_pod_container_port_name], regex: probes, action: keep}
-  - {source_labels: [__meta_kubernetes_namespace], target_label: namespace}
-  - {source_labels: [__meta_kubernetes_pod_name], target_label: pod}
-  - {source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_instance], target_label: group}
-  - {source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_component], target_label: job, replacement: orderbook-$1}
+  dns_sd_configs:
+  - refresh_interval: 5s
+    names:
+    - _probes._tcp.eth-peers.trading.svc.cluster.local
+  relabel_configs:  # an address is POD.GROUP-peers.NAMESPACE.svc.cluster.local:PORT
+  - {source_labels: [__address__], regex: &address '([^.]+)\.([^.]+)-peers\.([^.]+)\..*', target_label: pod, replacement: $1}
+  - {source_labels: [__address__], regex: *address, target_label: group, replacement: $2}
+  - {source_labels: [__address__], regex: *address, target_label: namespace, replacement: $3}
+
 - job_name: orderbook-operator
-  kubernetes_sd_configs: [{role: pod}]
-  relabel_configs:
-  - {source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_name], regex: orderbook-operator, action: keep}
-  - {source_labels: [__meta_kubernetes_pod_container_port_name], regex: metrics, action: keep}
-  - {source_labels: [__meta_kubernetes_namespace], target_label: namespace}
-  - {source_labels: [__meta_kubernetes_pod_name], target_label: pod}
+  static_configs:
+  - targets: ["orderbook-operator-metrics.orderbook-system.svc:9465"]
+    labels: {namespace: orderbook-system, pod: orderbook-operator}

@@ -15,7 +15,6 @@ from typing import Any
 import pytest
 import yaml
 
-
 from support.guides import blocks, read
 from support.observability.queries import DASHBOARDS
 from support.observability.rules import RULE_FILES, needs_promtool
