@@ -376,7 +376,7 @@ spec:
                 properties:
                   size:
                     description: Size of each member's volume. It can be increased while the pods are running if the StorageClass
-                      supports it.
+                      supports it. It cannot be reduced below status.storageSize.
                     default: 4Gi
                     anyOf:
                     - type: integer
@@ -403,11 +403,6 @@ spec:
                     - Delete
                     default: Retain
                 x-kubernetes-validations:
-                - fieldPath: .size
-                  message: storage.size cannot be reduced
-                  reason: FieldValueForbidden
-                  rule: '!(isQuantity(string(self.size))) || quantity(string(self.size)).compareTo(quantity(string(oldSelf.size)))
-                    >= 0'
                 - message: storage.storageClass is immutable, because volumes cannot change it; create another group instead
                   reason: FieldValueForbidden
                   rule: has(self.storageClass) == has(oldSelf.storageClass) && (!has(self.storageClass) || self.storageClass
@@ -659,6 +654,7 @@ spec:
                       rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                   size:
                     description: Size of the volume for SQLite. storage.storageClass and storage.retention also apply to it.
+                      It cannot be reduced below status.historySize.
                     default: 4Gi
                     anyOf:
                     - type: integer
@@ -777,18 +773,14 @@ spec:
                 - fieldPath: .replicas
                   message: replicas must be 1 with SQLite; for more, set databaseSecret
                   rule: self.replicas == 1 || has(self.databaseSecret)
-                - fieldPath: .size
-                  message: history.size cannot be reduced
-                  reason: FieldValueForbidden
-                  rule: '!(isQuantity(string(self.size))) || quantity(string(self.size)).compareTo(quantity(string(oldSelf.size)))
-                    >= 0'
               gateway:
                 description: 'Gateway for programs that use the spot API of Binance. It requires history and accounts: spot.'
                 type: object
                 properties:
                   keysSecret:
                     description: Name of a Secret with the credentials in keys.jsonl and the label orderbook.dev/mountable=true.
-                      The command kubectl orderbook api-keys add creates it. Changes of its content need no restart.
+                      The command kubectl orderbook api-keys add creates it; until then, the gateway runs without keys. Changes
+                      of its content need no restart.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
@@ -817,7 +809,8 @@ spec:
                     properties:
                       type:
                         description: Type of the Service. NodePort and LoadBalancer make the group reachable from outside
-                          the cluster.
+                          the cluster. A NodePort is open to all clients. A LoadBalancer keeps their addresses, and admits
+                          those in clientsFrom.
                         type: string
                         enum:
                         - ClusterIP
@@ -850,7 +843,7 @@ spec:
                       rule: '!has(self.nodePort) || self.type != ''ClusterIP'''
                   clientsFrom:
                     description: Clients that the NetworkPolicy of the gateway admits. By default the pods of the group's
-                      namespace.
+                      namespace. A LoadBalancer needs an ipBlock here. A NodePort is open to all clients, and takes no list.
                     type: array
                     default:
                     - podSelector: {}
@@ -1129,7 +1122,8 @@ spec:
                 properties:
                   keysSecret:
                     description: Name of a Secret with the credentials in keys.jsonl and the label orderbook.dev/mountable=true.
-                      The command kubectl orderbook api-keys add creates it. Changes of its content need no restart.
+                      The command kubectl orderbook api-keys add creates it; until then, the gateway runs without keys. Changes
+                      of its content need no restart.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
@@ -1158,7 +1152,8 @@ spec:
                     properties:
                       type:
                         description: Type of the Service. NodePort and LoadBalancer make the group reachable from outside
-                          the cluster.
+                          the cluster. A NodePort is open to all clients. A LoadBalancer keeps their addresses, and admits
+                          those in clientsFrom.
                         type: string
                         enum:
                         - ClusterIP
@@ -1191,7 +1186,7 @@ spec:
                       rule: '!has(self.nodePort) || self.type != ''ClusterIP'''
                   clientsFrom:
                     description: Clients that the NetworkPolicy of the gateway admits. By default the pods of the group's
-                      namespace.
+                      namespace. A LoadBalancer needs an ipBlock here. A NodePort is open to all clients, and takes no list.
                     type: array
                     default:
                     - podSelector: {}
@@ -2735,7 +2730,8 @@ spec:
                     default: true
                   clientsFrom:
                     description: Clients that may connect to the client port. By default the pods of the group's namespace;
-                      an empty list allows none.
+                      an empty list allows none. A LoadBalancer needs an ipBlock here. A NodePort is open to all clients,
+                      and takes no list.
                     type: array
                     default:
                     - podSelector: {}
@@ -3253,7 +3249,8 @@ spec:
                 properties:
                   type:
                     description: Type of the Service. NodePort and LoadBalancer make the group reachable from outside the
-                      cluster.
+                      cluster. A NodePort is open to all clients. A LoadBalancer keeps their addresses, and admits those in
+                      clientsFrom.
                     type: string
                     enum:
                     - ClusterIP
@@ -3310,10 +3307,17 @@ spec:
                     <= duration('24h')
             x-kubernetes-validations:
             - fieldPath: .service.type
-              message: 'service.type NodePort and LoadBalancer are for clients outside the cluster: add their ipBlock to networkPolicy.clientsFrom
-                (0.0.0.0/0 for all), or set networkPolicy.enabled: false'
-              rule: self.service.type == 'ClusterIP' || !self.networkPolicy.enabled || self.networkPolicy.clientsFrom.exists(p,
-                has(p.ipBlock))
+              message: 'a LoadBalancer is for clients outside the cluster: add their ipBlock to networkPolicy.clientsFrom
+                (0.0.0.0/0 for all)'
+              rule: '!self.networkPolicy.enabled || self.service.type != ''LoadBalancer'' || self.networkPolicy.clientsFrom.exists(p,
+                has(p.ipBlock))'
+            - fieldPath: .service.type
+              message: 'a NodePort hides the addresses of its clients, so it is open to all: remove networkPolicy.clientsFrom,
+                or use a LoadBalancer'
+              rule: '!self.networkPolicy.enabled || self.service.type != ''NodePort'' || (size(self.networkPolicy.clientsFrom)
+                == 1 && self.networkPolicy.clientsFrom.all(p, has(p.podSelector) && !has(p.namespaceSelector) && (!has(p.podSelector.matchLabels)
+                || size(p.podSelector.matchLabels) == 0) && (!has(p.podSelector.matchExpressions) || size(p.podSelector.matchExpressions)
+                == 0)))'
             - fieldPath: .streams.retention.memory
               message: streams.retention.memory must be at most half of a member's memory; the order book needs the rest
               rule: '!has(self.streams.retention.memory) || (has(self.resources.limits) && has(self.resources.limits.memory)
@@ -3414,15 +3418,29 @@ spec:
               message: 'gateway requires accounts: spot, and history, which may be {}'
               rule: '!has(self.gateway) || (self.accounts == ''spot'' && has(self.history))'
             - fieldPath: .gateway.service.type
-              message: a gateway with the service.type NodePort or LoadBalancer needs an ipBlock in gateway.clientsFrom (0.0.0.0/0
-                for all)
-              rule: '!has(self.gateway) || self.gateway.service.type == ''ClusterIP'' || !self.networkPolicy.enabled || self.gateway.clientsFrom.exists(p,
+              message: 'a LoadBalancer is for clients outside the cluster: add their ipBlock to gateway.clientsFrom (0.0.0.0/0
+                for all)'
+              rule: '!has(self.gateway) || !self.networkPolicy.enabled || self.gateway.service.type != ''LoadBalancer'' ||
+                self.gateway.clientsFrom.exists(p, has(p.ipBlock))'
+            - fieldPath: .gateway.service.type
+              message: 'a NodePort hides the addresses of its clients, so it is open to all: remove gateway.clientsFrom, or
+                use a LoadBalancer'
+              rule: '!has(self.gateway) || !self.networkPolicy.enabled || self.gateway.service.type != ''NodePort'' || (size(self.gateway.clientsFrom)
+                == 1 && self.gateway.clientsFrom.all(p, has(p.podSelector) && !has(p.namespaceSelector) && (!has(p.podSelector.matchLabels)
+                || size(p.podSelector.matchLabels) == 0) && (!has(p.podSelector.matchExpressions) || size(p.podSelector.matchExpressions)
+                == 0)))'
+            - fieldPath: .fix.service.type
+              message: 'a LoadBalancer is for clients outside the cluster: add their ipBlock to fix.clientsFrom (0.0.0.0/0
+                for all)'
+              rule: '!has(self.fix) || !self.networkPolicy.enabled || self.fix.service.type != ''LoadBalancer'' || self.fix.clientsFrom.exists(p,
                 has(p.ipBlock))'
             - fieldPath: .fix.service.type
-              message: a gateway with the service.type NodePort or LoadBalancer needs an ipBlock in fix.clientsFrom (0.0.0.0/0
-                for all)
-              rule: '!has(self.fix) || self.fix.service.type == ''ClusterIP'' || !self.networkPolicy.enabled || self.fix.clientsFrom.exists(p,
-                has(p.ipBlock))'
+              message: 'a NodePort hides the addresses of its clients, so it is open to all: remove fix.clientsFrom, or use
+                a LoadBalancer'
+              rule: '!has(self.fix) || !self.networkPolicy.enabled || self.fix.service.type != ''NodePort'' || (size(self.fix.clientsFrom)
+                == 1 && self.fix.clientsFrom.all(p, has(p.podSelector) && !has(p.namespaceSelector) && (!has(p.podSelector.matchLabels)
+                || size(p.podSelector.matchLabels) == 0) && (!has(p.podSelector.matchExpressions) || size(p.podSelector.matchExpressions)
+                == 0)))'
             - fieldPath: .fix.keysSecret
               message: fix.keysSecret must equal gateway.keysSecret, so that one command revokes all credentials of a trader
               rule: '!has(self.gateway) || !has(self.fix) || self.fix.keysSecret == self.gateway.keysSecret'
@@ -3595,6 +3613,14 @@ spec:
                 type: integer
                 format: int32
                 minimum: 0
+              storageSize:
+                description: Size of the members' largest volume claim. storage.size can be reduced to this value.
+                type: string
+                maxLength: 32
+              historySize:
+                description: Size of the history's volume claim. history.size can be reduced to this value.
+                type: string
+                maxLength: 32
               version:
                 description: Version of the matching rules in force.
                 type: integer
@@ -3639,4 +3665,18 @@ spec:
             && c.reason == ''PromotionRefused''))'
           message: a promotion cannot be undone unless the condition Promoted has the reason PromotionRefused
           fieldPath: .spec.bootstrap.standby.promote
+          reason: FieldValueForbidden
+        - rule: '!has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(oldSelf.status) || !has(oldSelf.status.storageSize)
+            || !(isQuantity(string(self.spec.storage.size)) && isQuantity(string(oldSelf.spec.storage.size)) && isQuantity(oldSelf.status.storageSize))
+            || quantity(string(self.spec.storage.size)).compareTo(quantity(string(oldSelf.spec.storage.size))) >= 0 || quantity(string(self.spec.storage.size)).compareTo(quantity(oldSelf.status.storageSize))
+            >= 0'
+          message: storage.size cannot be reduced below status.storageSize, because a volume cannot shrink
+          fieldPath: .spec.storage.size
+          reason: FieldValueForbidden
+        - rule: '!has(self.spec.history) || !has(oldSelf.spec.history) || !has(oldSelf.status) || !has(oldSelf.status.historySize)
+            || !(isQuantity(string(self.spec.history.size)) && isQuantity(string(oldSelf.spec.history.size)) && isQuantity(oldSelf.status.historySize))
+            || quantity(string(self.spec.history.size)).compareTo(quantity(string(oldSelf.spec.history.size))) >= 0 || quantity(string(self.spec.history.size)).compareTo(quantity(oldSelf.status.historySize))
+            >= 0'
+          message: history.size cannot be reduced below status.historySize, because a volume cannot shrink
+          fieldPath: .spec.history.size
           reason: FieldValueForbidden

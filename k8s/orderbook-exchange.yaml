@@ -1,4 +1,4 @@
-# A group with accounts, fees, a history and a gateway. The gateway starts with the first API key; see docs/venue/kubernetes.md.
+# A group with accounts, fees, a history and a gateway. See docs/venue/kubernetes.md.
 apiVersion: orderbook.dev/v1alpha1
 kind: OrderBookGroup
 metadata:
@@ -16,4 +16,4 @@ spec:
     limits: {maxValue: 1000000 USDC, collar: 5%}        # prices within 5% of the last trade
   history: {}
   gateway:
-    keysSecret: api-keys
+    keysSecret: api-keys                                # kubectl orderbook open-account creates this Secret

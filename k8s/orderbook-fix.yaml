@@ -1,4 +1,4 @@
-# A group with a FIX gateway, which starts with the first credential; see docs/platform/fix.md:
+# A group with a FIX gateway; see docs/platform/gateway.md. This command creates the Secret with a first session:
 #   kubectl orderbook api-keys add desk alice --fix ALICE1
 apiVersion: orderbook.dev/v1alpha1
 kind: OrderBookGroup

@@ -35,7 +35,7 @@ spec:
     fees: {maker: 0.1%, taker: 0.2%}   # default: none
 
   storage:
-    size: 8Gi                     # default 4Gi; cannot be reduced
+    size: 8Gi                     # default 4Gi; a volume cannot shrink
     storageClass: standard        # default: that of the cluster; immutable
     retention: Retain             # default; Delete deletes claims that are no longer used
 
@@ -182,7 +182,7 @@ spec:
           kubernetes.io/metadata.name: monitoring
 
   service:
-    type: LoadBalancer            # default ClusterIP; NodePort and LoadBalancer need an ipBlock in clientsFrom
+    type: LoadBalancer            # default ClusterIP; LoadBalancer needs an ipBlock in clientsFrom; NodePort is open to all
     nodePort: 31843               # default: any; only with NodePort and LoadBalancer
     annotations:                  # allow
       example.com/load-balancer-scope: internal

@@ -4,7 +4,7 @@ kind: OrderBookGroup
 metadata:
   name: eth-standby
 spec:
-  pairs:                          # applied from the promotion on
+  pairs:                          # applied from the promotion on; kubectl orderbook promote shows what changes
   - {base: ETH, quote: USDC, tickSize: "0.01", lotSize: "0.001"}
   bootstrap:
     standby:

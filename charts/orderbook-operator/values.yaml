@@ -23,7 +23,8 @@ allow:
   serviceAnnotations: []  # keys, for example service.beta.kubernetes.io/*
 
 crds:
-  # Install and upgrade the custom resource definition. It is kept when the release is uninstalled.
+  # Install and upgrade the custom resource definition. It is kept when the release is uninstalled. If another
+  # release has installed the same definition, this release uses it.
   install: true
 
 rbac:

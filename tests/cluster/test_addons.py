@@ -69,15 +69,15 @@ async def test_an_order_through_the_gateway_is_in_the_history_and_both_can_be_re
     operator: OperatorRelease, figures: Figures
 ) -> None:
     group = GroupUnderTest(operator, "exchange")
-    await operator.apply_secret(SPEC["gateway"]["keysSecret"], {names.API_KEYS: KEYS})
     bot = idle_client(group)
     try:
         with figures.timed("group of one with gateway and history: apply to ready"):
             await group.create(replicas=1, **SPEC)
             await group.until("has converged", lambda found: found["status"]["phase"] == "Ready")
+        await operator.apply_secret(SPEC["gateway"]["keysSecret"], {names.API_KEYS: KEYS})
+        key = (await answer(group, "open-account", "carol", "--expires=1d"))["gateway"]  # also notifies the kubelet
         await bot.start()
         await trade(group, bot)
-        key = (await answer(group, "open-account", "carol", "--expires=1d"))["gateway"]
         signed = (*request(group, "GET", "myTrades")[:-2], key["key"], key["secret"])
         await read_until(lambda: bot.attempt(*signed), lambda ended: ended.code == 0, "the new key works")
         await answer(group, "api-keys revoke", key["id"])

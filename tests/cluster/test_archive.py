@@ -93,7 +93,8 @@ async def test_a_planned_move_under_load_loses_nothing_and_fences_the_old_group(
     refused = await new.until("is refused", lambda resource: reason(resource, "Promoted") == "PromotionRefused")
     assert token in message(refused, "Promoted")
     with figures.timed("planned move: promoted and ready"):
-        await new.change(bootstrap={"standby": {"token": token}})
+        promoted = await plugin(new, "promote", f"--demotion={token}")
+        assert (promoted.code, "changes no asset" in promoted.out) == (0, True), promoted
         resource = await new.ready(3)
     origin = (await newest_node(new))["origin"]
     assert (origin["is_planned"], origin["lost_entries"]) == (True, 0)

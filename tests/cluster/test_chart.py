@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import shutil
 import subprocess
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -172,6 +173,44 @@ def test_write_access_to_workloads_is_not_bound_cluster_wide() -> None:
 def test_the_crd_is_kept_on_uninstall() -> None:
     [definition] = [item for item in objects(render()) if item["kind"] == "CustomResourceDefinition"]
     assert definition["metadata"]["annotations"]["helm.sh/resource-policy"] == "keep"
+
+
+@pytest.fixture
+def only_definition(tmp_path: Path, namespace: str, kubectl: Callable[..., str]) -> Iterator[Path]:
+    """Yield a copy of the chart that has only the template of the CRD, and a CRD that no other test uses."""
+    chart, group = tmp_path / "chart", f"{namespace}.example.com"
+    for name in ("Chart.yaml", "values.yaml", "templates/_helpers.tpl", "templates/crd.yaml"):
+        (chart / name).parent.mkdir(exist_ok=True)
+        shutil.copy(CHART / name, chart / name)
+    schema = {"openAPIV3Schema": {"type": "object", "description": "older"}}
+    spec = {"group": group, "scope": "Namespaced", "names": {"kind": "Sample", "plural": "samples"}}
+    spec["versions"] = [{"name": "v1", "served": True, "storage": True, "schema": schema}]
+    kind = {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition"}
+    (chart / "files").mkdir()
+    (chart / "files/crd.yaml").write_text(yaml.dump({**kind, "metadata": {"name": f"samples.{group}"}, "spec": spec}))
+    yield chart
+    kubectl("delete", "crd", f"samples.{group}", "--ignore-not-found", "--wait=false")
+
+
+def test_another_release_uses_the_same_crd_and_is_told_how_to_take_over_an_older_one(
+    only_definition: Path, namespace: str, kubectl: Callable[..., str]
+) -> None:
+    def install(release: str, fails: bool = False) -> str:
+        return helm("upgrade", "--install", release, str(only_definition), "--namespace", namespace, fails=fails)
+
+    file = only_definition / "files/crd.yaml"
+    install("first")
+    install("beside")
+    helm("uninstall", "first", "--namespace", namespace)
+    install("second")
+    file.write_text(file.read_text().replace("older", "newer"))
+    advice = install("second", fails=True)
+    assert "belongs to the release first" in advice and "Do NOT delete it" in advice
+    for line in advice.splitlines():
+        if line.startswith("  kubectl "):
+            kubectl(*line.split()[1:])
+    install("second")
+    assert "newer" in kubectl("get", "--filename", str(file), "--output=jsonpath={.spec}")
 
 
 def test_the_plain_manifests_match_the_rendered_chart() -> None:

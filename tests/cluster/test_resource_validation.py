@@ -16,7 +16,7 @@ from orderbook_operator.api.resource import Condition, MemberStatus, OrderBookGr
 from support.cluster.api import Groups, error_message
 from support.cluster.commands import Kubectl
 from support.cluster.operator_release import temporary_namespace
-from support.operator.refusals import BTC, ETH, LEGAL, REPLICAS, Bound, Refusal, bounds, merged, refusals
+from support.operator.refusals import BTC, ETH, EXCHANGE, LEGAL, REPLICAS, Bound, Refusal, bounds, merged, refusals
 from support.paths import ROOT
 
 SAMPLES = ROOT / "k8s"
@@ -54,6 +54,8 @@ async def test_an_invalid_spec_is_rejected_on_creation(dry_runs: Groups, refusal
 @pytest.mark.parametrize("refusal", [r for r in refusals() if r.is_change], ids=lambda refusal: refusal.name)
 async def test_an_invalid_change_is_rejected(groups: Groups, refusal: Refusal) -> None:
     created = await groups.create("eth", refusal.before)
+    if refusal.status is not None:
+        await groups.set_status("eth", refusal.status)
     with pytest.raises(ApiException) as refused:
         await groups.change("eth", refusal.change)
     assert refused.value.status == 422
@@ -90,6 +92,8 @@ async def test_a_value_out_of_bounds_is_rejected_by_name(dry_runs: Groups, bound
         },
         {"networkPolicy": {"metricsFrom": [{"ipBlock": {"cidr": "2001:db8::/32", "except": ["2001:db8:1::/48"]}}]}},
         {"service": {"type": "NodePort", "nodePort": 31000}, "networkPolicy": {"enabled": False}},
+        {"service": {"type": "NodePort", "nodePort": 30443}},
+        {"fix": {"keysSecret": "api-keys", "service": {"type": "NodePort"}}},
         {"resources": {"limits": {"memory": "256Mi"}}},
         {"scheduling": {"topologySpreadConstraints": []}},
         {
@@ -109,6 +113,16 @@ async def test_a_valid_change_is_accepted(groups: Groups, change: dict[str, Any]
         OrderBookGroup.from_object(changed, strict=True).spec
         == OrderBookGroup.from_object({**changed, "spec": merged(LEGAL, change)}, strict=True).spec
     )
+
+
+@pytest.mark.parametrize("part", ["storage", "history"])
+async def test_a_size_can_be_reduced_until_a_claim_has_grown(groups: Groups, part: str) -> None:
+    await groups.create("eth", merged(EXCHANGE, {part: {"size": "64Gi"}}))
+    await groups.change("eth", {part: {"size": "8Gi"}})
+    await groups.set_status("eth", {f"{part}Size": "4Gi"})
+    await groups.change("eth", {part: {"size": 4 << 30}})
+    await groups.set_status("eth", {f"{part}Size": "8Gi"})  # a claim has grown before the operator saw the change
+    await groups.change("eth", {"replicas": 5})
 
 
 @pytest.mark.parametrize("name", ["e" * 41, "1eth", "eth.usdc"])
@@ -204,6 +218,8 @@ async def test_a_status_is_stored_completely_and_absent_fields_are_removed(group
         replicas=3,
         selector="orderbook.dev/group=eth",
         pairs=2,
+        storage_size="4Gi",
+        history_size="8Gi",
         version=1,
         incarnation="0123456789abcdef" * 2,
         failed_template="f" * 64,

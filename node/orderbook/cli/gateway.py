@@ -39,6 +39,12 @@ from raftgroup.asyncio_runtime import AsyncioRuntime
 GC_THRESHOLD = 10_000
 
 KeysFile = Annotated[Path, typer.Option(envvar="ORDERBOOK_GATEWAY_KEYS", help="The file of orderbook api-keys.")]
+AwaitKeys = Annotated[
+    bool,
+    typer.Option(
+        "--await-keys", envvar="ORDERBOOK_GATEWAY_AWAIT_KEYS", help="Run without API keys until their file exists."
+    ),
+]
 SigningKey = Annotated[
     Path | None,
     typer.Option(envvar="ORDERBOOK_GATEWAY_SIGNING_KEY", help="Signs the traders' tokens; see orderbook keys."),
@@ -56,6 +62,7 @@ TlsKey = Annotated[Path | None, typer.Option(envvar="ORDERBOOK_GATEWAY_TLS_KEY",
 
 def spot_api(
     keys: KeysFile,
+    await_keys: AwaitKeys = False,
     signing_key: SigningKey = None,
     audience: Audience = "orderbook",
     host: Host = "127.0.0.1",
@@ -90,13 +97,14 @@ def spot_api(
     nodes = parse_nodes(node, mints_tokens=signing_key is not None)
     settings = binance_service.Settings(
         nodes, keys, trust, signing_key, audience, host, port, probe_port, tls,
-        request_weight, orders, patience, proxies,
+        request_weight, orders, patience, proxies, await_keys=await_keys,
     )  # fmt: skip
     _serve(binance_service.Gateway, settings)
 
 
 def fix(
     keys: KeysFile,
+    await_keys: AwaitKeys = False,
     signing_key: SigningKey = None,
     audience: Audience = "orderbook",
     comp_id: Annotated[
@@ -123,7 +131,9 @@ def fix(
     check_pattern("--comp-id", patterns.CLIENT_ORDER_ID, comp_id)
     trust, tls = _trust(ca, server_name), _tls(tls_certificate, tls_key)
     nodes = parse_nodes(node, mints_tokens=signing_key is not None)
-    settings = fix_service.Settings(nodes, keys, trust, signing_key, audience, host, port, probe_port, tls, comp_id)
+    settings = fix_service.Settings(
+        nodes, keys, trust, signing_key, audience, host, port, probe_port, tls, comp_id, await_keys=await_keys
+    )
     _serve(fix_service.Gateway, settings)
 
 

@@ -21,11 +21,13 @@ from orderbook_operator.manifests.metadata import document
 from orderbook_operator.policy import credentials
 from orderbook_operator.policy.observation import Observation, ObservedSecret
 
+_ALL_CLIENTS: Manifest = {}  # stands for the peers of a rule that lists none
+
 
 def workload(group: OrderBookGroup, addon: str) -> Workload:
     """Describe a gateway. It may be public, so it does not get the destinations of ``networkPolicy.egressTo``."""
     gateway, own = group.spec.gateways[addon], names.addon_secret(group.name)
-    variables = {**connection(group), "GATEWAY_KEYS": f"{SECRETS}/keys/{names.API_KEYS}"}
+    variables = {**connection(group), "GATEWAY_KEYS": f"{SECRETS}/keys/{names.API_KEYS}", "GATEWAY_AWAIT_KEYS": "true"}
     # Unless the volume is optional, the kubelet keeps the last keys after the Secret or its entry is deleted.
     keys = {**secret_volume(gateway.keys_secret, names.API_KEYS), "optional": True}
     secrets = {"keys": keys, **trust_volume(group)}
@@ -79,7 +81,7 @@ def _opened(observed: Observation, gateway: Workload) -> Iterator[ObjectKey]:
         yield ObjectKey("v1", "Service", name)
     policy = ObjectKey("networking.k8s.io/v1", "NetworkPolicy", name)
     live, wanted = observed.objects.get(policy), network_policy(observed.resource, gateway)
-    if live is not None and (wanted is None or any(one not in _clients(live, port) for one in _clients(wanted, port))):
+    if live is not None and (wanted is None or _admits_more(_clients(wanted, port), _clients(live, port))):
         yield policy
 
 
@@ -104,4 +106,8 @@ def _secrets(manifest: Manifest) -> set[tuple[str, str]]:
 def _clients(policy: Manifest, number: int) -> list[Manifest]:
     port = {"protocol": "TCP", "port": number}
     rules = (rule for rule in policy["spec"].get("ingress", ()) if port in rule.get("ports", ()))
-    return [peer for rule in rules for peer in rule.get("from", ())]
+    return [peer for rule in rules for peer in rule.get("from") or [_ALL_CLIENTS]]
+
+
+def _admits_more(wanted: list[Manifest], live: list[Manifest]) -> bool:
+    return _ALL_CLIENTS not in live and any(peer not in live for peer in wanted)

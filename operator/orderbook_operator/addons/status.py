@@ -24,10 +24,12 @@ _ROLLOUT_ENDED = ("NewReplicaSetAvailable", "ProgressDeadlineExceeded")  # reaso
 
 def conditions(observed: Observation) -> Iterator[Condition]:
     for addon in observed.resource.spec.addons:
+        advice = _advice_without_keys(observed, addon)
         if (why := _why_not_ready(observed, addon) or _why_outdated(observed, addon)) is not None:
-            yield Condition.undated(_TYPES[addon], "False", why.reason.value, why.message)
+            message = f"{why.message}; {advice}" if advice else why.message
+            yield Condition.undated(_TYPES[addon], "False", why.reason.value, message)
         else:
-            yield Condition.undated(_TYPES[addon], "True", "AllPodsReady", "")
+            yield Condition.undated(_TYPES[addon], "True", "AllPodsReady", advice)
 
 
 def waits(observed: Observation) -> tuple[Wait, ...]:
@@ -36,6 +38,15 @@ def waits(observed: Observation) -> tuple[Wait, ...]:
         return ()
     found = (_why_not_ready(observed, addon) for addon in observed.resource.spec.addons)
     return tuple(why for why in found if why is not None)
+
+
+def _advice_without_keys(observed: Observation, addon: str) -> str:
+    gateway = observed.resource.spec.gateways.get(addon)
+    if gateway is None or gateway.keys_secret not in observed.missing_secrets:
+        return ""
+    session = " --fix SENDERCOMPID" if addon == names.FIX else ""
+    command = f"kubectl orderbook api-keys add {observed.name} TRADER{session} -n {observed.resource.namespace}"
+    return f"to create the Secret {gateway.keys_secret} with the first API key, run {command}"
 
 
 def _why_not_ready(observed: Observation, addon: str) -> Wait | None:

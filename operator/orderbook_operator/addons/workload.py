@@ -15,7 +15,7 @@ from orderbook_operator.api.objects import Manifest
 from orderbook_operator.api.pod_settings import ADDON_MEMORY
 from orderbook_operator.api.resource import OrderBookGroup
 from orderbook_operator.manifests.metadata import document, owned
-from orderbook_operator.manifests.network_policies import addon_pods, member_pods, name_servers, rules
+from orderbook_operator.manifests.network_policies import addon_pods, client_rules, member_pods, name_servers, rules
 from orderbook_operator.manifests.objects import service, service_port
 from orderbook_operator.manifests.pod_template import (
     DATA,
@@ -87,7 +87,8 @@ def network_policy(group: OrderBookGroup, workload: Workload) -> dict[str, Any] 
     if not wanted.enabled:
         return None
     metrics = [document(peer) for peer in wanted.metrics_from]
-    ingress = [*rules("from", workload.clients, names.ADDON_PORTS[addon]), *rules("from", metrics, names.PROBE_PORT)]
+    clients = client_rules(workload.service, workload.clients, names.ADDON_PORTS[addon])
+    ingress = [*clients, *rules("from", metrics, names.PROBE_PORT)]
     spec = {**addon_pods(group, addon), "policyTypes": ["Ingress"], **({"ingress": ingress} if ingress else {})}
     if wanted.egress_to is not None:
         others = [{"to": list(workload.destinations)}] if workload.destinations else []
@@ -101,10 +102,7 @@ def service_and_budget(group: OrderBookGroup, workload: Workload) -> Iterator[di
     """Yield the Service, and with several pods a disruption budget."""
     addon = workload.addon
     metadata, selector = _metadata(group, addon), names.addon_selector(group.name, addon)
-    manifest = service(metadata, selector, service_port(addon, names.ADDON_PORTS[addon]), workload.service)
-    if workload.service.type == "LoadBalancer":  # rate limits and allowed addresses need those of the clients
-        manifest["spec"]["externalTrafficPolicy"] = "Local"
-    yield manifest
+    yield service(metadata, selector, service_port(addon, names.ADDON_PORTS[addon]), workload.service)
     if group.spec.addons[addon].replicas > 1:
         budget = {
             "maxUnavailable": 1,

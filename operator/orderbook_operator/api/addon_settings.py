@@ -8,9 +8,9 @@ from pydantic import Field
 
 from orderbook_operator.api.archive_settings import ArchiveUrl
 from orderbook_operator.api.model import ATOMIC_LIST, Model, Rule
-from orderbook_operator.api.network_settings import Cidr, NetworkPeer, Peers, Service
-from orderbook_operator.api.pod_settings import LabelSelector, ObjectName, Resources
-from orderbook_operator.api.scalars import Quantity, QuantityFrom, TextLike, quantities
+from orderbook_operator.api.network_settings import OWN_NAMESPACE, Cidr, Peers, Service
+from orderbook_operator.api.pod_settings import ObjectName, Resources
+from orderbook_operator.api.scalars import Quantity, QuantityFrom, TextLike
 
 Replicas = Annotated[int, Field(ge=1, le=64)]
 RateLimit = Annotated[int, Field(ge=1, le=1_000_000_000)]
@@ -22,7 +22,8 @@ class Gateway(Model):
 
     keys_secret: ObjectName
     """Name of a Secret with the credentials in keys.jsonl and the label orderbook.dev/mountable=true. The command
-    kubectl orderbook api-keys add creates it. Changes of its content need no restart."""
+    kubectl orderbook api-keys add creates it; until then, the gateway runs without keys. Changes of its content need no
+    restart."""
 
     tls_secret: ObjectName | None = None
     """Name of a Secret of type kubernetes.io/tls with the label orderbook.dev/mountable=true. By default the group's CA
@@ -34,8 +35,9 @@ class Gateway(Model):
     service: Service = Service()
     """The Service of the gateway."""
 
-    clients_from: Peers = (NetworkPeer(pod_selector=LabelSelector()),)
-    """Clients that the NetworkPolicy of the gateway admits. By default the pods of the group's namespace."""
+    clients_from: Peers = OWN_NAMESPACE
+    """Clients that the NetworkPolicy of the gateway admits. By default the pods of the group's namespace. A
+    LoadBalancer needs an ipBlock here. A NodePort is open to all clients, and takes no list."""
 
     resources: Resources = Resources()
     """CPU and memory of each pod."""
@@ -74,7 +76,8 @@ class History(Model):
     It must have the label orderbook.dev/mountable=true. By default the history is a SQLite file on a volume."""
 
     size: Annotated[Quantity, QuantityFrom("1Gi", "64Ti", "4Gi")] = Quantity("4Gi")
-    """Size of the volume for SQLite. storage.storageClass and storage.retention also apply to it."""
+    """Size of the volume for SQLite. storage.storageClass and storage.retention also apply to it. It cannot be
+    reduced below status.historySize."""
 
     replicas: Replicas = 1
     """Number of pods. More than one need PostgreSQL."""
@@ -95,12 +98,6 @@ class History(Model):
             "replicas must be 1 with SQLite; for more, set databaseSecret",
             lambda history: history.replicas == 1 or history.database_secret is not None,
             ".replicas",
-        ),
-        Rule(
-            f"!({quantities('self.size')})"
-            " || quantity(string(self.size)).compareTo(quantity(string(oldSelf.size))) >= 0",
-            "history.size cannot be reduced",
-            path=".size",
         ),
     )
 

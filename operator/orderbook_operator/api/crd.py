@@ -16,6 +16,7 @@ from pydantic.json_schema import GenerateJsonSchema
 from orderbook_operator.api.model import VALIDATIONS, Rule
 from orderbook_operator.api.names import API_GROUP, API_VERSION, KIND, PLURAL
 from orderbook_operator.api.resource import LONGEST_NAME, NAME_PATTERN, OrderBookGroup
+from orderbook_operator.api.scalars import quantities
 
 _INT32 = 2**31 - 1
 _ORDER = (
@@ -57,6 +58,23 @@ _BOOTSTRAP = (
         path=".spec.bootstrap.standby.promote",
     ),
 )
+
+
+def _keeps_its_volumes(part: str) -> Rule:
+    """Return the rule that the size of ``storage`` or ``history`` is not reduced below that of its claims.
+
+    A size that the storage class or a quota has rejected can therefore be withdrawn. The status can be a moment old.
+    If a claim has grown in that moment, it stays larger than the spec, which does no harm.
+    """
+    new, old, claimed = f"self.spec.{part}.size", f"oldSelf.spec.{part}.size", f"oldSelf.status.{part}Size"
+    return Rule(
+        f"!has(self.spec.{part}) || !has(oldSelf.spec.{part}) || !has(oldSelf.status) || !has({claimed})"
+        f" || !({quantities(new, old)} && isQuantity({claimed}))"
+        f" || quantity(string({new})).compareTo(quantity(string({old}))) >= 0"
+        f" || quantity(string({new})).compareTo(quantity({claimed})) >= 0",
+        f"{part}.size cannot be reduced below status.{part}Size, because a volume cannot shrink",
+        path=f".spec.{part}.size",
+    )
 
 
 def crd() -> dict[str, Any]:
@@ -108,7 +126,8 @@ def schema() -> dict[str, Any]:
         "status": document["properties"]["status"],
     }
     document["required"] = ["spec"]
-    document[VALIDATIONS] = [rule.document() for rule in (_NAME, *_BOOTSTRAP)]
+    rules = (_NAME, *_BOOTSTRAP, _keeps_its_volumes("storage"), _keeps_its_volumes("history"))
+    document[VALIDATIONS] = [rule.document() for rule in rules]
     return document
 
 

@@ -81,6 +81,7 @@ class NetworkPeer(Model):
 
 
 Peers = Annotated[tuple[NetworkPeer, ...], Field(max_length=16, json_schema_extra=ATOMIC_LIST)]
+OWN_NAMESPACE = (NetworkPeer(pod_selector=LabelSelector()),)
 
 
 class NetworkPolicySettings(Model):
@@ -89,9 +90,9 @@ class NetworkPolicySettings(Model):
     enabled: bool = True
     """Whether to create NetworkPolicies for the pods."""
 
-    clients_from: Peers = (NetworkPeer(pod_selector=LabelSelector()),)
+    clients_from: Peers = OWN_NAMESPACE
     """Clients that may connect to the client port. By default the pods of the group's namespace; an empty list allows
-    none."""
+    none. A LoadBalancer needs an ipBlock here. A NodePort is open to all clients, and takes no list."""
 
     metrics_from: Peers = (NetworkPeer(namespace_selector=LabelSelector()),)
     """Clients that may read metrics and probes. By default all pods of the cluster; an empty list allows none."""
@@ -105,7 +106,8 @@ class Service(Model):
     """The Service for clients. It selects the ready nodes."""
 
     type: Literal["ClusterIP", "NodePort", "LoadBalancer"] = "ClusterIP"
-    """Type of the Service. NodePort and LoadBalancer make the group reachable from outside the cluster."""
+    """Type of the Service. NodePort and LoadBalancer make the group reachable from outside the cluster. A NodePort is
+    open to all clients. A LoadBalancer keeps their addresses, and admits those in clientsFrom."""
 
     node_port: Annotated[int, Field(ge=1, le=65535)] | None = None
     """Port on every cluster node. By default Kubernetes chooses one."""

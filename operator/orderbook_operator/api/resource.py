@@ -118,6 +118,12 @@ class Status(Model):
     pairs: Annotated[int, Field(ge=0)] | None = None
     """Number of trading pairs."""
 
+    storage_size: Annotated[str, Field(max_length=32)] | None = None
+    """Size of the members' largest volume claim. storage.size can be reduced to this value."""
+
+    history_size: Annotated[str, Field(max_length=32)] | None = None
+    """Size of the history's volume claim. history.size can be reduced to this value."""
+
     version: Annotated[int, Field(ge=0)] | None = None
     """Version of the matching rules in force."""
 

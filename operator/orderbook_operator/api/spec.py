@@ -6,6 +6,7 @@ that breaks a rule.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Annotated, Literal
 
 from pydantic import Field
@@ -15,7 +16,7 @@ from orderbook_operator.api.addon_settings import FixGateway, Gateway, History, 
 from orderbook_operator.api.archive_settings import Archive, ArchiveLocation, Bootstrap
 from orderbook_operator.api.market_settings import ASSET_RULES, MAX_ASSETS, MAX_PAIRS, Asset, Pair
 from orderbook_operator.api.model import ATOMIC_LIST, Checked, ListMap, Model, Rule
-from orderbook_operator.api.network_settings import NetworkPolicySettings, Peers, Service
+from orderbook_operator.api.network_settings import OWN_NAMESPACE, NetworkPolicySettings, Peers, Service
 from orderbook_operator.api.pod_settings import (
     MEMBER_MEMORY,
     Labels,
@@ -48,7 +49,8 @@ class Storage(Model):
     """Volumes of the members."""
 
     size: Annotated[Quantity, QuantityFrom("1Gi", "64Ti", "4Gi")] = Quantity("4Gi")
-    """Size of each member's volume. It can be increased while the pods are running if the StorageClass supports it."""
+    """Size of each member's volume. It can be increased while the pods are running if the StorageClass supports it. It
+    cannot be reduced below status.storageSize."""
 
     storage_class: ObjectName | None = None
     """StorageClass of the volumes. By default that of the cluster."""
@@ -57,12 +59,6 @@ class Storage(Model):
     """Whether to keep or delete a volume claim after its member has left the group, or after the group was deleted."""
 
     rules = (
-        Rule(
-            f"!({quantities('self.size')})"
-            " || quantity(string(self.size)).compareTo(quantity(string(oldSelf.size))) >= 0",
-            "storage.size cannot be reduced",
-            path=".size",
-        ),
         Rule(
             "has(self.storageClass) == has(oldSelf.storageClass)"
             " && (!has(self.storageClass) || self.storageClass == oldSelf.storageClass)",
@@ -193,11 +189,6 @@ class ImagePullSecret(Model):
     """Name of the Secret."""
 
 
-def _is_reachable(spec: Spec, service: Service, clients: Peers) -> bool:
-    outside = any(peer.ip_block is not None for peer in clients)
-    return service.type == "ClusterIP" or not spec.network_policy.enabled or outside
-
-
 def _may_reach_database(spec: Spec) -> bool:
     is_needed = spec.history is not None and spec.history.database_secret is not None
     return not is_needed or not spec.network_policy.enabled or spec.network_policy.egress_to != ()
@@ -229,20 +220,39 @@ def _may_reach_store(spec: Spec) -> bool:
     return not spec.archives or not spec.network_policy.enabled or spec.network_policy.egress_to != ()
 
 
-def _admits_its_clients(field: str) -> Rule:
-    """Return the rule that the NetworkPolicy of a public gateway admits clients from outside."""
+def _client_rules(addon: str = "") -> tuple[Rule, Rule]:
+    """Return the rules that the list of clients fits the type of the Service: of a gateway, or else of the nodes.
 
-    def holds(spec: Spec) -> bool:
-        gateway = spec.gateways.get(field)
-        return gateway is None or _is_reachable(spec, gateway.service, gateway.clients_from)
+    A NodePort answers on every cluster node, and replaces the address of a client when it forwards the connection. A
+    list could therefore neither admit nor exclude a client.
+    """
+    service, clients = f"{addon}.service".lstrip("."), f"{addon or 'networkPolicy'}.clientsFrom"
+    unused = f"!has(self.{addon}) || " * bool(addon) + "!self.networkPolicy.enabled"
 
-    return Rule(
-        f"!has(self.{field}) || self.{field}.service.type == 'ClusterIP' || !self.networkPolicy.enabled"
-        f" || self.{field}.clientsFrom.exists(p, has(p.ipBlock))",
-        f"a gateway with the service.type NodePort or LoadBalancer needs an ipBlock in {field}.clientsFrom"
-        " (0.0.0.0/0 for all)",
-        holds,
-        f".{field}.service.type",
+    def holds(spec: Spec, type: str, fits: Callable[[Peers], bool]) -> bool:
+        if not spec.network_policy.enabled or (addon and addon not in spec.gateways):
+            return True
+        if addon:
+            return spec.gateways[addon].service.type != type or fits(spec.gateways[addon].clients_from)
+        return spec.service.type != type or fits(spec.network_policy.clients_from)
+
+    return (
+        Rule(
+            f"{unused} || self.{service}.type != 'LoadBalancer' || self.{clients}.exists(p, has(p.ipBlock))",
+            f"a LoadBalancer is for clients outside the cluster: add their ipBlock to {clients} (0.0.0.0/0 for all)",
+            lambda spec: holds(spec, "LoadBalancer", lambda peers: any(peer.ip_block for peer in peers)),
+            f".{service}.type",
+        ),
+        Rule(
+            f"{unused} || self.{service}.type != 'NodePort' || (size(self.{clients}) == 1 && self.{clients}.all(p,"
+            " has(p.podSelector) && !has(p.namespaceSelector)"
+            " && (!has(p.podSelector.matchLabels) || size(p.podSelector.matchLabels) == 0)"
+            " && (!has(p.podSelector.matchExpressions) || size(p.podSelector.matchExpressions) == 0)))",
+            f"a NodePort hides the addresses of its clients, so it is open to all: remove {clients}, or use a"
+            " LoadBalancer",
+            lambda spec: holds(spec, "NodePort", lambda peers: peers == OWN_NAMESPACE),
+            f".{service}.type",
+        ),
     )
 
 
@@ -349,14 +359,7 @@ class Spec(Model):
     """Time within which an updated pod must become ready and catch up. Otherwise the update is rolled back."""
 
     rules = (
-        Rule(
-            "self.service.type == 'ClusterIP' || !self.networkPolicy.enabled"
-            " || self.networkPolicy.clientsFrom.exists(p, has(p.ipBlock))",
-            "service.type NodePort and LoadBalancer are for clients outside the cluster:"
-            " add their ipBlock to networkPolicy.clientsFrom (0.0.0.0/0 for all), or set networkPolicy.enabled: false",
-            lambda spec: _is_reachable(spec, spec.service, spec.network_policy.clients_from),
-            ".service.type",
-        ),
+        *_client_rules(),
         Rule(
             "!has(self.streams.retention.memory) || (has(self.resources.limits) && has(self.resources.limits.memory)"
             f" ? {_retains_at_most_half('self.resources.limits.memory')} : has(self.resources.requests.memory)"
@@ -419,8 +422,8 @@ class Spec(Model):
             lambda spec: spec.gateway is None or (spec.accounts == "spot" and spec.history is not None),
             ".gateway",
         ),
-        _admits_its_clients(names.GATEWAY),
-        _admits_its_clients(names.FIX),
+        *_client_rules(names.GATEWAY),
+        *_client_rules(names.FIX),
         Rule(
             "!has(self.gateway) || !has(self.fix) || self.fix.keysSecret == self.gateway.keysSecret",
             "fix.keysSecret must equal gateway.keysSecret, so that one command revokes all credentials of a trader",

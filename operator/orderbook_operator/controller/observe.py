@@ -206,6 +206,7 @@ class Observer:
             stateful_set = None
         errors = await self._errors(resource, stateful_set, pods, claims)
         own_certificates, may_mount_certificate = await self._own_certificates(resource, pods)
+        named = await self._named_secrets(resource)
         observed = Observation(
             now=self._now(),
             resource=resource,
@@ -224,7 +225,8 @@ class Observer:
             errors=errors,
             allowed=self._allowed,
             may_mount_certificate=may_mount_certificate,
-            mountable_secrets=await self._mountable_secrets(resource),
+            mountable_secrets=frozenset(name for name, secret in named.items() if secret and _is_mountable(secret)),
+            missing_secrets=frozenset(name for name, secret in named.items() if secret is None),
             addon_credentials=secrets.addons,
             history_claim=parse_history_claim(claims, resource),
         )
@@ -346,11 +348,12 @@ class Observer:
         )
         return b"\n".join(sorted(shown)), wanted in secrets and _is_mountable(secrets[wanted])
 
-    async def _mountable_secrets(self, resource: OrderBookGroup) -> frozenset[str]:
+    async def _named_secrets(self, resource: OrderBookGroup) -> dict[str, Json | None]:
+        """Return the Secrets of the archives and the add-ons by name, with None for missing ones."""
         of_addons = {secret for addon in resource.spec.addons.values() for secret in addon.secrets.values()}
         named = sorted(of_addons | {archive.secret for archive in resource.spec.archives.values()})
         found = await asyncio.gather(*(self._cluster.get(SECRET, resource.namespace, name) for name in named))
-        return frozenset(secret["metadata"]["name"] for secret in found if secret is not None and _is_mountable(secret))
+        return dict(zip(named, found, strict=True))
 
     async def _select(self, kind: Kind, resource: OrderBookGroup) -> list[Json]:
         return await self._cluster.select(kind, resource.namespace, names.selector(resource.name))

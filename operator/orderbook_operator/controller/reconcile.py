@@ -34,7 +34,7 @@ from orderbook_operator.controller.observe import Observer, Snapshot
 from orderbook_operator.controller.plan import plan
 from orderbook_operator.manifests import differences
 from orderbook_operator.policy import template
-from orderbook_operator.policy.actions import INDEPENDENT, Action, ApplyObject
+from orderbook_operator.policy.actions import INDEPENDENT, Action, ApplyObject, GrowClaim
 from orderbook_operator.policy.decision import Plan, Reason, Wait
 from orderbook_operator.policy.from_manifests import uid_of
 from orderbook_operator.policy.observation import Observation
@@ -295,7 +295,8 @@ def _wait_for(failed: tuple[Action, Result] | None) -> tuple[Wait, ...]:
     if result.outcome is Outcome.STALE:
         return (Wait(Reason.CHANGE_IN_PROGRESS, f"{description}: the state changed meanwhile; trying again"),)
     reason = Reason.ACTION_REFUSED if result.outcome is Outcome.REFUSED else Reason.ACTION_BLOCKED
-    return (Wait(reason, f"{description}: {result.message}"),)
+    advice = "; to withdraw the change, set the size in the spec back" if isinstance(action, GrowClaim) else ""
+    return (Wait(reason, f"{description}: {result.message}{advice}"),)
 
 
 def _is_updating(observed: Observation, planned: Plan) -> bool:

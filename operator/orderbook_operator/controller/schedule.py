@@ -1,8 +1,10 @@
 """Decides when a group is reconciled next. Pure: times are seconds of a monotonic clock.
 
 Unfinished work is continued soon. If nothing changes, the delay grows up to a limit. An event of the cluster triggers a
-reconciliation at once, but not before ``earliest``. This avoids busy loops if another program reverts each change, or
-if the API server fails.
+reconciliation at once, but not before ``earliest``. This avoids a busy loop if another program reverts each change.
+
+A rejected or failed action can repeat for hours, while the group needs the operator for other things. So it delays an
+event, such as a corrected spec or the loss of the leader's pod, only by ``DELAY_AFTER_FAILURE``.
 """
 
 from __future__ import annotations
@@ -15,6 +17,7 @@ from orderbook_operator.controller.metrics import ReconcileResult
 from raftgroup.backoff import Backoff
 
 MIN_DELAY = 0.1
+DELAY_AFTER_FAILURE = 1.0  # the report of a failure changes the status, which can be the next event
 CONVERGED_DELAY = 10.0
 FULL_INTERVAL = 300.0
 FIRST_DELAY = {
@@ -28,7 +31,7 @@ MAX_DELAY = {
     ReconcileResult.ACTED: 10.0,
     ReconcileResult.STALE: 10.0,
     ReconcileResult.WAITING: 10.0,
-    ReconcileResult.REFUSED: 60.0,
+    ReconcileResult.REFUSED: 10.0,  # a new leader or a fence causes no event
     ReconcileResult.FAILED: 30.0,
 }
 
@@ -60,10 +63,13 @@ class Schedule:
             self.earliest, self.latest = now + MIN_DELAY, now + self._around(CONVERGED_DELAY)
             return
         self.latest = now + self._backoff.next()
-        patient = result is ReconcileResult.WAITING  # an event can end the wait at any time
-        if patient and seconds:
-            self.latest = min(self.latest, now + max(seconds, MIN_DELAY))
-        self.earliest = now + MIN_DELAY if patient else self.latest
+        if result in (ReconcileResult.ACTED, ReconcileResult.STALE):
+            self.earliest = self.latest
+            return
+        pause = MIN_DELAY if result is ReconcileResult.WAITING else DELAY_AFTER_FAILURE
+        if seconds:
+            self.latest = min(self.latest, now + max(seconds, pause))
+        self.earliest = min(self.latest, now + pause)
 
     def due(self, now: float, *, woken: bool) -> float:
         """Return the seconds until the next reconciliation, 0 or less for now."""

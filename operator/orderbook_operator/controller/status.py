@@ -35,7 +35,7 @@ from orderbook_operator.api.resource import (
 )
 from orderbook_operator.controller import archive_status, problems, takeover_status
 from orderbook_operator.controller.event_messages import EventMessage, event_of_action
-from orderbook_operator.policy import bootstrap, demotion
+from orderbook_operator.policy import bootstrap, claims, demotion
 from orderbook_operator.policy.actions import ApplyObject
 from orderbook_operator.policy.decision import Plan, Reason, Wait
 from orderbook_operator.policy.observation import Observation, ObservedGroup, ObservedMember
@@ -115,6 +115,8 @@ def report(observed: Observation, plan: Plan) -> Report:
         replicas=len(observed.pods),
         selector=",".join(f"{key}={value}" for key, value in sorted(names.selector(observed.name).items())),
         pairs=sum(not pair.delisted for pair in group.pairs) if group is not None else before.pairs,
+        storage_size=claims.largest_size(observed),
+        history_size=observed.history_claim.requested if observed.history_claim is not None else None,
         version=group.version if group is not None else before.version,
         incarnation=(observed.identity.incarnation or None) if observed.identity is not None else None,
         archive_public_key=archive_status.public_key(observed),

@@ -3,7 +3,8 @@
 The comparison has three parts and does not depend on the defaults of the API server:
 
 1. Missing or changed values. The manifest must be contained in the object. Maps are compared by key, lists by the
-   fields that identify their items in Kubernetes or else by position, and quantities by value.
+   fields that identify their items in Kubernetes or else by position, and quantities by value. The rules of a
+   NetworkPolicy must be equal, because ``managedFields`` does not show their parts, and each part restricts them.
 2. Obsolete fields: those in the operator's entry of ``managedFields`` that the manifest no longer has.
 3. Fields below ``spec`` that other managers have added. Entries of the operator from other operations, such as a POST,
    are treated in the same way.
@@ -39,7 +40,8 @@ _KEYS: Mapping[str, tuple[str, ...]] = {
     "volumeMounts": ("mountPath",),
     "volumes": ("name",),
 }
-_ATOMIC_BELOW = ("ingress", "volumeClaimTemplates")  # lists inside these are compared by position
+_ATOMIC_BELOW = ("volumeClaimTemplates",)  # lists inside these are compared by position
+_POLICY_RULES = (("spec", "ingress"), ("spec", "egress"))
 _QUANTITIES_BELOW = ("requests", "limits")
 
 Path = tuple[str, ...]
@@ -88,7 +90,10 @@ def _manager(entry: Mapping[str, Any]) -> str:
 
 
 def _missing(desired: Any, live: Any, path: Path) -> Iterator[Difference]:
-    if isinstance(desired, Mapping) and isinstance(live, Mapping):
+    if path in _POLICY_RULES:
+        if (whole := _difference(path, desired, live)).wanted != whole.found:
+            yield whole
+    elif isinstance(desired, Mapping) and isinstance(live, Mapping):
         for key, value in desired.items():
             if key in live:
                 yield from _missing(value, live[key], (*path, key))

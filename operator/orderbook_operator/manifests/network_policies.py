@@ -1,7 +1,8 @@
 """The NetworkPolicies of a group, one for each port:
 
     7400 peers     from pods of the group
-    8443 clients   from ``networkPolicy.clientsFrom``, the add-ons and the namespace of the operator
+    8443 clients   from ``networkPolicy.clientsFrom``, the add-ons and the namespace of the operator; behind a
+                   NodePort from everywhere
     9464 probes    from ``networkPolicy.metricsFrom``
 
 Kubernetes always allows connections from the pod's own cluster node, such as those of the kubelet and of a
@@ -16,6 +17,7 @@ from __future__ import annotations
 from typing import Any
 
 from orderbook_operator.api import names
+from orderbook_operator.api.network_settings import Service
 from orderbook_operator.api.resource import OrderBookGroup
 from orderbook_operator.manifests.metadata import document, owned
 
@@ -37,15 +39,14 @@ def network_policies(group: OrderBookGroup, operator_namespace: str) -> tuple[di
     metrics = [document(peer) for peer in wanted.metrics_from]
     egress = [] if wanted.egress_to is None else [_egress(group, own_pods, [document(one) for one in wanted.egress_to])]
     return (
-        _policy(group, "peers", names.PEER_PORT, [own_pods]),
-        _policy(group, "clients", names.CLIENT_PORT, clients),
-        _policy(group, "probes", names.PROBE_PORT, metrics),
+        _policy(group, "peers", rules("from", [own_pods], names.PEER_PORT)),
+        _policy(group, "clients", client_rules(group.spec.service, clients, names.CLIENT_PORT)),
+        _policy(group, "probes", rules("from", metrics, names.PROBE_PORT)),
         *egress,
     )
 
 
-def _policy(group: OrderBookGroup, listener: str, port: int, peers: list[dict[str, Any]]) -> dict[str, Any]:
-    ingress = rules("from", peers, port)
+def _policy(group: OrderBookGroup, listener: str, ingress: list[dict[str, Any]]) -> dict[str, Any]:
     return {
         "apiVersion": "networking.k8s.io/v1",
         "kind": "NetworkPolicy",
@@ -88,6 +89,13 @@ def addon_pods(group: OrderBookGroup, addon: str = "") -> dict[str, Any]:
 def rules(direction: str, peers: list[dict[str, Any]], port: int) -> list[dict[str, Any]]:
     """Return the rule for a port, or none without peers, since an empty list would allow all."""
     return [{direction: peers, "ports": [{"protocol": "TCP", "port": port}]}] if peers else []
+
+
+def client_rules(service: Service, peers: list[dict[str, Any]], port: int) -> list[dict[str, Any]]:
+    """Return the rule for the port behind a Service. A NodePort hides the clients' addresses, so it admits all."""
+    if service.type == "NodePort":
+        return [{"ports": [{"protocol": "TCP", "port": port}]}]
+    return rules("from", peers, port)
 
 
 def name_servers() -> dict[str, Any]:

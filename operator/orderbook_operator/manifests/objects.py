@@ -61,6 +61,8 @@ def service(
         "metadata": {**metadata, **({"annotations": dict(wanted.annotations)} if wanted.annotations else {})},
         "spec": {
             "type": wanted.type,
+            # Otherwise a cluster node replaces the client's address, which NetworkPolicies and rate limits need.
+            **({"externalTrafficPolicy": "Local"} if wanted.type == "LoadBalancer" else {}),
             "ipFamilyPolicy": "PreferDualStack",
             "selector": selector,
             "ports": [port if wanted.node_port is None else {**port, "nodePort": wanted.node_port}],

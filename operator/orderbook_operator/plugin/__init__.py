@@ -41,7 +41,7 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
     ),
     "End of day": (("client_commands", ("statement", "report")),),
     "Market data": (("client_commands", ("book", "fills", "pairs", "watch")),),
-    "Administer a group": (("client_commands", ("audit", "admin")),),
+    "Administer a group": (("client_commands", ("audit", "admin")), ("promote", ("promote",))),
     "Access": (("token", ("token",)), ("connect", ("connect",)), ("api_keys", ("api-keys",))),
     "Test the operator": (("smoke_test", ("smoke-test",)),),
 }

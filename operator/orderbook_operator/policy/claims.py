@@ -64,6 +64,15 @@ def release(observed: Observation, claim: ObservedClaim | None, reason: str) -> 
     return do(DeleteObject(ObjectKey("v1", "PersistentVolumeClaim", claim.name), claim.uid, reason))
 
 
+def largest_size(observed: Observation) -> str | None:
+    """Return the size of the largest claim. Without claims, return the size with which the StatefulSet creates them."""
+    sizes = [claim.requested for claim in observed.claims]
+    if not sizes and observed.stateful_set is not None:
+        templates = observed.objects[observed.stateful_set_key]["spec"]["volumeClaimTemplates"]
+        sizes = [template["spec"]["resources"]["requests"]["storage"] for template in templates]
+    return max(sizes, key=lambda size: Quantity.checked(size).number, default=None)
+
+
 def _at_risk(observed: Observation, claim: ObservedClaim) -> Plan:
     """Explain what to do if a claim was deleted while its pod is running."""
     pod = observed.pod(names.pod(observed.name, claim.ordinal))

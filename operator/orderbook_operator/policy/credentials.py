@@ -70,6 +70,7 @@ SKEW = 60  # tolerated clock difference between the operator and a node, in seco
 
 OPERATOR = "orderbook-operator"
 _ROTATED, _ROTATED_AT = "rotated", "rotated-at"
+_PORT_FORWARD = ("localhost", "127.0.0.1", "::1")  # the hosts under which a client reaches a forwarded port
 
 RandomBytes = Callable[[int], bytes]
 
@@ -466,7 +467,7 @@ def _hosts(group: OrderBookGroup) -> tuple[tuple[str, ...], tuple[str, ...]]:
     peers = names.service_hosts(names.peer_service(group.name), group.namespace)
     pods = tuple(f"*.{host}" for host in peers)
     clients = names.client_hosts(group.name, group.namespace)
-    return (*pods, *peers), (*clients, *pods, "localhost", "127.0.0.1", "::1")
+    return (*pods, *peers), (*clients, *pods, *_PORT_FORWARD)
 
 
 def _is_good(current: Credentials, signer: CertificateAuthority, group: OrderBookGroup, now: float) -> bool:
@@ -531,10 +532,11 @@ def addon_certificate(
 ) -> dict[str, bytes]:
     """Return a certificate for the Service of an add-on from the CA that the nodes use, and its key.
 
-    Those in the Secret of the add-ons are kept until they have to be renewed. Raises UnreadableSecret.
+    Those in the Secret of the add-ons are kept until they have to be renewed, or lack a host. Raises UnreadableSecret.
     """
     stored = observed.addon_credentials.data if observed.addon_credentials is not None else {}
-    hosts, now = names.all_hosts(names.addon(observed.name, addon), observed.resource.namespace), observed.now
+    of_service = names.all_hosts(names.addon(observed.name, addon), observed.resource.namespace)
+    hosts, now = (*of_service, *_PORT_FORWARD), observed.now
     signers, files = read_authority(authority), names.addon_tls_files(addon)
     signer = _issuer(signers, read(observed.credentials)) or signers.authorities[0]
     if _may_keep(_read_pair(stored, *files), signer, hosts, now):

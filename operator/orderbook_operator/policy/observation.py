@@ -345,7 +345,8 @@ class Observation:
     may_upgrade             False while another group is updated because of a new version of the operator
     webhook_changes         fields that an admission webhook changes, by the uid of the object
     may_mount_certificate   whether pods may mount the Secret in ``tls.secret``
-    mountable_secrets         the Secrets of ``Spec.archives`` and ``Spec.addons`` that pods may mount
+    mountable_secrets       the Secrets of ``Spec.archives`` and ``Spec.addons`` that pods may mount
+    missing_secrets         the Secrets of ``Spec.archives`` and ``Spec.addons`` that do not exist
     """
 
     now: float
@@ -371,6 +372,7 @@ class Observation:
     allowed: Allowed = field(default_factory=Allowed)
     may_mount_certificate: bool = False
     mountable_secrets: frozenset[str] = frozenset()
+    missing_secrets: frozenset[str] = frozenset()
     addon_credentials: ObservedSecret | None = None
     history_claim: ObservedClaim | None = None
 

@@ -3,7 +3,8 @@
 Users with permission only to create an ``OrderBookGroup`` have fewer rights than the operator. The operator prevents
 privilege escalation in three ways:
 
-- It mounts a Secret of the spec only if this has the label ``names.MOUNTABLE``.
+- It mounts a Secret of the spec only if this has the label ``names.MOUNTABLE``. A gateway also starts before the
+  Secret with its API keys exists; it mounts only the entry ``names.API_KEYS``.
 - It compares fields that could give a pod or a Service more rights with the lists in ``allowed``.
 - It does not create a StatefulSet while another owner's object has a name that the group needs, since the pods would
   otherwise use that ServiceAccount, Secret or claim.
@@ -38,7 +39,9 @@ def for_addon(observed: Observation, addon: str) -> Plan:
     """Report the Secrets that an add-on may not use. ``for_pods`` also applies to it."""
     result = NOTHING
     for field, secret in observed.resource.spec.addons[addon].secrets.items():
-        if secret not in observed.mountable_secrets:
+        if field == "keysSecret" and secret in observed.missing_secrets:
+            result += _without_keys(observed, addon, secret)
+        elif secret not in observed.mountable_secrets:
             result += _not_mountable(observed, f"{addon}.{field}", secret)
     return result
 
@@ -58,9 +61,19 @@ def may_create_pods(observed: Observation) -> bool:
     return not is_taken and not for_pods(observed)
 
 
+def _without_keys(observed: Observation, addon: str, secret: str) -> Plan:
+    """Keep a gateway from changing to a Secret that does not exist, because a typo would disable all its API keys."""
+    live = observed.objects.get(observed.deployment_key(addon))
+    volumes = live["spec"]["template"]["spec"].get("volumes", ()) if live is not None else ()
+    if live is None or any(volume.get("secret", {}).get("secretName") == secret for volume in volumes):
+        return NOTHING
+    message = f"{addon}.keysSecret: the Secret {secret} does not exist, so the gateway keeps its present API keys"
+    return wait(Reason.NOT_ALLOWED, message)
+
+
 def _not_mountable(observed: Observation, field: str, secret: str) -> Plan:
     command = f"kubectl label secret {secret} -n {observed.resource.namespace} {names.MOUNTABLE}=true"
-    message = f"{field}: the Secret {secret} does not exist, or groups may not use it; to allow it, run {command}"
+    message = f"{field}: the Secret {secret} is missing or has no label for groups; when it exists, run {command}"
     return wait(Reason.NOT_ALLOWED, message)
 
 

@@ -16,6 +16,7 @@ from orderbook_operator.controller import status
 from orderbook_operator.controller.plan import plan_objects
 from orderbook_operator.policy import credentials, objects, permissions, restore, teardown
 from orderbook_operator.policy.actions import ApplyObject, CreateSecret, DeleteObject, GrowClaim, ReplaceSecret
+from orderbook_operator.policy.certificates import read_certificate
 from orderbook_operator.policy.decision import NOTHING, Plan
 from orderbook_operator.policy.observation import Observation, ObservedClaim, ObservedSecret
 from support.operator import resources
@@ -26,6 +27,7 @@ from support.operator.resources import NAMESPACE, seeded
 
 CLAIM = ObservedClaim("eth-history", "claim", 0, "4Gi", bound=True, volume="volume")
 PUBLIC = {"service": {"type": "LoadBalancer"}, "clientsFrom": [{"ipBlock": {"cidr": "0.0.0.0/0"}}]}
+NODE_PORT = {"service": {"type": "NodePort"}}
 FIX = {"fix": {"keysSecret": "api-keys"}}
 ONLY_FIX = {**FIX, "gateway": None, "history": None, "accounts": None, "assets": None}
 
@@ -296,8 +298,11 @@ def access(addon: str) -> list[str]:
 
 @of_each_gateway
 @pytest.mark.parametrize("field", ["keysSecret", "tlsSecret"])
-def test_a_gateway_is_opened_only_when_all_pods_have_its_secrets(field: str, addon: str, base: dict[str, Any]) -> None:
-    observed = with_spec(deployed(exchange(**base)), **merged(base, {addon: {**PUBLIC, field: "database"}}))
+@pytest.mark.parametrize("public", [PUBLIC, NODE_PORT], ids=["LoadBalancer", "NodePort"])
+def test_a_gateway_is_opened_only_when_all_pods_have_its_secrets(
+    public: dict[str, Any], field: str, addon: str, base: dict[str, Any]
+) -> None:
+    observed = with_spec(deployed(exchange(**base)), **merged(base, {addon: {**public, field: "database"}}))
     assert not plan_objects(observed)
     observed = replace(observed, addon_credentials=None)
     assert not plan_objects(deployed(observed, observedGeneration=0))
@@ -310,13 +315,68 @@ def test_a_gateway_with_previous_secrets_keeps_its_policy() -> None:
     assert {key.name for key in deleted(plan_objects(observed))} & {"eth-gateway", "eth-history"} == {"eth-history"}
 
 
-def test_a_gateway_with_previous_secrets_can_be_closed() -> None:
-    public = deployed(exchange(gateway=PUBLIC))
-    closed = with_spec(public, gateway={"tlsSecret": "passwords", "clientsFrom": []})
+@pytest.mark.parametrize(("public", "clients"), [(PUBLIC, []), (NODE_PORT, [{"podSelector": {}}])])
+def test_a_gateway_with_previous_secrets_can_be_closed(public: dict[str, Any], clients: list[Any]) -> None:
+    closed = with_spec(deployed(exchange(gateway=public)), gateway={"tlsSecret": "passwords", "clientsFrom": clients})
     assert applied(plan_objects(closed)) == access("gateway")
 
 
 @pytest.mark.parametrize(("kind", "policy"), [("LoadBalancer", "Local"), ("NodePort", None), ("ClusterIP", None)])
 def test_a_load_balancer_keeps_the_addresses_of_the_gateways_clients(kind: str, policy: str | None) -> None:
-    found = deployed(exchange(gateway={**PUBLIC, "service": {"type": kind}})).objects
+    found = deployed(
+        exchange(gateway=NODE_PORT if kind == "NodePort" else {**PUBLIC, "service": {"type": kind}})
+    ).objects
     assert found[ObjectKey("v1", "Service", "eth-gateway")]["spec"].get("externalTrafficPolicy") == policy
+
+
+@of_each_gateway
+def test_the_node_port_of_a_gateway_is_open_to_all(addon: str, base: dict[str, Any]) -> None:
+    group = exchange(**merged(base, {addon: NODE_PORT})).resource
+    policies = [one for one in addons.other_objects(group) if one["kind"] == "NetworkPolicy"]
+    outside, pod = Source("", address="203.0.113.7"), names.addon_selector("eth", addon)
+    ports = (names.ADDON_PORTS[addon], names.PROBE_PORT)
+    assert [allows(policies, outside, NAMESPACE, pod, port) for port in ports] == [True, False]
+
+
+@of_each_gateway
+def test_a_certificate_that_does_not_fit_a_port_forward_is_replaced(
+    addon: str, base: dict[str, Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    observed = exchange(**base)
+    with monkeypatch.context() as patch:
+        patch.setattr(credentials, "_PORT_FORWARD", (), raising=False)
+        observed = deployed(observed)
+    [action] = addons.secret(observed, seeded(2)).actions
+    assert isinstance(action, ReplaceSecret)
+    certificate = read_certificate(action.data[f"{addon}.crt"].decode())
+    assert certificate is not None and {"localhost", "127.0.0.1", "::1", f"eth-{addon}"} <= certificate.hosts
+
+
+@of_each_gateway
+def test_a_gateway_is_ready_before_its_first_api_key_and_says_how_to_add_one(addon: str, base: dict[str, Any]) -> None:
+    new = replace(exchange(replicas=1, **base), mountable_secrets=frozenset(), missing_secrets=frozenset({"api-keys"}))
+    running = deployed(new)
+    assert status.report(running, addons.plan(running)).status["phase"] == "Ready"
+    for observed, reason in ((new, "AddonStarting"), (running, "AllPodsReady")):
+        *_, found = addon_status.conditions(observed)
+        assert found.reason == reason and "run kubectl orderbook api-keys add eth TRADER" in found.message
+    with_keys = replace(running, mountable_secrets=frozenset({"api-keys"}), missing_secrets=frozenset())
+    assert not addons.plan(with_keys), "the first key restarts no pod"
+
+
+def test_a_gateway_does_not_change_to_a_secret_that_is_missing() -> None:
+    typo = with_spec(deployed(exchange()), gateway={"keysSecret": "api-kyes"})
+    plan = addons.plan(replace(typo, missing_secrets=frozenset({"api-kyes"})))
+    assert not plan.actions and "api-kyes does not exist, so the gateway keeps" in plan.waits[0].message
+
+
+def test_the_status_has_the_sizes_of_the_claims_and_not_those_of_the_spec() -> None:
+    def sizes(observed: Observation) -> tuple[str | None, str | None]:
+        found = status.report(observed, NOTHING).status
+        return found["storageSize"], found["historySize"]
+
+    refused = with_spec(deployed(exchange()), storage={"size": "64Gi"}, history={"size": "64Gi"})
+    assert sizes(refused) == ("4Gi", "4Gi")
+    grown = replace(refused.claims[0], name="data-eth-1", ordinal=1, requested="16Gi")
+    assert sizes(replace(refused, claims=(*refused.claims, grown))) == ("16Gi", "4Gi")
+    assert sizes(replace(refused, claims=(), history_claim=None)) == ("4Gi", None), "the StatefulSet's is immutable"

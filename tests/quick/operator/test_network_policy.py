@@ -50,6 +50,37 @@ def test_default_access(source: str) -> None:
     assert reached({}, SOURCES[source]) == DEFAULT[source]
 
 
+@pytest.mark.parametrize("source", SOURCES)
+def test_a_node_port_opens_the_client_port_to_all_and_no_other_port(source: str) -> None:
+    ports = reached({"service": {"type": "NodePort"}}, SOURCES[source])
+    assert set(ports.split()) == {"clients", *DEFAULT[source].split()}
+
+
+@pytest.mark.parametrize(("kind", "policy"), [("LoadBalancer", "Local"), ("NodePort", None), ("ClusterIP", None)])
+def test_a_load_balancer_keeps_the_addresses_that_the_policy_needs(kind: str, policy: str | None) -> None:
+    service = manifests.client_service(group({"service": {"type": kind}, "networkPolicy": {"enabled": False}}))
+    assert service["spec"].get("externalTrafficPolicy") == policy
+
+
+BOTS = {"podSelector": {"matchLabels": {"app": "bot"}}}
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        ({"clientsFrom": [BOTS]}, {}),
+        ({"clientsFrom": [{**BOTS, "namespaceSelector": {}}]}, {"clientsFrom": [BOTS]}),
+        (
+            {"egressTo": [{"ipBlock": {"cidr": "10.0.0.0/8", "except": ["10.1.0.0/16"]}}]},
+            {"egressTo": [{"ipBlock": {"cidr": "10.0.0.0/8"}}]},
+        ),
+    ],
+)
+def test_a_part_that_is_removed_from_a_peer_changes_the_policy(before: Any, after: Any) -> None:
+    old, new = (manifests.network_policies(group({"networkPolicy": one}), "") for one in (before, after))
+    assert any(manifests.differences(wanted, live) for wanted, live in zip(new, old, strict=True))
+
+
 CLOSED = {
     "networkPolicy": {
         "clientsFrom": [{"podSelector": {"matchLabels": {"app": "trader"}}}],

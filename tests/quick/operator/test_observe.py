@@ -276,7 +276,12 @@ async def test_the_secrets_of_archives_must_be_labelled(world: World, observer: 
     world.put_secret("reader", {}, labels={})
     source = {"restore": {"url": "s3://old", "secret": "reader", "unverified": True}}
     snapshot = await observer.observe(raw_group(archive={"url": "s3://new", "secret": "writer"}, bootstrap=source))
-    assert snapshot.observed.mountable_secrets == {"writer"}
+    assert (snapshot.observed.mountable_secrets, snapshot.observed.missing_secrets) == ({"writer"}, set())
+
+
+async def test_a_missing_secret_is_not_mountable(world: World, observer: Observer) -> None:
+    observed = (await observer.observe(raw_group(fix={"keysSecret": "api-keys"}))).observed
+    assert (observed.mountable_secrets, observed.missing_secrets) == (set(), {"api-keys"})
 
 
 async def test_errors_of_missing_pods_and_volumes_are_read_from_events(world: World, observer: Observer) -> None:

@@ -51,7 +51,7 @@ def test_all_commands_exist() -> None:
         "traders",
         *("statement", "report", "audit"),
         *("status", "top", "place", "cancel", "amend", "orders", "book", "fills", "pairs", "watch", "admin"),
-        *("token", "connect", "api-keys", "open-account", "archive", "diagnose", "smoke-test"),
+        *("token", "connect", "api-keys", "open-account", "archive", "promote", "diagnose", "smoke-test"),
     }
 
 

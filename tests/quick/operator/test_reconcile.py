@@ -179,13 +179,14 @@ async def test_a_failed_action_ends_the_reconciliation(
 
 
 async def test_a_rejected_independent_action_does_not_stop_the_others(
-    fake: FakeGroup, planned: list[Plan], reconciler: Reconciler
+    server: ApiServer, fake: FakeGroup, planned: list[Plan], reconciler: Reconciler
 ) -> None:
     grown = a.GrowClaim("data-eth-0", "u0", "8Gi")
     planned.append(Plan((grown, FIRST)))
     fake.results = [Result(Outcome.REFUSED, "the storage class can't grow volumes"), DONE]
     assert (await reconciler.full(KEY)).result is ReconcileResult.REFUSED
     assert fake.done == [grown, FIRST]
+    assert condition(server, "Degraded")["message"].endswith("set the size in the spec back")
 
 
 async def test_a_rejected_action_is_reported_in_the_status_and_an_event(

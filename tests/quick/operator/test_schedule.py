@@ -68,11 +68,29 @@ def test_the_delay_grows_if_nothing_changes(result: Result) -> None:
     pauses = []
     for _ in range(12):
         group.ended(result, "the same", 0.0, full=True)
-        pauses.append(group.due(0.0, woken=True))
-        assert pauses[-1] == group.due(0.0, woken=False)
+        pauses.append(group.due(0.0, woken=False))
+        if result in (Result.ACTED, Result.STALE):  # the event may come from a program that reverts each change
+            assert pauses[-1] == group.due(0.0, woken=True)
     assert pauses[0] <= 2.2
     assert pauses[-1] >= s.MAX_DELAY[result] / 2
     assert pauses[3] > 2 * pauses[0]
+
+
+@pytest.mark.parametrize("result", [Result.REFUSED, Result.FAILED])
+def test_a_repeated_failure_delays_neither_an_event_nor_the_end_of_a_wait(result: Result) -> None:
+    group = fresh()
+    for _ in range(12):
+        group.ended(result, "the same", 0.0, full=True)
+        assert s.MIN_DELAY < group.due(0.0, woken=True) <= 1.0
+    group.ended(result, "the same", 0.0, full=True, seconds=3.0)
+    assert group.due(0.0, woken=False) == pytest.approx(3.0)
+
+
+def test_a_group_with_a_refused_action_is_checked_as_often_as_a_converged_one() -> None:
+    group = fresh()
+    for _ in range(12):
+        group.ended(Result.REFUSED, "the same", 0.0, full=True)
+        assert group.due(0.0, woken=False) <= 1.1 * s.CONVERGED_DELAY
 
 
 def test_progress_is_continued_at_once() -> None:

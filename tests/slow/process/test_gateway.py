@@ -404,6 +404,20 @@ async def test_a_suspended_trader_reads_the_reason(spot: Spot) -> None:
     check(await spot.client("bob")("GET account"), canTrade=True, canWithdraw=True, suspensionReason=None)
 
 
+async def test_an_awaited_key_file_is_not_invalid_until_it_has_existed(spot: Spot) -> None:
+    file = spot.keys.with_name("awaited.jsonl")
+    spot.gateway = await spot.another_gateway(keys=file, await_keys=True)
+    alice, invalid = spot.client("alice"), f'orderbook_gateway_invalid_file{{file="{file}"}}'
+    check(await alice("GET account"), code=-2015)
+    assert f"{invalid} 0" in await spot.metrics()
+    spot.keys.rename(file)
+    await until(lambda: list(spot.gateway.keys))
+    check(await alice("GET account"), canTrade=True)
+    file.unlink()
+    await until(lambda: not list(spot.gateway.keys))
+    assert f"{invalid} 1" in await spot.metrics()
+
+
 async def test_a_removed_key_ends_whatever_else_is_wrong_with_the_file(spot: Spot) -> None:
     stream = await spot.user_data()
     spot.keys.write_bytes(b'{"key": "typo\n' + key_entry(spot.traders["alice"], "new"))

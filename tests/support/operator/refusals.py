@@ -23,17 +23,23 @@ RESERVED_ANNOTATIONS = "annotations must not use reserved keys: orderbook.dev/*,
 NODE_VALUES = "values is required with In and NotIn, must be one integer with Gt and Lt, and is not allowed otherwise"
 OBJECT_NAME = "must be an object name: at most 253 lower-case letters, digits, '-' and '.'"
 INCREMENT = "must be a positive decimal in quotes, of at most 36 characters, without unnecessary zeros, such as '0.01'"
+BALANCED = "a LoadBalancer is for clients outside the cluster: add their ipBlock to {}.clientsFrom (0.0.0.0/0 for all)"
+OPEN = "a NodePort hides the addresses of its clients, so it is open to all: remove {}.clientsFrom"
 REPLICAS = "replicas must be 1, 3, 5 or 7; an even number tolerates no more failures than the odd number below it"
 
 
 class Refusal(NamedTuple):
-    """An invalid spec: a merge patch for ``before``. ``is_change`` means that only the change is invalid."""
+    """An invalid spec: a merge patch for ``before``. ``is_change`` means that only the change is invalid.
+
+    ``status`` is that of the resource before the change.
+    """
 
     name: str
     change: dict[str, Any]
     says: str
     is_change: bool = False
     before: dict[str, Any] = LEGAL
+    status: dict[str, Any] | None = None
 
     @property
     def spec(self) -> dict[str, Any]:
@@ -112,20 +118,24 @@ def _accounts() -> Iterator[Refusal]:
 
 
 def _addons() -> Iterator[Refusal]:
-    fix = {"keysSecret": "api-keys"}
+    fix, balanced = {"keysSecret": "api-keys"}, {"service": {"type": "LoadBalancer"}}
+    listed = {"service": {"type": "NodePort"}, "clientsFrom": [{"ipBlock": {"cidr": "192.0.2.0/24"}}]}
     closed = {"history": {"databaseSecret": "database"}, "networkPolicy": {"egressTo": []}}
     for name, change, says in (
         ("a gateway without history", {"history": None}, "gateway requires accounts: spot, and history"),
         ("a gateway without accounts", {"accounts": None, "assets": None}, "gateway requires accounts: spot"),
-        ("an unreachable gateway", {"gateway": {"service": {"type": "NodePort"}}}, "ipBlock in gateway.clientsFrom"),
-        ("an unreachable FIX gateway", {"fix": {**fix, "service": {"type": "NodePort"}}}, "ipBlock in fix.clientsFrom"),
+        ("an unreachable gateway", {"gateway": balanced}, BALANCED.format("gateway")),
+        ("an unreachable FIX gateway", {"fix": {**fix, **balanced}}, BALANCED.format("fix")),
+        ("a list for a gateway's NodePort", {"gateway": listed}, OPEN.format("gateway")),
+        ("a list for a FIX gateway's NodePort", {"fix": {**fix, **listed}}, OPEN.format("fix")),
         ("two Secrets for credentials", {"fix": {"keysSecret": "other"}}, "must equal gateway.keysSecret"),
         ("a CompID with a space", {"fix": {**fix, "compId": "MY VENUE"}}, "must have only letters, digits"),
         ("two pods for SQLite", {"history": {"replicas": 2}}, "replicas must be 1 with SQLite"),
         ("an unreachable database", closed, "egressTo must include the database of the history"),
     ):
         yield Refusal(name, change, says, before=EXCHANGE)
-    yield Refusal("a smaller history", {"history": {"size": "1Gi"}}, "history.size cannot be reduced", True, EXCHANGE)
+    says = "history.size cannot be reduced below status.historySize"
+    yield Refusal("a smaller history", {"history": {"size": "1Gi"}}, says, True, EXCHANGE, {"historySize": "4Gi"})
 
 
 def _group() -> Iterator[Refusal]:
@@ -243,13 +253,16 @@ def _network() -> Iterator[Refusal]:
         block = {"ipBlock": {"cidr": "10.0.0.0/8", "except": [inner]}}
         says = "except may contain only ranges that are smaller than cidr and inside it"
         yield Refusal(f"10.0.0.0/8 except {inner}", _clients_from(block), says)
-    for type in ("NodePort", "LoadBalancer"):
-        yield Refusal(
-            f"a {type} that no external client may reach",
-            {"service": {"type": type}},
-            "service.type NodePort and LoadBalancer are for clients outside the cluster:"
-            " add their ipBlock to networkPolicy.clientsFrom (0.0.0.0/0 for all), or set networkPolicy.enabled: false",
-        )
+    balanced = {"service": {"type": "LoadBalancer"}}
+    yield Refusal("a LoadBalancer that no external client may reach", balanced, BALANCED.format("networkPolicy"))
+    for peers in (
+        [],
+        [{"ipBlock": {"cidr": "192.0.2.0/24"}}],
+        [{"podSelector": {"matchLabels": {"app": "bot"}}}],
+        [{"podSelector": {}, "namespaceSelector": {}}],
+    ):
+        listed = {"service": {"type": "NodePort"}, **_clients_from(*peers)}
+        yield Refusal(f"a NodePort for {peers}", listed, OPEN.format("networkPolicy"))
     yield Refusal(
         "a node port of a ClusterIP",
         {"service": {"nodePort": 31000}},
@@ -317,8 +330,8 @@ def _changes() -> Iterator[Refusal]:
     says = "fillsKept is immutable, because it is part of the replicated state"
     yield Refusal("fewer kept fills", _pair(fillsKept=10), says, True)
     for size in ("3Gi", "4095Mi", 3 << 30):
-        says = "storage.size cannot be reduced"
-        yield Refusal(f"a volume shrunk to {size}", {"storage": {"size": size}}, says, True)
+        says, claimed = "storage.size cannot be reduced below status.storageSize", {"storageSize": "4Gi"}
+        yield Refusal(f"a volume shrunk to {size}", {"storage": {"size": size}}, says, True, status=claimed)
     for name in ("slow", None):
         says = "storage.storageClass is immutable, because volumes cannot change it; create another group instead"
         yield Refusal(f"a storage class changed to {name}", {"storage": {"storageClass": name}}, says, True)

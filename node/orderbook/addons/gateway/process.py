@@ -12,7 +12,7 @@ import ssl
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TypeVar
 
@@ -34,7 +34,10 @@ logger = logging.getLogger("orderbook.gateway")
 
 @dataclass(frozen=True)
 class ProcessSettings:
-    """The options of every gateway. ``tls`` is the certificate and the key of the clients' port."""
+    """The options of every gateway. ``tls`` is the certificate and the key of the clients' port.
+
+    With ``await_keys``, the file of the API keys may be created after the start.
+    """
 
     nodes: Sequence[str]
     keys: Path
@@ -45,6 +48,7 @@ class ProcessSettings:
     port: int = 0
     probe_port: int = 0
     tls: tuple[Path, Path] | None = None
+    await_keys: bool = field(default=False, kw_only=True)
 
 
 class InvalidFile(Exception):
@@ -99,10 +103,11 @@ class GatewayProcess(ABC):
         )
         ProcessCollector(registry=self.registry)
         self._issuer = self._new_issuer()
+        self._awaits_keys = settings.await_keys
         try:
-            self._load_keys(settings.keys.read_bytes())
+            self._load_keys(self._read_keys())
         except OSError as error:
-            advice = "; to start without API keys, create an empty file" if isinstance(error, FileNotFoundError) else ""
+            advice = "; to start without API keys, add --await-keys" if isinstance(error, FileNotFoundError) else ""
             raise InvalidFile(f"{settings.keys}: {error.strerror}{advice}") from error
         self._tls = self._new_tls()
         application = web.Application()
@@ -175,10 +180,21 @@ class GatewayProcess(ABC):
         """Never keep earlier keys, because the change that has damaged the file may also have removed one."""
         file = self._settings.keys
         try:
-            self._load_keys(file.read_bytes())
+            self._load_keys(self._read_keys())
         except OSError as error:
             self.keys = Keys()
             self._report(str(file), f"{file}: {error.strerror}; no API key works")
+
+    def _read_keys(self) -> bytes:
+        """Return the content of the key file. An awaited file counts as empty until it has existed once."""
+        try:
+            content = self._settings.keys.read_bytes()
+        except FileNotFoundError:
+            if self._awaits_keys:
+                return b""
+            raise
+        self._awaits_keys = False
+        return content
 
     def _load_keys(self, content: bytes) -> None:
         file = self._settings.keys
