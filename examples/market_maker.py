@@ -62,11 +62,12 @@ def main() -> None:
 
     with Client(trader=ME) if options.live else backtest() as venue:
         fund(venue)
-        before = venue.balances()
+        before, start_ms = venue.balances(), venue.time_ms()
         make_market(venue, options.seconds)
         change = {asset: balance.total - before[asset].total for asset, balance in venue.balances().items()}
         profit = change["USDC"] + change["ETH"] * (venue.pair(PAIR).last_price or 0)
-        print(f"{len(venue.trades(PAIR, own=True))} trades, position {change['ETH']:.3f} ETH, profit {profit:.2f} USDC")
+        trades = venue.trades(PAIR, own=True, start_ms=start_ms)
+        print(f"{len(trades)} trades, position {change['ETH']:.3f} ETH, profit {profit:.2f} USDC")
 
 
 if __name__ == "__main__":

@@ -101,7 +101,7 @@ class Exchange(Trading):
         """
         if not 0 < rate <= 1000:
             raise ValueError(f"rate must be above 0 and at most 1000 steps per second, not {rate}")
-        run = self._wait(PopulationRun.start(self._async, pairs, seed, traders, logger.warning))
+        run = self._wait(PopulationRun.start(self._async, self._async, pairs, seed, traders, logger.warning))
         self._engine.simulations.append(_Simulation(run, round(1000 / rate), self._engine.now_ms))
 
     def fork(self) -> Exchange:
@@ -183,7 +183,7 @@ class _Engine:
             for number, (run, every_ms, next_ms) in enumerate(self.simulations):
                 if next_ms <= self.now_ms:
                     self.simulations[number] = _Simulation(run, every_ms, next_ms + every_ms)
-                    await run.step(self._admin)
+                    await run.step(self._admin, self._admin)
 
     def principal(self) -> str:
         return OPEN_PRINCIPAL

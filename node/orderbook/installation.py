@@ -6,8 +6,8 @@ from functools import cache
 from importlib.metadata import PackageNotFoundError, version
 
 INTERPRETED = (
-    "the matching engine is interpreted, which is over 20 times slower; install a compiled wheel with "
-    "`pip install --force-reinstall`, or run `make build` in the sources, which needs a C compiler and Python's headers"
+    "the matching engine is not compiled; for faster matching, install a C compiler and Python's headers, and run "
+    "`make build` or `pip install .` in the checkout"
 )
 
 

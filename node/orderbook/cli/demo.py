@@ -19,6 +19,7 @@ import typer
 from orderbook.book import CommandResult, Fill, Order, PlaceOrder, Side
 from orderbook.book.events import Accepted
 from orderbook.cli.connection import EXIT_REJECTED
+from orderbook.cli.local import note_interpreted_engine, only_group_in
 from orderbook.cli.program import own_name
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.feed import Feed
@@ -56,9 +57,12 @@ def demo(
     """
     if auth != "none":
         raise typer.BadParameter("tokens are not supported here; use --auth none")
+    note_interpreted_engine()
     with tempfile.TemporaryDirectory(prefix="orderbook-demo-", dir=Path.cwd()) as temporary:
+        directory = directory or Path(temporary)
         try:
-            asyncio.run(_run(directory or Path(temporary)))
+            with only_group_in(directory):
+                asyncio.run(_run(directory))
         except (DemoFailed, GroupError, NodeDied, TimeoutError, OSError) as error:
             typer.echo(f"Error: {error or type(error).__name__}", err=True)
             raise typer.Exit(EXIT_REJECTED) from error

@@ -16,6 +16,8 @@ from orderbook.protocol.candles import DAY
 from orderbook.server.credentials import CredentialError, CredentialFiles
 from raftgroup.archive.bucket import Bucket
 
+MIN_MEGABYTES = 50  # the free part of a smaller file can be too small for a batch of entries
+
 DatabaseName = Annotated[
     str,
     typer.Option(envvar="ORDERBOOK_DATABASE", metavar="FILE|URL", help="SQLite file, or postgresql://USER@HOST/NAME."),
@@ -40,6 +42,15 @@ RetentionDays = Annotated[
         envvar="ORDERBOOK_RETENTION_DAYS", min=0, max=36_500, help="Delete older trades and finished orders; 0: never."
     ),
 ]
+DatabaseMegabytes = Annotated[
+    int,
+    typer.Option(
+        envvar="ORDERBOOK_DATABASE_MEGABYTES",
+        min=0,
+        max=1_000_000,
+        help="Limit of a SQLite file, for test markets. The oldest trades and finished orders make room; 0: no limit.",
+    ),
+]
 
 
 def history(
@@ -47,6 +58,7 @@ def history(
     archive_credentials: ArchiveCredentials = None,
     skip_archive: SkipArchive = None,
     retention_days: RetentionDays = 0,
+    database_megabytes: DatabaseMegabytes = 0,
     host: Annotated[str, typer.Option(help="Address to listen on; * for all.")] = "127.0.0.1",
     port: Annotated[int, typer.Option(help="Port for the queries of nodes.", min=0, max=65535)] = 7480,
     probe_port: Annotated[int, typer.Option(help="Port for probes and metrics.", min=0, max=65535)] = 9465,
@@ -72,11 +84,13 @@ def history(
 
     if (tls_certificate is None) != (tls_key is None):
         raise typer.BadParameter("--tls-certificate and --tls-key must be set together")
+    if 0 < database_megabytes < MIN_MEGABYTES:
+        raise typer.BadParameter(f"--database-megabytes must be 0 or at least {MIN_MEGABYTES}")
     nodes, tls = parse_nodes(node), CredentialFiles(client_certificate=tls_certificate, client_key=tls_key)
     stores = [partial(_bucket, directory) for directory in archive_credentials or (None,)]
     archives = Archives(stores, [_archive_url(url) for url in skip_archive or ()])
     try:
-        parts = nodes, used_credentials(), Database(database), archives, tls
+        parts = nodes, used_credentials(), Database(database, database_megabytes * 1_000_000), archives, tls
         setup = HistorySetup(*parts, host, port, probe_port, retention_days * DAY)
         succeeded = uvloop.run(run(setup))
     except (CredentialError, DatabaseError) as error:

@@ -6,7 +6,8 @@ import asyncio
 import os
 import secrets
 import signal
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 from typing import Annotated, Any
@@ -25,6 +26,7 @@ from orderbook.client.async_client import AsyncClient
 from orderbook.installation import INTERPRETED
 from orderbook.protocol import patterns
 from orderbook.server.initial_market import order_book, with_steps
+from orderbook.server.local_directory import AlreadyRunning, announce, check_not_running, owning
 from orderbook.server.local_group import LocalGroup, NodeDied, NodeProcess, ServiceProcess, last_lines
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import GroupError
@@ -88,14 +90,13 @@ def local(
     A node that is killed or fails is restarted after 10 s. Ctrl-C stops the group. Started again with the same --dir,
     it continues with its data. For a market with simulated traders, use orderbook sandbox.
 
-    Exit codes: 0 stopped, 1 the nodes could not be started, 2 invalid arguments.
+    Exit codes: 0 stopped, 1 the nodes could not be started or are already running, 2 invalid arguments.
 
     Example: orderbook local --nodes 3 --pair ETH/USDC:tick=0.01:lot=0.001 --auth none
     """
     if auth != "none":
         typer.echo("Error: add --auth none; docs/platform/security.md shows how to start a node with tokens", err=True)
         raise typer.Exit(EXIT_USAGE)
-    exists = has_group(directory, nodes)
     if gateway and (no_history or standby or accounts == "none"):
         raise typer.BadParameter("--gateway can't be combined with --no-history, --standby or --accounts none")
     if fix and standby:
@@ -104,13 +105,35 @@ def local(
     environment = _market(accounts or ("spot" if gateway else "none"), asset or [], pairs)
     environment |= _bootstrap(archive, standby, restore, public_key or [])
     make_output_optional()  # a closed pipe must not stop the group
-    if exists:
-        typer.echo(f"continuing the group in {directory}; to start a new one or change --accounts, use another --dir")
-    if archive is not None:
-        environment |= _archive(archive, directory)
-    opening = partial(_open, directory, gateway_port if gateway else None, fix_port if fix else None)
-    running = run_group(directory, nodes, pairs, port, environment, opening, tls=tls, history=not no_history)
-    raise typer.Exit(asyncio.run(running))
+    with only_group_in(directory):
+        if has_group(directory, nodes):
+            advice = "to start a new one or change --accounts, use another --dir"
+            typer.echo(f"continuing the group in {directory}; {advice}")
+        if archive is not None:
+            environment |= _archive(archive, directory)
+        opening = partial(_open, directory, gateway_port if gateway else None, fix_port if fix else None)
+        running = run_group(directory, nodes, pairs, port, environment, opening, tls=tls, history=not no_history)
+        raise typer.Exit(asyncio.run(running))
+
+
+@contextmanager
+def only_group_in(directory: Path, prepare: Callable[[Path], None] = lambda directory: None) -> Iterator[None]:
+    """Own a directory, or exit if a group is running in it. ``prepare`` is called before the first change."""
+    with ExitStack() as stack:
+        try:
+            with required(str(directory)):
+                check_not_running(directory)
+                prepare(directory)
+                stack.enter_context(owning(directory))
+        except AlreadyRunning as error:
+            typer.echo(f"Error: {error}", err=True)
+            raise typer.Exit(EXIT_REJECTED) from error
+        yield
+
+
+def note_interpreted_engine() -> None:
+    if FORM == "interpreted":
+        typer.echo(f"note: {INTERPRETED}", err=True)
 
 
 def has_group(directory: Path, nodes: int) -> bool:
@@ -144,8 +167,6 @@ def _bootstrap(archive: str | None, standby: str | None, restore: str | None, ke
 
 def _archive(url: str, directory: Path) -> dict[str, str]:
     """Return the nodes' variables for their own archive, and print its public key. The key is created once."""
-    with required(str(directory)):
-        directory.mkdir(parents=True, exist_ok=True)
     file = directory.absolute() / ARCHIVE_KEY_FILE
     typer.echo(f"public key of the archive: {ensure_signing_key(file)}")
     return {"ORDERBOOK_ARCHIVE__URL": url, "ORDERBOOK_ARCHIVE__SIGNING_KEY": str(file)}
@@ -171,9 +192,11 @@ async def run_group(
     tls: bool = False,
     history: bool = True,
 ) -> int:
-    """Run a group until a signal, and return the exit code. ``opening`` is called once, when the group is online."""
-    if FORM == "interpreted":
-        typer.echo(f"warning: {INTERPRETED}", err=True)
+    """Run a group until a signal, and return the exit code. ``opening`` is called once, when the group is online.
+
+    Call it within ``only_group_in``.
+    """
+    note_interpreted_engine()
     stop = asyncio.Event()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         asyncio.get_running_loop().add_signal_handler(number, stop.set)
@@ -184,6 +207,7 @@ async def run_group(
     async def serve() -> None:
         log = os.environ.get("ORDERBOOK_LOG", "human")
         await group.start({"ORDERBOOK_KEY": _key(directory), "ORDERBOOK_LOG": log, **environment})
+        announce(directory, f"{group.addresses()[0]}/")
         _print_nodes(group)
         async with AsyncClient(group.addresses(), ca=group.ca, patience=ONLINE_SECONDS) as client:
             await _await_replay(client)
@@ -304,7 +328,6 @@ async def _report_exit(child: NodeProcess | ServiceProcess) -> None:
 
 def _key(directory: Path) -> str:
     """Return the key of the group in ``directory``. It is created with the group."""
-    directory.mkdir(parents=True, exist_ok=True)
     file = directory / KEY_FILE
     try:
         descriptor = os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import asyncio
 import signal
-from contextlib import suppress
+from collections.abc import Awaitable, Callable
+from contextlib import aclosing, suppress
 from functools import partial
 from itertools import count
 from typing import Annotated
 
 import typer
 
-from orderbook.addons.population.run import PopulationRun
-from orderbook.addons.population.traders import MAX_TRADERS, MIN_TRADERS
-from orderbook.cli.connection import DEFAULT_NODES, Nodes, Patience, run
+from orderbook.addons.population.own_clients import MAX_CLIENTS, OwnClients
+from orderbook.addons.population.run import PopulationRun, Sender
+from orderbook.addons.population.traders import MIN_TRADERS
+from orderbook.cli.connection import DEFAULT_NODES, Nodes, Patience, run, used_credentials
 from orderbook.client.async_client import AsyncClient
 
 POLL_SECONDS = 0.2
@@ -21,7 +23,7 @@ POLL_SECONDS = 0.2
 
 def population(
     seed: Annotated[int, typer.Option(help="The same seed and market data give the same decisions.")] = 7,
-    traders: Annotated[int, typer.Option(help="Number of traders.", min=MIN_TRADERS, max=MAX_TRADERS)] = 50,
+    traders: Annotated[int, typer.Option(help="Number of traders.", min=MIN_TRADERS, max=MAX_CLIENTS)] = 50,
     pair: Annotated[
         list[str] | None, typer.Option(metavar="BASE/QUOTE", help="Pair to trade; repeatable. By default all.")
     ] = None,
@@ -33,7 +35,7 @@ def population(
     """Run simulated market makers, noise traders and a trend follower.
 
     It needs the role admin. With accounts, it deposits money for them, so never run it on a real market. Ctrl-C stops
-    it and cancels their orders.
+    it and cancels their orders. If the group checks tokens, the audit trail has their deposits and mass cancels.
 
     Exit codes: 0 stopped, 1 rejected, 2 invalid arguments, 3 unavailable at the start, 4 failed after a deposit.
 
@@ -42,9 +44,15 @@ def population(
 
     async def job(client: AsyncClient) -> PopulationRun:
         await _wait_for_a_pair(client)
+        if (await client.request("GET", "/v1/group", {"consistency": "weak"}))["auth"] == "tokens":
+            return await simulate(client, client)
+        async with aclosing(OwnClients(client.nodes, used_credentials(), patience)) as own_clients:
+            return await simulate(client, own_clients)
+
+    async def simulate(client: AsyncClient, sender: Sender) -> PopulationRun:
         warn = partial(typer.echo, err=True)
-        running = await PopulationRun.start(client, pair or [], seed, traders, warn)
-        trading = asyncio.ensure_future(_trade(client, running, rate, steps))
+        running = await PopulationRun.start(client, sender, pair or [], seed, traders, warn)
+        trading = asyncio.ensure_future(_repeat(partial(running.step, client, sender), rate, steps))
         for number in (signal.SIGINT, signal.SIGTERM):
             asyncio.get_running_loop().add_signal_handler(number, trading.cancel)
         typer.echo(f"{traders} traders in {', '.join(running.pairs)}, seed {seed}")
@@ -65,9 +73,9 @@ async def _wait_for_a_pair(client: AsyncClient) -> None:
             await client.sleep(POLL_SECONDS)
 
 
-async def _trade(client: AsyncClient, running: PopulationRun, rate: float, steps: int | None) -> None:
+async def _repeat(step: Callable[[], Awaitable[None]], rate: float, steps: int | None) -> None:
     now = asyncio.get_running_loop().time
     for _ in count() if steps is None else range(steps):
         next_at = now() + 1 / rate
-        await running.step(client)
+        await step()
         await asyncio.sleep(next_at - now())

@@ -99,7 +99,7 @@ def _print_version(wanted: bool) -> None:
 
         typer.echo(f"orderbook {program_version()}, {FORM} engine, Python {platform.python_version()}")
         if FORM == "interpreted":
-            typer.echo(f"warning: {INTERPRETED}", err=True)
+            typer.echo(f"note: {INTERPRETED}", err=True)
         raise typer.Exit
 
 

@@ -19,7 +19,7 @@ from orderbook.addons.population.run import TYPICAL_VALUE
 from orderbook.cli import local
 from orderbook.cli.connection import DEFAULT_NODES, EXIT_REJECTED
 from orderbook.cli.local_gateway import TRADER, fund, start_gateways
-from orderbook.cli.output import make_output_optional, required
+from orderbook.cli.output import make_output_optional
 from orderbook.cli.program import own_name
 from orderbook.client.async_client import AsyncClient
 from orderbook.protocol.candles import Candle
@@ -30,18 +30,24 @@ PAIRS = {  # tick, lot and first price; the web page opens the first pair
     "BTC/USDC": ("0.1", "0.00001", "60000"),
     "SOL/USDC": ("0.01", "0.01", "150"),
 }
-FEES = "maker_fee=0.08%:taker_fee=0.1%"
+FEES = "maker_fee=0%:taker_fee=0.02%"  # a maker earns less than 0.01 % of its trades, so a usual fee would ruin it
 USERS = (TRADER, "alice", "bob")
 FUNDS = {"USDC": 100_000, "ETH": 20, "BTC": 1, "SOL": 400}  # each side of a book is worth several times as much
 SIMULATED_TRADERS = 36
 MARK_FILE = "sandbox"
-_ENVIRONMENT = {"ORDERBOOK_ACCOUNTS": "spot", "ORDERBOOK_ASSETS": "", "ORDERBOOK_RETENTION_DAYS": "1"}
+HISTORY_MEGABYTES = 200
+_ENVIRONMENT = {
+    "ORDERBOOK_ACCOUNTS": "spot",
+    "ORDERBOOK_ASSETS": "",
+    "ORDERBOOK_DATABASE_MEGABYTES": str(HISTORY_MEGABYTES),
+}
 _WELCOME = """
 The sandbox is open. Simulated traders trade {pairs}.
 The candles before its first start are simulated. Every client is an admin.
 Play money for each of {users}: {funds}
+The history takes at most {megabytes} MB, so it keeps about two hours of orders and trades.
 
-  web page  {page}/
+  web page  {page}/ (press "Trader" to act as alice or bob)
   Python    from orderbook import Client; print(Client({nodes}trader="alice").place("bid", "ETH/USDC", "0.5"))
   commands  {export}{program} place ask ETH/USDC 0.5 market --trader bob
             {program} watch ETH/USDC
@@ -63,28 +69,27 @@ def sandbox(
     It has three pairs with fees, a history, a web page, and a simulated day of past candles. Only this machine can
     connect, and every client is an admin. Ctrl-C stops it. Started again with the same --dir, it continues.
 
-    Exit codes: 0 stopped, 1 it could not be started, 2 invalid arguments.
+    Exit codes: 0 stopped, 1 it could not be started or is already running, 2 invalid arguments.
 
     Example: orderbook sandbox
     """
-    _claim(directory)
-    local.has_group(directory, nodes)
     _forget_settings()
     make_output_optional()  # a closed pipe must not stop the group
-    typer.echo(f"starting the sandbox in {directory}")
-    asyncio.run(_store_past(directory / HISTORY_FILE))
     pairs = [f"{pair}:tick={tick}:lot={lot}:reference_price={at}:{FEES}" for pair, (tick, lot, at) in PAIRS.items()]
     opening = partial(_open, directory, gateway_port if gateway else None, fix_port if fix else None)
-    raise typer.Exit(asyncio.run(local.run_group(directory, nodes, pairs, port, _ENVIRONMENT, opening)))
+    with local.only_group_in(directory, _claim):
+        local.has_group(directory, nodes)
+        typer.echo(f"starting the sandbox in {directory}")
+        asyncio.run(_store_past(directory / HISTORY_FILE))
+        raise typer.Exit(asyncio.run(local.run_group(directory, nodes, pairs, port, _ENVIRONMENT, opening)))
 
 
 def _claim(directory: Path) -> None:
     """Mark an empty directory as a sandbox. Reject any other, because its group could have real trades and money."""
-    with required(str(directory)):
-        directory.mkdir(parents=True, exist_ok=True)
-        if not (directory / MARK_FILE).is_file() and any(directory.iterdir()):
-            raise typer.BadParameter(f"{directory} has other files than those of a sandbox; use a new or empty --dir")
-        (directory / MARK_FILE).touch()
+    directory.mkdir(parents=True, exist_ok=True)
+    if not (directory / MARK_FILE).is_file() and any(directory.iterdir()):
+        raise typer.BadParameter(f"{directory} has other files than those of a sandbox; use a new or empty --dir")
+    (directory / MARK_FILE).touch()
 
 
 def _forget_settings() -> None:
@@ -135,6 +140,7 @@ async def _open(
         pairs=", ".join(PAIRS),
         users=", ".join(USERS),
         funds=", ".join(f"{amount:,} {asset}" for asset, amount in FUNDS.items()),
+        megabytes=HISTORY_MEGABYTES,
         page=group.addresses()[0],
         nodes="" if is_default else f'"{group.addresses()[0]}", ',
         export="" if is_default else f"export ORDERBOOK_NODES={addresses}\n            ",

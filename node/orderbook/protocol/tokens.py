@@ -16,6 +16,9 @@ is accepted, whatever the header contains.
 Each key in the JWKS has ``roles``, for which it may sign, and ``max_ttl``, the most seconds from ``iat`` to ``exp``.
 The file of a private key repeats both in a line of JSON before its PEM. That copy only prevents mistakes.
 
+A group without authentication reads ``sub`` and ``role`` of an *unsigned* token (RFC 7519, section 6), so that a client
+can act as a trader there. ``TokenKeys`` never accepts such a token.
+
 This module has no I/O and no clock. The nodes, the command line and other issuers of tokens use it.
 """
 
@@ -214,13 +217,32 @@ def _checked(claims: Mapping[str, Any], key: str, audience: str, now: float) -> 
     audiences = claims.get("aud")
     if audience not in (audiences if isinstance(audiences, list) else [audiences]):
         raise TokenRefused(Refusal.WRONG_AUDIENCE, f"the token's aud isn't {audience!r}")
+    return Claims(*_holder(claims), float(claims["exp"]), key, float(claims["iat"]))
+
+
+def _holder(claims: Mapping[str, Any]) -> tuple[str, Role]:
     problem = subject_problem(claims.get("sub"))
     if problem:
         raise TokenRefused(Refusal.WRONG_CLAIMS, problem)
     role = claims.get("role")
     if not isinstance(role, str) or role not in ROLES:
         raise TokenRefused(Refusal.WRONG_CLAIMS, f"role must be one of {', '.join(ROLES)}")
-    return Claims(claims["sub"], ROLES[role], float(claims["exp"]), key, float(claims["iat"]))
+    return claims["sub"], ROLES[role]
+
+
+def unsigned(subject: str, role: str) -> str:
+    """Create a token without a signature, for a group without authentication."""
+    return jwt.encode({"sub": subject, "role": role}, "", algorithm="none")
+
+
+def holder_of_unsigned(token: str) -> tuple[str, Role]:
+    """Return the subject and the role that a token claims, without any proof. Raises TokenRefused."""
+    if len(token) > MAX_TOKEN_BYTES:
+        raise TokenRefused(Refusal.MALFORMED, f"the token has more than {MAX_TOKEN_BYTES} bytes")
+    try:
+        return _holder(jwt.decode(token, options={"verify_signature": False}))
+    except jwt.InvalidTokenError as error:
+        raise TokenRefused(Refusal.MALFORMED, "the token isn't a JWT") from error
 
 
 def _is_time(value: Any) -> bool:

@@ -23,6 +23,7 @@ import aiohttp
 from orderbook.client.credentials import trusting
 from orderbook.server import local_tls
 from orderbook.server.endpoints import Endpoints, forget_endpoints, read_endpoints
+from orderbook.server.local_directory import process_file
 from raftgroup.asyncio_runtime import end_with_parent
 from raftgroup.network.sockets import DialledSocket
 from raftgroup.runtime import Runtime
@@ -182,7 +183,7 @@ class LocalGroup:
         return port
 
     async def _spawn(self, command: list[str], log_file: Path, variables: dict[str, str]) -> asyncio.subprocess.Process:
-        with log_file.open("ab") as log:
+        with log_file.open("ab") as log, process_file(log_file) as id_file:
             return await asyncio.create_subprocess_exec(
                 *command,
                 stdin=asyncio.subprocess.DEVNULL,
@@ -190,7 +191,8 @@ class LocalGroup:
                 stderr=log,
                 env={**({} if self._measured else _SMALL_LOG), **os.environ, **self._environment, **variables},
                 start_new_session=True,
-                preexec_fn=partial(_prepare_child, os.getpid(), self._measured),
+                pass_fds=[id_file],
+                preexec_fn=partial(_prepare_child, os.getpid(), id_file, self._measured),
             )
 
     async def _wait_until_listening(self, node: NodeProcess) -> None:
@@ -245,8 +247,9 @@ def _died(node: NodeProcess) -> NodeDied:
     return NodeDied(f"{node.name} ended with exit code {code}: {last_lines(node.log_file)}")
 
 
-def _prepare_child(parent: int, measured: bool) -> None:
-    """Set scheduling and the death signal of a new node process, before it runs the program."""
+def _prepare_child(parent: int, id_file: int, measured: bool) -> None:
+    """Record the id of a new process, and set its scheduling and its death signal, before it runs the program."""
+    os.write(id_file, b"%d" % os.getpid())
     if measured and hasattr(os, "SCHED_BATCH"):
         os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
     end_with_parent(parent, signal.SIGTERM)

@@ -21,3 +21,8 @@ def test_variables_can_name_several_credentials_and_archives(monkeypatch: pytest
     assert [*map(str, options["archive_credentials"])] == ["/secrets/archive", "/secrets/bootstrap"]
     assert [*options["skip_archive"]] == ["s3://a/b", "s3://c/d"]
     assert options["retention_days"] == 30
+
+
+def test_a_size_limit_must_leave_room_for_a_batch() -> None:
+    with pytest.raises(typer.BadParameter, match="0 or at least 50"):
+        history(database_megabytes=49)

@@ -26,7 +26,7 @@ from raftgroup.archive.objects import LogName
 from raftgroup.archive.target import Target
 from raftgroup.groups import administration
 from support.faults.bucket import FaultyBucket
-from support.groups.members import PAIR
+from support.groups.members import PAIR, SECONDS
 from support.history.venue import MINTER, Venue, alone, crossing
 from support.waiting import until
 
@@ -208,6 +208,19 @@ async def test_retention_runs_and_a_client_learns_of_it(
         with pytest.raises(ApiRejected) as raised:
             await client.trades(PAIR)
     assert raised.value.code == "not_retained"
+
+
+async def test_the_follower_makes_room_in_a_limited_file(
+    tmp_path: Path, stack: AsyncExitStack, database_name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("orderbook.addons.history.writer.SECOND", 1)
+    monkeypatch.setattr("orderbook.addons.history.follower.USED_SHARE", 0.001)
+    venue = await alone(tmp_path, stack)
+    async with venue.following(stack.enter_context(closing(Database(database_name, 1_000_000)))):
+        await venue.trade(1)
+        async with asyncio.timeout(SECONDS):
+            while 1 in await venue.prices():
+                await venue.trade(2)
 
 
 async def test_the_queries_of_a_stranger_leave_room_for_a_trader(

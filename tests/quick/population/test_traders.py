@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+import runpy
 from itertools import pairwise
 from statistics import median
 
 import pytest
 
+from orderbook import Exchange
 from orderbook.addons.population.past import simulated_day
 from orderbook.addons.population.run import terms_of
 from orderbook.addons.population.traders import Decision, Population, Quote, Terms
 from orderbook.book import DefinePair, EventKind, OrderCount, Pairs, PairSpec, TopOfBook
+from orderbook.cli import sandbox
 from orderbook.protocol.candles import DAY
 from support.history.logs import START_MS, Log
+from support.paths import ROOT
 
 PAIR = "ETH/USDC"
 TERMS = Terms(PAIR, 300_000, 200, 1, 10**9, 10**9)
@@ -53,6 +57,17 @@ def test_the_market_is_liquid_and_its_price_moves() -> None:
     assert all(abs(after / before - 1) < 0.005 for before, after in pairwise(prices))
     assert {fill["bid_trader"].split("-")[1] for fill in fills} == {"maker", "noise", "trend"}
     assert all(fill["bid_trader"] != fill["ask_trader"] for fill in fills)
+
+
+def test_the_example_market_maker_earns_money_with_the_fees_of_the_sandbox() -> None:
+    example = runpy.run_path(str(ROOT / "examples/market_maker.py"))
+    exchange = Exchange(PAIR, accounts=True, trader=example["ME"])
+    exchange.change_pair(PAIR, **dict(fee.split("=") for fee in sandbox.FEES.split(":")))
+    exchange.simulate(sandbox.SIMULATED_TRADERS)
+    example["fund"](exchange)
+    example["make_market"](exchange, 300)
+    change = {asset: balance.total - example["FUNDS"][asset] for asset, balance in exchange.balances().items()}
+    assert change["USDC"] + change["ETH"] * exchange.pair(PAIR).last_price > 0
 
 
 def test_the_simulated_day_ends_at_the_first_price_without_jumps() -> None:

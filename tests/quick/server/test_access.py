@@ -17,7 +17,7 @@ from aiohttp.test_utils import make_mocked_request
 
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL
 from orderbook.protocol.order_frames import SUBPROTOCOL
-from orderbook.protocol.tokens import Refusal, TokenKeys
+from orderbook.protocol.tokens import Refusal, TokenKeys, unsigned
 from orderbook.server.api.access import Grant, HostNames, OpenAccess, TokenAccess
 from orderbook.server.api.application import client_application
 from orderbook.server.api.errors import ApiError
@@ -72,6 +72,7 @@ async def test_a_request_without_a_token_gets_401_and_a_challenge(api: tuple[Cli
         ("Bearer x", "token_malformed"),
         ("Basic YWxpY2U6eA==", "token_malformed"),
         ("Bearer", "token_malformed"),
+        (f"Bearer {unsigned('alice', 'trader')}", "token_malformed"),
         (f"Bearer {MINTER.token('trader', 'alice', now=time.time() - 7200)}", "token_expired"),
         (f"Bearer {Minter().token('trader', 'alice')}", "token_key_unknown"),
     ],
@@ -354,6 +355,18 @@ async def test_the_number_of_streams_is_limited(alone: Members, path: str) -> No
         await socket.close()
     await client.close()
     node.feeds.close()
+
+
+def test_without_authentication_an_unsigned_token_chooses_the_name_and_the_role() -> None:
+    def grant(header: str) -> Grant:
+        return OpenAccess().grant(make_mocked_request("GET", "/v1/pairs", {"Authorization": header}))
+
+    assert grant(f"Bearer {unsigned('alice', 'trader')}") == Grant("alice", Role.WRITER)
+    for ignored in f"Bearer {MINTER.token('trader', 'alice')}", "Basic YWxpY2U6eA==":
+        assert grant(ignored) == Grant("admin", Role.ADMIN)
+    for token, problem in (unsigned("@fees", "trader"), "@fees"), (unsigned("al", "boss"), "role must"), ("..", "JWT"):
+        with pytest.raises(ApiError, match=problem):
+            grant(f"Bearer {token}")
 
 
 async def test_if_too_many_streams_open_at_once_the_last_ones_are_closed(alone: Members) -> None:

@@ -266,8 +266,31 @@ async def test_the_page_trades_without_the_chart_library(browser: Browser, excha
         await load(page)
         await is_live(page)
         await enter(page, "buy", "30", "1")
-        await has_text(page, "#price-chart", "The chart library did not load.")
+        await has_text(page, "#no-candles", "install npm")
+        assert await page.is_hidden("#price-chart") and await page.is_visible("#depth-chart")
         assert await page.locator(".money:visible, #balances-tab:visible").count() == 0, "this group has no accounts"
+        await page.route("**/lightweight-charts.js", lambda route: route.abort())
+        await load(page)
+        await has_text(page, "#price-chart", "The chart library did not load.")
+
+
+async def test_without_authentication_the_page_acts_as_any_trader(browser: Browser, exchange: Exchange) -> None:
+    pair = await exchange.pair()
+    await exchange.place(pair, "ask", 3100, 400, "zoë")
+    async with shown(browser, exchange.page_of(pair)) as page:
+        await has_text(page, "#access-open", "Trader")
+        await page.click("#access-open")
+        await page.fill("#trader-name", "zoë")
+        await page.click("#trader-use")
+        await has_text(page, "#own tbody", "31.00")
+        await load(page)
+        await has_text(page, "#entry-who", "You act as zoë.")
+        await enter(page, "buy", "30", "1")
+        await has_text(page, "#own tbody", "30.00")
+        assert await exchange.open_orders(pair) == []
+        await page.click("#access-open")
+        await page.click("#trader-use")
+        await has_text(page, "#entry-who", "You act as admin.")
 
 
 async def test_the_title_of_a_background_tab_follows_the_price(browser: Browser, exchange: Exchange) -> None:

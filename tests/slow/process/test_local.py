@@ -53,12 +53,19 @@ async def test_the_sandbox_trades_as_printed_and_continues_after_a_restart(
         sold = await command(*(await group.line(" +orderbook (place .*)"))[1].split(), "--node", group.nodes)
         assert "filled" in sold.out, sold.err
         balances = await client.balances(trader="alice")
-        assert balances["ETH"].free == Decimal("20.4995")  # after the fee
+        assert balances["ETH"].free == Decimal("20.4999")  # after the fee
         for pair in await client.pairs():
             book = await client.book(pair, depth=1000)
             assert min(sum(at.price * at.quantity for at in side) for side in (book.bids, book.asks)) > FUNDS["USDC"]
+        trail = await client.audit_trail()
+        assert "transferred" in {record.event for record in trail} and "sim-" not in str(trail)
         past = (await client.candles("ETH/USDC", "1m"))[:1400]
         assert len(past) == 1400 and all(candle.simulated for candle in past)
+        endpoints = (tmp_path / "node-1" / "endpoints.json").read_text()
+        for second in ("sandbox",), ("local", "--auth", "none", "--nodes", 1, "--port", 0), ("demo",):
+            refused = await command(*second, "--dir", tmp_path)
+            assert refused.code == 1 and f"running in {tmp_path}, at {group.nodes}/" in refused.err
+        assert (tmp_path / "node-1" / "endpoints.json").read_text() == endpoints
     assert group.ended.code == 0 and "exited" not in group.ended.err
     assert "{" not in (tmp_path / "history.log").read_text(), "services also write plain logs"
     monkeypatch.setenv("ORDERBOOK_HOST", "192.0.2.1")  # a node that used this setting could not listen
@@ -98,6 +105,19 @@ async def test_nodes_exit_with_their_parent_process(tmp_path: Path) -> None:
         await until(lambda: is_free(int(group.nodes.rsplit(":", 1)[1])), "the node is gone")
 
 
+async def test_the_next_start_ends_the_processes_that_a_killed_group_has_left(tmp_path: Path) -> None:
+    async with local(tmp_path, "--nodes", 1, "--no-history") as killed:
+        node = int((tmp_path / "node-1" / "member" / "lock").read_text())
+        os.kill(node, signal.SIGSTOP)  # it now survives its parent, as on macOS
+        killed.process.kill()
+    try:
+        async with local(tmp_path, "--nodes", 1, "--no-history"):
+            assert is_free(int(killed.nodes.rsplit(":", 1)[1]))
+    except AssertionError:
+        os.kill(node, signal.SIGKILL)
+        raise
+
+
 async def test_the_leader_can_be_killed_as_printed_and_is_restarted(tmp_path: Path) -> None:
     async with local(tmp_path, "--pair", "ETH/USDC", "--no-history") as group:
         [(leader, pid)] = re.findall(r"leader: (\S+)\n.*: kill -9 (\d+)", group.printed)
@@ -132,4 +152,5 @@ async def test_an_interpreted_engine_is_reported(tmp_path: Path, monkeypatch: py
         status, version = await command("status", "--node", group.nodes), await command("--version")
     assert re.fullmatch(r"orderbook [\d.]+, interpreted engine, Python [\d.]+\n", version.out)
     for text in (group.ended.err, status.err, version.err, (tmp_path / "node-1" / "node.log").read_text()):
-        assert INTERPRETED in text
+        assert text.count(INTERPRETED) == 1
+    assert group.ended.err == f"note: {INTERPRETED}\n"

@@ -216,10 +216,14 @@ class Database:
     """Runs functions as transactions, in threads. Everything raises DatabaseError.
 
     ``name`` is the path of a SQLite file or the URL of a PostgreSQL database. The first transaction connects.
+    With ``max_bytes``, a write fails if the file would become larger.
     """
 
-    def __init__(self, name: str) -> None:
-        self._engine = _postgresql(name) if "://" in name else _sqlite(name)
+    def __init__(self, name: str, max_bytes: int = 0) -> None:
+        if max_bytes and "://" in name:
+            raise DatabaseError("only a SQLite file can have a size limit; for PostgreSQL, use --retention-days")
+        self.max_bytes = max_bytes
+        self._engine = _postgresql(name) if "://" in name else _sqlite(name, max_bytes)
         self._writer = ThreadPoolExecutor(1, "history writer")
         self._readers = ThreadPoolExecutor(READERS, "history reader")
 
@@ -247,10 +251,12 @@ class Database:
             if state == _READ_ONLY:
                 self._engine.dispose()  # after a switchover, new connections reach the new primary
             message = " ".join(str(error.orig).partition("\nLINE ")[0].split())
+            if self.max_bytes and getattr(error.orig, "sqlite_errorname", "") == "SQLITE_FULL":
+                message += f"; the file is limited to {self.max_bytes / 1e6:g} MB"
             raise DatabaseError(f"{message}; {_ADVICE[state]}" if state in _ADVICE else message) from error
 
 
-def _sqlite(path: str) -> Engine:
+def _sqlite(path: str, max_bytes: int) -> Engine:
     engine = sql.create_engine(sql.URL.create("sqlite", database=path), connect_args={"timeout": LOCK_SECONDS})
 
     @sql.event.listens_for(engine, "connect")
@@ -258,8 +264,20 @@ def _sqlite(path: str) -> Engine:
         connection.isolation_level = None  # sqlite3 would begin a transaction only at its first write
         for setting in _SQLITE_SETTINGS:
             connection.execute(f"PRAGMA {setting}")
+        if max_bytes:
+            [page_bytes] = connection.execute("PRAGMA page_size").fetchone()
+            connection.execute(f"PRAGMA max_page_count = {max_bytes // page_bytes}")
 
     return engine
+
+
+def used_bytes(connection: Connection) -> int:
+    """Return the size of a SQLite file without its free pages."""
+    pages, free, page_bytes = (
+        connection.exec_driver_sql(f"PRAGMA {name}").scalar_one()
+        for name in ("page_count", "freelist_count", "page_size")
+    )
+    return int((pages - free) * page_bytes)
 
 
 def _begin_sqlite(connection: Connection, only_reads: bool) -> None:

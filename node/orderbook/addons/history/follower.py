@@ -32,6 +32,7 @@ from raftgroup.sessions.errors import GroupError, Unavailable
 
 EXPIRY_SECONDS = 0.05  # after each batch
 EXPIRY_CHECK_SECONDS = 60.0
+USED_SHARE = 0.9  # of a database with a size limit; the rest is for the next batch
 
 logger = logging.getLogger("orderbook.history")
 
@@ -82,6 +83,7 @@ class Follower:
             self.position = await self._database.write(writer.append, incarnation, Batch(unused, unused, []))
         async with aclosing(self._source.batches(incarnation, self.position.log_index)) as batches:
             async for batch in batches:
+                await self._make_room()
                 self.position = await self._database.write(writer.append, incarnation, await self._with_units(batch))
                 if batch.missing:
                     fields = {"first": batch.first, "last": batch.last, "reason": batch.missing}
@@ -102,6 +104,12 @@ class Follower:
         if batch.missing or events & {"pair_defined", "asset_defined"}:
             batch = batch._replace(assets=await self._source.client.query(Assets()) or ())
         return batch
+
+    async def _make_room(self) -> None:
+        """Delete old rows until a database with a size limit has room, however long new entries must wait."""
+        wanted_bytes = int(self._database.max_bytes * USED_SHARE)
+        while wanted_bytes and await self._database.write(writer.make_room, wanted_bytes):
+            pass
 
     async def _expire(self) -> None:
         """Delete old rows in short transactions, for ``EXPIRY_SECONDS``. New entries wait meanwhile."""

@@ -142,7 +142,7 @@ def _answer(connection: Connection, query: queries.RowQuery, now_ms: int, gaps: 
             start_ms = max(0, now_ms - query.window_ms) if query.start_ms is None else min(query.start_ms, now_ms)
             known_ms = (min(gaps[-1].end_ms, now_ms) // SECOND + 1) * SECOND if gaps else 0
             start_ms = max(start_ms - start_ms % SECOND, known_ms)
-            pairs = _traded_pairs(connection) if query.pair is None else [query.pair]
+            pairs = traded_pairs(connection) if query.pair is None else [query.pair]
             found = (_statistics(connection, pair, start_ms, now_ms, gaps) for pair in pairs)
             return {"start_ms": start_ms, "statistics": [each for each in found if each is not None]}
 
@@ -248,7 +248,7 @@ def _candles(connection: Connection, query: queries.Candles, now_ms: int, gaps: 
     return candles
 
 
-def _traded_pairs(connection: Connection) -> Iterator[str]:
+def traded_pairs(connection: Connection) -> Iterator[str]:
     """Yield the pairs by skipping through an index. DISTINCT would read all of it."""
     pair: str | None = ""
     while pair := connection.scalar(select(func.min(CANDLES.c.pair)).where(CANDLES.c.pair > pair)):

@@ -34,11 +34,12 @@ from orderbook.addons.history.database import (
     DatabaseError,
     chunks,
     store,
+    used_bytes,
 )
-from orderbook.addons.history.reader import last_time_ms
+from orderbook.addons.history.reader import last_time_ms, traded_pairs
 from orderbook.addons.history.records import Batch, Definition, Entry, Order, Position, Trade
 from orderbook.book import Fill
-from orderbook.protocol.candles import DAY, END_OF_TIME, STORED, Candle
+from orderbook.protocol.candles import DAY, END_OF_TIME, MINUTE, SECOND, STORED, Candle
 from raftgroup.state_machine import RawEvent
 
 EXPIRY_BYTES = 100_000  # of the stored events that a transaction of ``expire`` deletes
@@ -163,6 +164,38 @@ def expire(connection: Connection, retention_ms: int, wall_ms: int) -> bool:
     """
     position = _lock(connection)
     before_ms = max(position.kept_from_ms, (min(wall_ms, last_time_ms(connection)) - retention_ms) // DAY * DAY)
+    return _delete_before(connection, position, before_ms)
+
+
+def make_room(connection: Connection, wanted_bytes: int) -> bool:
+    """Delete some of the oldest entries as ``expire`` does, if SQLite uses more than this. Return whether it did.
+
+    Whole seconds are deleted, but never the newest one. A deleted minute also loses its candles of single seconds.
+    The audit records of mass cancels and timers go with the orders, since a bot with the role admin adds them all day.
+    """
+    position = _lock(connection)
+    if used_bytes(connection) <= wanted_bytes:
+        return False
+    oldest_ms = connection.scalar(select(ENTRIES.c.time_ms).order_by(ENTRIES.c.log_index).limit(1)) or 0
+    before_ms = max(position.kept_from_ms, min(oldest_ms + SECOND, last_time_ms(connection)) // SECOND * SECOND)
+    if not _delete_before(connection, position, before_ms):
+        return False
+    of_orders = AUDIT.c.event.concat("").in_(["cancelled_all", "timer_set"])  # so SQLite uses the index of the time
+    connection.execute(AUDIT.delete().where(AUDIT.c.time_ms.between(position.kept_from_ms, before_ms - 1), of_orders))
+    _merge_seconds(connection, position.kept_from_ms // MINUTE * MINUTE, before_ms // MINUTE * MINUTE)
+    return True
+
+
+def _merge_seconds(connection: Connection, start_ms: int, end_ms: int) -> None:
+    """Put the trades of each of these minutes into its first second. Queries find past prices only in seconds."""
+    for pair in list(traded_pairs(connection)) if start_ms < end_ms else ():
+        within = CANDLES.c.pair == pair, CANDLES.c.start_ms.between(start_ms, end_ms - 1)
+        minutes = connection.execute(CANDLES.select().where(*within, CANDLES.c.length_ms == MINUTE)).all()
+        connection.execute(CANDLES.delete().where(*within, CANDLES.c.length_ms == SECOND))
+        store(connection, CANDLES, [(pair, SECOND, *minute[2:]) for minute in minutes])
+
+
+def _delete_before(connection: Connection, position: Position, before_ms: int) -> bool:
     oldest = select(ENTRIES.c.log_index, ENTRIES.c.time_ms, func.length(ENTRIES.c.events)).order_by(ENTRIES.c.log_index)
     last = size = 0
     for index, time_ms, length in connection.execute(oldest.limit(CHUNK)).all():
@@ -217,7 +250,7 @@ def rewind(connection: Connection, old: str, new: str, shared: int) -> Position:
             f"it has the history of incarnation {old}, and nothing shows that the group's incarnation {new} "
             "continues it; check the addresses of the nodes, or use an empty database"
         )
-    if last_time_ms(connection, shared) < position.kept_from_ms:
+    if last_time_ms(connection, shared) // DAY * DAY < position.kept_from_ms:  # it needs all trades of that day
         raise DatabaseError(
             f"incarnation {new} branches off before the rows that retention has kept; use an empty database"
         )

@@ -11,7 +11,7 @@ from random import Random
 
 from orderbook.protocol.candles import DAY, HOUR, MINUTE, SECOND, Candle
 
-MOVE, TYPICAL_ORDERS, TRADES = 0.00011, 3.4, 3.2  # in a second at volatility 1; the move is a standard deviation
+MOVE, TYPICAL_ORDERS, TRADES = 0.00012, 3.0, 2.9  # in a second at volatility 1; the move is a standard deviation
 VOLATILITY_SPREAD, VOLATILITY_SECONDS = 0.45, 67  # of its logarithm: standard deviation, and time of decay
 PRICES = 6  # moves within a candle
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Sequence
 from decimal import Decimal
-from typing import Self
+from typing import Protocol, Self
 
-from orderbook.addons.population.traders import MAX_TRADERS, MIN_TRADERS, Population, Quote, Terms
-from orderbook.book import Assets, Balances, Pairs, PlaceOrder, RejectReason, TopOfBook
+from orderbook.addons.population.traders import MAX_TRADERS, MIN_TRADERS, Decision, Population, Quote, Terms
+from orderbook.book import Assets, Balances, CommandResult, Pairs, PlaceOrder, RejectReason, TopOfBook
 from orderbook.book.queries import PairView
 from orderbook.client.errors import CommandRejected, NotAuthorized, OutcomeUnknown, Unavailable
 from orderbook.client.trading import AsyncTrading
@@ -33,10 +33,18 @@ def terms_of(pair: PairView) -> Terms:
     return Terms(pair.pair, price, quantity, pair.min_price, pair.max_price, largest, least, pair.revision)
 
 
+class Sender(Protocol):
+    """Sends the changes of a run: the client of an admin, or ``OwnClients``."""
+
+    async def execute_many(self, commands: Sequence[Decision], /) -> list[CommandResult[int]]: ...
+
+    async def deposit(self, trader: str, amount: Decimal, asset: str, /) -> object: ...
+
+
 class PopulationRun:
     """``size`` traders in each of ``pairs``. ``warn`` is called once for each kind of problem.
 
-    The methods get the client as an argument, so that a run can be copied.
+    The methods get the client for reads and the sender as arguments, so that a run can be copied.
     """
 
     def __init__(self, pairs: Sequence[PairView], seed: int, size: int, warn: Callable[[str], None]) -> None:
@@ -55,7 +63,13 @@ class PopulationRun:
 
     @classmethod
     async def start(
-        cls, client: AsyncTrading, pairs: Sequence[str], seed: int, size: int, warn: Callable[[str], None]
+        cls,
+        client: AsyncTrading,
+        sender: Sender,
+        pairs: Sequence[str],
+        seed: int,
+        size: int,
+        warn: Callable[[str], None],
     ) -> Self:
         """Create a run in ``pairs``, or in all. With accounts, fund its traders.
 
@@ -71,26 +85,26 @@ class PopulationRun:
         if (assets := await client.query(Assets())) is not None:
             run._decimals = {asset.asset: asset.decimals for asset in assets}
             for trader in run._populations[0].traders:
-                await run._fund(client, trader.name)
+                await run._fund(client, sender, trader.name)
         return run
 
-    async def step(self, client: AsyncTrading) -> None:
+    async def step(self, client: AsyncTrading, sender: Sender) -> None:
         """Let each trader decide once. A step is skipped while the group is unavailable. Raises other GroupErrors."""
         try:
             for population in self._populations:
-                await self._step(client, population)
+                await self._step(client, sender, population)
         except Unavailable as error:
             self._note("unavailable", f"skipping steps while the group is unavailable: {error}")
         except OutcomeUnknown as error:
             self._note("outcome_unknown", f"continuing after a step with an unknown outcome: {error}")
 
-    async def _step(self, client: AsyncTrading, population: Population) -> None:
+    async def _step(self, client: AsyncTrading, sender: Sender, population: Population) -> None:
         top = await client.query(TopOfBook(population.terms.pair), consistency="weak")
         if top is None:  # this node has not applied the definition of the pair yet
             return
         commands = population.step(Quote(*(levels[0][0] if levels else None for levels in (top.bids, top.asks))))
         short_of_funds = set()
-        for command, result in zip(commands, await client.execute_many(commands), strict=True):
+        for command, result in zip(commands, await sender.execute_many(commands), strict=True):
             if (rejected := result.rejected) is None:
                 self.accepted += isinstance(command, PlaceOrder)
                 self.fills += len(result.fills)
@@ -101,9 +115,9 @@ class PopulationRun:
                 if rejected.reason is RejectReason.INSUFFICIENT_FUNDS:
                     short_of_funds.add(rejected.trader)
         for trader in sorted(short_of_funds):
-            await self._fund(client, trader)
+            await self._fund(client, sender, trader)
 
-    async def _fund(self, client: AsyncTrading, trader: str) -> None:
+    async def _fund(self, client: AsyncTrading, sender: Sender, trader: str) -> None:
         """Fill up each balance that has fallen below half."""
         account = await client.query(Balances(trader))
         owned = {balance.asset: balance.free + balance.held for balance in account.balances}
@@ -111,7 +125,7 @@ class PopulationRun:
             missing = min(wanted, MAX_DEPOSIT) - owned.get(asset, 0)
             if missing > owned.get(asset, 0):
                 try:
-                    await client.deposit(trader, Decimal(f"{missing}E-{self._decimals[asset]}"), asset)
+                    await sender.deposit(trader, Decimal(f"{missing}E-{self._decimals[asset]}"), asset)
                 except CommandRejected as rejected:
                     self._note("deposit", f"a deposit for {trader} was rejected: {rejected}")
                     return

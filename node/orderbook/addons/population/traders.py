@@ -10,6 +10,9 @@ trend follower  trades when a fast moving average of the price crosses a slow on
 ==============  ================================================================================================
 
 Distances are in *points*: a basis point of the price, but at least a tick.
+
+A client's market maker should be able to earn money here. So the spread is wider than the usual move of a second, and
+noise traders follow the fair price only a little, because their trades would otherwise hit mostly outdated quotes.
 """
 
 from __future__ import annotations
@@ -25,7 +28,7 @@ from orderbook.book.enums import SelfTrade, TimeInForce
 MIN_TRADERS = 3  # one of each kind
 MAX_TRADERS = 1000
 TRADERS_PER_MAKER = 12
-QUOTES = {0.7: 2, 2: 4, 4: 8, 8: 16, 16: 30, 40: 60, 100: 120}  # of a market maker; points: typical orders
+QUOTES = {2: 2, 3.5: 4, 6: 8, 10: 16, 18: 30, 40: 60, 100: 120}  # of a market maker; points: typical orders
 SLIPPAGE_POINTS = 10  # takers accept prices up to this distance
 
 Decision = PlaceOrder | CancelAll
@@ -114,7 +117,7 @@ class NoiseTrader:
         if random.random() > 0.02 * market.volatility:
             return
         optimism = tanh((market.fair - market.middle) / market.point)
-        side = Side.BID if random.random() < 0.5 + 0.3 * optimism else Side.ASK
+        side = Side.BID if random.random() < 0.5 + 0.1 * optimism else Side.ASK
         if random.random() < 0.6:
             yield market.order(self.name, side, -SLIPPAGE_POINTS, 1, TimeInForce.IOC)
             return

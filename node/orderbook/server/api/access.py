@@ -4,8 +4,9 @@
 they send it as an additional subprotocol ``bearer.<token>``. Cookies and addresses have no effect, so no web page can
 act in a user's name.
 
-``OpenAccess`` makes every client an admin. It rejects requests that a browser sends for a page of another site,
-according to the headers Sec-Fetch-Site and Origin. Pages of the group's other nodes are allowed if they are configured.
+``OpenAccess`` makes every client an admin, unless the client chooses a name and a role with an unsigned token. It
+rejects requests that a browser sends for a page of another site, according to the headers Sec-Fetch-Site and Origin.
+Pages of the group's other nodes are allowed if they are configured.
 
 Both accept requests without a token only if the ``Host`` header has a known name (``HostNames``).
 """
@@ -23,7 +24,7 @@ from aiohttp import hdrs, web
 
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL
 from orderbook.protocol.order_frames import SUBPROTOCOL
-from orderbook.protocol.tokens import KeyLimits, Refusal, TokenKeys, TokenRefused
+from orderbook.protocol.tokens import KeyLimits, Refusal, TokenKeys, TokenRefused, holder_of_unsigned
 from orderbook.server.api.errors import ApiError
 from raftgroup.network.http_server import mark_authenticated
 from raftgroup.roles import Role
@@ -117,7 +118,7 @@ def _is_address(host: str) -> bool:
 
 
 class OpenAccess:
-    """Makes every client an admin.
+    """Makes every client an admin, or the holder of its unsigned token. Other tokens are ignored.
 
     ``names`` are the names of this node. Pages from the origins in ``pages`` may send requests to it.
     """
@@ -140,8 +141,21 @@ class OpenAccess:
             foreign = origin is not None and origin.partition("//")[2] != host
             if origin not in self._pages and (foreign or site not in ("none", "same-origin")):
                 raise self.forbidden("requests from pages of other sites are not allowed")
+        grant = self._chosen(request)
         mark_authenticated(request)
-        return self._admin
+        return grant
+
+    def _chosen(self, request: web.Request) -> Grant:
+        try:
+            token = _token_of(request)
+        except TokenRefused:  # the header has another scheme, for example for a proxy
+            return self._admin
+        if token is None or not token.endswith("."):  # the signature follows the last point
+            return self._admin
+        try:
+            return Grant(*holder_of_unsigned(token))
+        except TokenRefused as refusal:
+            raise _unauthorized(refusal.reason, str(refusal)) from refusal
 
     def revocation_reason(self, grant: Grant) -> str:
         return ""

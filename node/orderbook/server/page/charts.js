@@ -6,7 +6,8 @@ import { change, SIDES } from "./words.js";
 
 const MOST_LINES = 20;
 const OFFSET_MS = -60_000 * new Date().getTimezoneOffset(); // the library shows UTC
-const NO_LIBRARY = "The chart library did not load. Reload the page. If the node was built without npm, it has no candles.";
+const NO_LIBRARY = "The chart library did not load. Reload the page.";
+const LIBRARY = "/page/lightweight-charts.js";
 const TRANSLUCENT = "55", PALE = "88";
 const WIDTH = 600, HEIGHT = 200; // units of the drawing, which is stretched to the panel
 const DEPTH_LEVELS = 40;
@@ -14,8 +15,8 @@ const DEPTH_LEVELS = 40;
 /** Candles and volume, with a line for each open order. The library lightweight-charts draws them; the build adds its file
  *  (hatch_build.py). */
 export class CandleChart {
-  /** `onInterval(name)` is called when the user chooses an interval. */
-  constructor(onInterval) {
+  /** `onInterval(name)` is called when the user chooses an interval, and `onMissing()` if the node has no library. */
+  constructor(onInterval, onMissing) {
     this.chart = null; // until the library has loaded
     this.problem = null;
     this.pointed = undefined; // the position of the candle under the crosshair
@@ -23,7 +24,11 @@ export class CandleChart {
     this.buttons = Object.keys(INTERVALS).map((name) => element("button", { type: "button" }, name));
     for (const button of this.buttons) button.addEventListener("click", () => onInterval(button.textContent));
     byId("intervals").append(...this.buttons);
-    import("./lightweight-charts.js").then((library) => this.create(library), () => (this.problem = NO_LIBRARY));
+    import(LIBRARY).then((library) => this.create(library), async () => {
+      const status = await fetch(LIBRARY, { method: "HEAD" }).then(({ status }) => status, () => null);
+      if (status === 404) onMissing();
+      this.problem = NO_LIBRARY;
+    });
   }
 
   create({ createChart, CandlestickSeries, HistogramSeries, CrosshairMode, LineStyle }) {

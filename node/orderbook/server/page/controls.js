@@ -1,6 +1,6 @@
 // The controls that all panels share: tabs, keyboard shortcuts, notifications, confirmations and the token.
 
-import { byId, element, write } from "./elements.js";
+import { byId, element, mark, write } from "./elements.js";
 
 const SHOWN_MS = 6000;
 const KEPT = 20;
@@ -24,6 +24,14 @@ export function connectNavigation(onShown) {
   }
   byId("skip").addEventListener("click", () => byId("market").focus());
   document.addEventListener("keydown", pressShortcut);
+}
+
+/** Give the space of the price chart to the other panels. */
+export function hidePriceChart() {
+  mark(document.body, "candles", "false");
+  byId("price-tab").hidden = true;
+  byId("depth-tab").click();
+  if (document.body.dataset.view === "chart") byId("views").querySelector("[value=book]").click();
 }
 
 export function connectTabs(tabs, onShown) {
@@ -122,12 +130,30 @@ export function holder(token, auth) {
   }
 }
 
-/** The token stays in memory, or in the session storage of this tab if the user wants to keep it. */
+/** Return the token with which a client acts as a trader in a group without authentication. It has no signature. */
+function unsigned(name) {
+  const encode = (part) => btoa(String.fromCharCode(...new TextEncoder().encode(JSON.stringify(part))));
+  const parts = [{ alg: "none" }, { sub: name, role: "trader" }].map(encode);
+  return `${parts.join(".")}.`.replace(/\+/g, "-").replace(/\//g, "_").replace(/=/g, "");
+}
+
+/** Asks for a token, or for the name of a trader if the group has no authentication. The token stays in memory, or in the
+ *  session storage of this tab if the user wants to keep it. */
 export class AccessDialog {
   /** `use(token, keep)` is called with a new token, or with null to use none. */
   constructor(session, use) {
     const dialog = byId("access"), field = byId("token"), error = byId("token-error");
+    this.session = session;
+    byId("trader-form").addEventListener("submit", () => {
+      const name = byId("trader-name").value.trim();
+      use(["", "admin"].includes(name) ? null : unsigned(name), true);
+    });
+    byId("trader-close").addEventListener("click", () => byId("trader").close());
     byId("access-open").addEventListener("click", () => {
+      if (this.isOpen) {
+        byId("trader-name").value = "";
+        return byId("trader").showModal();
+      }
       error.hidden = true;
       byId("token-keep").checked = session.kept;
       const who = session.token === null ? null : holder(session.token, "tokens");
@@ -155,5 +181,12 @@ export class AccessDialog {
     dialog.addEventListener("close", () => {
       field.value = "";
     });
+  }
+
+  /** `isOpen` is whether the group has no authentication. */
+  draw(isOpen) {
+    this.isOpen = isOpen;
+    const { token } = this.session, label = isOpen ? "Trader" : "Token";
+    write(byId("access-open"), token === null ? label : `${label}: ${holder(token, "tokens")?.name}`);
   }
 }

@@ -5,7 +5,7 @@ import { AccountPanel } from "./account_panel.js";
 import { BookTable } from "./book_table.js";
 import { CandleChart, DepthChart } from "./charts.js";
 import { Commands } from "./commands.js";
-import { AccessDialog, connectNavigation, holder, notify } from "./controls.js";
+import { AccessDialog, connectNavigation, hidePriceChart, holder, notify } from "./controls.js";
 import { byId, mark, write } from "./elements.js";
 import { GroupWatch } from "./group_watch.js";
 import { Market, NO_MARKET, Pairs } from "./market.js";
@@ -34,12 +34,12 @@ class Page {
     this.form = new OrderForm(this.pairs, this.commands);
     this.bookTable = new BookTable((price) => this.form.pick(price), () => this.redraw("Book"));
     this.accountPanel = new AccountPanel(session, this.pairs, this.commands, () => this.drawAccount(performance.now()));
-    this.candleChart = new CandleChart((interval) => this.market.useInterval((this.interval = interval)));
+    this.candleChart = new CandleChart((interval) => this.market.useInterval((this.interval = interval)), hidePriceChart);
     this.depthChart = new DepthChart();
     this.search = new PairSearch(() => this.drawStatistics());
     this.tape = new Tape();
     this.members = new Members();
-    new AccessDialog(session, (token, keep) => this.useToken(token, keep));
+    this.access = new AccessDialog(session, (token, keep) => this.useToken(token, keep));
     connectNavigation(() => this.drawAll());
     addEventListener("hashchange", () => this.follow());
     setInterval(() => this.redraw(...Object.keys(PANELS)), CLOCK_EVERY_MS); // time passes
@@ -195,7 +195,7 @@ class Page {
       [market.pair.halted, "Trading in this pair is halted."],
     ].find(([holds]) => holds);
     this.form.admit(!obstacle, obstacle?.[1] ?? `You act as ${name}${role === "admin" && name !== role ? " (admin)" : ""}.`);
-    write(byId("access-open"), session.token === null ? "Token" : `Token: ${holder(session.token, "tokens")?.name}`);
+    this.access.draw(this.admitted && this.group.seen.auth === "none");
     mark(document.body, "role", role);
     this.offerAdministration(AUDITORS.includes(role) && pairs.known);
   }
