@@ -51,7 +51,7 @@ def _program(name: str, application: typer.Typer) -> Iterator[str]:
     sections: dict[str, dict[str, Any]] = {}
     for word, command in program.commands.items():
         sections.setdefault(command.rich_help_panel, {})[f"{name} {word}"] = command
-    yield f"{program.help} `{name} COMMAND --help` prints the same texts, and `{name} --version` the version."
+    yield f"{program.help} `{name} help COMMAND` prints the same texts, and `{name} version` the version."
     for heading, commands in sections.items():
         yield f"## {heading}"
         for path, command in commands.items():

@@ -66,7 +66,7 @@ class Exchange(Trading):
         exchange = Exchange(trader="alice")
         exchange.simulate(seed=7)
         exchange.sleep(60)
-        print(exchange.place("bid", "ETH/USDC", "1"))
+        print(exchange.place("buy", "ETH/USDC", "1", "market"))
 
     pairs: are defined with ``tick`` and ``lot``; ``define_pair`` adds others.
     accounts: keep balances, and reject orders without funds. ``deposit`` provides those, and ``change_pair`` sets fees.

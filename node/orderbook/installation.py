@@ -1,4 +1,4 @@
-"""Describe the installed program: its version, and the form of its matching engine."""
+"""Describe the installed program: its version, the form of its matching engine, and its missing extras."""
 
 from __future__ import annotations
 
@@ -18,3 +18,8 @@ def program_version() -> str:
         return version("orderbook-group")
     except PackageNotFoundError:
         return "0"
+
+
+def missing_extra(feature: str, extra: str, error: ImportError) -> str:
+    """Return the message for a feature whose optional packages could not be imported."""
+    return f"{feature} requires the extra `{extra}` ({error}); run: pip install 'orderbook-group[{extra}]'"

@@ -22,24 +22,29 @@ from aiohttp import web
 from prometheus_client import disable_created_metrics
 
 from orderbook.cli.program import with_strict_values
+from orderbook.installation import missing_extra
 from orderbook.server import logs
-from orderbook_operator.api import names
-from orderbook_operator.api.allowed import Allowed
-from orderbook_operator.controller import act, probes
-from orderbook_operator.controller.cluster import connect
-from orderbook_operator.controller.events import Recorder
-from orderbook_operator.controller.groups import Groups, log_fields
-from orderbook_operator.controller.lease import Lease
-from orderbook_operator.controller.metrics import Metrics
-from orderbook_operator.controller.namespace_rights import NamespaceRights
-from orderbook_operator.controller.nodes import open_node_clients
-from orderbook_operator.controller.observe import ClusterCache, Observer
-from orderbook_operator.controller.reconcile import Reconciler
-from orderbook_operator.controller.watches import Watches
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.network.http_server import HttpServer
 from raftgroup.network.listener import ALL_ADDRESSES
 from raftgroup.runtime import Runtime
+
+try:  # every installation has this program, also one without the extra
+    from orderbook_operator.api import names
+    from orderbook_operator.api.allowed import Allowed
+    from orderbook_operator.controller import act, probes
+    from orderbook_operator.controller.cluster import connect
+    from orderbook_operator.controller.events import Recorder
+    from orderbook_operator.controller.groups import Groups, log_fields
+    from orderbook_operator.controller.lease import Lease
+    from orderbook_operator.controller.metrics import Metrics
+    from orderbook_operator.controller.namespace_rights import NamespaceRights
+    from orderbook_operator.controller.nodes import open_node_clients
+    from orderbook_operator.controller.observe import ClusterCache, Observer
+    from orderbook_operator.controller.reconcile import Reconciler
+    from orderbook_operator.controller.watches import Watches
+except ModuleNotFoundError as error:
+    raise SystemExit(missing_extra("orderbook-operator", "operator", error)) from error
 
 IN_CLUSTER_NAMESPACE = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 STOP_SECONDS = 3.0

@@ -34,12 +34,15 @@ class OrderFlow:
     Order ids are ``first_id``, ``first_id + step`` and so on, so that several flows can trade in one group.
     """
 
-    def __init__(self, seed: int, first_id: int = 1, step: int = 1, pairs: Sequence[str] = ()) -> None:
-        """``pairs`` are the names of the traded pairs, by default those of ``PAIRS``."""
+    def __init__(
+        self, seed: int, first_id: int = 1, step: int = 1, pairs: Sequence[str] = (), traders: Sequence[str] = ()
+    ) -> None:
+        """``pairs`` and ``traders`` are names, by default those of ``PAIRS`` and ``TRADERS``."""
         self._random = Random(seed)
         self._next_id = first_id
         self._step = step
         self._names = list(pairs) or [pair.pair for pair in PAIRS]
+        self._traders = traders or TRADERS
         self._resting: list[tuple[int, str]] = []  # (id, trader) of resting orders, unordered
         self._places: dict[int, int] = {}
 
@@ -70,7 +73,7 @@ class OrderFlow:
         number = self._next_id
         self._next_id += self._step
         pair = self._names[int(self._random.random() * len(self._names))]
-        trader = TRADERS[int(self._random.random() * len(TRADERS))]
+        trader = self._traders[int(self._random.random() * len(self._traders))]
         return (c.PLACE, number, pair, side, price, quantity, trader)
 
     def _new(self) -> Row:

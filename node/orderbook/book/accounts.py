@@ -57,11 +57,6 @@ def free_for(order: LiveOrder) -> i64:
     return free
 
 
-def can_hold(order: LiveOrder, price: i64, quantity: i64) -> bool:
-    """Return whether the trader could pay for the order with this price and open quantity."""
-    return cost(order, price, quantity) - order.held <= free_for(order)
-
-
 def cost(order: LiveOrder, price: i64, quantity: i64) -> i64:
     """Return what an order gives for this quantity. A bid by amount gives the rest of its funds."""
     pair = order.side.pair
@@ -85,7 +80,7 @@ def need(order: LiveOrder) -> i64:
 
 
 def update_hold(book: Book, order: LiveOrder) -> None:
-    """Make an order hold what it needs now. If that is more than before, ``can_hold`` must be true."""
+    """Make an order hold what it needs now. If that is more than before, the trader must have the difference free."""
     if book.has_accounts and not order.pays_per_fill():
         _pay(book, order, 0)
 

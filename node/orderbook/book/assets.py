@@ -12,6 +12,7 @@ from orderbook.book import command_fields as at
 from orderbook.book import constants as c
 from orderbook.book.accounts import open_account
 from orderbook.book.command_reader import NO, YES, CommandReader
+from orderbook.book.ledger import Asset
 from orderbook.book.pairs import Pair
 from orderbook.book.state import Book
 
@@ -52,9 +53,22 @@ def asset_collision(book: Book, names: list[str]) -> str:
 
 def supply_limit(asset: str, decimals: int) -> str:
     """Describe the largest supply of an asset in its own unit."""
-    whole, fraction = divmod(c.MAX_AMOUNT, 10**decimals)
-    largest = f"{whole}.{str(fraction).zfill(decimals)}" if decimals else str(whole)
-    return f"with {decimals} decimals, all accounts together can have at most {largest} {asset}"
+    largest = _in_words(c.MAX_AMOUNT, asset, decimals)
+    return f"with {decimals} decimals, all accounts together can have at most {largest}"
+
+
+def lack_of_funds(book: Book, trader: str, asset: Asset, verb: str, needed: int, free: int) -> i64:
+    """Reject a command with a message such as "bob needs 12.5 USDC and has 3 USDC free". ``verb`` is "needs" there.
+
+    The message shows a balance. This is safe because a rejection belongs to this trader, or to an admin or a wallet.
+    """
+    need, have = _in_words(needed, asset.name, asset.decimals), _in_words(free, asset.name, asset.decimals)
+    return book.explain(c.INSUFFICIENT_FUNDS, f"{trader} {verb} {need} and has {have} free")
+
+
+def _in_words(units: int, asset: str, decimals: int) -> str:
+    whole, fraction = divmod(units, 10**decimals)
+    return f"{whole}.{str(fraction).zfill(decimals).rstrip('0')} {asset}" if fraction else f"{whole} {asset}"
 
 
 def enable_accounts(book: Book, command: CommandReader) -> i64:

@@ -10,8 +10,9 @@ from mypy_extensions import i64
 
 from orderbook.book import command_fields as at
 from orderbook.book import constants as c
-from orderbook.book.accounts import can_hold, cost, free_for
+from orderbook.book.accounts import cost, free_for
 from orderbook.book.amounts import exceeds_share, product
+from orderbook.book.assets import lack_of_funds
 from orderbook.book.endings import unless_leaving
 from orderbook.book.matching import check_fill, self_trade_mode
 from orderbook.book.order_reader import is_client_order_id
@@ -217,9 +218,19 @@ def _check_funds(book: Book, order: LiveOrder, price: i64, unfilled: i64) -> i64
     if not book.has_accounts:
         return c.OK
     if order.pays_per_fill():
-        least = cost(order, max(_first_price(order), 1), unfilled if order.time_in_force == c.FOK else 1)
-        return c.OK if least <= free_for(order) else c.INSUFFICIENT_FUNDS
-    return c.OK if can_hold(order, price, unfilled) else c.INSUFFICIENT_FUNDS
+        needed = cost(order, max(_first_price(order), 1), unfilled if order.time_in_force == c.FOK else 1)
+    else:
+        needed = cost(order, price, unfilled) - order.held
+    return c.OK if needed <= free_for(order) else _lack_of_funds(book, order, needed)
+
+
+def _lack_of_funds(book: Book, order: LiveOrder, needed: i64) -> i64:
+    base, quote = order.side.pair.name.split("/")
+    asset = book.ledger.assets[quote if order.side.is_bid else base]
+    verb = "needs another" if order.held else "needs"
+    if order.pays_per_fill() or needed + order.held > c.MAX_AMOUNT:  # ``product`` stops there
+        verb = "needs at least"
+    return lack_of_funds(book, order.trader.name, asset, verb, needed, free_for(order))
 
 
 def check_liquidity(book: Book, order: LiveOrder, price: i64, wanted: i64) -> i64:

@@ -15,7 +15,7 @@ from orderbook.book import command_fields as at
 from orderbook.book import constants as c
 from orderbook.book.accounts import change_balance, shrink_if_empty
 from orderbook.book.amounts import exceeds_share
-from orderbook.book.assets import supply_limit
+from orderbook.book.assets import lack_of_funds, supply_limit
 from orderbook.book.command_reader import ABSENT, CommandReader
 from orderbook.book.ledger import Asset, Request
 from orderbook.book.references import is_same_transfer, make_record, status_of, time_of, type_of, with_status
@@ -189,7 +189,7 @@ def _check_funds(book: Book, transfer: _Transfer) -> i64:
     for trader, asset, amount, is_credit in transfer.postings:
         before = free.get((trader, asset.name), int(book.trader_named(trader).balance(asset.place)[0]))
         if not is_credit and before < amount:
-            return c.INSUFFICIENT_FUNDS
+            return lack_of_funds(book, trader, asset, "needs", amount, before)
         free[trader, asset.name] = before + amount if is_credit else before - amount
     return c.OK
 

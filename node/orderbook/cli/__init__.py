@@ -43,7 +43,7 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
         ("accounts", ("balances", "deposit", "withdraw", "withdrawals", "move", "transfer", "assets")),
     ),
     "End of day": (("reports", ("statement", "report")),),
-    "Market data": (("market", ("book", "fills", "pairs")), ("watch.command", ("watch",))),
+    "Market data": (("market", ("book", "fills", "trades", "candles", "pairs")), ("watch.command", ("watch",))),
     "Administer a group": (
         ("status", ("status",)),
         ("admin", ("admin",)),

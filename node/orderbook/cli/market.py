@@ -1,9 +1,12 @@
-"""``orderbook book``, ``fills`` and ``pairs``. Prices and quantities are decimals."""
+"""``orderbook book``, ``fills``, ``trades``, ``candles`` and ``pairs``. Prices and quantities are decimals."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Annotated
+from datetime import UTC, datetime
+from decimal import Decimal
+from functools import wraps
+from typing import Annotated, Any
 
 import typer
 from rich.table import Table
@@ -17,8 +20,9 @@ from orderbook.client.backend import Consistency, Document
 from orderbook.client.errors import ApiRejected
 from orderbook.client.pair_settings import parse_settings, written_settings
 from orderbook.client.pairs import Pair
-from orderbook.client.records import Book
+from orderbook.client.records import Book, Candle
 from orderbook.client.routes import joined
+from orderbook.protocol.candles import INTERVALS
 from orderbook.protocol.strict import whole_number
 
 HISTORY_ROWS = 1000  # in an answer
@@ -98,6 +102,17 @@ def fills(
     show(table)
 
 
+@wraps(fills, assigned=())
+def trades(**options: Any) -> None:
+    """List the latest trades. This is the same as the command fills.
+
+    Exit codes: 0 done, 1 unknown pair, 2 invalid arguments, 3 unavailable.
+
+    Example: orderbook trades ETH/USDC --limit 20
+    """
+    fills(**options)
+
+
 def _in_decimals(fill: Document, pair: Pair) -> Document:
     numbers = {"price": pair.tick.times(fill["price"]), "quantity": pair.lot.times(fill["quantity"])}
     return {name: fill[name] for name in _FILL_FIELDS} | numbers
@@ -125,6 +140,39 @@ async def _from_history(client: AsyncClient, query: Document) -> Document | None
     if page["kept_from_ms"] and not (is_forwards or page["more"]):
         typer.echo("Warning: the retention of the history has deleted older fills", err=True)
     return {"index": page["index"], "fills": found, "more": page["more"], "gap": page["gaps"] > 0}
+
+
+def candles(
+    pair: PairArgument,
+    interval: Annotated[str, typer.Option(help=f"Length of a candle: {', '.join(INTERVALS)}.")] = "1m",
+    limit: Annotated[int, typer.Option(help="Show at most this many candles.", min=1, max=10_000)] = 20,
+    node: Nodes = DEFAULT_NODES,
+    patience: Patience = 15.0,
+    as_json: AsJson = False,
+) -> None:
+    """List the latest candles of a pair, oldest first.
+
+    The group needs a history.
+
+    Exit codes: 0 done, 1 the group has no history, 2 unknown pair or invalid arguments, 3 unavailable.
+
+    Example: orderbook candles ETH/USDC --interval 5m --limit 12
+    """
+
+    async def job(client: AsyncClient) -> list[Candle[Decimal]]:
+        return await client.candles(pair, interval, limit=limit)
+
+    found = run(node, job, patience=patience, as_json=as_json)
+    if as_json:
+        print_json({"candles": found})
+        return
+    table = PlainTable("start (UTC)", "open", "high", "low", "close", "quantity", "trades", "note")
+    for one in found:
+        start = f"{datetime.fromtimestamp(one.start_ms // 1000, UTC):%Y-%m-%d %H:%M:%S}"
+        numbers = (f"{number:f}" for number in (one.open, one.high, one.low, one.close, one.quantity))
+        note = "simulated" if one.simulated else "" if one.complete else "incomplete"
+        table.add_row(start, *numbers, str(one.trades), note)
+    show(table)
 
 
 def pairs(

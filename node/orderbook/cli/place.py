@@ -19,13 +19,16 @@ EPOCH = datetime.fromtimestamp(0, UTC)
 
 TimeInForceName = Literal["gtc", "ioc", "fok", "gtd"]
 SelfTradeName = Literal["allow", "cancel_newest", "cancel_oldest", "cancel_both", "decrement"]
-SideArgument = Annotated[Literal["bid", "ask"], typer.Argument(help="Buy (bid) or sell (ask).")]
+SideArgument = Annotated[
+    Literal["buy", "sell", "bid", "ask"],
+    typer.Argument(help="Buy or sell. A bid buys, and an ask sells.", case_sensitive=False),
+]
 Quantity = Annotated[str, typer.Argument(help="Quantity in the base asset.")]
 NewClientId = Annotated[str | None, typer.Option(metavar="TEXT", help="Client order id; a repeat is rejected.")]
 Expires = Annotated[str | None, typer.Option(metavar="TIME", help="Expiry for --tif gtd, such as 2030-12-31T17:30Z.")]
 OnSelfTrade = Annotated[SelfTradeName, typer.Option(help="What to do if it would match an order of the same trader.")]
 WorstPrice = Annotated[str | None, typer.Option(metavar="PRICE", help="A market order doesn't trade beyond it.")]
-_STOP = typer.Option(metavar="PRICE", help="Wait until a trade rises (bid) or falls (ask) to this price.")
+_STOP = typer.Option(metavar="PRICE", help="Wait until a trade rises (buy) or falls (sell) to this price.")
 
 
 def place(
@@ -36,7 +39,7 @@ def place(
     trader: TraderName = None,
     id: Annotated[int | None, typer.Option(help="Order id; by default the group assigns one.")] = None,
     client_id: NewClientId = None,
-    tif: Annotated[TimeInForceName, typer.Option(help="Time in force.")] = "gtc",
+    tif: Annotated[TimeInForceName, typer.Option(help="Time in force.", case_sensitive=False)] = "gtc",
     expires: Expires = None,
     post_only: Annotated[bool, typer.Option("--post-only", help="Reject the order if it would trade at once.")] = False,
     self_trade: OnSelfTrade = "allow",
@@ -58,7 +61,7 @@ def place(
 
     Exit codes: 0 accepted, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
-    Example: orderbook place bid ETH/USDC 1.5 3005.00 --trader bob
+    Example: orderbook place buy ETH/USDC 1.5 3005.00 --trader bob
     """
     if (tif == "gtd") != (expires is not None):
         raise typer.BadParameter("--tif gtd requires --expires, and --expires requires --tif gtd")
@@ -105,7 +108,7 @@ def oco(
 
     Exit codes: 0 accepted, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
-    Example: orderbook oco ask ETH/USDC 1.5 3100 --stop 2900 --trader bob
+    Example: orderbook oco sell ETH/USDC 1.5 3100 --stop 2900 --trader bob
     """
 
     async def job(client: AsyncClient) -> tuple[Pair, Result]:

@@ -122,7 +122,14 @@ def _help_text(docstring: str) -> str:
 
 
 class _Program(TyperGroup):
-    """Lists the commands under their headings."""
+    """Lists the commands under their headings. As in git and kubectl, ``help`` and ``version`` are commands too."""
+
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        if args[:1] == ["help"]:
+            args = [*(word for word in args if word != "help"), "--help"]
+        elif args[:1] == ["version"] and ctx.parent is None:
+            args = ["--version"]
+        return super().parse_args(ctx, args)
 
     def format_commands(self, ctx: Any, formatter: Any) -> None:
         width = max(map(len, self.commands))

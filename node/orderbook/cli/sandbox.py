@@ -48,8 +48,8 @@ Play money for each of {users}: {funds}
 The history takes at most {megabytes} MB, so it keeps about two hours of orders and trades.
 
   web page  {page}/ (press "Trader" to act as alice or bob)
-  Python    from orderbook import Client; print(Client({nodes}trader="alice").place("bid", "ETH/USDC", "0.5"))
-  commands  {export}{program} place ask ETH/USDC 0.5 market --trader bob
+  Python    from orderbook import Client; print(Client({nodes}trader="alice").place("buy", "ETH/USDC", "0.5", "market"))
+  commands  {export}{program} place sell ETH/USDC 0.5 market --trader bob
             {program} watch ETH/USDC
 
 Ctrl-C stops it. The next start continues, unless you delete {directory}."""

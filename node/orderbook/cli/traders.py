@@ -3,21 +3,20 @@
 from __future__ import annotations
 
 import sys
-from contextlib import suppress
 from dataclasses import asdict
 from datetime import UTC, datetime
-from difflib import get_close_matches
 from typing import Annotated, Any
 
 import typer
 
-from orderbook.book import HasAccount, Suspension
+from orderbook.book import Suspension
 from orderbook.book.lists import MAX_PAGE
 from orderbook.cli.connection import DEFAULT_NODES, AsJson, Nodes, Patience, fail, run
 from orderbook.cli.options import After
 from orderbook.cli.tables import PlainTable, print_json, print_next, print_result, printable, show
 from orderbook.client.async_client import AsyncClient
-from orderbook.client.errors import ApiRejected, NotAuthorized
+from orderbook.client.errors import ApiRejected
+from orderbook.client.mistyped_names import describe_missing_account
 from orderbook.client.pairs import plain
 from orderbook.client.records import Page, Trader
 
@@ -71,16 +70,8 @@ async def warn_if_unknown(client: AsyncClient, trader: str, note: str = "") -> N
 
 
 async def _doubt_about(client: AsyncClient, trader: str) -> str | None:
-    """Return a sentence with similar names if the group has accounts, but none for this trader."""
-    if await client.query(HasAccount(trader)) is not False:
-        return None
-    names: dict[str, str] = {}
-    with suppress(NotAuthorized):  # a wallet may not list traders
-        for prefix in dict.fromkeys((trader[:4], trader[:2], trader[:1], trader[:1].swapcase())):
-            near = await client.traders(prefix, limit=MAX_PAGE)
-            names |= {each.trader.lower(): each.trader for each in near if each.has_account}
-    similar = " or ".join(names[name] for name in get_close_matches(trader.lower(), names))
-    return printable(f"{trader} has no account; did you mean {similar}?" if similar else f"{trader} has no account.")
+    missing = await describe_missing_account(client.query, trader)
+    return missing and printable(missing)
 
 
 def _is_interactive() -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import secrets
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from decimal import Decimal
 from typing import Any, Literal, Protocol
 
@@ -13,11 +14,14 @@ from orderbook.book import (
     CommandResult,
     Fill,
     FindOrder,
+    Move,
     PairDefined,
     Rejected,
     RejectReason,
+    RequestWithdrawal,
 )
 from orderbook.client.errors import CommandRejected, GroupError, OutcomeUnknown, Unavailable, Unreachable, advice_for
+from orderbook.client.mistyped_names import describe_missing_account
 from orderbook.client.pairs import Listing, Pair, Step
 from orderbook.client.streams import Items
 from orderbook.protocol.feed_frames import FeedKind
@@ -128,7 +132,7 @@ class Converting:
                 await self.pairs(consistency="weak")
                 created = await command()
             results = self._backend.submit([created], key)
-        return await self._converted((await results)[0])
+        return await self._converted(created, (await results)[0])
 
     async def _run_alone(self, command: Command, advice: str = "") -> Result:
         """Execute a command after all earlier ones. The caller must have the turn.
@@ -141,17 +145,35 @@ class Converting:
             [result] = await self._backend.submit([command], key)
         except OutcomeUnknown as error:
             raise OutcomeUnknown(str(error).removesuffix(advice_for(key)) + advice) from error
-        return await self._converted(result)
+        return await self._converted(command, result)
 
-    async def _converted(self, result: Any) -> Result:
+    async def _converted(self, command: Command, result: Any) -> Result:
         for event in result.events:
             if type(event) is PairDefined or not self._listing.convert(event):
                 await self._convert_after_change(event)
         if result.rejected is not None:
             if result.rejected.reason is RejectReason.WRONG_REVISION:
                 self._listing = Listing()  # the next order reads the new steps
+            if result.rejected.reason is RejectReason.INSUFFICIENT_FUNDS:
+                await self._explain_missing_account(command, result.rejected)
             raise CommandRejected(result)
         return result  # type: ignore[no-any-return]
+
+    async def _explain_missing_account(self, command: Command, rejected: Rejected) -> None:
+        """Extend the message if the funds are missing because an admin or a wallet has mistyped a name."""
+
+        async def query(question: Any) -> Any:
+            return (await self._ask(question, "weak"))[0]
+
+        if isinstance(command, Move):
+            payers = [movement.from_trader for movement in command.movements]
+        else:
+            payers = [command.trader if isinstance(command, RequestWithdrawal) else rejected.trader]
+        with suppress(GroupError):  # a failed read must not hide the rejection
+            for payer in dict.fromkeys(payers):
+                if payer != self._backend.principal() and (missing := await describe_missing_account(query, payer)):
+                    rejected.message += f". {missing}"
+                    return
 
     async def _convert_after_change(self, event: Any) -> None:
         """A failed read must not report an executed command as unavailable."""

@@ -46,8 +46,7 @@ class CommandRejected(RequestRejected):
         assert result.rejected is not None
         super().__init__(Outcome.OK)
         self.reason: RejectReason = result.rejected.reason
-        owner = self.reason == "insufficient_funds" and result.rejected.trader  # its name may be mistyped
-        self.args = (f"insufficient funds of {owner}" if owner else result.rejected.explanation,)
+        self.args = (result.rejected.explanation,)
         self.result = result
 
     def __reduce__(self) -> tuple[Any, ...]:  # so that it can leave a worker process

@@ -55,12 +55,13 @@ from orderbook.protocol.candles import INTERVALS
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import LoggedEvent, ResumeToken
 
-SideName = Side | Literal["bid", "ask"]
-TimeInForceName = TimeInForce | Literal["gtc", "ioc", "fok", "gtd"]
+SideName = Side | Literal["buy", "sell", "bid", "ask"]
+TimeInForceName = TimeInForce | Literal["gtc", "ioc", "fok", "gtd", "GTC", "IOC", "FOK", "GTD"]
 SelfTradeName = SelfTrade | Literal["allow", "cancel_newest", "cancel_oldest", "cancel_both", "decrement"]
 
 MAX_DEPTH = 1000
 MARKET = "market"  # not None, because an empty book has that as its best price
+_SIDES = {"buy": Side.BID, "sell": Side.ASK, "bid": Side.BID, "ask": Side.ASK}
 
 
 class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
@@ -81,7 +82,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
         side: SideName,
         pair: str,
         quantity: Amount | None = None,
-        price: Amount = MARKET,
+        price: Amount | None = None,
         *,
         time_in_force: TimeInForceName = "gtc",
         expires: int | None = None,
@@ -101,8 +102,11 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
         trader: str = "",
         key: str | None = None,
     ) -> Result:
-        """Place an order: ``place("ask", "ETH/USDC", "2", "3005.00")``. The price "market" makes a market order.
+        """Place an order: ``place("sell", "ETH/USDC", "2", "3005.00")``.
 
+        side: "buy" or "sell". Results use the names "bid" and "ask", which are accepted too.
+        price: the limit price, or "market" for a market order. Every order needs it, also a stop.
+        time_in_force: "gtc", "ioc", "fok" or "gtd". As for ``side``, upper case is accepted too.
         expires: the time at which an order with the time in force "gtd" ends.
         display: the visible quantity of an iceberg.
         funds: the amount of the quote asset that a market order spends or receives at most, instead of ``quantity``.
@@ -121,18 +125,20 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
         """
         if (quantity is None) == (funds is None):
             raise ValueError("an order needs either quantity or funds")
+        if price is None:
+            raise TypeError(f'an order needs a price; for a market order, pass price="{MARKET}"')
 
         async def command() -> Command:
             found = await self._pair(pair)
             order = Order(
                 id=id,
                 pair=pair,
-                side=Side.parse(side, "side"),
+                side=_side(side),
                 price=None if price == MARKET else found.tick.count(price, "price"),
                 quantity=_count(found.lot, quantity, "quantity") or 0,
                 trader=trader or self._trader,
                 type=OrderType.MARKET if price == MARKET else OrderType.LIMIT,
-                time_in_force=TimeInForce.parse(time_in_force, "time_in_force"),
+                time_in_force=_time_in_force(time_in_force),
                 expires=expires,
                 post_only=post_only,
                 self_trade=SelfTrade.parse(self_trade, "self_trade"),
@@ -187,11 +193,11 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
             order = Order(
                 id=id,
                 pair=pair,
-                side=Side.parse(side, "side"),
+                side=_side(side),
                 price=found.tick.count(price, "price"),
                 quantity=found.lot.count(quantity, "quantity"),
                 trader=trader or self._trader,
-                time_in_force=TimeInForce.parse(time_in_force, "time_in_force"),
+                time_in_force=_time_in_force(time_in_force),
                 expires=expires,
                 post_only=post_only,
                 self_trade=SelfTrade.parse(self_trade, "self_trade"),
@@ -556,6 +562,17 @@ class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
     ) -> list[Document]:
         parameters = {"pair": pair, "start_ms": start_ms, "end_ms": end_ms, **more}
         return await self._backend.history(table, parameters, _limit(limit))
+
+
+def _side(name: object) -> Side:
+    side = _SIDES.get(name.lower()) if isinstance(name, str) else None
+    if side is None:
+        raise ValueError(f"side must be one of {', '.join(_SIDES)}, not {name!r}")
+    return side
+
+
+def _time_in_force(name: object) -> TimeInForce:
+    return TimeInForce.parse(name.lower() if isinstance(name, str) else name, "time_in_force")
 
 
 def _count(step: Step, value: Amount | None, what: str) -> int | None:

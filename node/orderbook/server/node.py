@@ -21,7 +21,7 @@ import uvloop
 from aiohttp import web
 
 from orderbook.book import FORM
-from orderbook.installation import INTERPRETED
+from orderbook.installation import INTERPRETED, missing_extra
 from orderbook.server import logs
 from orderbook.server.api.access import Access, OpenAccess, TokenAccess
 from orderbook.server.api.application import HTTP_STATISTICS, client_application
@@ -294,10 +294,8 @@ def _tracing(configuration: NodeConfiguration) -> NodeTracing | None:
     try:
         from orderbook.server.open_telemetry import NodeTracing
     except ModuleNotFoundError as error:
-        raise TracingMissing(
-            f"tracing.endpoint = {configuration.tracing.endpoint!r} requires the extra `tracing`: install "
-            f"orderbook-group[tracing] ({error})"
-        ) from error
+        feature = f"tracing.endpoint = {configuration.tracing.endpoint!r}"
+        raise TracingMissing(missing_extra(feature, "tracing", error)) from error
     tracing = configuration.tracing
     return NodeTracing(configuration.tracing.endpoint, tracing.sample_ratio, configuration.name, configuration.network)
 

@@ -24,6 +24,7 @@ import typer
 
 from orderbook.cli.output import run_program
 from orderbook.cli.program import Command, Subcommands, build, importing
+from orderbook.installation import missing_extra
 
 # heading of --help -> (module, its commands)
 _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
@@ -40,7 +41,7 @@ _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
         ("client_commands", ("balances", "deposit", "withdraw", "withdrawals", "move", "transfer", "assets")),
     ),
     "End of day": (("client_commands", ("statement", "report")),),
-    "Market data": (("client_commands", ("book", "fills", "pairs", "watch")),),
+    "Market data": (("client_commands", ("book", "fills", "trades", "candles", "pairs", "watch")),),
     "Administer a group": (("client_commands", ("audit", "admin")), ("promote", ("promote",))),
     "Access": (("token", ("token",)), ("connect", ("connect",)), ("api_keys", ("api-keys",))),
     "Test the operator": (("smoke_test", ("smoke-test",)),),
@@ -72,8 +73,7 @@ def main() -> None:
         with importing():
             app = application(sys.argv[1] if len(sys.argv) > 1 else None)
     except ModuleNotFoundError as error:
-        typer.echo(f"kubectl orderbook needs {error.name}: install orderbook-group[operator]", err=True)
-        raise SystemExit(1) from error
+        raise SystemExit(missing_extra("kubectl orderbook", "operator", error)) from error
     for number in (signal.SIGTERM, signal.SIGHUP):  # stop child processes too
         signal.signal(number, _end)
     run_program(lambda: app(prog_name="kubectl orderbook"))

@@ -31,8 +31,8 @@ _OPTIONS["ca"] = Authorities
 
 # name -> (its module in orderbook.cli, the role of its token, the arguments of its example)
 _COMMANDS = {
-    "place": ("place", "admin", "eth bid ETH/USDC 1.5 3005.00 --trader bob"),
-    "oco": ("place", "admin", "eth ask ETH/USDC 1.5 3100 --stop 2900 --trader bob"),
+    "place": ("place", "admin", "eth buy ETH/USDC 1.5 3005.00 --trader bob"),
+    "oco": ("place", "admin", "eth sell ETH/USDC 1.5 3100 --stop 2900 --trader bob"),
     "cancel": ("orders", "admin", "eth 17 --quantity 0.5"),
     "cancel-after": ("orders", "admin", "eth 60 --trader bob"),
     "amend": ("orders", "admin", "eth 17 --price 3004.50 --quantity 2"),
@@ -50,6 +50,8 @@ _COMMANDS = {
     "audit": ("audit", "auditor", "eth --trader bob"),
     "book": ("market", "observer", "eth ETH/USDC --depth 5"),
     "fills": ("market", "observer", "eth ETH/USDC --limit 20"),
+    "trades": ("market", "observer", "eth ETH/USDC --limit 20"),
+    "candles": ("market", "observer", "eth ETH/USDC --interval 5m --limit 12"),
     "pairs": ("market", "admin", "eth --define SOL/USDC --tick 0.01 --lot 0.1"),
     "watch": ("watch.command", "observer", "eth ETH/USDC --depth 8"),
 }

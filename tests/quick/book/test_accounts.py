@@ -218,3 +218,21 @@ def test_each_broken_law_is_reported():
         "alice holds -1 of ETH, but its orders and withdrawals need 0",
         "the balances of ETH are 99, but its supply is 100",
     ]
+
+
+def test_a_lack_of_funds_names_the_asset_the_need_and_the_free_amount():
+    market = Market(PairSpec(PAIR, tick="0.01", lot="1"), assets={"ETH": 0, "USDC": 2})
+    market.deposit("alice", "ETH", 3)
+    market.deposit("bob", "USDC", 1050)
+    market.sell(1, 2, at=900)
+    market.buy(2, 1, at=800)
+
+    def message(_events):
+        return market.events[0].message
+
+    assert message(market.sell(3, 2, at=900)) == "alice needs 2 ETH and has 1 ETH free"
+    assert message(market.buy(3, 1, at=251)) == "bob needs 2.51 USDC and has 2.5 USDC free"
+    assert message(market.amend(2, quantity=2)) == "bob needs another 8 USDC and has 2.5 USDC free"
+    assert message(market.buy(3, 2, at=None, kind="market")) == "bob needs at least 9 USDC and has 2.5 USDC free"
+    withdrawal = RequestWithdrawal("out", market.context.now_ms + 1, "bob", "USDC", 1000)
+    assert message(market.do(withdrawal)) == "bob needs 10 USDC and has 2.5 USDC free"

@@ -11,7 +11,7 @@ from support.cli.run import run
 COMMANDS = sorted(typer.main.get_command(app).commands)  # type: ignore[attr-defined]
 DOCUMENTED = {
     "node", "local", "demo", "place", "cancel", "amend", "book", "fills", "orders", "watch", "status", "admin",
-    "pairs", "load-test", "match", "replay", "bench",
+    "pairs", "load-test", "match", "replay", "bench", "trades", "candles",
 }  # fmt: skip
 ADMIN = (
     "halt", "resume", "suspend", "reinstate", "revoke",
@@ -44,6 +44,17 @@ def test_each_benchmark_is_listed_and_has_an_example(name: str) -> None:
 def test_each_administrative_command_is_listed_and_has_an_example(name: str) -> None:
     assert f"\n  {name} " in run("admin", "--help").output and name not in COMMANDS
     assert f"Example: orderbook admin {name}" in run("admin", name, "--help").output
+
+
+@pytest.mark.parametrize("words", [(), ("place",), ("admin", "halt"), ("bench",)])
+def test_help_is_also_a_command(words: tuple[str, ...]) -> None:
+    result = run("help", *words)
+    assert (result.exit_code, result.stdout) == (0, run(*words, "--help").stdout)
+
+
+def test_version_is_also_a_command() -> None:
+    result = run("version")
+    assert (result.exit_code, result.stdout) == (0, run("--version").stdout)
 
 
 def test_an_example_stays_on_one_line() -> None:
@@ -85,7 +96,9 @@ def test_an_unknown_option_is_an_error(name: str) -> None:
         ("place", "bid", "A/B", "1", "2", "--key", "a\nb"),
         ("place", "bid", "A/B", "1", "2", "--tif", "gtd", "--expires", "2030-01-01T00:00"),
         ("orders", "--trader", "bob\udcff"),
-        ("place", "buy", "A/B", "1", "2"),
+        ("place", "long", "A/B", "1", "2"),
+        ("place", "buy", "A/B", "1"),
+        ("help", "no-such-command"),
         ("local",),
         ("demo", "--auth", "tokens"),
         ("pairs", "--node", "ftp://x"),

@@ -1,7 +1,9 @@
 """Reading LOBSTER message files."""
 
 import json
+from collections import Counter
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -39,29 +41,59 @@ def test_messages_produce_the_expected_book(tmp_path: Path) -> None:
     assert fills == [(11, 18), (12, 5)]
     rejected = [(event["line"], event["reason"]) for event in produced if event["event"] == "rejected"]
     assert rejected == [(10, "unknown_order"), (13, "pair_halted")]
+    assert result.stdout.splitlines()[1:] == [
+        "executions of orders that the file did not place (skipped): 1",
+        "executions of hidden orders (skipped): 1",
+        "cross trades (skipped): 1",
+    ]
 
 
 def test_an_execution_of_an_unknown_order_is_skipped() -> None:
-    rows = [line.row for line in read_lobster([b"1.0,4,99,5,2238100,1\n"], "A/USD")]
+    rows = [line.row for line in read_lobster([b"1.0,4,99,5,2238100,1\n"], "A/USD", Counter())]
     assert rows == []
 
 
-def test_an_execution_must_fill_the_order_that_it_names(tmp_path: Path) -> None:
-    file = tmp_path / "AAPL_message.csv"
-    queue = "34200.0,1,101,100,1000000,-1\n34200.1,1,102,100,1000000,-1\n"
-    for executed, problem in (("4,102,100", "before order 101"), ("4,101,150", "before order 102"), ("4,101,100", "")):
-        file.write_text(f"{queue}34200.2,{executed},1000000,-1\n")
-        result = run("match", file, "--format", "lobster")
-        assert (
-            (result.exit_code, f"line 3: order {executed[2:5]} can't" in result.stderr) == (2, True)
-            if problem
-            else (0, False)
-        )
-        assert problem in result.stderr
+def matched(tmp_path: Path, *messages: str) -> tuple[Any, Any, list[dict[str, Any]]]:
+    """Match messages after two asks of 100 shares at 500. Return the book, the deviations and the events."""
+    file, events, book = tmp_path / "A_message.csv", tmp_path / "events", tmp_path / "book"
+    file.write_text("".join(f"34200.1,{one}\n" for one in ("1,101,100,500,-1", "1,102,100,500,-1", *messages)))
+    result = run("match", file, "--format", "lobster", "--events", events, "--book", book, "--json")
+    assert result.exit_code == 0, result.output
+    return json.loads(book.read_text())["A/USD"], json.loads(result.stdout)["deviations"], json_lines(events)
+
+
+@pytest.mark.parametrize(
+    ("messages", "asks", "fills"),
+    [
+        (["4,102,40,500,-1", "4,101,100,500,-1"], [[500, 60, 1]], [101]),
+        (["4,102,100,500,-1"], [[500, 100, 1]], []),
+        (["4,101,150,500,-1", "4,102,1,500,-1"], [[500, 99, 1]], [102]),
+        (["4,101,40,499,-1"], [[500, 160, 2]], []),
+        (["1,103,9,501,-1", "4,103,4,501,-1"], [[500, 200, 2], [501, 5, 1]], []),
+        (["7,0,0,-1,-1", "4,101,40,500,-1", "7,0,0,1,-1", "4,101,60,500,-1"], [[500, 100, 1]], [101]),
+    ],
+    ids=["second in its queue", "all of it", "too large", "another price", "behind a better price", "in a halt"],
+)
+def test_an_execution_out_of_turn_reduces_the_order_that_it_names(
+    tmp_path: Path, messages: list[str], asks: list[list[int]], fills: list[int]
+) -> None:
+    book, deviations, events = matched(tmp_path, *messages)
+    assert (book, deviations) == ({"bids": [], "asks": asks}, {"executions_out_of_turn": 1})
+    assert [event["ask_order_id"] for event in events if event["event"] == "fill"] == fills
+
+
+def test_a_new_order_cancels_the_stale_orders_that_it_crosses(tmp_path: Path) -> None:
+    book, deviations, events = matched(tmp_path, "1,103,9,501,-1", "1,104,30,500,1")
+    assert (book, deviations) == ({"bids": [[500, 30, 1]], "asks": [[501, 9, 1]]}, {"stale_orders": 2})
+    assert [(event["event"], event["order_id"], event["sequence"]) for event in events[3:]] == [
+        ("cancelled", 101, [4, 0]),
+        ("cancelled", 102, [4, 1]),
+        ("accepted", 104, [4, 2]),
+    ]
 
 
 def test_time_is_in_milliseconds_after_midnight() -> None:
-    [line] = read_lobster([b"34200.189,1,12,21,2238100,-1\n"], "A/USD")
+    [line] = read_lobster([b"34200.189,1,12,21,2238100,-1\n"], "A/USD", Counter())
     assert line == (1, 34_200_189, (1, 12, "A/USD", 2, 2238100, 21, "lobster"), "A/USD")
 
 
@@ -70,7 +102,7 @@ def test_time_is_in_milliseconds_after_midnight() -> None:
     [("1.001", 1001), ("1.0019", 1001), ("34200.017459617", 34_200_017), ("1.9999999", 2000)],
 )
 def test_milliseconds_are_exact_despite_floats(seconds: str, milliseconds: int) -> None:
-    [line] = read_lobster([f"{seconds},1,12,21,2238100,-1\n".encode()], "A/USD")
+    [line] = read_lobster([f"{seconds},1,12,21,2238100,-1\n".encode()], "A/USD", Counter())
     assert line.time_ms == milliseconds
 
 

@@ -55,7 +55,8 @@ async def test_an_expiry_is_sent_with_milliseconds() -> None:
     assert result.stdout == "accepted order 7: bid 2 ETH/USDC at 1.5, 2 resting\n2 more events are not shown\n"
 
 
-async def test_the_price_of_a_trailing_stop_is_its_activation_price() -> None:
+async def sent_by(*arguments: str) -> Any:
+    """Return the order that a command sends."""
     sent: list[Any] = []
 
     async def answer(request: web.Request) -> web.Response:
@@ -65,8 +66,19 @@ async def test_the_price_of_a_trailing_stop_is_its_activation_price() -> None:
         return web.json_response({"events": [ACCEPTED]})
 
     async with RawTestServer(answer) as server:
-        await asyncio.to_thread(run, *PLACE, "--trail-bps", "7", "--take-profit", "3", "--node", server.make_url(""))
-    assert (sent[0].get("trigger_price"), sent[0]["activation_price"], sent[0]["take_profit"]) == (None, 6, True)
+        await asyncio.to_thread(run, *arguments, "--node", server.make_url(""))
+    return sent[0]
+
+
+async def test_the_price_of_a_trailing_stop_is_its_activation_price() -> None:
+    sent = await sent_by(*PLACE, "--trail-bps", "7", "--take-profit", "3")
+    assert (sent.get("trigger_price"), sent["activation_price"], sent["take_profit"]) == (None, 6, True)
+
+
+@pytest.mark.parametrize(("word", "side"), [("buy", "bid"), ("SELL", "ask"), ("Ask", "ask")])
+async def test_side_and_time_in_force_are_accepted_in_any_case(word: str, side: str) -> None:
+    sent = await sent_by("place", word, "ETH/USDC", "1", "5", "--tif", "IOC")
+    assert (sent["side"], sent["time_in_force"]) == (side, "ioc")
 
 
 async def test_orders_of_a_pair_that_the_node_has_only_just_applied() -> None:

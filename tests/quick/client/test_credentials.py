@@ -53,8 +53,8 @@ class Guarded:
 
 
 @pytest_asyncio.fixture
-async def guarded(tmp_path: Path) -> AsyncIterator[Guarded]:
-    members = Members(tmp_path, tick=0.01)
+async def guarded(tmp_path: Path, request: pytest.FixtureRequest) -> AsyncIterator[Guarded]:
+    members = Members(tmp_path, tick=0.01, **getattr(request, "param", {}))
     await members.begin("a")
     guarded = Guarded(members)
     await guarded.start()
@@ -83,6 +83,27 @@ async def test_a_trader_gets_its_own_name_and_no_other_rights(guarded: Guarded) 
             await bob.place("bid", PAIR, 1, 5, trader="alice")
         with pytest.raises(NotAuthorized, match="admin"):
             await bob.halt()
+
+
+@pytest.mark.parametrize("guarded", [{"pairs": (), "accounts": True}], indirect=True)
+async def test_only_an_admin_is_told_the_names_that_resemble_a_typo(guarded: Guarded) -> None:
+    roles = (("admin", "root"), ("wallet", "bank"), ("trader", "alcie"))
+    admin, wallet, trader = (AsyncClient(guarded.url, MINTER.token(*role), patience=SECONDS) for role in roles)
+    lack = "insufficient funds: alcie needs 5 USDC and has 0 USDC free"
+    suggestion = f"{lack}. alcie has no account; did you mean alice?"
+    async with admin, wallet, trader:
+        await admin.define_pair("ETH/USDC", tick=1, lot=1)
+        await admin.deposit("alice", 100, "USDC")
+        for call, message in (
+            (admin.place("buy", "ETH/USDC", 1, 5, trader="alcie"), suggestion),
+            (admin.move([("alice", "bob", 1, "USDC"), ("alcie", "alice", 5, "USDC")], reason="gift"), suggestion),
+            (wallet.request_withdrawal("alcie", 5, "USDC"), f"{lack}. alcie has no account."),
+            (trader.place("buy", "ETH/USDC", 1, 5), lack),
+            (trader.place("buy", "ETH/USDC", 1, 500, trader="alice"), "not owner"),
+        ):
+            with pytest.raises(CommandRejected) as rejected:
+                await call
+            assert str(rejected.value) == message
 
 
 async def test_a_session_continues_with_a_renewed_token(guarded: Guarded, tmp_path: Path) -> None:

@@ -64,7 +64,7 @@ def test_a_fork_has_the_same_future_and_does_not_change_the_original() -> None:
     exchange.deposit("me", 100_000, "USDC")
     exchange.sleep(10)
     same, other = exchange.fork(), exchange.fork()
-    assert other.place("bid", PAIR, 3, worst_price=3100).fills
+    assert other.place("bid", PAIR, 3, "market", worst_price=3100).fills
     for each in (exchange, same, other):
         each.sleep(10)
     assert exchange.trades(PAIR) == same.trades(PAIR) != other.trades(PAIR)
@@ -89,7 +89,7 @@ async def test_it_works_while_an_event_loop_runs_as_in_a_notebook() -> None:
 def test_without_accounts_values_are_exact_and_there_are_no_balances() -> None:
     exchange = Exchange()
     exchange.place("ask", PAIR, "0.001", "3000.01")
-    assert exchange.order(exchange.place("bid", PAIR, "0.001").order_id).value == Decimal("3.00001")
+    assert exchange.order(exchange.place("bid", PAIR, "0.001", "market").order_id).value == Decimal("3.00001")
     assert (exchange.balances(), exchange.withdrawals()) == ({}, [])
     with pytest.raises(ValueError, match="it needs --accounts spot"):
         exchange.deposit("me", 1, "ETH")

@@ -48,7 +48,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[PluginC
 def test_all_commands_exist() -> None:
     assert set(COMMANDS) == {
         *("oco", "cancel-after", "balances", "deposit", "withdraw", "withdrawals", "move", "transfer", "assets"),
-        "traders",
+        *("traders", "trades", "candles"),
         *("statement", "report", "audit"),
         *("status", "top", "place", "cancel", "amend", "orders", "book", "fills", "pairs", "watch", "admin"),
         *("token", "connect", "api-keys", "open-account", "archive", "promote", "diagnose", "smoke-test"),

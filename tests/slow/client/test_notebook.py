@@ -30,7 +30,7 @@ def test_tables_have_decimals_and_names(table: type) -> None:
     exchange.deposit("me", 10, "ETH")
     exchange.deposit("me", 10_000, "USDC")
     exchange.place("ask", PAIR, "1.5", "3005.25")
-    exchange.place("bid", PAIR, "0.5", worst_price="3100")
+    exchange.place("bid", PAIR, "0.5", "market", worst_price="3100")
     for rows, price, side in (
         (exchange.trades(PAIR), "price", "taker_side"),
         (exchange.recent_fills(), "price", "taker_side"),

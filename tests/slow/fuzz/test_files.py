@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections import Counter
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
@@ -90,7 +91,7 @@ def test_a_mutated_command_file_is_rejected_or_executed(data: bytes) -> None:
 @settings(max_examples=150, deadline=None)
 @given(mutated(MESSAGES))
 def test_a_mutated_lobster_file_is_rejected_or_executed(data: bytes) -> None:
-    apply_lines(read_lobster(data.splitlines(keepends=True), "ETH/USDC"))
+    apply_lines(read_lobster(data.splitlines(keepends=True), "ETH/USDC", Counter()))
 
 
 @settings(max_examples=80, deadline=None)

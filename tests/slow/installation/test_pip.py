@@ -57,7 +57,7 @@ async def test_the_installed_program_is_compiled_and_replays_the_recorded_flow(s
         pytest.skip(f"the engine is compiled, but there is no recorded flow in {RECORDED_FLOW} (set RECORDED_FLOW)")
     flow = (RECORDED_FLOW / "coinbase.jsonl", "--instruments", RECORDED_FLOW / "coinbase.instruments.json")
     async with asyncio.timeout(SECONDS), local(tmp_path / "group", "--no-history", program=[program]) as group:
-        done = await asyncio.to_thread(call, program, "replay", *flow, "--group", group.nodes, "--events", "-")
+        done = await asyncio.to_thread(call, program, "replay", *flow, "--node", group.nodes, "--events", "-")
     assert done.returncode == 0, done.stderr
     fills = [event for event in map(json.loads, done.stdout.splitlines()) if event["event"] == "fill"]
     expected = json.loads((RECORDED_FLOW / "coinbase.expected.json").read_text())["fills"]

@@ -70,6 +70,9 @@ async def test_the_history_is_complete_and_has_no_duplicates(tmp_path: Path, rou
         connection = "--node", api.address, "--ca", group.ca, "--patience", SECONDS
         listed = await command("fills", "--json", "--limit", 10_000, *connection)
         assert [fill["trade_id"] for fill in json.loads(listed.out)["fills"]] == [*range(1, len(fills) + 1)][-10_000:]
+        assert len((await command("trades", PAIR, "--limit", 3, *connection)).out.splitlines()) == 1 + 3
+        days = (await command("candles", PAIR, "--interval", "1d", *connection)).out.splitlines()[1:]
+        assert sum(int(day.split()[7]) for day in days) == len(fills)
         trail = (await command("audit", "--event", "pair_defined", *connection)).out
         assert "max_price=none" in trail and "taker_fee=0.2%" in trail
         assert group.services["second"].running, group.services["second"].log_file.read_text()

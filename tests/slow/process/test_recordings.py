@@ -28,7 +28,7 @@ async def test_the_files_of_a_version_have_their_recorded_state(version: str, tm
         async with running(tmp_path, {}) as client:
             for question, recorded in expected.items():
                 assert _like(await ask(client, tmp_path, question), recorded) == recorded, question
-            [fill] = (await client.place("bid", PAIR, "0.1", trader="alice")).fills
+            [fill] = (await client.place("bid", PAIR, "0.1", "market", trader="alice")).fills
             assert (await client.trades(PAIR))[-1].trade_id == fill.trade_id
     except Exception as error:
         error.add_note(ADVICE)

@@ -30,7 +30,7 @@ async def test_recorded_flow_with_the_leader_killed_half_way(tmp_path: Path) -> 
     half = len(flow.read_bytes().splitlines()) // 2
     async with asyncio.timeout(SECONDS), running_group(tmp_path / "group", environment=STABLE_LEADER) as running:
         replay = await start_command(
-            "replay", flow, "--instruments", RECORDED_FLOW / "coinbase.instruments.json", "--group", running.nodes,
+            "replay", flow, "--instruments", RECORDED_FLOW / "coinbase.instruments.json", "--node", running.nodes,
             "--events", events, "--book", book, "--state", state, "--speed", 4, "--json",
         )  # fmt: skip
         await until(lambda: line_of(state) > half, "half of the file is replayed")
@@ -53,6 +53,19 @@ async def test_recorded_flow_with_the_leader_killed_half_way(tmp_path: Path) -> 
     assert not state.exists()
 
 
+@needs_recorded_flow
+async def test_the_recorded_flow_of_a_second_exchange_gives_its_book(tmp_path: Path) -> None:
+    flow = RECORDED_FLOW / "independent-reserve.jsonl"
+    options = ("--instruments", flow.with_suffix(".instruments.json"), "--state", tmp_path / "state", "--book", "-")
+    async with asyncio.timeout(SECONDS), running_group(tmp_path / "group", size=1) as running:
+        done = await command("replay", flow, *options, "--node", running.nodes)
+    assert done.code == 0 and "rejected" not in done.err, done.err
+    expected = json.loads(flow.with_suffix(".expected.json").read_text())["book"]
+    assert {pair: sides(levels) for pair, levels in json.loads(done.out).items()} == {
+        pair: sides(levels) for pair, levels in expected.items()
+    }
+
+
 async def test_an_interrupted_replay_resumes_where_it_stopped(tmp_path: Path) -> None:
     flow = tmp_path / "flow.jsonl"
     flow.write_text("".join(json.dumps(line) + "\n" for line in generated_flow(seconds=40)))
@@ -60,7 +73,7 @@ async def test_an_interrupted_replay_resumes_where_it_stopped(tmp_path: Path) ->
     matched = await command("match", flow, "--events", plain, "--book", tmp_path / "match.json")
     assert matched.code == 0
     async with asyncio.timeout(SECONDS), running_group(tmp_path / "group", size=1) as running:
-        options = ("--group", running.nodes, "--events", events, "--book", tmp_path / "book.json", "--batch", 7)
+        options = ("--node", running.nodes, "--events", events, "--book", tmp_path / "book.json", "--batch", 7)
         recorded = 0
         for end in (signal.SIGKILL, signal.SIGINT, signal.SIGKILL):
             replay = await start_command("replay", flow, *options, "--speed", 4)
@@ -83,34 +96,37 @@ async def test_an_interrupted_replay_resumes_where_it_stopped(tmp_path: Path) ->
 async def check_lobster_replay(tmp_path: Path, running: Running) -> None:
     flow, plain, events = tmp_path / "AAPL_messages.csv", tmp_path / "lobster.match", tmp_path / "lobster.events"
     messages = ((1, 11, 100, 5853300, -1), (1, 12, 18, 5853200, 1), (4, 11, 40, 5853300, -1), (2, 11, 10, 5853300, -1))
+    messages += ((1, 1013, 9, 5853300, -1), (4, 1013, 5, 5853300, -1), (1, 1014, 7, 5853300, 1))
     flow.write_text("".join(f"34200.0{n},{','.join(map(str, row))}\n" for n, row in enumerate(messages)))
     matched = await command("match", flow, "--format", "lobster", "--events", plain)
     assert matched.code == 0
-    done = await command("replay", flow, "--format", "lobster", "--events", events, "--group", running.nodes)
+    done = await command("replay", flow, "--format", "lobster", "--events", events, "--node", running.nodes)
     assert done.code == 0, done.err
     assert without_sequence(events) == without_sequence(plain) != []
+    assert done.out.splitlines()[1:] == matched.out.splitlines()[1:]
+    assert "out of turn" in done.out and "stale orders" in done.out
 
 
 async def test_a_replay_cannot_resume_after_its_session_has_ended(tmp_path: Path) -> None:
     flow, state = tmp_path / "flow.jsonl", tmp_path / "flow.jsonl.replay.json"
     flow.write_text("".join(json.dumps(line) + "\n" for line in generated_flow(seconds=40)))
     async with asyncio.timeout(SECONDS), running_group(tmp_path / "group", size=1) as running:
-        replay = await start_command("replay", flow, "--group", running.nodes, "--batch", 7, "--speed", 4)
+        replay = await start_command("replay", flow, "--node", running.nodes, "--batch", 7, "--speed", 4)
         await until(lambda: line_of(state) > 0, "the replay has started")
         replay.kill()
         await finish(replay)
         await close_session(running, json.loads(state.read_text())["session"])
         before = await running.api.orders("alice")
-        again = await command("replay", flow, "--group", running.nodes)
+        again = await command("replay", flow, "--node", running.nodes)
         assert again.code == 4, again.err
         assert "session" in again.err and str(state) in again.err
         assert (await running.api.orders("alice"))["orders"] == before["orders"]  # nothing was sent again
         progress = json.loads(state.read_text())
         state.write_text(json.dumps({**progress, "incarnation": "00" * 16}))
-        elsewhere = await command("replay", flow, "--group", running.nodes)
+        elsewhere = await command("replay", flow, "--node", running.nodes)
         assert elsewhere.code == 4 and "another group, or it was recovered" in elsewhere.err
         flow.write_text(flow.read_text().replace('"quantity": 5', '"quantity": 6'))
-        changed = await command("replay", flow, "--group", running.nodes)
+        changed = await command("replay", flow, "--node", running.nodes)
         assert changed.code == 2 and "another file" in changed.err
 
 

@@ -105,7 +105,7 @@ class TradingContract:
         linked = venue.place_oco("ask", pair, "1", "3100", trigger_price="2900", trader=alice, key=key and pair)
         limit, stop = sorted(venue.orders(trader=alice), key=lambda order: order.status)
         assert (limit.id, limit.linked_order_id, stop.trigger_price) == (linked.order_id, stop.id, Decimal(2900))
-        bought = venue.place("bid", pair, funds="310", trader=bob, key=key and bob)
+        bought = venue.place("bid", pair, price="market", funds="310", trader=bob, key=key and bob)
         assert [fill.quantity for fill in bought.fills] == [Decimal("0.1")]
         assert venue.order(stop.id).reason == "linked_order"
 
@@ -135,7 +135,7 @@ class TradingContract:
             venue.place("ask", market.pair, 0.1, "3005", trader=market.alice)
         with pytest.raises(ValueError, match=f"amount 0.0000001 is not a multiple of the unit of {market.quote}"):
             venue.deposit(market.bob, "0.0000001", market.quote)
-        with pytest.raises(TypeError, match="price must be a Decimal, a string or an int, not None"):
+        with pytest.raises(TypeError, match="an order needs a price"):
             venue.place("ask", market.pair, "1", venue.book(market.pair).best_ask, trader=market.alice)
         with localcontext(prec=3):
             venue.place("ask", market.pair, "12.345", "123456.78", trader=market.alice)
@@ -143,12 +143,23 @@ class TradingContract:
             venue.deposit(market.alice, "0.001", market.base)
             assert venue.balances(trader=market.alice)[market.base].total == Decimal("100.001")
 
+    def test_buy_and_sell_are_accepted_in_any_case(self, venue: Trading, market: Market) -> None:
+        venue.place_oco("Sell", market.pair, 1, 3000, trigger_price=2000, time_in_force="GTC", trader=market.alice)
+        bought = venue.place("buy", market.pair, 2, 3000, time_in_force="IOC", trader=market.bob)
+        assert [(fill.taker_side, fill.quantity) for fill in bought.fills] == [(Side.BID, 1)]
+        assert venue.book(market.pair).bids == []
+
+    def test_a_forgotten_price_is_not_a_market_order(self, venue: Trading, market: Market) -> None:
+        for terms in ({"quantity": 1}, {"funds": 100}, {"quantity": 1, "trigger_price": 4000}):
+            with pytest.raises(TypeError, match='an order needs a price; for a market order, pass price="market"'):
+                venue.place("bid", market.pair, trader=market.bob, **terms)
+
     def test_typos_name_what_is_allowed(self, venue: Trading, market: Market) -> None:
         with pytest.raises(ValueError, match=f"unknown pair ETH/USCD; the group has: .*{market.pair}"):
             venue.fills("ETH/USCD")
         for key in (None, "typo"):
-            with pytest.raises(ValueError, match=r"side.*bid.*ask.*'buy'"):
-                venue.place("buy", market.pair, 1, 1, key=key)
+            with pytest.raises(ValueError, match="side must be one of buy, sell, bid, ask, not 'long'"):
+                venue.place("long", market.pair, 1, 1, key=key)
         for call in (venue.cancel, venue.order):
             with pytest.raises(TypeError, match=r"id must be an int, such as result\.order_id"):
                 call(venue.cancel_all())
@@ -168,7 +179,10 @@ class TradingContract:
             error = pickle.loads(pickle.dumps(rejected.value))  # as it leaves a worker process
             return f"{error.reason} ({error})"
 
-        assert rejection("1", "3000", alice) == f"insufficient_funds (insufficient funds of {alice})"
+        lack = f"needs 3000.5 {quote} and has 0 {quote} free"
+        assert rejection("1", "3000.5", alice) == f"insufficient_funds (insufficient funds: {alice} {lack})"
+        typo = alice.replace("alice", "alcie")
+        assert f"{typo} {lack}. {typo} has no account; did you mean {alice}" in rejection("1", "3000.5", typo)
         venue.change_pair(pair, min_quantity="0.5", min_value="10", prevent_self_trade=True)
         assert (venue.pair(pair).min_value, venue.pair(pair).prevent_self_trade) == (10, True)
         assert f"at least 0.5 {market.base}" in rejection("0.1", "3000")

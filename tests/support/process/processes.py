@@ -69,7 +69,7 @@ class Running(NamedTuple):
 
     @property
     def nodes(self) -> str:
-        """The addresses in the format of ``--node`` and ``--group``."""
+        """The addresses in the format of ``--node``."""
         return ",".join(self.group.addresses())
 
     async def leader(self) -> NodeProcess:

@@ -17,6 +17,7 @@ from sqlalchemy import Column, Connection, Dialect, Engine, Index, Table, exc
 from sqlalchemy.dialects import postgresql, sqlite
 
 from orderbook.addons.history.records import AuditRecord, Order, Position, Trade, Transfer
+from orderbook.installation import missing_extra
 from orderbook.protocol.candles import Candle
 
 SCHEMA_VERSION = 3
@@ -290,7 +291,7 @@ def _postgresql(url: str) -> Engine:
     try:
         import psycopg
     except ImportError as error:
-        raise DatabaseError(f"PostgreSQL requires an extra: install orderbook-group[postgresql] ({error})") from error
+        raise DatabaseError(missing_extra("PostgreSQL", "postgresql", error)) from error
     try:
         options = _POSTGRESQL_OPTIONS | psycopg.conninfo.conninfo_to_dict(url)
         if "@" in str(options.get("host")) or not re.fullmatch("[0-9,]*", str(options.get("port", ""))):

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import json
 import sys
+from collections import Counter
 from collections.abc import Iterable
 from contextlib import ExitStack
+from itertools import chain, groupby
+from operator import attrgetter
 from pathlib import Path
 from typing import IO, Annotated, Any
 
@@ -22,9 +25,9 @@ from orderbook.cli.match.files import (
     read_commands,
     read_pairs,
 )
-from orderbook.cli.match.matcher import InvalidLine, Matcher
+from orderbook.cli.match.lobster import Deviation, describe_deviations
+from orderbook.cli.match.matcher import InvalidLine, Line, Matcher
 from orderbook.cli.output import STANDARD, check_files
-from raftgroup.state_machine import RawEvent
 
 Instruments = Annotated[
     Path | None, typer.Option(help="Tick and lot of each pair. Commands for other pairs are rejected.")
@@ -54,27 +57,27 @@ def match(
     Example: orderbook match orders.jsonl --events fills.jsonl --book -
     """
     check_files({"FILE": file, "--instruments": instruments}, {"--events": events, "--book": book})
+    deviations = Counter[Deviation]()
     try:
         matcher = Matcher(read_pairs(file, instruments, format))
         with ExitStack() as opened:
             lines: Iterable[bytes] = sys.stdin.buffer if file == STANDARD else opened.enter_context(file.open("rb"))
             output = None if events is None else open_writer(events, opened)
-            for line in read_commands(lines, file, format):
-                produced = matcher.execute(line)
-                if output is not None:
-                    _write_events(output, line.number, produced)
+            _execute(matcher, read_commands(lines, file, format, deviations), output)
         if book is not None:
             with ExitStack() as opened:
                 open_writer(book, opened).write(json.dumps(_final_book(matcher.book)) + "\n")
     except (InvalidLine, ValueError, OSError) as error:
         typer.echo(f"Error: {describe(error, file)}", err=True)
         raise typer.Exit(2) from error
-    _summarize(matcher, as_json, to_stderr=STANDARD in (events, book))
+    _summarize(matcher, deviations, as_json, to_stderr=STANDARD in (events, book))
 
 
-def _write_events(output: IO[str], line: int, events: list[RawEvent]) -> None:
-    for ordinal, event in enumerate(events):
-        output.write(event_line(event, line, (line, ordinal)))
+def _execute(matcher: Matcher, commands: Iterable[Line], output: IO[str] | None) -> None:
+    for number, of_one_line in groupby(commands, attrgetter("number")):
+        for ordinal, event in enumerate(chain.from_iterable(map(matcher.execute, of_one_line))):
+            if output is not None:
+                output.write(event_line(event, number, (number, ordinal)))
 
 
 def _final_book(book: OrderBook) -> dict[str, dict[str, Any]]:
@@ -85,11 +88,14 @@ def _final_book(book: OrderBook) -> dict[str, dict[str, Any]]:
     return final
 
 
-def _summarize(matcher: Matcher, as_json: bool, *, to_stderr: bool) -> None:
+def _summarize(matcher: Matcher, deviations: Counter[Deviation], as_json: bool, *, to_stderr: bool) -> None:
     counts = {kind.name.lower(): count for kind, count in matcher.counts.items() if count}
-    summary = {"lines": matcher.lines, "events": counts, "state_hash": f"{matcher.book.state_hash:016x}"}
+    state_hash = f"{matcher.book.state_hash:016x}"
+    summary = {"lines": matcher.lines, "events": counts, "deviations": deviations, "state_hash": state_hash}
     if as_json:
         typer.echo(json.dumps(summary), err=to_stderr)
         return
     events = ", ".join(f"{count} {name}" for name, count in counts.items()) or "no events"
-    typer.echo(f"{matcher.lines} commands: {events}; state hash {summary['state_hash']}", err=to_stderr)
+    typer.echo(
+        f"{matcher.lines} commands: {events}; state hash {state_hash}{describe_deviations(deviations)}", err=to_stderr
+    )

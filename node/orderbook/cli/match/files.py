@@ -23,6 +23,7 @@ import dataclasses
 import json
 import math
 import sys
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack
 from enum import StrEnum
@@ -34,7 +35,7 @@ from orderbook.book import to_json
 from orderbook.book.commands import ChangePair, Order, PairSpec, PlaceOco
 from orderbook.book.enums import OrderType, SelfTrade, Side, TimeInForce
 from orderbook.book.raw_events import AMOUNT_FIELDS
-from orderbook.cli.match.lobster import milliseconds, pair_of, read_lobster
+from orderbook.cli.match.lobster import Deviation, milliseconds, pair_of, read_lobster
 from orderbook.cli.match.matcher import InvalidLine, Line
 from orderbook.cli.output import STANDARD, open_text_output
 from orderbook.protocol import strict
@@ -119,10 +120,12 @@ def read_pairs(file: Path, instruments: Path | None, format: FileFormat) -> list
     return [pair_of(file.name)] if format is FileFormat.LOBSTER else None
 
 
-def read_commands(lines: Iterable[bytes], file: Path, format: FileFormat) -> Iterator[Line]:
-    """Yield the commands in the ``lines`` of ``file``. Raises InvalidLine."""
+def read_commands(
+    lines: Iterable[bytes], file: Path, format: FileFormat, deviations: Counter[Deviation]
+) -> Iterator[Line]:
+    """Yield the commands in the ``lines`` of ``file``, and count its ``deviations``. Raises InvalidLine."""
     if format is FileFormat.LOBSTER:
-        return read_lobster(lines, pair_of(file.name).pair)
+        return read_lobster(lines, pair_of(file.name).pair, deviations)
     return read_json_lines(lines)
 
 

@@ -15,9 +15,9 @@ type message                        command
 7    trading halt                   halt the pair if the price is -1, otherwise resume it
 ==== ============================== =======================================================================
 
-An execution must trade with the order that its line names. If price-time priority selects another order, the line is
-invalid. Orders that were placed before the file begins are unknown: their executions are skipped, and the book rejects
-their cancellations.
+A real file is not the complete input of a price-time engine. It lacks hidden orders, orders from before its start, and
+all messages beyond its number of price levels. The reader keeps the book equal to what the file says, and counts each
+``Deviation``. The book rejects the cancellation of an unknown order.
 
 The pair is the ticker at the beginning of the file name, against USD: ``AAPL_2012-06-21_..._message_10.csv`` is
 AAPL/USD.
@@ -25,16 +25,55 @@ AAPL/USD.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator
-from typing import Any
+from enum import StrEnum
+from heapq import heappop, heappush
+from typing import Any, NamedTuple
 
-from orderbook.book import EventKind, FindOrder, OrderStatus, PairSpec
+from orderbook.book import FindOrder, OrderState, OrderStatus, PairSpec
 from orderbook.book import constants as c
 from orderbook.cli.match.matcher import InvalidLine, Line, Matcher
 from orderbook.protocol.strict import decimal, whole_number
-from raftgroup.state_machine import RawEvent
 
 NEW, PARTLY_CANCELLED, DELETED, EXECUTED, EXECUTED_HIDDEN, CROSS_TRADE, HALT = range(1, 8)
+
+
+class Deviation(StrEnum):
+    """A reason why the commands differ from the messages of a file."""
+
+    OUT_OF_TURN = "executions_out_of_turn"
+    UNKNOWN_ORDER = "executions_of_unknown_orders"
+    HIDDEN = "hidden_executions"
+    CROSS = "cross_trades"
+    STALE_ORDER = "stale_orders"
+
+
+_MEANINGS = {
+    Deviation.OUT_OF_TURN: "executions out of turn (the named order was reduced without a fill)",
+    Deviation.UNKNOWN_ORDER: "executions of orders that the file did not place (skipped)",
+    Deviation.HIDDEN: "executions of hidden orders (skipped)",
+    Deviation.CROSS: "cross trades (skipped)",
+    Deviation.STALE_ORDER: "stale orders (cancelled, because a new order crossed them)",
+}
+
+
+class _Message(NamedTuple):
+    kind: int
+    order: int
+    size: int
+    price: int
+    direction: int
+
+    @property
+    def sides(self) -> tuple[int, int]:
+        """The side of the order, and the other side."""
+        return (c.BID, c.ASK) if self.direction == 1 else (c.ASK, c.BID)
+
+
+def describe_deviations(deviations: Counter[Deviation]) -> str:
+    """Return the end of a summary: a further line for each kind of deviation that has occurred."""
+    return "".join(f"\n{meaning}: {deviations[kind]}" for kind, meaning in _MEANINGS.items() if deviations[kind])
 
 
 def pair_of(file_name: str) -> PairSpec:
@@ -42,9 +81,9 @@ def pair_of(file_name: str) -> PairSpec:
     return PairSpec(f"{ticker}/USD", tick="0.0001", lot="1")
 
 
-def read_lobster(lines: Iterable[bytes], pair: str) -> Iterator[Line]:
-    """Yield the commands of a message file. Raises InvalidLine."""
-    matcher = Matcher([PairSpec(pair)])  # to know which orders rest, and which one an execution would fill
+def read_lobster(lines: Iterable[bytes], pair: str, deviations: Counter[Deviation]) -> Iterator[Line]:
+    """Yield the commands of a message file, and count its ``deviations``. Raises InvalidLine."""
+    translator = _Translator(pair, deviations)
     for number, text in enumerate(lines, start=1):
         try:
             seconds, *fields = text.decode("ascii").strip().split(",")
@@ -54,16 +93,10 @@ def read_lobster(lines: Iterable[bytes], pair: str) -> Iterator[Line]:
             raise InvalidLine(number, f"not a LOBSTER message: {error}") from error
         if not NEW <= kind <= HALT:
             raise InvalidLine(number, f"a LOBSTER message has a type from 1 to 7, not {kind}")
-        if kind == EXECUTED and not _is_open(matcher, order):
-            continue
-        row = _row(pair, kind, order, size, price, direction)
-        if row is None:
-            continue
-        line = Line(number, time_ms, row, pair)
-        events = matcher.execute(line)
-        if kind == EXECUTED:
-            _check_execution(number, order, events)
-        yield line
+        for row in translator.rows(number, _Message(kind, order, size, price, direction)):
+            line = Line(number, time_ms, row, pair)
+            translator.matcher.execute(line)
+            yield line
 
 
 def _integer(text: str) -> int:
@@ -71,33 +104,78 @@ def _integer(text: str) -> int:
     return -whole_number(text[1:]) if text.startswith("-") else whole_number(text)
 
 
-def _row(pair: str, kind: int, order: int, size: int, price: int, direction: int) -> tuple[Any, ...] | None:
-    side, other = (c.BID, c.ASK) if direction == 1 else (c.ASK, c.BID)
-    if kind == NEW:
-        return (c.PLACE, order, pair, side, price, size, "lobster")
-    if kind == PARTLY_CANCELLED:
-        return (c.CANCEL, order, size)
-    if kind == DELETED:
-        return (c.CANCEL, order)
-    if kind == EXECUTED:
-        return (c.PLACE, None, pair, other, price, size, "taker", None, c.IOC)
-    if kind == HALT:
-        return (c.HALT_PAIR, pair) if price == -1 else (c.RESUME_PAIR, pair)
-    return None
+class _Translator:
+    """Turns messages into commands. The caller executes each command in ``matcher`` before it takes the next one."""
+
+    def __init__(self, pair: str, deviations: Counter[Deviation]) -> None:
+        self.matcher = Matcher([PairSpec(pair)])
+        self._pair = pair
+        self._deviations = deviations
+        self._is_halted = False
+        # For each side, a heap of (rank of the price, line, order id). Finished orders are removed from its top only.
+        self._queues: dict[int, list[tuple[int, int, int]]] = {c.BID: [], c.ASK: []}
+
+    def rows(self, line: int, message: _Message) -> Iterator[tuple[Any, ...]]:
+        if message.kind == NEW:
+            yield from self._new_order(line, message)
+        elif message.kind == PARTLY_CANCELLED:
+            yield (c.CANCEL, message.order, message.size)
+        elif message.kind == DELETED:
+            yield (c.CANCEL, message.order)
+        elif message.kind == EXECUTED:
+            yield from self._execution(message)
+        elif message.kind == HALT:
+            self._is_halted = message.price == -1
+            yield (c.HALT_PAIR if self._is_halted else c.RESUME_PAIR, self._pair)
+        else:
+            self._deviations[Deviation.HIDDEN if message.kind == EXECUTED_HIDDEN else Deviation.CROSS] += 1
+
+    def _new_order(self, line: int, message: _Message) -> Iterator[tuple[Any, ...]]:
+        """Place an order that rested at the exchange.
+
+        If it crosses an order here, the exchange had removed that order while it was beyond the levels of the file.
+        """
+        side, other = message.sides
+        while not self._is_halted and message.price > 0 and (first := self._first(other)) is not None:
+            if _rank(other, first.price or 0) > _rank(other, message.price):
+                break
+            heappop(self._queues[other])
+            self._deviations[Deviation.STALE_ORDER] += 1
+            yield (c.CANCEL, first.id)
+        heappush(self._queues[side], (_rank(side, message.price), line, message.order))
+        yield (c.PLACE, message.order, self._pair, side, message.price, message.size, "lobster")
+
+    def _execution(self, message: _Message) -> Iterator[tuple[Any, ...]]:
+        """Trade with the named order if a taker would fill only that order. Otherwise reduce it."""
+        side, other = message.sides
+        first = None if self._is_halted else self._first(side)
+        if first and (first.id, first.price) == (message.order, message.price) and message.size <= first.open:
+            yield (c.PLACE, None, self._pair, other, message.price, message.size, "taker", None, c.IOC)
+        elif self._open_order(message.order) is None:
+            self._deviations[Deviation.UNKNOWN_ORDER] += 1
+        else:
+            self._deviations[Deviation.OUT_OF_TURN] += 1
+            yield (c.CANCEL, message.order, message.size)
+
+    def _first(self, side: int) -> OrderState[int] | None:
+        """Return the order of a side that has priority."""
+        queue = self._queues[side]
+        while queue:
+            rank, _, id = queue[0]
+            order = self._open_order(id)
+            if order is not None and _rank(order.side.code, order.price or 0) == rank:  # an id can be used again
+                return order
+            heappop(queue)
+        return None
+
+    def _open_order(self, id: int) -> OrderState[int] | None:
+        found: OrderState[int] | None = self.matcher.book.query(FindOrder(id))
+        return found if found is not None and found.status is OrderStatus.OPEN else None
 
 
-def _is_open(matcher: Matcher, order: int) -> bool:
-    found = matcher.book.query(FindOrder(order))
-    return found is not None and found.status is OrderStatus.OPEN
-
-
-def _check_execution(number: int, order: int, events: Iterable[RawEvent]) -> None:
-    """Raise InvalidLine if another order than the named one was filled."""
-    for event in events:
-        if event[0] == EventKind.FILL and order not in (event[2], event[3]):
-            first = min(event[2], event[3])  # the other id is that of the taker, which was assigned and is higher
-            problem = f"order {order} can't be executed before order {first}, which has priority"
-            raise InvalidLine(number, f"{problem}; to skip the trade, change the line to a cancellation (type 2)")
+def _rank(side: int, price: int) -> int:
+    """Return a number that is lower for a better price."""
+    return -price if side == c.BID else price
 
 
 def milliseconds(seconds: float) -> int:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import signal
+from collections import Counter
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from random import Random
@@ -15,9 +16,10 @@ from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn, TimeRemainingColumn
 
 from orderbook.book import DefinePair, Side
-from orderbook.cli.connection import DEFAULT_NODES, EXIT_USAGE, connect, exit_code_of, parse_nodes
+from orderbook.cli.connection import DEFAULT_NODES, EXIT_USAGE, Nodes, connect, exit_code_of, parse_nodes
 from orderbook.cli.match.command import Book, Events, Format, Instruments, SummaryAsJson
 from orderbook.cli.match.files import FORMAT_HELP, FileFormat, describe, open_writer, read_commands, read_pairs
+from orderbook.cli.match.lobster import Deviation, describe_deviations
 from orderbook.cli.match.matcher import InvalidLine
 from orderbook.cli.output import EXIT_OUTPUT_FAILED, STANDARD, OutputError, check_files, make_output_optional
 from orderbook.cli.replay.batches import BatchLimits, divide
@@ -47,19 +49,12 @@ class Options(NamedTuple):
     checkpoint: Path
     batch: int
     patience: float
+    deviations: Counter[Deviation]  # filled while the file is read
 
 
 def replay(
     file: Annotated[Path, typer.Argument(help=f"Command file.\n\n{FORMAT_HELP}", exists=True, dir_okay=False)],
-    group: Annotated[
-        str,
-        typer.Option(
-            "--group",
-            envvar="ORDERBOOK_NODES",
-            metavar="URL,...",
-            help="Nodes of the group; one that answers is enough.",
-        ),
-    ] = DEFAULT_NODES,
+    node: Nodes = DEFAULT_NODES,
     instruments: Instruments = None,
     events: Events = None,
     book: Book = None,
@@ -88,17 +83,17 @@ def replay(
     while the replay was interrupted, 5 an output could not be written, 130 interrupted. After 3, 5 and 130 the replay
     can be resumed.
 
-    Example: orderbook replay orders.jsonl --group http://127.0.0.1:8443 --events events.jsonl --book book.json
+    Example: orderbook replay orders.jsonl --node http://127.0.0.1:8443 --events events.jsonl --book book.json
     """
     path = state or file.with_name(file.name + ".replay.json")
-    options = Options(file, instruments, events, book, format, speed, path, batch, patience)
-    addresses = parse_nodes(group)
+    options = Options(file, instruments, events, book, format, speed, path, batch, patience, Counter())
+    addresses = parse_nodes(node)
     reads = {"FILE": file, "--instruments": instruments}
     states = {"--state": path, "the temporary file of --state": temporary_of(path)}
     check_files(reads, {"--events": events, "--book": book, **states})
     done = _run_or_exit(options, addresses)
     make_output_optional()  # the replay is complete and must not be repeated
-    _summarize(done, as_json, to_stderr=STANDARD in (events, book))
+    _summarize(done, options.deviations, as_json, to_stderr=STANDARD in (events, book))
 
 
 def _run_or_exit(options: Options, addresses: list[str]) -> Checkpoint:
@@ -151,7 +146,7 @@ async def _replay(options: Options, client: AsyncClient) -> Checkpoint:
         lines = opened.enter_context(options.file.open("rb"))
         advance = opened.enter_context(_ProgressBar(total, checkpoint.lines)).advance
         run = Replay(session, checkpoint, options.checkpoint, output, options.patience, advance)
-        commands = read_commands(lines, options.file, options.format)
+        commands = read_commands(lines, options.file, options.format, options.deviations)
         limits = BatchLimits(checkpoint.commands, checkpoint.slice_ms)
         await run.run(divide(commands, pairs, limits), Pace(options.speed))
     if options.book is not None:
@@ -266,10 +261,12 @@ def _explain(error: GroupError, checkpoint: Path) -> None:
         typer.echo("no orders were sent", err=True)
 
 
-def _summarize(done: Checkpoint, as_json: bool, *, to_stderr: bool) -> None:
-    summary = {"lines": done.lines, "events": done.counts, "index": done.index}
+def _summarize(done: Checkpoint, deviations: Counter[Deviation], as_json: bool, *, to_stderr: bool) -> None:
+    summary = {"lines": done.lines, "events": done.counts, "deviations": deviations, "index": done.index}
     if as_json:
         typer.echo(json.dumps(summary), err=to_stderr)
         return
     events = ", ".join(f"{count} {name}" for name, count in done.counts.items()) or "no events"
-    typer.echo(f"{done.lines} commands: {events}; log index {done.index}", err=to_stderr)
+    typer.echo(
+        f"{done.lines} commands: {events}; log index {done.index}{describe_deviations(deviations)}", err=to_stderr
+    )
